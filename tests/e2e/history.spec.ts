@@ -27,7 +27,6 @@ describe("a cluster in which nobody compacts", () => {
       members: 3,
       flags: [...flags, "--quota-backend-bytes", `${QUOTA_BYTES}`],
     });
-    await cluster.untilVersionIsRaised();
     flooder = new EtcdClient({ address: cluster.address() });
     other = new EtcdClient({ address: cluster.address() });
   }, 60_000);

@@ -72,7 +72,7 @@ whereEtcdIsInstalled("a takeover", () => {
     await members.stop("m1");
     expect(await etcd.runToEnd("m1")).toMatch(/^1 .*both member and proxy/is);
 
-    // Earlier builds made no such file.
+    // The first takeovers made no such file.
     await rm(join(members.planOf("m1").dataDir, "proxy"));
     etcd.start("m1");
     await etcdctl(members, "put", "a", "of etcd");

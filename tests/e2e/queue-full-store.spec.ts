@@ -21,7 +21,6 @@ it.each(["space", "periodic"])(
       members: 3,
       flags: ["--quota-backend-bytes", `${QUOTA_BYTES}`, ...compaction],
     });
-    await cluster.untilVersionIsRaised();
     const connect = () => QuorateClient.connect({ servers: cluster.brokerUrl, cluster: cluster.name });
     await using producer = await connect();
     const queue = producer.queue("mails");

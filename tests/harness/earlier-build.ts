@@ -1,19 +1,11 @@
 import { spawnSync } from "node:child_process";
-import { mkdir, readdir, readFile, symlink, writeFile } from "node:fs/promises";
+import { mkdir, readdir, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { succeed } from "./child-process";
 import { nodeExecutable, repositoryRoot } from "./repository";
 
-/** The last release. It has the cluster version of this build, so its members can also replace those of this build. */
-export const lastCommit = "909b5673cdcfbd0bab1ea0d7dccc8be2090771c6";
-
-/** The oldest release whose members must work together with members of this version. */
-export const earlierCommit = "4edbb2b15db59e0be28b505f8730221639ae5ca3";
-
-/** The first release. Programs that use its client library must work with this version. */
-export const firstCommit = "c5cd31758bea726a93605ce09a5e7ba24ba80d13";
-
-const services = ["quorate", "raft-node", "kv-gateway", "watch-fanout"];
+/** The last release. Its members, services and libraries work beside those of this build. */
+export const lastCommit = "a6b1156420c3a833bf233eadd18ff8cb95cd0414";
 
 /**
  * False if the local history doesn't contain the commit, as in a shallow clone. Ask while the tests are declared, and declare them
@@ -34,34 +26,16 @@ export function hasCommit(commit: string): boolean {
  * @throws {Error} A step failed. The message contains its output.
  */
 export async function buildEarlier(commit: string, folder: string): Promise<string> {
-  await checkOut(commit, folder, ["LICENSE", "package.json", "package-lock.json"]);
+  await checkOut(commit, folder);
   await succeed(nodeExecutable, [join(folder, "infra/scripts/bundle-programs.mjs")]);
   return folder;
 }
 
-/**
- * Makes a workspace with the libraries and tests of `commit`, whose clusters run this build of the services. Its tests run from
- * source, so it needs no compiler.
- *
- * @param folder The target folder. Must not exist.
- */
-export async function earlierTests(commit: string, folder: string): Promise<void> {
-  await checkOut(commit, folder, ["tests", "nx.json"]);
-  // Its harness asks members on their internal subjects, which a development cluster now keeps from applications.
-  const harness = join(folder, "tests/harness/quorate-cluster.ts");
-  const text = await readFile(harness, "utf8");
-  await writeFile(harness, text.replace('["--broker-port",', '["--open-broker", "--broker-port",'));
-  for (const service of services) {
-    const compiled = join("services", service, "dist");
-    await symlink(join(repositoryRoot, compiled), join(folder, compiled));
-  }
-}
-
-async function checkOut(commit: string, folder: string, more: readonly string[] = []): Promise<void> {
+async function checkOut(commit: string, folder: string): Promise<void> {
   await mkdir(folder);
   const archive = `${folder}.tar`;
-  const files = ["tsconfig.base.json", "package-lock.json", "LICENSE"];
-  const wanted = ["libs", "services", "proto", "infra", ...files, ...more];
+  const files = ["tsconfig.base.json", "package.json", "package-lock.json", "LICENSE"];
+  const wanted = ["libs", "services", "proto", "infra", ...files];
   // `git archive` refuses a path that the commit lacks.
   const paths = (await git(["ls-tree", "--name-only", commit, ...wanted])).trim().split("\n");
   await git(["archive", "--output", archive, commit, ...paths]);
@@ -78,7 +52,7 @@ async function linkPackages(folder: string): Promise<void> {
   await mkdir(join(to, own), { recursive: true });
   for (const name of await readdir(from))
     if (name !== own && name !== "minio") await symlink(join(from, name), join(to, name));
-  // Earlier builds import this S3 client, which is no longer installed. No test lets them use S3.
+  // The builds of 0.1 import this S3 client, which is no longer installed. No test lets them use S3.
   await mkdir(join(to, "minio"));
   await writeFile(
     join(to, "minio/index.js"),

@@ -86,7 +86,6 @@ export class MemberCluster implements AsyncDisposable {
         listenPeerUrl: `${peerScheme}://127.0.0.1:${peer}`,
         peerUrl: `${peerScheme}://${advertised?.host ?? "127.0.0.1"}:${peer}`,
         natsUrl: `${options.natsScheme ?? "nats"}://127.0.0.1:${nats}`,
-        // A variable and not a flag, because earlier builds refuse unknown flags.
         environment: advertised && { QUORATE_DIRECT_CONNECTIONS: `${direct}` },
         forwarded: [peer, direct],
       };

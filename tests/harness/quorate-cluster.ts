@@ -236,13 +236,6 @@ export class QuorateCluster implements AsyncDisposable {
     return await untilWritable(this.address(), withinMs);
   }
 
-  /** A new cluster stores each large value twice until its version is raised. Tests that count stored bytes must wait for that. */
-  async untilVersionIsRaised(): Promise<void> {
-    await eventually("the cluster version to be raised", { withinMs: 20_000 }, () =>
-      this.logOf("n1").includes('"cluster version"'),
-    );
-  }
-
   async [Symbol.asyncDispose](): Promise<void> {
     if (existsSync(this.#descriptionPath)) {
       const pids = [...this.processes.flatMap(({ pid }) => pid ?? []), ...this.#seenPids];

@@ -59,7 +59,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     name: "failover-ignores-a-reachable-voter",
     breaks: "a failover keeps the newer entries of every member that answers",
     file: "services/raft-node/src/sites/failover-rules.ts",
-    find: "const takesOthers = isNewBuild && life === undefined;",
+    find: "const takesOthers = life === undefined;",
     replace: "const takesOthers = false;",
     ...SEEDS,
   },

@@ -183,8 +183,8 @@ const VARIANTS: readonly Mutant[] = [
     name: "renewal-reopens-the-object",
     breaks: "a claimed object never becomes open again",
     file: "services/raft-node/src/witness/witness-changes.ts",
-    find: "await this.#raiseVersion();",
-    replace: `await this.#raiseVersion();
+    find: "const isOrderedMove = address !== this.address;",
+    replace: `const isOrderedMove = address !== this.address;
       if (!needsTest && needsObject) {
         const reopen = (store, name) => store.delete(name).then(() => store.create(name));
         return await this.dependencies.stores.at(membership().configuration.incomingObject, reopen).then(() => "done");

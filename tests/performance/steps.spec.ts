@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { QuorateClient } from "@quorate/client";
 import type { Overview } from "@quorate/inspection";
-import { CLUSTER_VERSION_USUAL } from "@quorate/state-machine";
+import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 
 import { EtcdClient } from "../harness/etcd-client";
 import { EtcdWatch } from "../harness/etcd-watch";
@@ -54,7 +54,7 @@ describe("the steps in all threads of three members", () => {
     await eventually("the newest cluster version", { withinMs: 30_000 }, async () => {
       const { json } = await new HttpCaller(address).post("/v3/inspection/overview", {});
       const { members } = JSON.parse((json as { json: string }).json) as Overview;
-      return members.every(({ state }) => state?.clusterVersion === CLUSTER_VERSION_USUAL);
+      return members.every(({ state }) => state?.clusterVersion === CLUSTER_VERSION_MAX);
     });
   }, 120_000);
   afterAll(() => cleanUp.disposeAsync());

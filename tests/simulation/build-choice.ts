@@ -1,54 +1,58 @@
 import { randomChance, type Prng } from "@quorate/base";
-import { CLUSTER_VERSION_MAX, CLUSTER_VERSION_USUAL } from "@quorate/state-machine";
+import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 
-/**
- * Sometimes all members must run this version at once. Otherwise the cluster version would never be raised while there
- * are faults.
- */
-const THIS_BUILD_CHANCE = 0.7;
+/** The version of a build that doesn't exist yet. It has no new rules, but it lets the leader raise the cluster version under faults. */
+const NEXT_VERSION = CLUSTER_VERSION_MAX + 1;
 
-/** Chooses a version for each start of a member: this one, or the previous one until it is found to be too old. */
+/** Sometimes all members must run the next build at once. Otherwise the cluster version would never be raised while there are faults. */
+const NEXT_BUILD_CHANCE = 0.7;
+
+/** Chooses a build for each start of a member in an upgrade: the next one, or this one until it is found to be too old. */
 export class BuildChoice {
-  #clusterVersionMax = CLUSTER_VERSION_MAX;
-  /** True if the operator knows that only this version works. */
-  #needsThisBuild = false;
+  /** The highest cluster version in the end. */
+  readonly finalVersion: number;
+  #clusterVersionMax: number;
+  /** True if the operator knows that only the final build works. */
+  #needsFinalBuild = false;
   #refusals = 0;
 
   constructor(
     private readonly options: { readonly mixesBuilds: boolean },
     private readonly dependencies: { readonly prng: Prng },
-  ) {}
+  ) {
+    this.finalVersion = this.#clusterVersionMax = options.mixesBuilds ? NEXT_VERSION : CLUSTER_VERSION_MAX;
+  }
 
-  /** The highest cluster version that the last started version can apply. */
+  /** The highest cluster version that the last started build can apply. */
   get clusterVersionMax(): number {
     return this.#clusterVersionMax;
   }
 
-  get isThisBuild(): boolean {
-    return this.#clusterVersionMax === CLUSTER_VERSION_MAX;
+  get isUpgraded(): boolean {
+    return this.#clusterVersionMax === this.finalVersion;
   }
 
-  /** How often the previous version found that it is too old, and ended. */
+  /** How often the older build found that it is too old, and ended. */
   get refusals(): number {
     return this.#refusals;
   }
 
   draw(): void {
-    const isThisBuild =
+    const isUpgraded =
       !this.options.mixesBuilds ||
-      this.#needsThisBuild ||
-      randomChance(this.dependencies.prng, THIS_BUILD_CHANCE);
-    this.#clusterVersionMax = isThisBuild ? CLUSTER_VERSION_MAX : CLUSTER_VERSION_USUAL - 1;
+      this.#needsFinalBuild ||
+      randomChance(this.dependencies.prng, NEXT_BUILD_CHANCE);
+    this.#clusterVersionMax = isUpgraded ? this.finalVersion : CLUSTER_VERSION_MAX;
   }
 
-  /** The previous version is too old. */
+  /** The older build is too old. */
   refused(): void {
     this.#refusals += 1;
     this.upgrade();
   }
 
-  /** From now on, starts only this version. */
+  /** From now on, starts only the final build. */
   upgrade(): void {
-    this.#needsThisBuild = true;
+    this.#needsFinalBuild = true;
   }
 }

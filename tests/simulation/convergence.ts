@@ -8,7 +8,7 @@ import {
   valueBefore,
   VersionRows,
 } from "@quorate/mvcc";
-import { CLUSTER_VERSION_USUAL, STATE_COLUMNS, SINCE, standbysOf } from "@quorate/state-machine";
+import { STATE_COLUMNS } from "@quorate/state-machine";
 import type { NodeStatus } from "@quorate/wire";
 import type { AppliedState } from "../../services/raft-node/src/disk/applied-state";
 import { HistoryViolation } from "../checkers/violation";
@@ -23,7 +23,7 @@ export function areLevel(all: readonly SimulatedMember[]): boolean {
   const status = leaderOf(all)?.node?.status();
   const members = present(all);
   const isLevel = ({ appliedIndex, clusterVersion }: NodeStatus): boolean =>
-    appliedIndex === status?.appliedIndex && clusterVersion === dueVersion(members);
+    appliedIndex === status?.appliedIndex && clusterVersion === members[0]!.finalVersion;
   return members.length > 0 && members.every(({ node }) => node !== undefined && isLevel(node.status()));
 }
 
@@ -39,7 +39,7 @@ export function expectAgreement(all: readonly SimulatedMember[], revisions: read
   const statuses = members.map((member) => member.node!.status());
   const [first] = statuses;
   for (const status of statuses) {
-    if (status.clusterVersion !== dueVersion(members))
+    if (status.clusterVersion !== members[0]!.finalVersion)
       throw new HistoryViolation(`the cluster version is ${status.clusterVersion} in the end`);
     if (status.appliedIndex !== first!.appliedIndex || status.effectHash !== first!.effectHash) {
       const seen = statuses.map((s) => `${s.appliedIndex}:${s.effectHash}`).join(" ");
@@ -68,14 +68,6 @@ function expectSettled({ name, node, state }: SimulatedMember): void {
   if (alarms.length > 0) throw new HistoryViolation(`${name} has an alarm that is never cleared`);
   const leases = state!.stateMachine.leases().length;
   if (leases > 0) throw new HistoryViolation(`${name} keeps ${leases} leases that never end`);
-}
-
-function dueVersion(members: readonly SimulatedMember[]): number {
-  if (members[0]?.state?.stateMachine.membership.witness !== undefined) return SINCE.witness;
-  const hasStandby = members.some(
-    ({ state }) => state && standbysOf(state.stateMachine.membership).length > 0,
-  );
-  return hasStandby ? SINCE.standbys : CLUSTER_VERSION_USUAL;
 }
 
 function leaderOf(members: readonly SimulatedMember[]): SimulatedMember | undefined {

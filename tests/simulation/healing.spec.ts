@@ -152,6 +152,7 @@ describe("a simulated cluster that heals", () => {
       applied: 1,
       isServing: true,
       answering: [],
+      ...{ isStuck: false, leaderPriority: 1, hasRun: {} },
     } as const;
     transport.subscribe(subjects.founding(dead.member!.id), ({ reply }) =>
       transport.publish(reply!, encodeHealMessage(report)),

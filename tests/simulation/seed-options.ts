@@ -6,6 +6,7 @@ import type { SimulatedClientOptions } from "./simulated-client";
 import type { SimulatedMemberOptions } from "./simulated-member-options";
 import { limitsOf, type SmallLimits } from "./small-limits";
 import { streamOf } from "./streams";
+import { layoutOf } from "../../libs/mvcc/testing/old-layouts";
 
 const CLIENTS = 6;
 const WATCH_CLIENTS = 4;
@@ -95,7 +96,7 @@ export function drawSeedOptions(seed: number): SeedOptions {
   const memory = streamOf(seed, "memory of the applier");
   const memberOptions = (): MemberOptions => {
     const cacheBytesMax = randomPick(prng, [1, 300, 1024 * 1024]);
-    const { inlineBytesMax } = limits;
+    const layout = limits.inlineBytesMax === undefined ? undefined : layoutOf(4, limits.inlineBytesMax);
     return {
       ...ofMembers,
       cacheBytesMax,
@@ -103,7 +104,7 @@ export function drawSeedOptions(seed: number): SeedOptions {
         applyStepBytes: randomPick(memory, [0, 400, Infinity]),
         applyAnswerBytes: randomPick(memory, [100, 1024 * 1024, 1024 * 1024]),
       },
-      state: { scannedBytesMax: 10 * cacheBytesMax, inlineBytesMax, countedRows: 1 },
+      state: { scannedBytesMax: 10 * cacheBytesMax, layout, countedRows: 1 },
     };
   };
   const drawn = memberIds.map(memberOptions);

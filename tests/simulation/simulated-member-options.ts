@@ -27,10 +27,7 @@ export interface SimulatedMemberOptions {
   /** Small, so that members often need entries that are no longer in memory. */
   readonly cacheBytesMax: number;
   /** Default: as in production. */
-  readonly state?: Pick<
-    StateMachineOptions,
-    "cacheBytesMax" | "scannedBytesMax" | "inlineBytesMax" | "countedRows"
-  >;
+  readonly state?: Pick<StateMachineOptions, "cacheBytesMax" | "scannedBytesMax" | "layout" | "countedRows">;
   readonly autoCompaction: AutoCompaction | undefined;
   /** Small, so that members need snapshots after an outage. */
   readonly logKeepEntries: number;
@@ -45,7 +42,7 @@ export interface SimulatedMemberOptions {
   readonly applyMemory?: { readonly applyStepBytes: number; readonly applyAnswerBytes: number };
   readonly snapshotChunkBytes: number;
   readonly quota: QuotaOptions;
-  /** True if each start chooses between this version and the previous one, until that one is found to be too old. */
+  /** True if each start chooses between the next build and this one, until this one is found to be too old. */
   readonly mixesBuilds: boolean;
   /** How often the leader compares the members' key-values; `undefined` for never. */
   readonly corruptCheckMs?: number;

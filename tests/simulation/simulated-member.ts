@@ -241,6 +241,11 @@ export class SimulatedMember implements CheckedMember {
     return this.#build.refusals;
   }
 
+  /** The cluster version that its build applies once the upgrade is over. */
+  get finalVersion(): number {
+    return this.#build.finalVersion;
+  }
+
   start(): void {
     if (this.#retired) return; // its operator has deleted it
     try {
@@ -280,7 +285,7 @@ export class SimulatedMember implements CheckedMember {
   /** Restarts it with this version, if it runs the previous one. */
   upgrade(): void {
     this.#build.upgrade();
-    if (!this.#build.isThisBuild) this.roll();
+    if (!this.#build.isUpgraded) this.roll();
   }
 
   /** Freezes the process: it gets no messages and runs no timers, while time goes on for all others. */

@@ -9,7 +9,7 @@ import type { Revision } from "@quorate/mvcc";
 import { etcdserverpb, parseClusterName } from "@quorate/protocol";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { NO_TRACER, SILENT_LOGGER } from "@quorate/service";
-import { STATE_COLUMNS, STATE_FORMAT, type StateBatch, type StateColumn } from "@quorate/state-machine";
+import { STATE_COLUMNS, type StateBatch, type StateColumn } from "@quorate/state-machine";
 import { newTokenProvider } from "@quorate/tokens";
 import { ProcessExchange } from "@quorate/transport";
 import type { SourceId } from "@quorate/watch";
@@ -38,7 +38,7 @@ function valueOf(letter: string, bytes: number): Uint8Array {
 
 function newState(): AppliedState {
   const storage = new MemorySnapshotStorage(new MemoryStatePlace<StateColumn>(STATE_COLUMNS), 0 as LogIndex);
-  return new AppliedState({ storage }, { formats: new Map([[STATE_FORMAT, 1]]) });
+  return new AppliedState({ storage });
 }
 
 /** Encodes the next entry with a put. @returns A function that applies it. */

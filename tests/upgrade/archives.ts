@@ -4,6 +4,9 @@ import { succeed } from "../harness/child-process";
 import { repositoryRoot } from "../harness/repository";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
 
+/** The commits of all releases. What they have stored must open in every later build. */
+export const RELEASES = ["c5cd317", "4edbb2b", "10c51d1", "71829f2", "c79b34b", "909b567", "a6b1156"];
+
 /** The folder with the archives of `make-data.ts`. */
 export const packed = join(repositoryRoot, "tests/upgrade/data");
 

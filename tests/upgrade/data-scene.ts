@@ -21,11 +21,7 @@ export interface Observation {
 const everything = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
 const leaseTtlSeconds = 100_000_000;
 
-/**
- * Adds users and a role. Authentication is on for a moment, so that the state has a key for tokens.
- *
- * A new cluster takes users only after it has raised its version. So what is written afterwards has the newest formats.
- */
+/** Adds users and a role. Authentication is on for a moment, so that the state has a key for tokens. */
 export async function addUsers(address: string): Promise<void> {
   for (const name of ["root", "ann"])
     await auth(address, "user/add", { name, password: `password of ${name}` });

@@ -1,8 +1,11 @@
 import { readdirSync, readFileSync } from "node:fs";
+import { cp } from "node:fs/promises";
 import { join } from "node:path";
 
 import { BackupRepository, clustersIn, DirectoryBlobStore } from "@quorate/backup";
 import { QuorateClient } from "@quorate/client";
+import { readMemberRecord } from "@quorate/member-folder";
+import { readExpectedVoters, readSources } from "@quorate/raft-node";
 
 import { succeed } from "../harness/child-process";
 import { QuorateCluster } from "../harness/quorate-cluster";
@@ -10,6 +13,11 @@ import { nodeExecutable, serviceMain } from "../harness/repository";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
 import { packed, unpacked } from "./archives";
 import { ask, contentsOf, eventsOf, QUEUE, type Ancestor, type Records } from "./records-scene";
+import { EtcdClient } from "../harness/etcd-client";
+import { MemberCluster, type MemberPlan } from "../harness/member-cluster";
+import { untilWritable } from "../harness/until-writable";
+import { observe, type Observation } from "./data-scene";
+import { expectedOf as observationIn } from "./open-data";
 
 function expectedOf(folder: TemporaryFolder): Records {
   return JSON.parse(readFileSync(join(folder.path, "expected.json"), "utf8")) as Records;
@@ -78,5 +86,55 @@ describe.each(readdirSync(packed).filter((name) => name.includes("-lineage.")))(
         ancestors: [{ clusterId: BigInt(clusterId), fork: { revision } }],
       });
     });
+  },
+);
+
+describe.each(readdirSync(packed).filter((name) => name.includes("-recovered.")))(
+  "the release of %s",
+  (name) => {
+    /** Starts a member at new addresses. @param prepare Fills its data directory. */
+    async function started(prepare: (plan: MemberPlan) => Promise<unknown>): Promise<MemberCluster> {
+      const members = await MemberCluster.plan({ members: 1 });
+      await prepare(members.planOf("m1"));
+      members.start("m1");
+      return members;
+    }
+
+    async function observed(members: MemberCluster, expected: Observation): Promise<Observation> {
+      const { address } = members.planOf("m1");
+      await untilWritable(address, 60_000);
+      const client = new EtcdClient({ address });
+      return await observe(client, address, expected).finally(() => client.close());
+    }
+
+    it("has left a recovered member that keeps its data, its lineage, its backups and the number of its voters", async () => {
+      await using archive = await unpacked(name);
+      const expected = observationIn(archive);
+      const original = join(archive.path, "data");
+      await using members = await started(({ dataDir }) => cp(original, dataDir, { recursive: true }));
+      expect(await observed(members, expected)).toEqual(expected);
+
+      const { dataDir } = members.planOf("m1");
+      const { lineage } = readMemberRecord(dataDir);
+      expect(lineage).toMatchObject({ ancestors: [{ isInPlace: true }] });
+      expect(lineage).toEqual(readMemberRecord(original).lineage);
+      expect(readExpectedVoters(dataDir, lineage?.clusterId)).toBe(3);
+      expect(readSources(dataDir).backups).toMatchObject([
+        { target: "backups", revision: expected.revision },
+      ]);
+    }, 90_000);
+
+    it("has left a continuous backup that this build restores", async () => {
+      await using archive = await unpacked(name);
+      const expected = observationIn(archive);
+      await using members = await started(({ dataDir, peerUrl }) =>
+        succeed(nodeExecutable, [
+          ...[serviceMain("quorate"), "restore", "--from", join(archive.path, "backups")],
+          ...["--data-dir", dataDir, "--name", "m1", "--initial-cluster", `m1=${peerUrl}`],
+          ...["--initial-advertise-peer-urls", peerUrl],
+        ]),
+      );
+      expect({ ...(await observed(members, expected)), members: expected.members }).toEqual(expected);
+    }, 90_000);
   },
 );

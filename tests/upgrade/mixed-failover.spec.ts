@@ -4,8 +4,10 @@ import { SecuredMembers } from "../harness/secured-members";
 import { succeed, twoSites, untilLeaderMissed, untilSwitchable } from "../harness/two-sites";
 import { ReleasedBuild, start } from "./released-build";
 
-describe.each(["c79b34b00037cfad152a514c3abce7eb18466e60", lastCommit])("a cluster of %s", (commit) => {
-  const release = new ReleasedBuild(commit);
+describe("a cluster of the last release", () => {
+  const release = new ReleasedBuild(lastCommit);
+  const programOf = (build?: string): string =>
+    build === "this build" ? serviceMain("quorate") : release.program;
 
   for (const [sourceBuild, followerBuild] of [
     ["that release", "this build"],
@@ -14,8 +16,6 @@ describe.each(["c79b34b00037cfad152a514c3abce7eb18466e60", lastCommit])("a clust
     release.scenario(
       `fails over to a standby of ${sourceBuild}, and one of ${followerBuild} follows`,
       async () => {
-        const programOf = (build?: string): string =>
-          build === "this build" ? serviceMain("quorate") : release.program;
         await using cluster = await SecuredMembers.plan({ members: 1, spare: 2, program: release.program });
         const { operator } = cluster;
         await twoSites(cluster, ["m2", "m3"]);
@@ -30,6 +30,27 @@ describe.each(["c79b34b00037cfad152a514c3abce7eb18466e60", lastCommit])("a clust
         await operator.untilWhole(["m2", "m3"], ["m1"]);
         start(cluster, "m1", programOf(followerBuild));
         await untilSwitchable(operator, "m2", "west", ["m1"]);
+      },
+    );
+
+  for (const [survivorBuild, formerBuild] of [
+    ["that release", "this build"],
+    ["this build", "that release"],
+  ])
+    release.scenario(
+      `is recovered on a member of ${survivorBuild}, and members of ${formerBuild} join it`,
+      async () => {
+        await using cluster = await SecuredMembers.plan({ members: 3 });
+        const { members, operator, names } = cluster;
+        for (const name of names)
+          members.install(name, programOf(name === "m1" ? survivorBuild : formerBuild));
+        await cluster.found();
+        await cluster.kill("m2", "m3");
+        await operator.until("m1 to lose its leader", async () => !(await operator.isReady("m1")));
+        expect(await cluster.recover("m1", programOf(survivorBuild))).toMatchObject({ exitCode: 0 });
+        await operator.write("m1");
+        for (const name of ["m2", "m3"]) members.start(name);
+        await operator.untilWhole(names);
       },
     );
 });

@@ -1,14 +1,13 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { CLUSTER_VERSION_USUAL } from "@quorate/state-machine";
+import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import { EtcdClient, etcdMethods } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
 import { settledMemberStates } from "../harness/member-states";
 import { QuorateCluster } from "../harness/quorate-cluster";
 import type { TemporaryFolder } from "../harness/temporary-folder";
-import { RELEASES } from "../released/releases";
-import { packed, unpacked } from "./archives";
+import { RELEASES, packed, unpacked } from "./archives";
 import { errorOfPast, observe, type Observation } from "./data-scene";
 
 export function expectedOf(folder: TemporaryFolder): Observation {
@@ -34,7 +33,7 @@ async function checkLargeValues(client: EtcdClient, before: number): Promise<voi
 export const SCENES = readdirSync(packed).filter((name) => /-\d\.tar/.test(name));
 
 export function isOfRelease(archive: string): boolean {
-  return RELEASES.some((commit) => archive.startsWith(commit.slice(0, 7)));
+  return RELEASES.some((commit) => archive.startsWith(commit));
 }
 
 /** Declares the tests that open one of `SCENES` with this build. */
@@ -65,7 +64,7 @@ export function declareOpening(name: string): void {
 
   it("can be changed, with the same result on every member, after the cluster version was raised", async () => {
     await eventually("the cluster version to be raised", { withinMs: 20_000 }, async () =>
-      (await client.status()).storageVersion.endsWith(`+quorate.${CLUSTER_VERSION_USUAL}`),
+      (await client.status()).storageVersion.endsWith(`+quorate.${CLUSTER_VERSION_MAX}`),
     );
     const { header } = await client.put({ key: Buffer.from("scene/2"), value: Buffer.from("after") });
     expect(Number(header?.revision)).toBeGreaterThan(expected.revision);

@@ -1,5 +1,6 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
+import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 
 import { DirectoryStore } from "../../libs/witness/src/directory-store";
 import { EtcdClient } from "../harness/etcd-client";
@@ -18,15 +19,13 @@ const TEST_MS = 240_000;
 const archivesOf = (scene: string): string[] =>
   readdirSync(packed).filter((name) => name.includes(`-${scene}.`));
 
-async function expectAnswers(
-  cluster: QuorateCluster,
-  expected: Observation,
-  clusterVersion: number,
-): Promise<void> {
+async function expectAnswers(cluster: QuorateCluster, expected: Observation): Promise<void> {
   using cleanUp = new DisposableStack();
   const client = cleanUp.adopt(new EtcdClient({ address: cluster.address() }), (one) => one.close());
   expect(await observe(client, cluster.address(), expected)).toEqual(expected);
-  expect((await client.status()).storageVersion).toBe(`3.6.0+quorate.${clusterVersion}`);
+  await eventually("the cluster version to be raised", WAIT, async () =>
+    (await client.status()).storageVersion.endsWith(`+quorate.${CLUSTER_VERSION_MAX}`),
+  );
 }
 
 // The address of the witness leads through /proc.
@@ -49,7 +48,7 @@ async function expectAnswers(
       );
       await cluster.tell("kill", "n1");
       await cluster.untilWritable(WAIT.withinMs);
-      await expectAnswers(cluster, expectedOf(folder), 11);
+      await expectAnswers(cluster, expectedOf(folder));
     },
     TEST_MS,
   );
@@ -66,7 +65,7 @@ describe("data of a release with a standby", () => {
         keepData: true,
         environment: AS_STANDBY,
       });
-      await expectAnswers(cluster, expectedOf(folder), 10);
+      await expectAnswers(cluster, expectedOf(folder));
 
       await using voter = new OtherBuild(repositoryRoot, cluster, ownSite);
       await switchTo(cluster, "n1", voter);

@@ -31,7 +31,6 @@ export async function letOneServeAlone(
   directory: string,
 ): Promise<void> {
   mkdirSync(join(directory, WITNESS));
-  await cluster.untilVersionIsRaised();
   await ask(cluster, ["witness", "set", `file:///proc/self/cwd/${WITNESS}`], build);
   await cluster.tell("kill", "n2");
   await cluster.untilWritable(WAIT.withinMs);

@@ -5,14 +5,15 @@ import { crc32c } from "@quorate/base";
 import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import { CLUSTER_VERSION_MAX, STATE_COLUMNS } from "@quorate/state-machine";
-import { ANCHOR_FORMAT, LOG_FORMAT } from "@quorate/storage";
-import { RocksKeyValueStore, RocksLogStorage } from "@quorate/storage-rocksdb";
+import { LOG_COLUMNS, ANCHOR_FORMAT, LOG_FORMAT } from "@quorate/storage";
+import { RocksKeyValueStore } from "@quorate/storage-rocksdb";
 import { encodePeerEnvelope, Subjects } from "@quorate/wire";
 import { run, type Finished } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
 import { QuorateCluster } from "../harness/quorate-cluster";
 import { unpacked } from "./archives";
 import { declareOpening, isOfRelease, SCENES } from "./open-data";
+import { identityOf, identityRow, META_KEYS } from "../../libs/storage/src/log-rows";
 
 const unsupportedVersion = 78;
 const NEWER_VERSION = CLUSTER_VERSION_MAX + 1;
@@ -54,10 +55,16 @@ describe("a member with data of a newer build", () => {
       }),
     ),
   );
-  const openWithLaterLogFormat = async (member: string): Promise<void> => {
-    const log = await RocksLogStorage.open({ directory: join(member, "raft"), formatMax: LOG_FORMAT + 1 });
-    log.raiseFormat();
-    await log[Symbol.asyncDispose]();
+  const raiseLogFormat = async (member: string): Promise<void> => {
+    await using store = await RocksKeyValueStore.open({
+      directory: join(member, "raft"),
+      columns: LOG_COLUMNS,
+    });
+    const key = META_KEYS.identity;
+    const { identity } = identityOf(key, store.get("meta", key)!)!;
+    const batch = store.batch();
+    batch.put("meta", key, identityRow(key, identity, LOG_FORMAT + 1));
+    batch.write({ sync: true });
   };
   const raiseAnchorFormat = async (member: string): Promise<void> => {
     const [path, slotBytes] = [join(member, "anchor"), 4096];
@@ -78,7 +85,7 @@ describe("a member with data of a newer build", () => {
       raiseClusterVersion,
       new RegExp(`The cluster is at version ${NEWER_VERSION}, and this build applies`),
     ],
-    ["log format", openWithLaterLogFormat, /Cannot open the log in .* it has format 3.*Nothing was changed/],
+    ["log format", raiseLogFormat, /Cannot open the log in .* it has format 3.*Nothing was changed/],
     ["anchor format", raiseAnchorFormat, /Cannot read the anchor in .* it has format 2.*Nothing was changed/],
   ])(
     "refuses a newer %s with exit code 78 and starts with the earlier data",
@@ -109,7 +116,6 @@ describe("a member with data of a newer build", () => {
       to: self as MemberId,
       incarnation: 1,
       bootNonce: 1,
-      group: 0,
       messages: [],
       clusterVersion: NEWER_VERSION,
     });

@@ -1,18 +1,19 @@
-// Goal: two members with a witness keep their fault tolerance while only one of them writes progress notes. Method: real processes of both
-// builds, with TLS and users, under writes.
+// Goal: two members with a witness keep their fault tolerance during an upgrade. Method: real processes of both builds, with
+// TLS and users, under writes.
 import { join } from "node:path";
 
 import { WriteLoad } from "../e2e/write-load";
 import { serviceMain } from "../harness/repository";
 import { SecuredMembers } from "../harness/secured-members";
 import { temporaryFolder } from "../harness/temporary-folder";
-import { BOTH, notesOf, untilNoted, untilOneObject, untilProtected } from "../harness/witnessed-pair";
+import { BOTH, untilNoted, untilOneObject, untilProtected } from "../harness/witnessed-pair";
 import { ReleasedBuild, start } from "./released-build";
+import { lastCommit } from "../harness/earlier-build";
 
 const WITHIN_MS = 90_000;
 
-describe("two members of c79b34b0 with a witness", () => {
-  const release = new ReleasedBuild("c79b34b00037cfad152a514c3abce7eb18466e60");
+describe("two members of the last release with a witness", () => {
+  const release = new ReleasedBuild(lastCommit);
 
   release.scenario("are upgraded one at a time, and survive the loss of either in between", async () => {
     await using store = await temporaryFolder("witness");
@@ -50,7 +51,6 @@ describe("two members of c79b34b0 with a witness", () => {
 
     await cluster.found();
     await untilProtected(cluster);
-    expect(notesOf(await object())).toEqual([]);
 
     await upgrade("m1");
     // The survivor renews the object, so each build does that twice.
@@ -59,7 +59,7 @@ describe("two members of c79b34b0 with a witness", () => {
         await operator.lead(leader);
         await interrupt(lost, () => members.kill(lost));
       }
-    await operator.until("the note of the upgraded member", async () => notesOf(await object()).length === 1);
+    await untilNoted(cluster, store.path);
 
     await upgrade("m2");
     await untilNoted(cluster, store.path);

@@ -6,7 +6,8 @@ import { ownDirectoryIn } from "./member-directory";
 import { readMemberRecord, writeMemberRecord } from "./member-record";
 import { LOG_DIRECTORY } from "./node/anchor-of";
 import { isQuarantining, quarantinedIn } from "./node/quarantine";
-import { readRecord, RECORD_FILE, writeRecord } from "./record/record-file";
+import { readRecord, writeRecord } from "./record/record-file";
+import { RECORD_FILE } from "./record-schema";
 
 /** A `--data-dir` of either kind: that of a separate raft-node, or that of `quorate member`, which has the raft-node's inside it. */
 export interface DataPlace {

@@ -51,19 +51,18 @@ export {
   markRestored,
   RestoreTargetError,
 } from "./node/target-directory";
-export { ADMISSION_FORMAT, FOUNDING_FILE, FOUNDING_FORMAT } from "./record/earlier-builds";
+export { FLAT_RETIREMENT, retirementOf } from "./migrations/flat-record";
+export { FOUNDING_FILE } from "./migrations/old-record-files";
 export { MEMBER_FILE, readMember, writeMember } from "./record/member-file";
 export {
   changeRecord,
   directoryIdOf,
   hasBegun,
+  migrateRecord,
   readRecord,
-  RECORD_FILE,
-  RECORD_FORMAT,
   writeRecord,
 } from "./record/record-file";
-export { decodeRecord, encodeRecord, type StoredRecord } from "./record/record-codec";
-export { AGREEMENT, RECORD } from "./record/record-schema";
+export { AGREEMENT, LINEAGE, RECORD_FILE, RECORD_FORMAT } from "./record-schema";
 export { readRecoveryFile, RECOVERY_FORMAT } from "./record/recovery-file";
 export { isPlacingData, placeStagedData, STAGED_DATA } from "./node/first-data";
 export * from "./record/order-file";

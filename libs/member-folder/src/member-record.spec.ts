@@ -16,7 +16,7 @@ describe("the record of a recovered member", () => {
   beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), "recovery-file-"))));
   afterEach(() => rmSync(folder, { recursive: true }));
 
-  it("holds the forks, and repeats the ids for earlier builds", async () => {
+  it("holds the forks, and repeats the ids where they outlast a quarantine", async () => {
     const lineage = {
       clusterId: 2n,
       ancestors: [{ clusterId: 0xa1n, fork: { term: 2, index: 9, revision: 4 } }],
@@ -31,7 +31,7 @@ describe("the record of a recovered member", () => {
     expect(readMemberRecord(join(folder, "new")).addresses.rejoin).toEqual(["http://m1:2380"]);
   });
 
-  it("is read from the files of an earlier build", async () => {
+  it("is read from the files that have outlasted a quarantine", async () => {
     const clusterId = drawClusterId(true);
     await writeMember(folder, identityIn(clusterId));
     writeFileSync(path(), '{"format":1,"formerIds":["a1"]}');

@@ -4,20 +4,22 @@ import { join } from "node:path";
 import type { MemberRecord } from "@quorate/lifecycle";
 import { jsonWithIds } from "@quorate/storage";
 import { ownDirectoryIn } from "./member-directory";
-import { anchorOf } from "./node/anchor-of";
-import { exportRecoveredFile, withMemberFiles } from "./record/earlier-builds";
 import { readMember, writeMember } from "./record/member-file";
-import { decodeRecord, encodeRecord } from "./record/record-codec";
-import { readStoredRecord, writeRecord } from "./record/record-file";
+import { readRecord, writeRecord } from "./record/record-file";
+import { withRecoveredFile, writeRecoveredFile } from "./record/recovered-file";
 
-/** Returns the record of a `quorate member`. @param folder `--data-dir`. @throws {StoredMemberError} A file is damaged. */
+/**
+ * Returns the record of a `quorate member`. `member.json` and `recovered.json` have the parts that outlast a quarantine.
+ *
+ * @param folder `--data-dir`. After a takeover, the member's own directory is inside it.
+ * @throws {StoredMemberError} A file is damaged.
+ */
 export function readMemberRecord(folder: string): MemberRecord {
   const dataDir = ownDirectoryIn(folder);
-  const nodeDir = join(dataDir, "member");
-  return decodeRecord(
-    withMemberFiles(folder, dataDir, readStoredRecord(nodeDir)),
-    () => anchorOf(nodeDir)?.clusterId,
-  );
+  const record = readRecord(join(dataDir, "member"));
+  const identity =
+    readMember(dataDir) ?? (record.membership.state === "active" ? record.identity : undefined);
+  return withRecoveredFile(folder, { ...record, identity });
 }
 
 /** Writes the files whose contents change. */
@@ -26,7 +28,7 @@ export async function writeMemberRecord(folder: string, record: MemberRecord): P
   const { identity } = record;
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
   // This file comes first, because a member that gives way must know where to go.
-  exportRecoveredFile(folder, encodeRecord(record));
+  writeRecoveredFile(folder, record);
   writeRecord(join(dataDir, "member"), record);
   if (identity !== undefined && jsonWithIds(identity) !== jsonWithIds(readMember(dataDir) ?? {}))
     await writeMember(dataDir, identity);

@@ -1,7 +1,10 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { NO_RECORD, NONE, type MemberRecord } from "@quorate/lifecycle";
+import { NO_RECORD, type MemberRecord } from "@quorate/lifecycle";
+import type { LogIndex, MemberId, Term } from "@quorate/raft";
+import { SlottedAnchor } from "@quorate/storage";
+import { AnchorFile } from "./node/anchor-file";
 import { directoryIdOf, readRecord, writeRecord } from "./record/record-file";
 import { readNodeFolder } from "./node-folder";
 
@@ -28,8 +31,8 @@ describe("a raft-node's directory", () => {
     ["nothing", undefined, [], "empty"],
     ["a first file that a kill has cut", undefined, ["lifecycle.json.new"], "empty"],
     ["a letter", undefined, ["letter.txt"], "other-files"],
-    ["a log of the oldest builds", undefined, ["raft/CURRENT"], "member"],
-    ["a state of the oldest builds", undefined, ["state/CURRENT"], "log-lost"],
+    ["a log without a record", undefined, ["raft/CURRENT"], "member"],
+    ["a state without a record", undefined, ["state/CURRENT"], "log-lost"],
     ["half a restore", undefined, ["restoring", "raft/CURRENT"], "half-restored"],
     ["only a record", UNUSED, [], "empty"],
     ["the first files of a log", UNUSED, ["raft/MANIFEST-000001"], "unused-log"],
@@ -48,29 +51,25 @@ describe("a raft-node's directory", () => {
 });
 
 describe("a member's record", () => {
-  it.each(["none", "founding.json", "admission.json"])("is whole if the damaged file is %s", (name) => {
+  it("comes back from its file", () => {
     writeRecord(dataDir, BEGUN);
-    put(name, "{");
     expect(readRecord(dataDir)).toEqual(BEGUN);
   });
 
-  it("is repeated in the files of earlier builds, which are enough to start", () => {
-    writeRecord(dataDir, BEGUN);
-    expect(JSON.parse(readFileSync(join(dataDir, "founding.json"), "utf8"))).toEqual({
-      ...{ format: 1, directoryId: "d1", hasBegun: true, clusterId: "c1", directories: { a1: "d1" } },
+  it.each(["{", '{"format":2}'])("keeps the id of its data if the file is corrupt: %s", (text) => {
+    put("raft/CURRENT");
+    put("lifecycle.json", text);
+    const last = { term: 2 as Term, index: 10 as LogIndex };
+    using anchor = SlottedAnchor.open(new AnchorFile(join(dataDir, "anchor")));
+    anchor.write({
+      ...{ clusterId: 0xc1n, memberId: 0xa1n as MemberId, incarnation: 1 },
+      ...{ term: last.term, vote: undefined, last, chain: 1 },
     });
-    rmSync(join(dataDir, "lifecycle.json"));
-    expect(readRecord(dataDir)).toEqual({ ...BEGUN, lineage: undefined, retirement: NONE });
-  });
-
-  it("follows an earlier build that has begun with the directory", () => {
-    writeRecord(dataDir, UNUSED);
-    put("founding.json", '{"format":1,"directoryId":"d1","hasBegun":true}');
-    expect(readRecord(dataDir).membership.state).toBe("active");
+    expect(readRecord(dataDir).membership).toEqual(BEGUN.membership);
   });
 
   it("is refused if a newer build has written it", () => {
-    put("lifecycle.json", '{"format":2}');
-    expect(() => readRecord(dataDir)).toThrow("has format 2, and this build reads 1");
+    put("lifecycle.json", '{"format":3}');
+    expect(() => readRecord(dataDir)).toThrow("has format 3, and this build reads 2");
   });
 });

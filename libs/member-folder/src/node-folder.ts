@@ -8,9 +8,10 @@ import { ANCHOR_FILE, anchorOf, LOG_DIRECTORY } from "./node/anchor-of";
 import { explainFence, fenceOf } from "./node/fence-mark";
 import { isPlacingData } from "./node/first-data";
 import { hasInPlaceOrder } from "./record/order-file";
-import { readRecord, RECORD_FILE } from "./record/record-file";
+import { readRecord } from "./record/record-file";
 import { isHalfRestored } from "./node/target-directory";
 import { isQuarantining, quarantinedIn } from "./node/quarantine";
+import { RECORD_FILE } from "./record-schema";
 
 /** Returns what a raft-node's directory holds. @throws {StorageFormatError} A newer build wrote its record. */
 export function readNodeFolder(path: string): Folder {
@@ -42,7 +43,7 @@ function contentsOf(path: string, { membership, directoryId }: MemberRecord): Fo
   // A member creates its log before its state. A takeover creates the log last, when the state is whole.
   if (has("state") && !has(LOG_DIRECTORY, "CURRENT")) return "half-taken-over";
   if (!has(LOG_DIRECTORY)) return "empty";
-  // A build that knows no record may have used the log since.
+  // A log with a term may have voted, whatever the record says.
   return (anchorOf(path)?.term ?? 0) > 0 ? "member" : "unused-log";
 }
 

@@ -55,13 +55,7 @@ export {
   type TxnLimits,
 } from "./model/validation";
 export { ValueCache } from "./caches/value-cache";
-export {
-  ALL_VALUES_INLINE,
-  LARGE_VALUES_IN_EVENTS,
-  LARGE_VALUES_IN_HISTORY,
-  UPDATES_IN_EVENTS,
-  type ValueLayout,
-} from "./rows/value-layout";
+export { VALUE_LAYOUT, type ValueLayout } from "./rows/value-layout";
 export { versionAt } from "./ranges/versions";
 export { VersionRows, type VersionRow } from "./rows/version-rows";
 export * from "./model/view";

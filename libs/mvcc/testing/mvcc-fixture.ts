@@ -2,7 +2,7 @@ import { textOf } from "@quorate/base";
 import { MemoryKeyValueStore } from "@quorate/storage";
 import { EventRecorder } from "../src/history/event-recorder";
 import type { Event, KeyValue, Revision } from "../src/model/types";
-import { ALL_VALUES_INLINE } from "../src/rows/value-layout";
+import { VALUE_LAYOUT } from "../src/rows/value-layout";
 import type { MvccColumn, ReadView, RowIterator, ScanOptions } from "../src/model/view";
 import { WriteSession } from "../src/sessions/write-session";
 
@@ -28,7 +28,7 @@ export class MvccFixture {
   revision = 1 as Revision;
   compactRevision = -1 as Revision;
   /** Where the next values are stored. */
-  layout = ALL_VALUES_INLINE;
+  layout = VALUE_LAYOUT;
 
   constructor(rowBytesMax = 1 << 20) {
     this.#recorder = new EventRecorder({ rowBytesMax });

@@ -1,7 +1,8 @@
-import { isEndRowKey, modOfHistoryKey } from "../src/rows/history-row";
+import { modOfHistoryKey } from "../src/rows/history-row";
 import { versionInHistory, versionInLatest } from "../src/rows/stored-version";
 import { UnreadValue } from "../src/model/unread-value";
 import type { StoredVersion } from "../src/model/types";
+import { isEndRowKey } from "../src/migrations/separate-values";
 
 export { holdsValue } from "../src/rows/event-row";
 

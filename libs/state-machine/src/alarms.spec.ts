@@ -1,5 +1,4 @@
 import type { MemberId } from "@quorate/raft";
-import { SINCE } from "./cluster-version";
 import type { RequestOp, TxnRequest } from "@quorate/mvcc";
 import {
   deleteRequest,
@@ -57,7 +56,7 @@ const CHECKPOINT: Command = {
 };
 
 /** A cluster of three voters, and a learner. */
-function founded(clusterVersion: number = SINCE.corruptByMember): StateFixture {
+function founded(clusterVersion: number = 2): StateFixture {
   const state = new StateFixture();
   const member = (id: bigint) => ({
     id: id as MemberId,
@@ -113,7 +112,7 @@ describe("alarms", () => {
     ["with a witness", { object: "store#object" }, true],
     ["without one", {}, false],
   ])("CORRUPT for one of two voters %s: is the other one enough?", (_what, object, isServed) => {
-    const state = founded(SINCE.witness);
+    const state = founded(12);
     for (const change of [
       { kind: "remove", id: 3n as MemberId },
       { kind: "witness", address: "store", ...object },
@@ -125,7 +124,7 @@ describe("alarms", () => {
   });
 
   it("CORRUPT refuses all changes under earlier cluster versions", () => {
-    const state = founded(SINCE.corruptByMember - 1);
+    const state = founded(1);
     applied(state, alarm("activate", "corrupt", 1n));
     expect(applied(state, put as Command)).toEqual([{ ok: false, error: { code: "corrupt-cluster" } }]);
   });

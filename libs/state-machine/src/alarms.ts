@@ -1,10 +1,10 @@
 import { afterPrefix, EMPTY_BYTES, invariant, utf8 } from "@quorate/base";
 import { mayPut } from "@quorate/mvcc";
 import { couldBeQuorum } from "@quorate/quorum";
-import { SINCE } from "./cluster-version";
 import type { Membership } from "./membership/membership";
 import type { Alarm, AlarmError, AlarmRequest, AlarmsResponse, AlarmType, Command } from "./types";
 import type { StateBatch, StateView } from "./columns";
+import { rulesAt } from "./migrations/old-rules";
 
 /*
  * The rows of alarms in `meta`, one per active alarm, with an empty value:
@@ -75,7 +75,7 @@ export class Alarms {
 
   #isCorrupt(membership: Membership): boolean {
     const corrupt = this.ofType("corrupt");
-    if (membership.clusterVersion < SINCE.corruptByMember) return corrupt.length > 0;
+    if (!rulesAt(membership.clusterVersion).toleratesCorruptMinority) return corrupt.length > 0;
     return !isMajoritySound(corrupt, membership);
   }
 

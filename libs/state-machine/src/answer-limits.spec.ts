@@ -1,6 +1,5 @@
 import type { MemberId } from "@quorate/raft";
 import { deleteRequest, putRequest, rangeRequest, txnRequest } from "../../mvcc/testing/requests";
-import { SINCE } from "./cluster-version";
 import { StateFixture } from "../testing/state-fixture";
 import type { Command, CommandOutcome } from "./types";
 
@@ -42,7 +41,7 @@ const TOO_LARGE = { ok: false, error: { code: "answer-too-large" } };
 
 describe("a write whose answer is too large", () => {
   it("is refused and changes nothing", () => {
-    const state = prepared(SINCE.answerLimit);
+    const state = prepared(3);
     const { revision } = state.machine.position;
     expect(applied(state, returning, mixed)).toEqual([TOO_LARGE, TOO_LARGE]);
     expect(state.machine.position.revision).toBe(revision);
@@ -50,13 +49,13 @@ describe("a write whose answer is too large", () => {
   });
 
   it("is refused if keys of the same batch make it too large", () => {
-    const state = prepared(SINCE.answerLimit);
+    const state = prepared(3);
     applied(state, silent);
     expect(applied(state, put("a"), put("b"), put("c"), returning).at(-1)).toEqual(TOO_LARGE);
   });
 
-  it("is done under an earlier cluster version, as earlier builds do it", () => {
-    const state = prepared(SINCE.answerLimit - 1);
+  it("is done under cluster version 2", () => {
+    const state = prepared(2);
     expect(applied(state, mixed, returning).map(({ ok }) => ok)).toEqual([true, true]);
   });
 });

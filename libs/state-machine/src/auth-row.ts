@@ -72,11 +72,6 @@ export function withoutTokenKey(column: StateColumn, key: Uint8Array, value: Uin
   return encodeAuth({ ...authIn(value), tokenKey: "" });
 }
 
-/** False if there have never been users or roles. */
-export function hasAuth(view: StateView): boolean {
-  return view.get("meta", AUTH) !== undefined;
-}
-
 function loadAuth(view: StateView): AuthState {
   const row = view.get("meta", AUTH);
   return row === undefined ? NO_AUTH : authIn(row);

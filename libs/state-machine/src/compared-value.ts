@@ -20,6 +20,5 @@ export function comparedValue(
     const lease = leaseInRow(key, value);
     return lease && encodeRecord({ ...lease, remainingSeconds: 0 });
   }
-  // Backups of earlier builds hold the key.
   return withoutTokenKey(column, key, value);
 }

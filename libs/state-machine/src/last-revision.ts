@@ -1,6 +1,6 @@
 import type { Revision } from "@quorate/mvcc";
-import { SINCE } from "./cluster-version";
 import type { Command, LastRevisionError } from "./types";
+import { rulesAt } from "./migrations/old-rules";
 
 /** JavaScript numbers are exact only up to this revision. */
 export const LAST_REVISION = Number.MAX_SAFE_INTEGER as Revision;
@@ -22,6 +22,8 @@ export function lastRevisionRefusal(
   at: { readonly revision: Revision; readonly clusterVersion: number },
 ): LastRevisionError | undefined {
   const isRefused =
-    at.revision >= LAST_REVISION && at.clusterVersion >= SINCE.lastRevision && TAKES_REVISION.has(kind);
+    at.revision >= LAST_REVISION &&
+    rulesAt(at.clusterVersion).stopsAtLastRevision &&
+    TAKES_REVISION.has(kind);
   return isRefused ? { code: "no-revision-left" } : undefined;
 }

@@ -67,8 +67,8 @@ describe("the membership in applied state", () => {
     clusterVersionMax: 2,
   });
 
-  it("has the same effects under the first cluster version as in the oldest builds", () => {
-    // The oldest builds computed this number for the same entries.
+  it("has the same effects under the first cluster version as it always had", () => {
+    // Commit c5cd317 computed this number for the same entries.
     const state = new StateFixture();
     for (const command of [found, add, publish]) state.apply([state.entry(command)]);
     expect(state.machine.position.effectHash).toBe(FIRST_VERSION_HASH);

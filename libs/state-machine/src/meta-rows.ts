@@ -1,7 +1,6 @@
 import {
   copyOf,
   invariant,
-  maxOf,
   readUint32,
   readUint64,
   ScratchMemory,
@@ -9,24 +8,15 @@ import {
   writeUint32,
   writeUint64,
 } from "@quorate/base";
-import {
-  ALL_VALUES_INLINE,
-  LARGE_VALUES_IN_EVENTS,
-  LARGE_VALUES_IN_HISTORY,
-  NO_COMPACTION,
-  type CompactionProgress,
-  type Revision,
-  UPDATES_IN_EVENTS,
-  type ValueLayout,
-} from "@quorate/mvcc";
-import { assertKnownFormat, CLUSTER_VERSION_FIRST, SINCE } from "./cluster-version";
+import { NO_COMPACTION, type CompactionProgress, type Revision } from "@quorate/mvcc";
+import { assertKnownFormat } from "./cluster-version";
 import type { AppliedPosition } from "./types";
 import type { StateBatch, StateView } from "./columns";
 
 /*
  * The rows of `meta`. Numbers are big endian; revisions that may be -1 are stored plus one.
  *
- *   format      the format of all rows of the store (8); missing in the oldest stores: 1
+ *   format      the format of all rows of the store (8)
  *   applied     index, term, revision, compact revision + 1 (8 bytes each), effect hash (4)
  *   size        bytes of all rows of data (8)
  *   alarm...    an active alarm: see alarms.ts
@@ -37,39 +27,8 @@ import type { StateBatch, StateView } from "./columns";
  *   undo...     only while an entry is written in steps: see undo-log.ts
  */
 
-/** A format of the state, and the cluster version from which on members write it. */
-export type StateFormats = ReadonlyMap<number, number>;
-
-/**
- * A new format gets a line here, and its rows may be written only from that cluster version on. The state machine then marks a store
- * in the batch that holds the first of these rows, and older builds refuse it.
- */
-export const STATE_FORMATS: StateFormats = new Map([
-  [1, CLUSTER_VERSION_FIRST],
-  [2, SINCE.separateValues],
-  [3, SINCE.valuesInEvents],
-  [4, SINCE.updatesInEvents],
-]);
-
-/**
- * Where a store of this format keeps the values that are written from now on.
- *
- * @param inlineBytesMax For tests, because their values are small. From format 4 on, first versions may be twice as long.
- */
-export function valueLayoutOf(format: number, inlineBytesMax?: number): ValueLayout {
-  if (format === 1) return ALL_VALUES_INLINE;
-  const layout =
-    format === 2 ? LARGE_VALUES_IN_HISTORY : format === 3 ? LARGE_VALUES_IN_EVENTS : UPDATES_IN_EVENTS;
-  if (inlineBytesMax === undefined) return layout;
-  return {
-    ...layout,
-    inlineBytesMax: format > 3 ? 2 * inlineBytesMax : inlineBytesMax,
-    updatedInlineBytesMax: inlineBytesMax,
-  };
-}
-
-/** The newest format that this build reads. */
-export const STATE_FORMAT = maxOf([...STATE_FORMATS.keys()]);
+/** The format that this build writes, and the newest that it reads. A store keeps the rows that it has in an older one. */
+export const STATE_FORMAT = 4;
 
 /** Stands in the row "format" while an entry is written in steps. So builds that can't undo the steps refuse the store. */
 export const UNFINISHED_FORMAT = 1001;
@@ -93,15 +52,8 @@ const FRESH: AppliedPosition = {
   effectHash: 0,
 };
 
-/** The format in which members write under a cluster version. Until that version rises, the previous build can read the store. */
-export function stateFormatAt(clusterVersion: number, formats = STATE_FORMATS): number {
-  let newest = 0;
-  for (const [format, since] of formats) if (clusterVersion >= since) newest = Math.max(newest, format);
-  return newest;
-}
-
 /**
- * @returns `undefined` if the store has no format row, which means format 1.
+ * @returns `undefined` if the store is empty.
  * @throws {UnsupportedVersionError} This build doesn't know the format.
  */
 export function loadFormat(view: Pick<StateView, "get">, formatMax = STATE_FORMAT): number | undefined {
@@ -146,10 +98,9 @@ export function storePosition(batch: StateBatch, position: AppliedPosition): voi
   batch.put("meta", APPLIED, row);
 }
 
-/** @returns `undefined` in stores of the oldest builds, which didn't keep the size. */
-export function loadStoredBytes(view: StateView): number | undefined {
+export function loadStoredBytes(view: StateView): number {
   const row = view.get("meta", SIZE);
-  if (row === undefined) return undefined;
+  if (row === undefined) return 0;
   invariant(row.length === SIZE_BYTES, "the size of the store has a fixed size", { length: row.length });
   return readUint64(row, 0);
 }

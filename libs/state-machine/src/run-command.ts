@@ -21,7 +21,6 @@ import type { Alarms } from "./alarms";
 import { ANSWER_LIMITS } from "./answer-limits";
 import type { Auth } from "./auth-row";
 import { isClientWrite } from "./client-write";
-import { SINCE } from "./cluster-version";
 import { refusalOfCommand, type CallerAccess } from "./command-access";
 import { revisionAfterFailover } from "./failover-revision";
 import { LAST_REVISION, lastRevisionRefusal } from "./last-revision";
@@ -31,6 +30,7 @@ import type { MembershipRequest } from "./membership/membership";
 import type { QuotaCommand } from "./quotas/quota";
 import { refusalOfPut, refusalOfTxn } from "./quotas/write-check";
 import type { Command, CommandCost, CommandOutcome, CommittedEntry, StateError } from "./types";
+import { rulesAt } from "./migrations/old-rules";
 
 /** The store on which a command runs, inside one revision of `session`. */
 export interface CommandStore extends LeaseStore {
@@ -162,13 +162,13 @@ function runDeleteRange(store: CommandStore, request: DeleteRangeRequest): Comma
 
 /** All members refuse a command whose answer exceeds these limits. */
 function answerLimitsOf({ session, membership, storedBytes }: CommandStore): AnswerLimits {
-  const hasLimit = membership.membership.clusterVersion >= SINCE.answerLimit;
+  const { limitsResponses } = rulesAt(membership.membership.clusterVersion);
   return {
     view: session.view,
     revision: session.revision,
     storedBytes: storedBytes(),
     keyValueBytesMax: ANSWER_LIMITS.keyValueBytesMax,
-    answerBytesMax: hasLimit ? ANSWER_LIMITS.answerBytesMax : Infinity,
+    answerBytesMax: limitsResponses ? ANSWER_LIMITS.answerBytesMax : Infinity,
   };
 }
 

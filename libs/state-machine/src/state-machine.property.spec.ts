@@ -94,19 +94,16 @@ class Replay implements Step {
 class Restart implements Step {
   check = (): boolean => true;
 
-  constructor(readonly isOld: boolean) {}
-
   run(model: NaiveState, real: StateFixture): void {
     const before = real.machine.position;
-    if (this.isOld) real.restartWithoutSize();
-    else real.restart();
+    real.restart();
     same("position after restart", real.machine.position, before);
     same("alarms after restart", real.machine.condition.alarms, model.alarms());
     checkStoredBytes(real);
   }
 
   toString(): string {
-    return this.isOld ? "restart without a size" : "restart";
+    return "restart";
   }
 }
 
@@ -166,7 +163,7 @@ const steps = [
     .constantFrom<ReadCommand>({ kind: "alarms", type: undefined }, { kind: "alarms", type: "corrupt" })
     .map((command) => new Read(command)),
   fc.constant(new ApplyBatch([ALL_CLEAR])),
-  fc.boolean().map((isOld) => new Restart(isOld)),
+  fc.constant(new Restart()),
   fc.constantFrom(2, 3, 4).map((format) => new Upgrade(format)),
   fc.integer({ min: 1, max: 6 }).map((budget) => new CompactStep(budget)),
 ];

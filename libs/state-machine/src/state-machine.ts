@@ -1,7 +1,8 @@
 import { authVersionOf, type AuthState } from "@quorate/auth";
-import { assertNever, invariant, maxOf } from "@quorate/base";
+import { assertNever, invariant } from "@quorate/base";
 import type { LeaseId, LeaseRecord } from "@quorate/lease";
 import {
+  VALUE_LAYOUT,
   AnswerRoom,
   checkHash,
   checkRange,
@@ -35,7 +36,6 @@ import {
   type TxnStore,
   unreadResponse,
   type CurrentStore,
-  UPDATES_IN_EVENTS,
   ValueCache,
   type ValueLayout,
   type PrefixSizes,
@@ -44,7 +44,7 @@ import {
 import { Alarms } from "./alarms";
 import { AppliedBatch } from "./applied-batch";
 import { Auth } from "./auth-row";
-import { CLUSTER_VERSION_MAX, SINCE } from "./cluster-version";
+import { CLUSTER_VERSION_MAX } from "./cluster-version";
 import { refusalOfRead } from "./command-access";
 import { chainEffects, extendChecksum, type Checksum } from "./effect-hash";
 import { LeaseJournal } from "./lease-journal";
@@ -54,26 +54,22 @@ import type { Membership } from "./membership/membership";
 import { loadMembership } from "./membership/membership-row";
 import { MembershipSession } from "./membership-session";
 import {
+  STATE_FORMAT,
   loadCompaction,
   loadFormat,
   loadPosition,
   loadStoredBytes,
-  STATE_FORMATS,
-  stateFormatAt,
   storeCompaction,
   storeFormat,
   storePosition,
   storeStoredBytes,
-  type StateFormats,
   UNFINISHED_FORMAT,
-  valueLayoutOf,
 } from "./meta-rows";
 import { pointKeysOf } from "./point-keys";
 import { quotaPage } from "./quotas/quota-page";
 import { Quotas } from "./quotas/quotas";
 import { runCommand, type CommandStore } from "./run-command";
 import { StoreHash } from "./store-hash";
-import { countStoredBytes } from "./stored-bytes";
 import type {
   AppliedPosition,
   ApplyOptions,
@@ -95,16 +91,14 @@ export interface StateMachineOptions {
   readonly cacheBytesMax?: number;
   /** Memory for the rows that ranges have read, and as much for large values that were read. Default 16 MiB. */
   readonly scannedBytesMax?: number;
-  /** Size of the store. By default it is read from the store, or counted. */
+  /** Size of the store. By default it is read from the store. */
   readonly storedBytes?: number;
   /** The highest cluster version to apply. Default: {@link CLUSTER_VERSION_MAX}. */
   readonly clusterVersionMax?: number;
-  /** For tests, because their values are small: longer ones are large, from state format 2 on. */
-  readonly inlineBytesMax?: number | undefined;
+  /** For tests, because their values are small. Default: {@link VALUE_LAYOUT}. */
+  readonly layout?: ValueLayout | undefined;
   /** For tests, because their prefixes are small: the keys that one command counts for a quota. Equal on all members. */
   readonly countedRows?: number;
-  /** For tests of other formats. Default: {@link STATE_FORMATS}. */
-  readonly formats?: StateFormats;
   /** Beyond this many deleted keys of a batch, deletions write their rows into it at once. Default: 1000. For tests. */
   readonly earlyWritesAfter?: number;
 }
@@ -155,8 +149,7 @@ export class StateMachine {
   #compaction: CompactionProgress;
   #membership: Membership;
   readonly #clusterVersionMax: number;
-  readonly #inlineBytesMax: number | undefined;
-  readonly #formats: StateFormats;
+  readonly #layout: ValueLayout;
   readonly #earlyWritesAfter: number;
   /** The format that the store is marked with; `undefined`: none yet. */
   #format: number | undefined;
@@ -168,9 +161,8 @@ export class StateMachine {
     this.#earlyWritesAfter = options.earlyWritesAfter ?? 1000;
     this.#clusterVersionMax = options.clusterVersionMax ?? CLUSTER_VERSION_MAX;
     this.#countedRows = options.countedRows;
-    this.#inlineBytesMax = options.inlineBytesMax;
-    this.#formats = options.formats ?? STATE_FORMATS;
-    this.#format = loadFormat(this.#view, maxOf([...this.#formats.keys()]));
+    this.#layout = options.layout ?? VALUE_LAYOUT;
+    this.#format = loadFormat(this.#view);
     this.#recorder = new EventRecorder({ rowBytesMax: options.eventRowBytesMax ?? EVENT_ROW_BYTES });
     this.#cache = new RowCache(options.cacheBytesMax ?? 32 << 20);
     this.#counted = new CountedView(this.#view, { sawKey: dependencies.sawKey });
@@ -182,8 +174,7 @@ export class StateMachine {
     this.#compaction = loadCompaction(this.#view);
     this.#alarms = new Alarms(this.#view);
     this.#auth = new Auth(this.#view);
-    // The oldest stores don't hold their size, so it is counted once.
-    this.#storedBytes = options.storedBytes ?? loadStoredBytes(this.#view) ?? countStoredBytes(this.#view);
+    this.#storedBytes = options.storedBytes ?? loadStoredBytes(this.#view);
     this.#membership = loadMembership(this.#view, this.#clusterVersionMax);
   }
 
@@ -276,6 +267,7 @@ export class StateMachine {
       early: { batch: undoLog, afterKeys: this.#earlyWritesAfter },
       steps: steps && { bytesMax: steps.bytesMax, write: writeStep },
     });
+    session.layout = this.#layout;
     const quotas = this.#quotas;
     if (quotas.prefixes.size > 0) session.sizes = quotas;
     const membership = new MembershipSession(this.#membership, this.#clusterVersionMax);
@@ -310,7 +302,6 @@ export class StateMachine {
       const leasesFrom = leases.changes.length;
       const alarmsFrom = this.#alarms.changeCount;
       const { state: authBefore } = this.#auth;
-      session.layout = this.#valueLayout(membership.membership);
       store.entry = entry;
       store.room = answered?.has(entry.index) === false ? undefined : room;
       const entryOutcomes = entry.commands.map((command) => runCommand(store, command));
@@ -346,7 +337,7 @@ export class StateMachine {
     this.#leaseJournal.add(leases.changes, position.index);
     this.#membership = membership.membership;
     this.#markFormat(batch);
-    if (session.hasSteps) storeFormat(batch, this.#format!);
+    if (session.hasSteps) storeFormat(batch, STATE_FORMAT);
     const { reported } = membership;
     return new AppliedBatch(
       { outcomes, costs: store.costs, leases: leases.changes, effectHashes, membership: reported },
@@ -409,8 +400,7 @@ export class StateMachine {
         };
       }
       case "auth": {
-        const quotaDigest =
-          this.#membership.clusterVersion < SINCE.quotas ? undefined : this.#quotas.liveDigest;
+        const quotaDigest = this.#quotas.liveDigest;
         const response = { revision: this.#position.revision, state: this.#auth.state, quotaDigest };
         return { ok: true, kind: "auth", response };
       }
@@ -492,7 +482,7 @@ export class StateMachine {
     if (this.#compaction.done >= compactRevision) return false;
     const step = compactEvents(this.#view, batch, this.#compaction, compactRevision, {
       budget,
-      inlineBytesMax: this.#inlineBytesMax ?? UPDATES_IN_EVENTS.updatedInlineBytesMax,
+      inlineBytesMax: this.#layout.updatedInlineBytesMax,
     });
     this.#compaction = step.progress;
     this.#storedBytes -= step.freedBytes;
@@ -532,19 +522,11 @@ export class StateMachine {
     return prefixSizes(this.#counted, prefix, from);
   }
 
-  #valueLayout({ clusterVersion }: Membership): ValueLayout {
-    return valueLayoutOf(stateFormatAt(clusterVersion, this.#formats), this.#inlineBytesMax);
-  }
-
-  /**
-   * Every batch is marked through this method before it is written, so older builds refuse a store with rows of a new format. The
-   * format never falls.
-   */
+  /** Marks the store with the newest format, in the first batch that may hold rows of it. */
   #markFormat(batch: StateBatch): void {
-    const format = stateFormatAt(this.#membership.clusterVersion, this.#formats);
-    if (this.#format !== undefined && this.#format >= format) return;
-    storeFormat(batch, format);
-    this.#format = format;
+    if (this.#format === STATE_FORMAT) return;
+    storeFormat(batch, STATE_FORMAT);
+    this.#format = STATE_FORMAT;
   }
 
   #range(request: RangeRequest, kind: "range" | "page" | "unread"): ReadOutcome {

@@ -2,12 +2,11 @@ import { EMPTY_BYTES } from "@quorate/base";
 import { workOf } from "@quorate/mvcc";
 import { DATA_COLUMNS, type StateView } from "./columns";
 
-/** Bytes of all keys and values that count towards the quota. Reads the whole store. */
-export function countStoredBytes(view: StateView): number {
-  return countStoredBytesInSteps(view, Infinity).next().value!;
-}
-
-/** @param stepWork It yields after so many rows of ordinary size. */
+/**
+ * Counts the bytes of all keys and values that count towards the quota. Reads the whole store.
+ *
+ * @param stepWork It yields after so many rows of ordinary size.
+ */
 export function* countStoredBytesInSteps(
   view: StateView,
   stepWork: number,

@@ -301,7 +301,7 @@ export interface AuthResponse {
   readonly revision: Revision;
   readonly state: AuthState;
   /** The sum of `liveDigestOf` over all quotas. `undefined`: the cluster version has no quotas yet. */
-  readonly quotaDigest: number | undefined;
+  readonly quotaDigest: number;
 }
 
 export interface LeasesResponse {

@@ -1,10 +1,11 @@
-import { utf8 } from "@quorate/base";
 import { readEvents, type Event, type Revision } from "@quorate/mvcc";
 import { MemoryKeyValueStore } from "@quorate/storage";
 import { StateMachine, type StateMachineOptions } from "../src/state-machine";
 import { DATA_COLUMNS, STATE_COLUMNS, type StateColumn } from "../src/columns";
 import type { ApplyOptions, ApplyResult, Command, CommittedEntry } from "../src/types";
 import { BorrowedBytesView } from "./borrowed-bytes-view";
+import { layoutOf, separateLargeValues } from "../../mvcc/testing/old-layouts";
+import { storeStoredBytes } from "../src/meta-rows";
 
 /** A state machine on a store in memory. It writes each batch, as the owner must. */
 export class StateFixture {
@@ -12,6 +13,7 @@ export class StateFixture {
   readonly view = new BorrowedBytesView(this.store);
   #options: StateMachineOptions;
   #format = 1;
+  #inlineBytesMax = Infinity;
   machine: StateMachine;
 
   constructor(options: StateMachineOptions = {}) {
@@ -23,6 +25,7 @@ export class StateFixture {
     const batch = this.store.batch();
     const result = this.machine.apply(entries, batch, options);
     batch.write({ sync: false });
+    this.#keepFormat2();
     return result;
   }
 
@@ -40,6 +43,7 @@ export class StateFixture {
     };
     const result = this.machine.apply([entry], batch, { ...options, steps: { bytesMax, write } });
     batch.write({ sync: false });
+    this.#keepFormat2();
     return result;
   }
 
@@ -50,8 +54,11 @@ export class StateFixture {
 
   compactStep(budget: number): boolean {
     const batch = this.store.batch();
+    // A compaction must look for the separate values, which the layout for writing them doesn't expect.
+    if (this.#format === 2) this.restart({ layout: layoutOf(3, this.#inlineBytesMax) });
     const more = this.machine.compactStep(batch, budget);
     batch.write({ sync: false });
+    if (this.#format === 2) this.restart();
     return more;
   }
 
@@ -59,31 +66,24 @@ export class StateFixture {
     while (this.compactStep(1000));
   }
 
-  restart(): void {
-    this.machine = new StateMachine(this.#options, { view: this.view });
+  restart(options: StateMachineOptions = {}): void {
+    this.machine = new StateMachine({ ...this.#options, ...options }, { view: this.view });
   }
 
   /**
-   * Restarts with a later state format, or the same one.
+   * Restarts, and from then on writes the rows of a later state format, or of the same one.
    *
    * @param inlineBytesMax Longer values are large.
    */
   upgrade(format: number, inlineBytesMax: number): void {
     this.#format = Math.max(this.#format, format);
-    this.#options = { ...this.#options, inlineBytesMax, formats: new Map([[this.#format, 1]]) };
+    this.#inlineBytesMax = inlineBytesMax;
+    this.#options = { ...this.#options, layout: layoutOf(this.#format, inlineBytesMax) };
     this.restart();
   }
 
   events(from: number): Event[] {
     return [...readEvents(this.view, from as Revision)];
-  }
-
-  /** Removes the size from the store, as in the oldest ones, and restarts. */
-  restartWithoutSize(): void {
-    const batch = this.store.batch();
-    batch.del("meta", utf8("size"));
-    batch.write({ sync: false });
-    this.restart();
   }
 
   /** Bytes of all keys and values, counted row by row. */
@@ -101,5 +101,16 @@ export class StateFixture {
     }
     rows[Symbol.dispose]();
     return found;
+  }
+
+  /** The product only reads that format, so the rows that it has just written are converted. */
+  #keepFormat2(): void {
+    if (this.#format !== 2) return;
+    const batch = this.store.batch();
+    const growth = separateLargeValues(this.store, batch, this.#inlineBytesMax);
+    if (growth === 0) return;
+    storeStoredBytes(batch, this.machine.condition.storedBytes + growth);
+    batch.write({ sync: false });
+    this.restart();
   }
 }

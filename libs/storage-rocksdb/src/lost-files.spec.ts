@@ -113,7 +113,7 @@ describe("a database whose files another program changes", () => {
     expect(warnings.join()).toContain("It was restored");
   });
 
-  it.each(RENAMING)("restores the names of logs that are %s, for an earlier release", async (_how, job) => {
+  it.each(RENAMING)("restores the names of logs that are %s", async (_how, job) => {
     files(LOGS).forEach(job);
     check();
     files(/\.keep$/).forEach(remove);

@@ -24,8 +24,6 @@ export interface RocksLogStorageOptions {
   readonly memtableBytes?: number;
   /** Maximum bytes of entry data in `start.tail`. Default 8 MiB. */
   readonly tailBytesMax?: number;
-  /** For tests of later formats; see {@link KeyValueLogStorageOptions}. */
-  readonly formatMax?: number;
 }
 
 const MIB = 1024 * 1024;
@@ -95,9 +93,8 @@ function openStore(
 function logOptions({
   directory,
   tailBytesMax = 8 * MIB,
-  formatMax,
 }: RocksLogStorageOptions): KeyValueLogStorageOptions {
-  return { place: directory, tailBytesMax, formatMax };
+  return { place: directory, tailBytesMax };
 }
 
 /** Closes the store after an error, so that it doesn't stay locked. */

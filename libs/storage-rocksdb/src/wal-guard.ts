@@ -5,7 +5,8 @@
 // So each WAL gets a spare name, a hard link, from which its real name is restored. That also works after a crash. A link doesn't help
 // against truncation. Then the rows are only in the memtables, and the database has to flush them.
 //
-// Renaming the WALs would hide them from such jobs. But after a crash, an earlier release would open the database without them.
+// Renaming the WALs would hide them from such jobs. But RocksDB has no setting for their names, and its own tools would open a crashed
+// database without them.
 import { closeSync, linkSync, openSync, readdirSync, readSync, renameSync, rmSync, statSync } from "node:fs";
 import { unlink } from "node:fs/promises";
 import { join } from "node:path";

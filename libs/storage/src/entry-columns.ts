@@ -6,7 +6,7 @@
  * times. This way it writes each one twice.
  */
 
-/** `default` is RocksDB's own column. So builds that know only `log` can open the database, and read from its format that it is newer. */
+/** `default` is the column that every RocksDB database has. */
 export type EntryColumn = "log" | "default";
 export const ENTRY_COLUMNS: readonly EntryColumn[] = ["log", "default"];
 
@@ -16,7 +16,7 @@ export interface ColumnTurn {
   readonly column: EntryColumn;
 }
 
-/** A log of format 1 has all its entries in `log`. */
+/** The turn of a new log. */
 export const FIRST_TURN: ColumnTurn = { from: 0, column: "log" };
 
 export function otherColumn(column: EntryColumn): EntryColumn {

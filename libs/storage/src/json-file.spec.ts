@@ -34,7 +34,7 @@ describe("a JSON file", () => {
     expect(statSync(path).mode & 0o777).toBe(0o600);
   });
 
-  it("of an earlier build needs no format", () => {
+  it("without a format has format 1", () => {
     writeFileSync(path, '{"id":"a"}');
     expect(readJsonFile(path, KIND)).toEqual({ id: 10n });
   });

@@ -5,7 +5,7 @@ import { replaceFile } from "@quorate/files";
 import type { ZodType } from "zod";
 import { StorageFormatError } from "./errors";
 
-/** A kind of small JSON file. Each file has the field `format`. One of an earlier build may lack it, and then has format 1. */
+/** A kind of small JSON file. A file without the field `format` has format 1. */
 export interface JsonFormat<T> {
   /** The format that this build writes, and the newest that it reads. */
   readonly format: number;
@@ -33,6 +33,16 @@ export function readJsonFileIfWhole<T>(path: string, kind: JsonFormat<T>): T | u
     return readJsonFile(path, kind);
   } catch {
     return undefined;
+  }
+}
+
+/** @returns `undefined` if the file is missing or damaged. @throws {StorageFormatError} A newer build wrote it. */
+export function readJsonFileUnlessDamaged<T>(path: string, kind: JsonFormat<T>): T | undefined {
+  try {
+    return readJsonFile(path, kind);
+  } catch (error) {
+    if (error instanceof DamagedJsonError) return undefined;
+    throw error;
   }
 }
 

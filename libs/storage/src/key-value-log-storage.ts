@@ -10,7 +10,7 @@ import type {
   SnapshotHead,
   Term,
 } from "@quorate/raft";
-import { columnOf, otherColumn } from "./entry-columns";
+import { FIRST_TURN, columnOf, otherColumn } from "./entry-columns";
 import { EmptyLogError, StorageIdentityError } from "./errors";
 import type { KeyValueBatch, KeyValueStore } from "./key-value-store";
 import { LogReader, type LogReaderOptions } from "./log-reader";
@@ -21,12 +21,10 @@ import {
   hardStateRow,
   identityRow,
   LOG_FORMAT,
-  LOG_FORMAT_FIRST,
   META_KEYS,
   numbersRow,
   termRunKey,
   turnRow,
-  TWO_COLUMNS_FORMAT,
   type LogColumn,
 } from "./log-rows";
 import type {
@@ -38,6 +36,7 @@ import type {
   LogStorage,
   LogWrite,
 } from "./log-storage";
+import { migrateLog } from "./migrations/one-column-log";
 
 /** Room for the row of a full batch of proposals. A batch of the store copies it at once. */
 const SCRATCH_ROW_BYTES = 1280 * 1024;
@@ -56,10 +55,7 @@ export interface LogExpectation {
   readonly memberId: MemberId;
 }
 
-export interface KeyValueLogStorageOptions extends Omit<LogReaderOptions, "formatMax"> {
-  /** For tests of later formats: the newest format to read and write. Default {@link LOG_FORMAT}. */
-  readonly formatMax?: number | undefined;
-}
+export type KeyValueLogStorageOptions = LogReaderOptions;
 
 /**
  * A {@link LogStorage} on a {@link KeyValueStore} that nothing else uses. `log-rows.ts` describes the rows.
@@ -78,26 +74,9 @@ export class KeyValueLogStorage implements LogStorage {
   /** `undefined` after a truncation: `last` reads it when needed. */
   #lastChain: number | undefined;
   #termRuns: readonly EntryId[];
-  #format: number;
-  readonly #formatMax: number;
 
-  private constructor(
-    store: KeyValueStore<LogColumn>,
-    {
-      reader,
-      start,
-      format,
-      formatMax,
-    }: {
-      readonly reader: LogReader;
-      readonly start: LogStart;
-      readonly format: number;
-      readonly formatMax: number;
-    },
-  ) {
+  private constructor(store: KeyValueStore<LogColumn>, reader: LogReader, start: LogStart) {
     this.start = start;
-    this.#format = format;
-    this.#formatMax = formatMax;
     this.#store = store;
     this.#reader = reader;
     this.#batch = store.batch();
@@ -118,8 +97,7 @@ export class KeyValueLogStorage implements LogStorage {
     store: KeyValueStore<LogColumn>,
     foundation: LogFoundation,
   ): KeyValueLogStorage {
-    const { formatMax = LOG_FORMAT } = options;
-    const { identity: present } = new LogReader({ ...options, formatMax }, store).owner();
+    const { identity: present } = new LogReader(options, store).owner();
     if (present !== undefined) {
       throw new StorageIdentityError(
         `Cannot create a member in ${options.place}: it holds ${describeMember(present)} already. ` +
@@ -133,7 +111,8 @@ export class KeyValueLogStorage implements LogStorage {
     const hardState: HardState = { term: 0 as Term, vote: undefined, commit: 0 as LogIndex };
     batch.put("meta", META_KEYS.hardState, hardStateRow(META_KEYS.hardState, hardState));
     batch.put("meta", META_KEYS.incarnation, numbersRow(META_KEYS.incarnation, [0]));
-    batch.put("meta", META_KEYS.identity, identityRow(META_KEYS.identity, identity, LOG_FORMAT_FIRST));
+    batch.put("meta", META_KEYS.identity, identityRow(META_KEYS.identity, identity, LOG_FORMAT));
+    batch.put("meta", META_KEYS.turn, turnRow(META_KEYS.turn, FIRST_TURN));
     batch.write({ sync: true });
     return KeyValueLogStorage.open(options, store);
   }
@@ -150,9 +129,8 @@ export class KeyValueLogStorage implements LogStorage {
     store: KeyValueStore<LogColumn>,
     expected?: LogExpectation,
   ): KeyValueLogStorage {
-    const { formatMax = LOG_FORMAT } = options;
-    const reader = new LogReader({ ...options, formatMax }, store);
-    const { format = LOG_FORMAT_FIRST, identity } = reader.owner();
+    const reader = new LogReader(options, store);
+    const { format = LOG_FORMAT, identity } = reader.owner();
     if (identity === undefined) {
       throw new EmptyLogError(
         `Cannot open the log in ${options.place}: there is no member in it. A member that lost its directory must ` +
@@ -160,11 +138,12 @@ export class KeyValueLogStorage implements LogStorage {
       );
     }
     assertExpected(options.place, identity, expected);
-    const start = reader.start(identity, format);
+    migrateLog(store, identity, format);
+    const start = reader.start(identity);
     const batch = store.batch();
     batch.put("meta", META_KEYS.incarnation, numbersRow(META_KEYS.incarnation, [start.incarnation]));
     batch.write({ sync: true });
-    return new KeyValueLogStorage(store, { reader, start, format, formatMax });
+    return new KeyValueLogStorage(store, reader, start);
   }
 
   get extent(): LogExtent {
@@ -188,17 +167,6 @@ export class KeyValueLogStorage implements LogStorage {
     batch.write({ sync: true });
   }
 
-  raiseFormat(): void {
-    if (this.#format >= this.#formatMax) return;
-    const batch = this.#store.batch();
-    // In the same batch as the first row of the new format, so that an older build refuses the log before it meets that row.
-    const identity = identityRow(META_KEYS.identity, this.start.identity, this.#formatMax);
-    batch.put("meta", META_KEYS.identity, identity);
-    if (this.#format < TWO_COLUMNS_FORMAT) this.#changeColumn(batch);
-    this.#format = this.#formatMax;
-    batch.write({ sync: true });
-  }
-
   append(writes: readonly LogWrite[]): void {
     for (const write of writes) {
       if (write.restart !== undefined) this.#restart(write.restart);
@@ -214,7 +182,7 @@ export class KeyValueLogStorage implements LogStorage {
 
   refound(identity: LogIdentity, write: LogWrite): void {
     invariant(this.#batch.size === 0, "nothing else is in the batch that changes the owner of a log");
-    this.#batch.put("meta", META_KEYS.identity, identityRow(META_KEYS.identity, identity, this.#format));
+    this.#batch.put("meta", META_KEYS.identity, identityRow(META_KEYS.identity, identity, LOG_FORMAT));
     this.append([write]);
   }
 
@@ -239,7 +207,7 @@ export class KeyValueLogStorage implements LogStorage {
       const [last] = this.#reader.entries(target, target, 1);
       this.#removeUpTo({ ...last!, configuration });
       const { from, column } = this.#reader.turn;
-      const emptied = this.#format >= TWO_COLUMNS_FORMAT && target >= from - 1 && otherColumn(column);
+      const emptied = target >= from - 1 && otherColumn(column);
       if (emptied) this.#changeColumn(this.#batch);
       this.#batch.write({ sync: true });
       // Afterwards, because it is not synced: a crash may leave removed entries there, but never the other way round.
@@ -262,9 +230,6 @@ export class KeyValueLogStorage implements LogStorage {
   /** The first entry that stays begins a term run, so that the log always has the term of its first entry. */
   #removeUpTo(head: SnapshotHead): void {
     const first = head.index + 1;
-    if (this.#format < TWO_COLUMNS_FORMAT)
-      for (let index = this.#compacted.index + 1; index < first; index += 1)
-        this.#batch.del("log", entryKey(index));
     const runs = this.#termRuns.filter((run) => run.index >= first);
     for (const run of this.#termRuns) if (run.index < first) this.#batch.del("meta", termRunKey(run.index));
     const runOfFirst = this.#termRuns.findLast((run) => run.index < first);

@@ -3,6 +3,7 @@ import { type ColumnTurn, ENTRY_COLUMNS, FIRST_TURN, spansOf } from "./entry-col
 import { StorageCorruptionError, StorageFormatError } from "./errors";
 import type { KeyValueStore } from "./key-value-store";
 import {
+  LOG_FORMAT,
   configurationOf,
   entryKey,
   entryOf,
@@ -12,7 +13,6 @@ import {
   numbersOf,
   TERM_RUN_RANGE,
   termRunOf,
-  TWO_COLUMNS_FORMAT,
   turnOf,
   type LogColumn,
 } from "./log-rows";
@@ -25,8 +25,6 @@ export interface LogReaderOptions {
   readonly place: string;
   /** Maximum bytes of entry data in `start.tail`. The last entry and all uncommitted ones are always in it. */
   readonly tailBytesMax: number;
-  /** The newest format that can be read. */
-  readonly formatMax: number;
 }
 
 /** Reads and checks the rows of a log. A missing, damaged or misplaced row is an error. */
@@ -50,18 +48,18 @@ export class LogReader {
     }
     const read = identityOf(META_KEYS.identity, row);
     if (read === undefined) throw this.#corruption("the identity row is corrupt");
-    if (read.format > this.#options.formatMax) {
+    if (read.format > LOG_FORMAT) {
       throw new StorageFormatError(
         `Cannot open the log in ${this.#options.place}: it has format ${read.format}, this version reads up to format ` +
-          `${this.#options.formatMax}. Nothing was changed. Start the version that wrote it, or a newer one`,
+          `${LOG_FORMAT}. Nothing was changed. Start the version that wrote it, or a newer one`,
       );
     }
     return read;
   }
 
   /** The incarnation in the result is the next one. The caller must store it. */
-  start(identity: LogIdentity, format: number): LogStart {
-    if (format >= TWO_COLUMNS_FORMAT) this.turn = this.#meta("turn", turnOf);
+  start(identity: LogIdentity): LogStart {
+    this.turn = this.#meta("turn", turnOf);
     const [incarnation = 0] = this.#meta("incarnation", (key, row) => numbersOf(key, row, 1));
     const [term = 0, index = 0, compactedChain = 0] = this.#meta("compacted", (key, row) =>
       numbersOf(key, row, 3),

@@ -32,25 +32,20 @@ export const LOG_COLUMNS: readonly LogColumn[] = [...ENTRY_COLUMNS, "meta"];
  * ```text
  *   column  key                               value: crc32 (4 bytes, over key and rest), then
  *   log     index (8)                         term (8) type (1) chain (8) data
- *   default index (8)                         the same; empty in format 1
+ *   default index (8)                         the same
  *   meta    "identity"                        JSON: format, cluster, member, directory
  *   meta    "incarnation"                     count (8)
  *   meta    "hard-state"                      term (8) commit (8), then the vote (8) if there is one
  *   meta    "compacted"                       term (8) index (8) chain (8)
  *   meta    "configuration"                   3 times: count (4), member ids (8 each)
  *   meta    "anchored"                        1 (8), once there is an anchor
- *   meta    "turn"                            index (8) column (8): see `entry-columns.ts`; missing in format 1
+ *   meta    "turn"                            index (8) column (8): see `entry-columns.ts`
  *   meta    "term-run/" index (8)             term (8): entries from this index on have it
  * ```
  *
  * Numbers are big endian. The checksum covers the key too, so a row in the wrong place counts as damaged.
- *
- * A log begins in format 1. The format is raised once no member can go back to an older build; see `LogStorage.raiseFormat`.
  */
 export const LOG_FORMAT = 2;
-export const LOG_FORMAT_FIRST = 1;
-/** From this format on, entries are in two columns. */
-export const TWO_COLUMNS_FORMAT = 2;
 
 const CHECKSUM_BYTES = 4;
 const ENTRY_HEADER_BYTES = 17;

@@ -76,12 +76,6 @@ export interface LogStorage extends AsyncDisposable {
    */
   markAnchored(): void;
   /**
-   * Writes the newest format from now on. Older builds can't open the log afterwards, so call it once nobody can go back to one.
-   *
-   * @throws {StorageWriteError}
-   */
-  raiseFormat(): void;
-  /**
    * Applies all `writes` in order as one atomic batch with one sync (group commit).
    *
    * @throws {StorageWriteError} The result is unknown: the process must exit, not retry.

@@ -32,14 +32,13 @@ const configuration: Configuration = {
  * @param newPlace Makes an empty place. Called once per test.
  */
 export function logStorageContract(name: string, newPlace: () => Promise<LogStoragePlace>): void {
-  describe.each(["first", "newest"])(`${name} as a LogStorage in the %s format`, (format) => {
+  describe(`${name} as a LogStorage`, () => {
     let place: LogStoragePlace;
     let log: LogStorage;
 
     beforeEach(async () => {
       place = await newPlace();
       log = await place.create({ identity, configuration });
-      if (format === "newest") log.raiseFormat();
     });
 
     afterEach(async () => {
@@ -444,7 +443,7 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
     });
 
     describe("damage", () => {
-      const entries = format === "first" ? "log" : "default";
+      const entries = "log";
 
       beforeEach(async () => {
         const write = writeOf([1, 2, 3, 4].map((at) => entryOf(at, at < 3 ? 1 : 2, "0123456789")));
@@ -480,15 +479,12 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
         await reopenFails("storage-corruption", /log entry 3 is missing/);
       });
 
-      const rows = ["identity", "hard-state", "incarnation", "compacted", "configuration"];
-      it.each(format === "first" ? rows : [...rows, "turn"])(
-        "of the %s row keeps the log from opening",
-        async (key) => {
-          await place.damage("meta", utf8(key), "flip");
+      const rows = ["identity", "hard-state", "incarnation", "compacted", "configuration", "turn"];
+      it.each(rows)("of the %s row keeps the log from opening", async (key) => {
+        await place.damage("meta", utf8(key), "flip");
 
-          await reopenFails("storage-corruption", /row is corrupt/);
-        },
-      );
+        await reopenFails("storage-corruption", /row is corrupt/);
+      });
 
       it("by loss of the identity row doesn't look like an empty place", async () => {
         await place.damage("meta", utf8("identity"), "delete");

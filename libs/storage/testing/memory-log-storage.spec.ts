@@ -1,7 +1,7 @@
 import { utf8 } from "@quorate/base";
 import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
 import { ENTRY_COLUMNS } from "../src/entry-columns";
-import { identityRow, LOG_FORMAT, META_KEYS, type LogColumn } from "../src/log-rows";
+import { identityOf, identityRow, LOG_FORMAT, META_KEYS, type LogColumn } from "../src/log-rows";
 import { logStorageContract } from "../testing/log-storage.contract";
 import { MemoryKeyValueStore } from "../src/memory-key-value-store";
 import { MemoryLogDisk, MemoryLogStorage } from "../testing/memory-log-storage";
@@ -59,7 +59,6 @@ describe("a log with two columns of entries", () => {
       ENTRY_COLUMNS.reduce((sum, column) => sum + disk.durableTree(column).size, 0);
     for (let last = 10; last <= 200; last += 10) {
       const log = MemoryLogStorage.open(disk);
-      log.raiseFormat();
       const entries = Array.from({ length: 10 }, (_, at) => ({
         ...{
           index: (last - 9 + at) as LogIndex,
@@ -79,6 +78,45 @@ describe("a log with two columns of entries", () => {
       196, 197, 198, 199, 200,
     ]);
     expect(stored()).toBeLessThan(30);
+  });
+});
+
+describe("a log of format 1", () => {
+  const entries = (from: number): Entry[] =>
+    Array.from({ length: 10 }, (_, at) => ({
+      ...{ index: (from + at) as LogIndex, term: 1 as Term },
+      ...{ type: "command", data: utf8(`${from + at}`), chain: 1 },
+    }));
+
+  it("is raised when it is opened, keeps its entries, and is compacted like any other", async () => {
+    const disk = new MemoryLogDisk();
+    MemoryLogStorage.create(disk, foundation).append([
+      { truncateFrom: undefined, entries: entries(1), hardState: undefined },
+    ]);
+    disk.crash(0);
+    await withRows(disk, (store) => {
+      const batch = store.batch();
+      batch.put("meta", META_KEYS.identity, identityRow(META_KEYS.identity, foundation.identity, 1));
+      batch.del("meta", META_KEYS.turn);
+      batch.write({ sync: true });
+    });
+    expect(disk.durableTree("log").size).toBe(10);
+
+    const log = MemoryLogStorage.open(disk);
+    expect(log.start.tail).toEqual(entries(1));
+    for (const from of [11, 21]) {
+      log.append([{ truncateFrom: undefined, entries: entries(from), hardState: undefined }]);
+      log.compact((from - 1) as LogIndex, foundation.configuration, 1_000);
+    }
+    disk.crash(disk.unsyncedBatches);
+
+    const key = META_KEYS.identity;
+    expect(await withRows(disk, (store) => identityOf(key, store.get("meta", key)!))).toEqual({
+      format: LOG_FORMAT,
+      identity: foundation.identity,
+    });
+    expect(MemoryLogStorage.open(disk).start.tail).toEqual(entries(21));
+    expect(disk.durableTree("log").size).toBe(0);
   });
 });
 

@@ -6,7 +6,6 @@ import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promi
 import { systemClock, systemScheduler } from "@quorate/base";
 import { etcdserverpb } from "@quorate/protocol";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
-import { STATE_FORMAT } from "@quorate/state-machine";
 import { encodeCommandBatch, encodeReadRequest, type RawCommand } from "@quorate/wire";
 import { ApplierActor } from "../src/apply/applier-actor";
 import { NO_CRASHES } from "../testing/applier-stand-ins";
@@ -91,7 +90,7 @@ async function measure(name: string, load: Load): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "quorate-applier-bench-"));
   const { storage } = await openAppliedState(directory, 0 as LogIndex);
   try {
-    const state = new AppliedState({ storage }, { formats: new Map([[STATE_FORMAT, 1]]) });
+    const state = new AppliedState({ storage });
     using applier = applierOn(state, directory);
     const turn = (message: ApplierMessage): void => {
       applier.receive(message);

@@ -5,7 +5,6 @@ import { copyOf, utf8 } from "@quorate/base";
 import { NO_LEASE, type LeaseId } from "@quorate/mvcc";
 import {
   STATE_COLUMNS,
-  STATE_FORMATS,
   StateMachine,
   type Command,
   type StateBatch,
@@ -16,7 +15,7 @@ import { RocksKeyValueStore } from "@quorate/storage-rocksdb";
 /**
  * Measures how long the applier needs for one request that deletes many keys: a prefix, and the keys of a lease. For
  * comparison it also measures the engine alone with the same rows, and the puts before, so the ratios hold on a slower
- * machine too. At the end it does the same with large values, in the layout of each state format. Run the compiled file with node. The number of keys is an argument.
+ * machine too. At the end it does the same with large values. Run the compiled file with node. The number of keys is an argument.
  */
 const BATCH = 1000;
 const VALUE = new Uint8Array(100).fill(7);
@@ -38,10 +37,8 @@ async function main(keys: number): Promise<void> {
   const directory = mkdtempSync(join(tmpdir(), "quorate-delete-bench-"));
   try {
     await measure(directory, keys);
-    for (const format of STATE_FORMATS.keys()) {
-      const time = await deleteOfLargeValues(join(directory, `format-${format}`), format);
-      console.log(`${LARGE_VALUES} values of 1 MiB in state format ${format}: ${time.toFixed(1)} ms`);
-    }
+    const time = await deleteOfLargeValues(join(directory, "large"));
+    console.log(`${LARGE_VALUES} values of 1 MiB: ${time.toFixed(1)} ms`);
   } finally {
     rmSync(directory, { recursive: true, force: true });
   }
@@ -56,9 +53,9 @@ function open(directory: string): Promise<RocksKeyValueStore<StateColumn>> {
   });
 }
 
-async function deleteOfLargeValues(directory: string, format: number): Promise<number> {
+async function deleteOfLargeValues(directory: string): Promise<number> {
   await using store = await open(directory);
-  const stateMachine = new StateMachine({ formats: new Map([[format, 1]]) }, { view: store });
+  const stateMachine = new StateMachine({}, { view: store });
   const batch = store.batch();
   const apply = (command: Command): void => {
     stateMachine.apply([{ index: stateMachine.position.index + 1, term: 1, commands: [command] }], batch);

@@ -3,18 +3,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { utf8 } from "@quorate/base";
 import { NO_LEASE, type RangeRequest, type Revision } from "@quorate/mvcc";
-import {
-  STATE_COLUMNS,
-  STATE_FORMATS,
-  StateMachine,
-  type Command,
-  type StateColumn,
-} from "@quorate/state-machine";
+import { STATE_COLUMNS, StateMachine, type Command, type StateColumn } from "@quorate/state-machine";
 import { RocksKeyValueStore } from "@quorate/storage-rocksdb";
 
 /**
- * Measures how long the applier needs for a put, and how many bytes the engine writes to disk for it, by size of the value and state
- * format: first 1000 keys that are updated again and again, then new keys. At the end it reads ranges of 100 keys. Run the compiled
+ * Measures how long the applier needs for a put, and how many bytes the engine writes to disk for it, by size of the value:
+ * first 1000 keys that are updated again and again, then new keys. At the end it reads ranges of 100 keys. Run the compiled
  * file with node. The number of puts is an argument.
  */
 const VALUE_BYTES = [256, 1000, 2048, 10_000];
@@ -31,21 +25,15 @@ interface Cost {
 }
 
 async function main(puts: number): Promise<void> {
-  console.log(
-    "value, state format: µs, and bytes written to disk, for an update, a new key, a key in a range",
-  );
+  console.log("value: µs, and bytes written to disk, for an update, a new key, a key in a range");
   for (const valueBytes of VALUE_BYTES) {
-    const costs = new Map([...STATE_FORMATS.keys()].map((format) => [format, [] as Cost[][]]));
-    // The formats take turns, because the speed of the machine changes.
-    for (let round = 0; round < ROUNDS; round += 1)
-      for (const [format, rounds] of costs) rounds.push(await costsOf(format, valueBytes, puts));
-    for (const [format, rounds] of costs) {
-      const medians = [0, 1, 2].map((kind) => medianOf(rounds.map((round) => round[kind]!)));
-      const text = medians.map(
-        ({ microseconds, writtenBytes }) => `${microseconds.toFixed(1)} µs ${Math.round(writtenBytes)}`,
-      );
-      console.log(`${valueBytes} bytes, ${format}: ${text.join(", ")}`);
-    }
+    const rounds: Cost[][] = [];
+    for (let round = 0; round < ROUNDS; round += 1) rounds.push(await costsOf(valueBytes, puts));
+    const medians = [0, 1, 2].map((kind) => medianOf(rounds.map((round) => round[kind]!)));
+    const text = medians.map(
+      ({ microseconds, writtenBytes }) => `${microseconds.toFixed(1)} µs ${Math.round(writtenBytes)}`,
+    );
+    console.log(`${valueBytes} bytes: ${text.join(", ")}`);
   }
 }
 
@@ -53,7 +41,7 @@ function medianOf(costs: readonly Cost[]): Cost {
   return costs.toSorted((a, b) => a.microseconds - b.microseconds)[Math.floor(costs.length / 2)]!;
 }
 
-async function costsOf(format: number, valueBytes: number, puts: number): Promise<Cost[]> {
+async function costsOf(valueBytes: number, puts: number): Promise<Cost[]> {
   const directory = mkdtempSync(join(tmpdir(), "quorate-put-bench-"));
   try {
     await using store = await RocksKeyValueStore.open<StateColumn>({
@@ -62,7 +50,7 @@ async function costsOf(format: number, valueBytes: number, puts: number): Promis
       smallColumns: ["lease", "meta"],
       createIfMissing: true,
     });
-    const stateMachine = new StateMachine({ formats: new Map([[format, 1]]) }, { view: store });
+    const stateMachine = new StateMachine({}, { view: store });
     const batch = store.batch();
     const load = (keyOf: (put: number) => string): void => {
       for (let at = 0; at < puts; at += PUTS_PER_BATCH) {

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, utf8, VirtualTime } from "@quorate/base";
+import { utf8, VirtualTime } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import type { Revision } from "@quorate/mvcc";
 import type { LogIndex, MemberId } from "@quorate/raft";
@@ -8,14 +8,11 @@ import {
   SNAPSHOT_COLUMNS,
   STATE_COLUMNS,
   STATE_FORMAT,
-  STATE_FORMATS,
   StateMachine,
   type StateBatch,
   type StateColumn,
-  type StateMachineOptions,
 } from "@quorate/state-machine";
-import { LOG_COLUMNS, LOG_FORMAT, MemoryKeyValueStore, type MemoryDisk } from "@quorate/storage";
-import { MemoryLogDisk, MemoryLogStorage } from "../../../libs/storage/testing/memory-log-storage";
+import { MemoryKeyValueStore } from "@quorate/storage";
 import {
   MemorySnapshotStorage,
   MemoryStatePlace,
@@ -24,6 +21,8 @@ import { decodeSnapshotChunk, decodeSnapshotRows } from "@quorate/wire";
 import { FORMATS } from "./formats";
 import { AppliedState } from "./disk/applied-state";
 import { SnapshotHandler } from "./snapshots/snapshot-handler";
+
+type Store = MemoryKeyValueStore<StateColumn>;
 
 describe("the formats of this build", () => {
   // Before you change a number: read the comment at FORMATS, keep reading the older format, add it to docs/reference/formats.md, and pack data
@@ -36,9 +35,7 @@ describe("the formats of this build", () => {
       anchor: 1,
       snapshot: 1,
       peers: 2,
-      lifecycle: 1,
-      founding: 1,
-      admission: 1,
+      lifecycle: 2,
       prepared: 1,
       recovery: 1,
       timeline: 1,
@@ -53,77 +50,42 @@ describe("the formats of this build", () => {
   });
 });
 
-describe("a store of this build after a write by a build with a later format", () => {
-  const unsupported = expect.objectContaining({ code: "unsupported-version" });
+describe("the format of a state", () => {
+  const flags = { prevKv: false, ignoreValue: false, ignoreLease: false };
+  const request = { key: utf8("k"), value: utf8("v"), lease: 0n as LeaseId, ...flags };
+  const compact = { kind: "compact", request: { revision: 2 as Revision, physical: false } } as const;
 
-  it("is a log that this build refuses without a change", () => {
-    const disk = new MemoryLogDisk();
-    const identity = {
-      clusterId: 1n,
-      clusterName: "c",
-      memberId: 1n as MemberId,
-      memberName: "m",
-      directoryId: "d",
-    };
-    const configuration = { incoming: [1n as MemberId], outgoing: [], learners: [] };
-    void MemoryLogStorage.create(disk, { identity, configuration })[Symbol.asyncDispose]();
-    const later = MemoryLogStorage.open(disk, undefined, { formatMax: LOG_FORMAT + 1 });
-    later.raiseFormat();
-    void later[Symbol.asyncDispose]();
-    const before = rowsOf(disk, LOG_COLUMNS);
+  function write(store: Store, change: (machine: StateMachine, batch: StateBatch) => unknown): void {
+    const batch = store.batch();
+    change(new StateMachine({}, { view: store }), batch);
+    batch.write({ sync: true });
+  }
 
-    expect(() => MemoryLogStorage.open(disk)).toThrow(unsupported);
-    expect(rowsOf(disk, LOG_COLUMNS)).toEqual(before);
-    expect(MemoryLogStorage.open(disk, undefined, { formatMax: LOG_FORMAT + 1 }).start.identity).toEqual(
-      identity,
+  function storeOf(format: number): Store {
+    const store = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
+    const entry = { index: 1, term: 1, commands: [{ kind: "put", request } as const, compact] };
+    write(store, (machine, batch) => machine.apply([entry], batch));
+    write(store, (_machine, batch) => batch.put("meta", utf8("format"), new Uint8Array(8).with(7, format)));
+    return store;
+  }
+
+  it.each<[string, Parameters<typeof write>[1]]>([
+    ["an entry", (machine, batch) => machine.apply([{ index: 2, term: 1, commands: [] }], batch)],
+    ["a compaction", (machine, batch) => machine.compactStep(batch, 1)],
+    ["its position", (machine, batch) => machine.storePosition(batch)],
+  ])("rises to the newest one with %s, also under the first cluster version", (_what, change) => {
+    const store = storeOf(1);
+    write(store, change);
+    expect(store.get("meta", utf8("format"))!.at(-1)).toBe(STATE_FORMAT);
+  });
+
+  it("is refused if it is newer", () => {
+    const store = storeOf(STATE_FORMAT + 1);
+    expect(() => new StateMachine({}, { view: store })).toThrow(
+      expect.objectContaining({ code: "unsupported-version" }),
     );
   });
-
-  it.each<[string, (machine: StateMachine, batch: StateBatch) => void]>([
-    ["an entry", (machine, batch) => void machine.apply([{ index: 3, term: 1, commands: [] }], batch)],
-    ["a compaction", (machine, batch) => void machine.compactStep(batch, 1)],
-    ["its position", (machine, batch) => machine.storePosition(batch)],
-  ])("is a state that this build refuses, also if only %s was written", (_what, write) => {
-    const store = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
-    const writeWith = (options: StateMachineOptions, change: typeof write): void => {
-      const batch = store.batch();
-      change(new StateMachine(options, { view: store }), batch);
-      batch.write({ sync: true });
-    };
-    const flags = { prevKv: false, ignoreValue: false, ignoreLease: false };
-    const request = { key: utf8("k"), value: utf8("v"), lease: 0n as LeaseId, ...flags };
-    const put = { kind: "put", request } as const;
-    const compact = { kind: "compact", request: { revision: 2 as Revision, physical: false } } as const;
-    writeWith({}, (machine, batch) => {
-      machine.apply(
-        [
-          { index: 1, term: 1, commands: [put] },
-          { index: 2, term: 1, commands: [compact] },
-        ],
-        batch,
-      );
-    });
-    expect(new StateMachine({}, { view: store }).position.index).toBe(2);
-
-    writeWith({ formats: new Map([...STATE_FORMATS, [STATE_FORMAT + 1, 1]]) }, write);
-
-    expect(() => new StateMachine({}, { view: store })).toThrow(unsupported);
-  });
 });
-
-function rowsOf<Column extends string>(disk: MemoryDisk<Column>, columns: readonly Column[]): string[] {
-  const store = new MemoryKeyValueStore<Column>(disk);
-  const found: string[] = [];
-  for (const column of columns) {
-    using rows = store.scan(column, EMPTY_BYTES, undefined);
-    for (let row = rows.next(); row !== undefined; row = rows.next())
-      found.push(
-        `${column} ${Buffer.from(row.key).toString("hex")} ${Buffer.from(row.value).toString("hex")}`,
-      );
-  }
-  void store[Symbol.asyncDispose]();
-  return found;
-}
 
 describe("the data that a member sends", () => {
   const time = new VirtualTime();

@@ -1,13 +1,7 @@
-import {
-  RECOVERY_FORMAT,
-  ADMISSION_FORMAT,
-  FOUNDING_FORMAT,
-  RECORD_FORMAT,
-  SUCCESSION_FORMAT,
-} from "@quorate/member-folder";
+import { RECOVERY_FORMAT, RECORD_FORMAT, SUCCESSION_FORMAT } from "@quorate/member-folder";
 import { CLUSTER_VERSION_MAX, STATE_FORMAT, UNFINISHED_FORMAT } from "@quorate/state-machine";
 import { ANCHOR_FORMAT, LOG_FORMAT } from "@quorate/storage";
-import { PEER_FORMAT_MAX, SNAPSHOT_FORMAT } from "@quorate/wire";
+import { PEER_FORMAT, SNAPSHOT_FORMAT } from "@quorate/wire";
 import { NOTE_FORMAT, WITNESS_FORMAT } from "@quorate/witness";
 import { VOTERS_FORMAT } from "./disaster/expected-voters";
 import { SOURCES_FORMAT } from "./disaster/known-sources";
@@ -18,11 +12,11 @@ import { TIMELINE_FORMAT } from "./timeline/timeline-file";
  * The newest format of everything that this build stores or sends to other builds. Each number is defined beside its
  * codec.
  *
- * Older formats stay readable for ever. If a build finds a newer one on disk, it changes nothing and ends with
+ * Only these formats are written. Older ones stay readable for ever, through the directory `migrations/` of each library. If a build finds a newer one on disk, it changes nothing and ends with
  * `EXIT.unsupportedVersion`. So a store must be marked with a new format before its first row in this format is
  * written, or in the same batch.
  *
- * A new field that older builds can ignore needs no new format. A change in the effects of an entry needs a new cluster
+ * A new field that the last release can ignore needs no new format. A change in the effects of an entry needs a new cluster
  * version instead.
  *
  * A raft-node reads no backups and no exports. Their formats, both 3, are in `manifest.ts` of libs/backup and `export-format.ts` of
@@ -30,15 +24,9 @@ import { TIMELINE_FORMAT } from "./timeline/timeline-file";
  * have format 1, beside their schema.
  */
 export const FORMATS = {
-  /**
-   * Rows of `raft/`. The row "identity" holds the format. A member raises it with the cluster version `logInTwoColumns`, when no member can
-   * go back to an older build any more.
-   */
+  /** Rows of `raft/`. The row "identity" holds the format. */
   log: LOG_FORMAT,
-  /**
-   * Rows of `state/`. The row "format" of `meta` holds the format. `STATE_FORMATS` names the first cluster version that
-   * writes each format.
-   */
+  /** Rows of `state/`. The row "format" of `meta` holds the format. */
   state: STATE_FORMAT,
   /** The same row, while an entry is written in steps. After a crash at that time, only a build that can undo them opens the state. */
   unfinishedState: UNFINISHED_FORMAT,
@@ -47,15 +35,11 @@ export const FORMATS = {
   /** Chunks of a snapshot. The last one holds the format, which is checked before anything is installed. */
   snapshot: SNAPSHOT_FORMAT,
   /** Messages between members. Each holds its format. */
-  peers: PEER_FORMAT_MAX,
-  /** The file `lifecycle.json`, with the member's identity and its cluster's lineage. Directories of earlier builds lack it. */
+  peers: PEER_FORMAT,
+  /** The file `lifecycle.json`, with the member's identity and its cluster's lineage. */
   lifecycle: RECORD_FORMAT,
-  /** The file `founding.json`, a part of that record for earlier builds. Directories of the oldest builds lack it. */
-  founding: FOUNDING_FORMAT,
   /** The file `timeline.json`. A build that finds a newer format starts without it, and gets the timeline from the other members. */
   timeline: TIMELINE_FORMAT,
-  /** The file `admission.json`, another such part, of a member that healing has admitted. */
-  admission: ADMISSION_FORMAT,
   /**
    * `prepared/` of a takeover, which `quorate member` writes: the file `prepared.json` holds the format, also for the rows "loading" of the
    * state beside it. etcd still has these data, so a build converts anew if it finds another format.
@@ -63,9 +47,9 @@ export const FORMATS = {
   prepared: 1,
   /** The files `recovery.json` and `recovered.json`, which `quorate recover` writes. */
   recovery: RECOVERY_FORMAT,
-  /** The file `succession.json`, an order of `quorate recover` that is not carried out yet. Earlier builds ignore it. */
+  /** The file `succession.json`, an order of `quorate recover` that is not carried out yet. */
   succession: SUCCESSION_FORMAT,
-  /** The file `sources.json`, which says where the backups are. Earlier builds ignore it, like the next two. */
+  /** The file `sources.json`, which says where the backups are. */
   sources: SOURCES_FORMAT,
   /** The file `recovery.voters.json`, with the number of voters that a recovered cluster waits for. */
   expectedVoters: VOTERS_FORMAT,
@@ -73,7 +57,7 @@ export const FORMATS = {
   logTimes: LOG_TIMES_FORMAT,
   /** An object of the witness, outside the data directory. One of another format counts as missing. */
   witness: WITNESS_FORMAT,
-  /** A voter's progress note beside that object. Earlier builds write and read none, and one of another format is ignored. */
+  /** A voter's progress note beside that object. One of another format is ignored. */
   witnessNote: NOTE_FORMAT,
   /** The rules for applying entries. Replicated: see `cluster-version.ts` of the state machine. */
   clusterVersion: CLUSTER_VERSION_MAX,

@@ -28,7 +28,7 @@ export { recoverInPlace } from "./lifecycle/recover-in-place";
 export { readExpectedVoters, writeExpectedVoters } from "./disaster/expected-voters";
 export { readSources, type KnownBackups } from "./disaster/known-sources";
 export { writtenAtIn } from "./lifecycle/measure-data";
-export { askForSurvey, existsSoon, RECOVERY_SINCE, type RunningSurvey } from "./lifecycle/survey-file";
+export { askForSurvey, existsSoon, type RunningSurvey } from "./lifecycle/survey-file";
 export { nodeFlagsOf } from "./lifecycle/node-flags";
 export { askForReports, askForStatus } from "./lifecycle/member-reports";
 export { isLogInUse, openMemberCopy, type CopyContents } from "./startup/restore/member-copy";

@@ -18,7 +18,6 @@ import {
   keepMemoryLimit,
 } from "@quorate/service";
 import { loadEngine } from "@quorate/storage-rocksdb";
-import { SINCE } from "@quorate/state-machine";
 import type { ShortWay } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { giveUpBallast } from "./startup/ballast";
@@ -63,8 +62,6 @@ export interface NodeProcessDependencies extends Pick<NodeEnvironment, "quaranti
 
 /** How long a member that has fenced itself may take to tell the others, in milliseconds. */
 const ANNOUNCE_MS = 5000;
-/** How long a member waits for the leader's word on its return after a removal, in milliseconds. */
-const VERDICT_MS = 20_000;
 
 /**
  * The process of a member. It stops gracefully on a signal, or when the member must leave. It exits at once when its
@@ -249,8 +246,6 @@ export class NodeProcess {
   async #leaveRemoved(why: string): Promise<void> {
     if (this.#isStopping) return;
     const { memberId, clusterId, requestedRole, dataDir, autoHeal } = this.#decided!;
-    // A leader of an older build never answers.
-    const withinMs = (this.#running?.status().clusterVersion ?? 0) >= SINCE.healing ? Infinity : VERDICT_MS;
     const request = {
       id: randomBytes(8).readBigUInt64BE() | 1n,
       formerId: memberId,
@@ -259,7 +254,7 @@ export class NodeProcess {
     };
     const applicant = applicantOf(this.options, request);
     const verdict = autoHeal
-      ? await this.#running?.ask({ kind: "admit", applicant, isTrial: true }, withinMs)
+      ? await this.#running?.ask({ kind: "admit", applicant, isTrial: true }, Infinity)
       : undefined;
     if (this.#isStopping) return;
     if (verdict?.kind === "granted") return await this.#retire({ state: "removed" });

@@ -2,7 +2,7 @@ import { hexId, type ActorRef } from "@quorate/base";
 import { lossIndexOf, precedesRecovery, type LogEnd } from "@quorate/lifecycle";
 import type { Revision } from "@quorate/mvcc";
 import type { EntryId, LogIndex, MemberId, RaftStatus } from "@quorate/raft";
-import { CLUSTER_VERSION_USUAL, SINCE, type Membership } from "@quorate/state-machine";
+import { type Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import type { NodeStatus, Note } from "@quorate/wire";
 import { LargeAnswers } from "./answers/large-answers";
@@ -114,7 +114,7 @@ export interface RaftNodeDependencies
   readonly liveBytes?: () => number;
   /** How old the revisions are at the start, oldest first. Default: unknown. */
   readonly historyAges?: readonly RevisionAge[];
-  /** Default: none is kept, as in earlier builds. */
+  /** Default: none is kept. */
   readonly timeline?: Timeline;
   /** Raft stands still until {@link RaftNode.release}: this member neither votes nor leads, and stores nothing. Default: no. */
   readonly isFenced?: boolean;
@@ -265,15 +265,11 @@ export class RaftNode {
       leader: () => view().raft.leader,
     });
     this.#versionRaise = new ClusterVersionRaise(
-      { memberId, clusterVersionMax: options.clusterVersionMax, founders: options.healing?.founders },
+      { memberId, clusterVersionMax: options.clusterVersionMax },
       {
         raft,
         status: () => view().raft,
         heard: (member) => peers.clusterVersionMaxOf(member),
-        needed: () => {
-          if (this.#witness.changes.needsVersion) return SINCE.witness;
-          return this.#healer.hasHeardStandby ? SINCE.standbys : CLUSTER_VERSION_USUAL;
-        },
         membership,
       },
     );
@@ -289,7 +285,6 @@ export class RaftNode {
         incarnation: start.incarnation,
         peerUrls: options.self.peerUrls,
         electionTimeoutMs,
-        clusterVersionMax: options.clusterVersionMax,
       },
       {
         ...dependencies,
@@ -299,7 +294,6 @@ export class RaftNode {
         lacks: (entry) => this.lacks(entry),
         isHeld: () => this.#applyFailures.heldIndex > 0,
         agrees: (member) => this.#corruption.agrees(member),
-        clusterVersionMaxOf: (member) => peers.clusterVersionMaxOf(member),
       },
     );
     this.#sites = new SiteOrders(
@@ -470,9 +464,9 @@ export class RaftNode {
     return this.#consensus.view().raft;
   }
 
-  /** Whether the cluster has had a standby, so that a site can fail over. */
-  get hasSites(): boolean {
-    return this.#sites.hasSites;
+  /** Whether the cluster has a standby, so that a site can fail over. */
+  get hasStandbys(): boolean {
+    return this.#sites.hasStandbys;
   }
 
   /** Whether it serves under a leader at another site. */

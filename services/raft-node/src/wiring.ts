@@ -14,6 +14,7 @@ import {
   type Verdict,
 } from "@quorate/lifecycle";
 import {
+  migrateRecord,
   changeRecord,
   readRecord,
   quarantinedIn,
@@ -22,7 +23,7 @@ import {
 } from "@quorate/member-folder";
 import { hasVote, isStandby } from "@quorate/quorum";
 import { RAFT_DEFAULTS, type LogIndex, type MemberId, type RaftStatus } from "@quorate/raft";
-import { allCanApply, CLUSTER_VERSION_MAX, SINCE } from "@quorate/state-machine";
+import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import {
   type HealthCheck,
   instantCheck,
@@ -177,6 +178,8 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
     report: (message) => later.node?.reports.tell(message),
     meters,
   });
+  // Only now, because 0.4.0 refuses the result. So a start that has refused the data leaves them as they were.
+  migrateRecord(options.dataDir);
   if (anchoredAt !== undefined)
     await noteLogTime(options.dataDir, data.start.identity.directoryId, endOf(data.start).at, anchoredAt);
   const disk = stack.use(new DiskSpace(options.dataDir, systemClock));
@@ -212,7 +215,7 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
           answerSurvey(options.dataDir, () => surveyOf(node, timeline, connections)),
         release: () => later.node?.release(),
         mayBeReplaced: (): boolean =>
-          node.hasSites &&
+          node.hasStandbys &&
           (roundTrips.unreached.length > 0 || node.raftStatus.peers.some(({ active }) => !active)),
       },
     ),
@@ -348,7 +351,6 @@ async function surveyOf(
   );
   return {
     statuses: [node.status(), ...others.flatMap((status) => (status?.clusterId === clusterId ? status : []))],
-    canFollow: allCanApply(node.membership, SINCE.recovery),
     writtenAt: timeline.newestWrite.latest,
   };
 }

@@ -33,7 +33,7 @@ export class Members extends Installation {
     if (service === "backup-agent")
       return [
         ...program,
-        ...profile.agentFlags(this.build),
+        ...profile.agentFlags(),
         "--nats-url=nats://127.0.0.1:4223",
         `--broker-credentials=${join(machine.disk, "broker/backup.nkey")}`,
       ];

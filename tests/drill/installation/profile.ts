@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { succeed } from "../../harness/child-process";
 import { IssuedCertificates } from "../../harness/issued-certificates";
 import { SMALL_BALLAST } from "../../harness/member-cluster";
-import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";
+import { nodeExecutable, serviceMain } from "../../harness/repository";
 import type { Machine } from "./unit";
 
 /** The address of this process, which is the application, the operator and the collector of traces. */
@@ -21,8 +21,6 @@ export const NODE_FLAGS = [
   ...SMALL_BALLAST,
 ];
 const CONTINUOUS_BACKUPS = ["--continuous", "--full-schedule=@every 2m"];
-/** The last release has no continuous backup. The upgrade turns it on. */
-const SCHEDULED_BACKUPS = ["--incremental-schedule=@every 3s"];
 
 const COLLECTOR_PORT = 4318;
 export const TRACING = [
@@ -100,13 +98,12 @@ export class Profile {
     return [...this.serverTlsFlags(machine), `--audit-log=${this.auditLogOf(machine)}`];
   }
 
-  agentFlags(build: string): string[] {
-    const backups = build === repositoryRoot ? CONTINUOUS_BACKUPS : SCHEDULED_BACKUPS;
+  agentFlags(): string[] {
     return [
       `--target=${this.path("backups")}`,
       `--encryption-key-file=${this.backupKey}`,
       `--scratch-directory=${this.folder}`,
-      ...backups,
+      ...CONTINUOUS_BACKUPS,
       "--verify-schedule=@every 1m",
     ];
   }

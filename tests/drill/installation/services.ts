@@ -40,15 +40,12 @@ export class Services extends Installation {
       ...[`--broker-cert-file=${certFile}`, `--broker-key-file=${keyFile}`],
     ];
     const clientUrl = `https://${this.addressOf(machine.name)}`;
-    if (service === "backup-agent") return [...as("backup"), ...this.profile.agentFlags(this.build)];
+    if (service === "backup-agent") return [...as("backup"), ...this.profile.agentFlags()];
     if (service === "watch-fanout") return [...as("fanout"), MEMORY_LIMIT];
     if (service === "kv-gateway")
       return [
         ...[...as("gateway"), MEMORY_LIMIT, ...this.profile.gatewayFlags(machine)],
-        ...[
-          `--listen-client-urls=${clientUrl}`,
-          `--home-member=${this.#needsIds ? idOf(machine) : machine.name}`,
-        ],
+        ...[`--listen-client-urls=${clientUrl}`, `--home-member=${machine.name}`],
       ];
     return [
       ...[...as("node"), MEMORY_LIMIT, ...NODE_FLAGS, ...this.#identityFlags(machine)],
@@ -56,18 +53,8 @@ export class Services extends Installation {
     ];
   }
 
-  /** The last release can't find its ids itself. The upgrade drops them from the flags. */
-  get #needsIds(): boolean {
-    return this.build !== repositoryRoot;
-  }
-
   #identityFlags(machine: Machine): string[] {
-    const dataDir = `--data-dir=${machine.disk}`;
-    if (!this.#needsIds) return [dataDir, `--initial-cluster=${this.names.join()}`];
-    return [
-      ...[dataDir, `--member-id=${idOf(machine)}`, "--cluster-id=c1", "--initial-cluster-state=new"],
-      `--initial-cluster=${this.machines.map((one) => `${one.name}=${idOf(one)}`).join()}`,
-    ];
+    return [`--data-dir=${machine.disk}`, `--initial-cluster=${this.names.join()}`];
   }
 
   /**
@@ -92,8 +79,4 @@ export class Services extends Installation {
     writeFileSync(path, `${lines.join("\n")}\n`);
     return path;
   }
-}
-
-function idOf({ name }: Machine): string {
-  return name.replace(/\D+/, "1a");
 }

@@ -1,7 +1,6 @@
 import { randomChance, seededPrng } from "@quorate/base";
 import type { Flags, ClusterIdentity } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
-import { SINCE } from "@quorate/state-machine";
 import { firstEntry, type Data, type Holder, type Origin } from "./data";
 import { WitnessObjects } from "./witness-objects";
 
@@ -38,8 +37,6 @@ export class Chronicle {
   readonly recoveries: { readonly origin: Origin; readonly writes: bigint }[] = [];
   /** The operator has given up the writes of these clusters until these times. */
   readonly confirmed: { readonly origin: Origin; readonly until: number }[] = [];
-  /** Members of an earlier build can't follow a recovery in place. */
-  readonly clusterVersionMax: number;
   readonly #foundings = new Map<string, Pick<Data, "origin" | "log">>();
   #ids = 100n;
   #terms = 1;
@@ -54,7 +51,6 @@ export class Chronicle {
     this.prng = seededPrng(seed);
     this.isSeparateNode = randomChance(this.prng, 0.25);
     this.givesIds = this.isSeparateNode && (seed < FIRST_SEED_WITHOUT_IDS || seed % 3 === 0);
-    this.clusterVersionMax = seed % 7 === 0 ? SINCE.witness : SINCE.recovery;
     this.hasSites = topology === "sites" || topology === "both";
     this.hasWitness = topology === "witness" || topology === "both";
     this.objects = new WitnessObjects(this.prng);

@@ -11,7 +11,13 @@ import {
   type MemberRecord,
 } from "@quorate/lifecycle";
 import type { MemberId } from "@quorate/raft";
-import { changeMembership, UNFOUNDED, type Membership, type MembershipChange } from "@quorate/state-machine";
+import {
+  CLUSTER_VERSION_MAX,
+  changeMembership,
+  UNFOUNDED,
+  type Membership,
+  type MembershipChange,
+} from "@quorate/state-machine";
 
 /** A log entry, with the state after it. */
 export interface Entry {
@@ -121,7 +127,11 @@ export function firstEntry(
   from: Entry = BEFORE_ALL,
 ): Entry {
   const founded = changed(UNFOUNDED, { kind: "found", clusterId, members })!;
-  return { ...from, term: 1, membership: changed(founded, { kind: "raise-version", version: 9 })! };
+  return {
+    ...from,
+    term: 1,
+    membership: changed(founded, { kind: "raise-version", version: CLUSTER_VERSION_MAX })!,
+  };
 }
 
 /** @returns `undefined` if the state machine refuses the change. */

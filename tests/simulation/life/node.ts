@@ -21,13 +21,17 @@ import {
 } from "@quorate/lifecycle";
 import { isVoter } from "@quorate/quorum";
 import { isJoint, type EntryId, type MemberId } from "@quorate/raft";
-import { SINCE, type Membership, type MembershipChange } from "@quorate/state-machine";
+import {
+  CLUSTER_VERSION_MAX,
+  isPublished,
+  type Membership,
+  type MembershipChange,
+} from "@quorate/state-machine";
 import { lacks } from "../../../libs/raft/src/log/divergence";
 import { judgeRequest, nextStep, type Situation } from "../../../services/raft-node/src/healing/heal-rules";
 import { HealthRecord } from "../../../services/raft-node/src/healing/health-record";
 import { applicantOf } from "../../../services/raft-node/src/lifecycle/node-host";
-import { isPublished } from "../../../services/raft-node/src/membership/attribute-publisher";
-import type { Placement } from "../../../services/raft-node/src/sites/placements";
+import { DEFAULT_LEADER_PRIORITY, type Placement } from "../../../services/raft-node/src/sites/placements";
 import { PreferredLeader } from "../../../services/raft-node/src/sites/preferred-leader";
 import type { Chronicle } from "./chronicle";
 import { appliedOf, changed, endOf, includes, lastOf, storeRecord, type Data, type Disk } from "./data";
@@ -221,21 +225,12 @@ export class Node {
     data.ledAt = world.now;
     this.#survey(heard);
     const own = nextStep(this.#situation());
-    const unpublished = [this, ...heard].find((node) => {
-      const { id, machine } = node;
-      const member = this.#member(id);
-      if (member && this.membership.clusterVersion >= SINCE.standbys)
-        return !isPublished(node.#publication(), this.membership);
-      return member !== undefined && (member.clientUrls.length === 0 || member.name !== machine.name);
-    });
+    const unpublished = [this, ...heard].find(
+      (node) => this.#member(node.id) !== undefined && !isPublished(node.#publication(), this.membership),
+    );
     if (isJoint(this.membership.configuration)) this.propose({ kind: "leave-joint" });
     else if (unpublished !== undefined) this.propose(unpublished.#publication());
     else if (own?.kind === "step") this.propose(own.change);
-    else if (
-      this.membership.clusterVersion < SINCE.standbys &&
-      heard.some(({ machine }) => machine.placement.isStandby)
-    )
-      this.propose({ kind: "raise-version", version: SINCE.standbys });
     else this.#keepWitness();
     // Clients repeat what a leader without a majority doesn't answer.
     let puts = this.#lonelyTicks > 0 ? 3 : Number(randomChance(world.prng, 0.25));
@@ -370,7 +365,7 @@ export class Node {
       url,
       placement: { site, isStandby },
     } = this.machine;
-    const { clusterVersionMax } = this.machine.world;
+    const clusterVersionMax = CLUSTER_VERSION_MAX;
     return { kind: "publish", id: this.id, name, clientUrls: [url], clusterVersionMax, site, isStandby };
   }
 
@@ -383,6 +378,7 @@ export class Node {
       const node = present.find(({ id }) => id === member);
       const report = node && {
         ...({ kind: "report", isServing: true, answering } as const),
+        ...{ isStuck: false, leaderPriority: DEFAULT_LEADER_PRIORITY, hasRun: {} },
         ...{ incarnation: node.data.starts, applied: node.data.log.length, peerUrls: [node.machine.url] },
       };
       const isActive = node !== undefined;
@@ -392,7 +388,6 @@ export class Node {
         isActive,
         isStalled: node?.isStalled,
         isSound: isActive,
-        clusterVersionMax: 9,
       };
     });
     const { now } = this.machine.world;

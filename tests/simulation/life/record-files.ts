@@ -3,13 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import type { MemberRecord } from "@quorate/lifecycle";
-import {
-  encodeRecord,
-  readMemberRecord,
-  readRecord,
-  writeMemberRecord,
-  writeRecord,
-} from "@quorate/member-folder";
+import { readMemberRecord, readRecord, writeMemberRecord, writeRecord } from "@quorate/member-folder";
 import { jsonWithIds } from "@quorate/storage";
 import { check } from "./violation";
 
@@ -18,7 +12,7 @@ const shapes = new Set<string>();
 
 /** A record comes back from its files as it was written, also on a machine that has no data folder yet. */
 export async function checkRecordFiles(record: MemberRecord, isSeparateNode: boolean): Promise<void> {
-  const shape = `${isSeparateNode} ${jsonWithIds(encodeRecord(record)).replace(/[\da-f]*\d[\da-f]*|\["[^\]]*\]|"directories":\{.*?\}/g, "")}`;
+  const shape = `${isSeparateNode} ${jsonWithIds(record).replace(/[\da-f]*\d[\da-f]*|\["[^\]]*\]|"directories":\{.*?\}/g, "")}`;
   if (shapes.has(shape)) return;
   shapes.add(shape);
   const root = await mkdtemp(join(tmpdir(), "quorate-life-"));

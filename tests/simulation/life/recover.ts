@@ -21,7 +21,6 @@ import {
 } from "@quorate/lifecycle";
 import { objectsOf, roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
-import { allCanApply, SINCE } from "@quorate/state-machine";
 import { foundIn, hasCopy, quarantinedAt, quarantining } from "./copies";
 import { appliedOf, endOf, firstEntry, lastOf, type Holder } from "./data";
 import { checkChoice, checkWitnessLines } from "./loss-check";
@@ -55,11 +54,7 @@ export function recover(machine: Machine, insists = false, otherSide?: Ancestor)
   if (holder instanceof Machine && holder !== machine) return recover(holder, false, otherSide);
   checkChoice(chosen, survey, holders, !insists);
   checkWitnessLines(chosen, holder, survey, world.objects);
-  const canFollow = allCanApply(lastOf(holder.disk.data!).membership, SINCE.recovery);
-  const isInPlace =
-    holder === machine &&
-    disk.corruption === undefined &&
-    (canFollow || world.isSeparateNode || otherSide !== undefined);
+  const isInPlace = holder === machine && disk.corruption === undefined;
   if (isInPlace) orderInPlace(machine, chosen, survey, holders, otherSide);
   else if (otherSide !== undefined) return "--keep needs whole data";
   else stage(machine, chosen, survey, holders);

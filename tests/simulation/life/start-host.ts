@@ -25,7 +25,6 @@ import {
   type Wait,
   type WaitDescription,
 } from "@quorate/lifecycle";
-import { decodeRecord, encodeRecord } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { isLearner } from "@quorate/state-machine";
@@ -154,7 +153,7 @@ export class StartHost implements LifecycleHost {
 
   async quarantine(part: QuarantinedPart): Promise<undefined> {
     const { machine } = this;
-    const { identity, rejoin, rivalId, cancelled } = encodeRecord(machine.disk.record);
+    const { identity, addresses, etcdRestore, cancellation } = machine.disk.record;
     if (part === "state") machine.disk.corruption = undefined;
     else {
       checkQuarantine(machine, this.#asked!, part === "member");
@@ -162,13 +161,13 @@ export class StartHost implements LifecycleHost {
       const { isSeparateNode } = machine.world;
       const record = isSeparateNode
         ? NO_RECORD
-        : decodeRecord({
-            hasBegun: false,
-            rejoin,
-            rivalId,
-            cancelled,
+        : {
+            ...NO_RECORD,
+            addresses: { rejoin: addresses.rejoin },
+            etcdRestore: { revivedClusterId: etcdRestore.revivedClusterId },
+            cancellation: cancellation.state === "cancelled" ? cancellation : NO_RECORD.cancellation,
             identity: part === "data" ? identity : undefined,
-          });
+          };
       const quarantined = quarantining(machine.disk);
       Object.assign(machine.disk, {
         record,
@@ -242,7 +241,6 @@ export class StartHost implements LifecycleHost {
     return {
       ...{ memberId: data.memberId, clusterId: data.clusterId, last: endOf(data), readAt: world.now },
       cluster: disk.record.identity?.cluster ?? CLUSTER,
-      isRemoved: lastOf(data).membership.removed.includes(data.memberId),
     };
   }
 

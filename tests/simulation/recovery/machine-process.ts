@@ -101,7 +101,7 @@ export class MachineProcess extends NodeHost {
         },
         release: () => machine.node?.release(),
         mayBeReplaced: () =>
-          machine.node!.hasSites && machine.node!.raftStatus.peers.some(({ active }) => !active),
+          machine.node!.hasStandbys && machine.node!.raftStatus.peers.some(({ active }) => !active),
         restart: () => machine.restart(),
         refused: (text) => world.fail(new HistoryViolation(`${name} ends: ${text}`)),
       },

@@ -106,8 +106,12 @@ export class Machine {
             stepped("removes the order");
           },
           corruption: () => undefined,
-          logEnd: (start) =>
-            Promise.resolve({ ...start.identity, cluster: "sim", last: endOf(start).at, readAt: world.now }),
+          logEnd: (start) => ({
+            ...start.identity,
+            cluster: "sim",
+            last: endOf(start).at,
+            readAt: world.now,
+          }),
           reanchor: (_, identity, hardState) => {
             member.continueIn(identity.clusterId);
             stepped("continues its log");

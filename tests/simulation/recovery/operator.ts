@@ -11,7 +11,6 @@ import {
 import type { DataPlace } from "@quorate/member-folder";
 import { quorate } from "@quorate/protocol";
 import { ClusterBinding } from "@quorate/service";
-import { allCanApply, SINCE } from "@quorate/state-machine";
 import { withinCluster } from "../../../libs/service/src/one-cluster/cluster-link";
 import {
   isInPlace,
@@ -155,7 +154,8 @@ export class Operator {
     const otherSide = keep ? (side?.otherSide ?? otherSideAmong(found, chosen)) : undefined;
     const bump = Math.floor(world.now) % 2 === 0 ? 1e9 : undefined;
     const choice = { place, chosen, found, otherSide, name: undefined, bump, cluster: undefined };
-    if (!isInPlace(choice)) throw new HistoryViolation(`the whole data of ${at.name} can't go on in place`);
+    if (!isInPlace(choice.chosen))
+      throw new HistoryViolation(`the whole data of ${at.name} can't go on in place`);
     const revision = revisionOf(choice, world.now);
     const reached = this.#copiesNear(at).filter(({ clusterId }) => clusterId === chosen.lineage.clusterId);
     this.#confirm(
@@ -173,10 +173,7 @@ export class Operator {
     const { record } = volume;
     if (record.membership.state !== "active") return [];
     const own = node
-      ? {
-          ...answerOfStatus(node.status(), record, folder),
-          canFollow: allCanApply(node.membership, SINCE.recovery),
-        }
+      ? answerOfStatus(node.status(), record, folder)
       : answerOfCopy(volume.copy(), record, { folder, where: folder });
     const others = this.#copiesNear(at)
       .filter(({ machine, memberId }) => machine !== at && own.members!.some(({ id }) => id === memberId))

@@ -81,7 +81,7 @@ describe("a running member", () => {
       true,
     ],
     ["it knows no members yet", { members: [] }, true],
-    ["a member of an earlier build doesn't say where it is", { heard: { notices: [LEADER] } }, true],
+    ["a member doesn't say where it is", { heard: { notices: [LEADER] } }, true],
     ["another member is at a listed address", { heard: { notices: [{ ...notices[0]!, sender: 3n }] } }, true],
     ["another process answers there", { heard: { greetings: [greeting("old")] } }, true],
     [

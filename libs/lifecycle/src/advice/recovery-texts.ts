@@ -34,7 +34,6 @@ export const OBSTACLE_TEXTS: Readonly<Record<Obstacle, string>> = {
   corrupt: "its data are corrupt",
   "log-changed": "its log has changed since the order, so it may have a leader",
   retired: "its data are retired",
-  removed: "its log removes it from the cluster. Stop it and fail over again, or use quorate recover",
   late: `it was ordered more than ${FAILOVER_ORDER_MS / 1000} s ago`,
 };
 

@@ -11,7 +11,7 @@ type Ids = Pick<Identity, "memberId" | "clusterId">;
  * files, and Quorate's directory lies beside it.
  *
  * Some facts are costly or can't be read in every folder, so each may be read only when it is needed. Times are milliseconds since 1970.
- * A wrong clock or a copy falsifies them, so they decide only in folders of earlier builds, which made no marks.
+ * A wrong clock or a copy falsifies them, so they decide only in folders without marks.
  */
 export interface FolderFacts {
   /** The directory into which a restore did not finish. */
@@ -60,7 +60,7 @@ export interface EtcdFiles {
 export interface OwnDirectory {
   /** Whether `member` has the mark of this directory. */
   readonly isMarked: boolean;
-  /** Earlier builds made no marks. */
+  /** This directory has given `member` its mark, so a `member` without it is another one. */
   readonly needsMark: boolean;
   /** The takeover has come so far that the member needs etcd's files no more. */
   readonly hasData: boolean;

@@ -87,20 +87,16 @@ describe("a folder that Quorate began", () => {
     ["with a restore copied over its data", { etcd: restore }, MIXED],
     ["with a restore that it has seen", { etcd: { ...restore, isSeen: true } }, UNCHANGED],
     [
-      "of an earlier build, with a newer restore",
+      "without marks, with a newer restore",
       { ...earlier, etcd: { ...restore, placedAt: RAN_AT + 1 } },
       MIXED,
     ],
     [
-      "of an earlier build, with an older restore",
+      "without marks, with an older restore",
       { ...earlier, etcd: { ...restore, placedAt: RAN_AT } },
       UNCHANGED,
     ],
-    [
-      "of an earlier build, copied with new times",
-      { ...earlier, ranAt: undefined, etcd: restore },
-      UNCHANGED,
-    ],
+    ["without marks, copied with new times", { ...earlier, ranAt: undefined, etcd: restore }, UNCHANGED],
   ])("%s", (_, scene, verdict) => {
     expect(judged(scene)).toMatch(verdict);
   });
@@ -207,7 +203,7 @@ describe("a folder that was taken over", () => {
     ],
     ["with a restore of the whole folder", { contents: "quorate", stored: STORED }, REPLACED],
     ["with other data of etcd that it has run beside", { etcd: { log: logTo(TAKEN, 2n) } }, /^ignored$/],
-  ])("by an earlier build %s", (_, scene, verdict) => {
+  ])("without a mark %s", (_, scene, verdict) => {
     expect(taken({ ...scene, own: { ...earlier, ...scene.own } })).toMatch(verdict);
   });
 
@@ -223,24 +219,16 @@ describe("a folder that was taken over", () => {
       { etcd: { log: logTo({ term: 1, index: 5 }), end: { term: 1, index: 5 } } },
       REPLACED,
     ],
-    ["by an earlier build notices a newer database", { ...old, etcd: newer }, MIXED],
+    ["without a mark notices a newer database", { ...old, etcd: newer }, MIXED],
+    ["without a mark ignores one that it has run beside", { ...old, etcd: { writtenAt: RAN_AT } }, UNCHANGED],
+    ["without a mark ignores new times", { ...old, etcd: newer, own: { hasTrueTimes: false } }, UNCHANGED],
     [
-      "by an earlier build ignores one that it has run beside",
-      { ...old, etcd: { writtenAt: RAN_AT } },
-      UNCHANGED,
-    ],
-    [
-      "by an earlier build ignores new times",
-      { ...old, etcd: newer, own: { hasTrueTimes: false } },
-      UNCHANGED,
-    ],
-    [
-      "by an earlier build ignores times within a second",
+      "without a mark ignores times within a second",
       { ...old, etcd: newer, own: { takenAt: RAN_AT - 998 } },
       UNCHANGED,
     ],
     [
-      "by an earlier build notices times a second apart",
+      "without a mark notices times a second apart",
       { ...old, etcd: newer, own: { takenAt: RAN_AT - 999 } },
       MIXED,
     ],

@@ -1,12 +1,13 @@
 import { compareLogEnds } from "../lineage";
 import type { FolderFacts, OwnDirectory } from "./folder-facts";
+import { hasIgnoredReplacement, isRenamedOnAdvice } from "../migrations";
 
 /** What has happened to `member` since the last start. As for etcd, it decides which data the member has. */
 export type FolderVerdict =
   | { readonly kind: "unchanged" }
   /** The rest of the folder is out of date, and goes into quarantine. */
   | { readonly kind: "outdated"; readonly change: FolderChange }
-  /** It was replaced under an earlier build, which went on with the former data. */
+  /** It was replaced, but the member has gone on with the former data since. */
   | { readonly kind: "ignored" }
   | { readonly kind: "refused"; readonly problem: FolderProblem };
 
@@ -83,12 +84,7 @@ function judgeWithoutData(facts: FolderFacts, own: OwnDirectory, flags: FolderFl
     if (contents === "nothing" && !isMarked && !looksDone) return REMOVED;
     return refused({ kind: "etcd-data-gone" });
   }
-  if (isMarked || !needsMark) return UNCHANGED;
-  // Earlier builds told operators to choose the data of Quorate by renaming `member`, after etcd had run again.
-  const { taken } = own;
-  return taken !== undefined && own.markedLogs.some((last) => compareLogEnds(last, taken) > 0)
-    ? UNCHANGED
-    : REMOVED;
+  return isMarked || !needsMark || isRenamedOnAdvice(own) ? UNCHANGED : REMOVED;
 }
 
 function judgeEtcdFiles(facts: FolderFacts, own: OwnDirectory): FolderVerdict {
@@ -121,14 +117,8 @@ function judgeLaterEtcd({ etcd }: FolderFacts, own: OwnDirectory): FolderVerdict
     : { kind: "outdated", change: "etcd-ran-again" };
 }
 
-/**
- * Judges a replaced `member` in a folder of an earlier build, which made no marks. That build may have ignored the replacement and gone on
- * with the former data. Using the replacement after an upgrade would then drop all writes since.
- */
 function replacedUnmarked(facts: FolderFacts, own: OwnDirectory): FolderVerdict {
-  const hasRunSince = own.hasTrueTimes && own.ranAt > facts.arrivedAt;
-  // `quorate restore` of a whole folder brings `member.json`, too.
-  return hasRunSince && facts.stored === undefined ? { kind: "ignored" } : REPLACED;
+  return hasIgnoredReplacement(facts, own) ? { kind: "ignored" } : REPLACED;
 }
 
 function refused(problem: FolderProblem): FolderVerdict {

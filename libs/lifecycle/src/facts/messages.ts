@@ -39,11 +39,10 @@ export interface Notice extends Surroundings {
   readonly leader: bigint | undefined;
   /** Those that the sender advertises. The list of members may have others. */
   readonly peerUrls?: readonly string[] | undefined;
-  /** Missing from earlier builds. */
   readonly lineage?: Lineage | undefined;
 }
 
-/** What a running member tells its peers about other clusters. Earlier builds tell nothing. */
+/** What a running member tells its peers about other clusters. */
 export interface Surroundings {
   /** The addresses that it, or any peer, has moved away from. */
   readonly vacated?: readonly Vacated[] | undefined;
@@ -94,9 +93,9 @@ export interface OtherCluster {
   readonly url: string;
   /** `quorate recover` has replaced this member's cluster by the other one. */
   readonly isSuccessor: boolean;
-  /** Set if neither cluster was made from the other. Missing from earlier builds. */
+  /** Set if neither cluster was made from the other. */
   readonly isUnrelated?: boolean | undefined;
-  /** Set if this member stays ready, as when the other cluster may have no leader. Missing from earlier builds. */
+  /** Set if this member stays ready, as when the other cluster may have no leader. */
   readonly mayBeIdle?: boolean | undefined;
   /** Set if the data of one cluster are a copy of the other's, and have kept its ids. It says which of the two the other cluster is. */
   readonly twin?: "original" | "copy" | undefined;
@@ -128,7 +127,7 @@ export type FounderAnswer =
     }
   | {
       readonly kind: "begun";
-      /** `undefined`: an earlier build has begun the cluster, a backup was restored, or the member joined later. */
+      /** `undefined`: the member has none in its record, as after a restore, or if it joined later. */
       readonly agreement: Agreement | undefined;
       /** `undefined`: the member is still starting. */
       readonly copy: CopyStatus | undefined;

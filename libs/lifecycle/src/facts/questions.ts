@@ -51,7 +51,7 @@ export interface Answers {
   readonly reports: readonly MemberReport[];
   /**
    * Whether this member has run before. "has-founded": the log doesn't say so, but the founders have agreed on a directory of it.
-   * "unknown": no asked member lists it, or they run earlier builds.
+   * "unknown": no asked member lists it.
    */
   readonly past: "has-run" | "has-founded" | "never-ran" | "unknown";
   readonly admission: Verdict & { readonly askedId: bigint };
@@ -65,8 +65,6 @@ export interface Answers {
         readonly clusterId: bigint;
         readonly last: LogEnd;
         readonly readAt: number;
-        /** An entry that isn't committed yet removes this member. */
-        readonly isRemoved?: boolean;
       }
     | "unreadable";
   /** The voters as this member's own data list them. None if the data can't be read. */

@@ -166,7 +166,7 @@ describe("an empty raft-node that a person has added", () => {
 
   it.each<readonly [string, boolean, Partial<Answers>, object]>([
     ["waits while no member tells it the mark", false, {}, { kind: "wait" }],
-    ["begins beside earlier builds", false, { notices: [LEADER], past: "unknown" }, begins],
+    ["begins if nobody knows its past", false, { notices: [LEADER], past: "unknown" }, begins],
     ["ends if it has run before", false, { notices: [LEADER], past: "has-run" }, { kind: "refuse" }],
     [
       "ends if it was a founder in another directory",

@@ -65,7 +65,7 @@ it.each<[string, Copy, Copy, Relation]>([
     "ahead",
   ],
   [
-    "a child and a parent of an earlier build",
+    "a child and a parent without a fork",
     copy(CHILD, 1, 1),
     copy({ clusterId: 1n, ancestors: [] }, 2, 10),
     "ahead",
@@ -92,7 +92,7 @@ it.each<[string, Copy, Copy, Relation]>([
     copy({ ...PARENT, mark: 8 }, 1, 1),
     "unrelated",
   ],
-  ["a member of an earlier build", copy(PARENT, 2, 6), copy({ clusterId: 1n, ancestors: [] }, 2, 5), "ahead"],
+  ["a member without a mark", copy(PARENT, 2, 6), copy({ clusterId: 1n, ancestors: [] }, 2, 5), "ahead"],
 ])("compares %s", (_copies, one, other, relation) => {
   expect([compareCopies(one, other), compareCopies(other, one)]).toEqual([
     relation,

@@ -8,7 +8,7 @@ it("a mark depends on the directories, and not on their order", () => {
   expect(markOf("a", "b")).not.toBe(markOf("a", "c"));
 });
 
-it("a recovery ends the leases up to the fork, unless an earlier build has done it", () => {
+it("a recovery ends the leases up to the fork, unless it has noted no revision", () => {
   expect(lossIndexOf(orderFor({ ...REQUEST, isFailover: false }).lineage)).toBe(10);
   expect(lossIndexOf(AFTER_FAILOVER)).toBe(0);
   expect(lossIndexOf({ ...AFTER_FAILOVER, restoredIndex: 40 })).toBe(40);

@@ -6,7 +6,7 @@ export interface ClusterIdentity {
   readonly clusterId: bigint;
   /**
    * Tells apart two clusters with the same cluster id, which flags and etcd's restore can repeat. It has 32 bits, and is never 0.
-   * `undefined`: an earlier build began the cluster, or its cluster id is random. Then the cluster id alone counts.
+   * `undefined`: the cluster has none, as when its cluster id is random. Then the cluster id alone counts.
    */
   readonly mark?: number | undefined;
 }
@@ -25,18 +25,18 @@ export interface Fork extends LogEnd {
 
 /** A cluster that `quorate recover` or a failover has replaced. */
 export interface Ancestor extends ClusterIdentity {
-  /** `undefined`: an earlier build did the recovery, or the new cluster was made from another ancestor. */
+  /** `undefined`: it was not noted, or the new cluster was made from another ancestor. */
   readonly fork?: Fork | undefined;
   /**
    * The operator has confirmed the loss of its writes up to this time, in milliseconds since 1970. That is the time of the recovery, unless
-   * `quorate recover --keep` has set a later one. `undefined`: an earlier build did the recovery.
+   * `quorate recover --keep` has set a later one. `undefined`: it was not noted.
    */
   readonly replacedAt?: number | undefined;
   /** `quorate site failover` has replaced it, so its voters at other sites return as standbys. */
   readonly isFailover?: boolean | undefined;
-  /** The successor continues its Raft log. A failover of an earlier build did that without saying so: ask {@link continuesLog}. */
+  /** The successor continues its Raft log. A failover does that even without this flag: ask {@link continuesLog}. */
   readonly isInPlace?: boolean | undefined;
-  /** The revision at which the successor has begun. Only set for the source of its data, and not by earlier builds. */
+  /** The revision at which the successor has begun. Only set for the source of its data. */
   readonly nextRevision?: number | undefined;
 }
 
@@ -64,11 +64,11 @@ export interface Lineage extends ClusterIdentity {
   readonly outlived?: readonly RecoveryId[] | undefined;
   /** Set if a restore or `--force-new-cluster` has made it from a copy that may lack writes: the last log index of that copy. */
   readonly restoredIndex?: number | undefined;
-  /** Only backups need it, to tell the cluster's past from the backups of strangers. Earlier builds note none. */
+  /** Only backups need it, to tell the cluster's past from the backups of strangers. */
   readonly origin?: Origin | undefined;
 }
 
-/** The mark of an ancestor of which only the id was known, as from a backup of an earlier build. It matches every mark. */
+/** The mark of an ancestor of which only the id was known, as from a backup without a lineage. It matches every mark. */
 export const ANY_MARK = 0xffff_ffff;
 
 /** A lineage names no more ancestors than this. Members of older ones are reported as another cluster. */
@@ -140,7 +140,7 @@ export function precedesRecovery(
 
 /**
  * Returns the log index after which writes may have been lost, or 0. An unlock may be among them, so a lease that was granted up to this
- * index can't be renewed. The leases of a cluster that an earlier build has recovered go on, because their holders have relied on them since.
+ * index can't be renewed. If a recovery has noted no revision, the leases go on, because their holders have relied on them since.
  */
 export function lossIndexOf({ restoredIndex, ancestors: [source] }: Omit<Lineage, "clusterId">): number {
   return restoredIndex ?? (source?.nextRevision === undefined ? 0 : (source.fork?.index ?? 0));

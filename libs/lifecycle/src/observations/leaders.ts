@@ -6,7 +6,7 @@ export type NoLeader =
   | { readonly kind: "no-leader"; readonly heard: readonly string[] }
   | { readonly kind: "two-leaders"; readonly names: readonly [string, string] };
 
-/** Whether a notice may come from a member of this cluster. Earlier builds don't name theirs. */
+/** Whether a notice may come from a member of this cluster. */
 export function isOfCluster(
   { lineage }: Pick<Notice, "lineage">,
   clusterIdentity: ClusterIdentity | undefined,

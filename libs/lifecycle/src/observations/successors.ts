@@ -41,7 +41,7 @@ export interface Successor extends Sighting {
    * The data that the successor began with.
    * - "predecessor-log": this cluster's log up to `fork`.
    * - "common-ancestor": no more than this cluster began with, which was recovered from the same ancestor.
-   * - "unknown": anything else, such as a later cluster. A successor of an earlier build is always that, because it can't go back.
+   * - "unknown": anything else, such as a later cluster. A successor that has noted no revision is always that, because it can't go back.
    */
   readonly beganWith: "predecessor-log" | "common-ancestor" | "unknown";
   /** The recovery may have meant another cluster with the same id: it knew this one only by its id, or by a backup. */

@@ -39,7 +39,7 @@ function isOfOtherCluster(
   // A state from before a recovery still lists the former voters, and it is they who must give way.
   if (clusterIdentity !== undefined && ancestorIn(lineage, clusterIdentity) !== undefined) return false;
   if (clusterIdentity !== undefined && !isSameCluster(clusterIdentity, lineage)) return true;
-  // Earlier builds have no marks, so only the agreed directories tell their clusters apart.
+  // Without marks, only the agreed directories tell two clusters apart.
   const [then, now] = [agreement, theirs].map((founding) => founding?.directories.get(id));
   return then !== undefined && now !== undefined && then !== now;
 }

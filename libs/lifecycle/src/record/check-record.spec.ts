@@ -79,7 +79,7 @@ describe("a machine that enters a state", () => {
     expect(() => check(before, { ...after, ...breach })).toThrow(rule);
   });
 
-  it("is not checked again while it stays there, because an earlier build may have changed the files", () => {
+  it("is not checked again while it stays there, because an operator may have changed the files", () => {
     const broken = { retirement: retiredAs("replaced"), addresses: {} };
     expect(() => check(broken, broken)).not.toThrow();
   });

@@ -20,7 +20,7 @@ export type States = { readonly [Machine in Name]: MemberRecord[Machine]["state"
 
 type Invariant = readonly [rule: string, holds: (record: MemberRecord) => boolean];
 
-/** What holds when a machine enters a state. It may not hold for ever, because an operator or an earlier build may change the files. */
+/** What holds when a machine enters a state. It may not hold for ever, because an operator may change the files. */
 const ON_ENTRY: { readonly [Machine in Name]: Partial<Record<States[Machine], Invariant>> } = {
   membership: {
     admitted: [

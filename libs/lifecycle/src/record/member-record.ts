@@ -4,7 +4,7 @@
  * The record has five state machines, each in a file of its own. They are independent: a member that follows one recovery may at the same
  * time be retired by the next, or be a side of a split brain. The rest of the record are facts without states.
  *
- * The files of the record have another form, which earlier builds read too. The codec in libs/member-folder maps between the two.
+ * The record is stored as it is, so its field names are a format: see `RECORD` in libs/member-folder.
  */
 import type { Lineage } from "../lineage";
 import type { Addresses } from "./addresses";
@@ -24,7 +24,7 @@ export interface MemberRecord {
   /** Read it with {@link splitBrainIn}. */
   readonly splitBrain: SplitBrain;
 
-  /** A random id, drawn at the first start. The directories of a restore and of the oldest builds have none. */
+  /** A random id, drawn at the first start. It may be missing, as in the directory of a restore. */
   readonly directoryId?: string | undefined;
   /** `undefined`: the founders or the cluster have not said yet who this member is. */
   readonly identity?: Identity | undefined;

@@ -33,14 +33,13 @@ export interface RecoveryRequest extends Pick<InPlaceOrder, "sites" | "peerUrls"
   readonly others: readonly Lineage[];
   /** In milliseconds since 1970. */
   readonly at: number;
-  /** `undefined`: some members run a build that knows only the failover of cluster version 10, which takes its revision from `at`. */
-  readonly revision: number | undefined;
+  /** The revision at which the new cluster begins. */
+  readonly revision: number;
   readonly isFailover: boolean;
 }
 
 /** Why an order must be dropped: the data are not those that the operator was shown. */
-export type Obstacle =
-  "unreadable" | "other-cluster" | "corrupt" | "log-changed" | "retired" | "removed" | "late";
+export type Obstacle = "unreadable" | "other-cluster" | "corrupt" | "log-changed" | "retired" | "late";
 
 /** Returns the order for the source. */
 export function orderFor(request: RecoveryRequest): InPlaceOrder {
@@ -68,9 +67,9 @@ export function findObstacle(
   if (compareLogEnds(log.last, fork!) !== 0) return "log-changed";
   if (isFailover !== true) return undefined;
   if (retirementIn(record, clusterId) !== undefined) return "retired";
-  // The failover of cluster version 10 commits the removal, and would leave no voter.
-  if (log.isRemoved === true && nextRevision === undefined) return "removed";
-  return Math.abs(log.readAt - replacedAt) > FAILOVER_ORDER_MS ? "late" : undefined;
+  // An order without a revision was stored before the last upgrade.
+  const isLate = nextRevision === undefined || Math.abs(log.readAt - replacedAt) > FAILOVER_ORDER_MS;
+  return isLate ? "late" : undefined;
 }
 
 /** Returns the record once the data belong to the new cluster. A stored order stays in it until {@link withoutOrder}. */

@@ -67,7 +67,7 @@ function lostWith(chosen: FoundData, copies: readonly FoundData[]): LostWrites[]
   return copies.flatMap((copy) => {
     const loss = copy === chosen ? undefined : lossOf(copy, chosen);
     if (loss === undefined || wasGivenUp(copy, chosen, loss)) return [];
-    // A backup of an earlier build doesn't name the clusters before its own. An old one of an earlier cluster is no reason for alarm.
+    // A backup without a lineage doesn't name the clusters before its own. An old one of an earlier cluster is no reason for alarm.
     const isOldBackup =
       loss.kind === "unrelated" && copy.madeAt !== undefined && copy.revision <= chosen.revision;
     return [{ copy, loss, isSerious: loss.kind !== "unacknowledged" && !isOldBackup }];

@@ -27,7 +27,7 @@ export interface FoundData extends Copy {
     readonly cluster: string;
     readonly memberId?: bigint;
   };
-  /** Set if its log may be longer. At its client address, a member of an earlier build tells only its term and its commit index. */
+  /** Set if its log may be longer. At its client address, a member may tell only its term and its commit index. */
   readonly mayHaveMore?: boolean;
   /** Set for a member whose data directory is here. */
   readonly folder?: string;
@@ -82,8 +82,6 @@ export interface Survey {
   readonly running: readonly bigint[];
   /** The name of a member that says it has a leader. */
   readonly led: string | undefined;
-  /** Whether all members have last run a build that can follow a recovery in place. */
-  readonly canFollow?: boolean | undefined;
 }
 
 export const BACKUP = "backup";

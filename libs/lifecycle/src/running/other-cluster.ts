@@ -28,7 +28,7 @@ export function staysReady(encounter: Encounter): boolean {
   }
 }
 
-/** Returns the form that the health pages, `quorate doctor` and earlier builds read. They take `mayBeIdle` for "stays ready". */
+/** Returns the form that the health pages, `quorate doctor` and other members read. They take `mayBeIdle` for "stays ready". */
 export function reportOf(encounter: Encounter): OtherCluster {
   const url = ("where" in encounter ? encounter.where : undefined) ?? "an unknown address";
   const mayBeIdle = staysReady(encounter);

@@ -73,7 +73,7 @@ describe("a running member of a predecessor", () => {
     expect(recordAfter(reviewedIn(OLD, { heard, record }), record).splitBrain).toEqual(FENCED);
   });
 
-  it("is fenced by a successor of an earlier build if it has a leader", () => {
+  it("is fenced by a successor without a revision if it has a leader", () => {
     const greetings = [greetingOf({ ...NEW, ancestors: [{ clusterId: 8n, mark: 5 }] })];
     expect(recordAfter(reviewedIn(OLD, { heard: { greetings } }), RUN).splitBrain.state).toBe("fenced");
     expect(effectsOf(reviewedIn(OLD, { heard: { greetings } }, false))).toEqual({

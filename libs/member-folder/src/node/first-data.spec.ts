@@ -6,9 +6,9 @@ import { readNodeFolder } from "../node-folder";
 import { writeRecord } from "../record/record-file";
 import { placeStagedData } from "./first-data";
 
-const NAMES = ["founding.json", "lifecycle.json", "raft", "state"];
+const NAMES = ["lifecycle.json", "raft", "state"];
 
-it.each([0, 1, 2, 3, 4])(
+it.each([0, 1, 2, 3])(
   "a start finishes placing the first data after a crash that left %i files moved",
   (moved) => {
     using stack = new DisposableStack();

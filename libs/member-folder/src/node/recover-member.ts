@@ -48,7 +48,7 @@ export function recoverMember(dataDir: string): string | undefined {
   return hasState ? aside : undefined;
 }
 
-/** Returns when a corrupt state was quarantined, in milliseconds since 1970. Earlier releases have left only the time of the directory. */
+/** Returns when a corrupt state was quarantined, in milliseconds since 1970. Without a note of that time, the time of the directory counts. */
 export function quarantinedAt(path: string): number {
   const found = lstatSync(path);
   const note = found.isDirectory()

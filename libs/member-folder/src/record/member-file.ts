@@ -3,23 +3,13 @@ import { join } from "node:path";
 import { messageOf } from "@quorate/base";
 import { replaceFileAsync } from "@quorate/files";
 import type { Identity } from "@quorate/lifecycle";
-import { DamagedJsonError, ID, readJsonFile, StorageFormatError, storedJson } from "@quorate/storage";
-import * as z from "zod";
+import { DamagedJsonError, readJsonFile, StorageFormatError, storedJson } from "@quorate/storage";
 import { StoredMemberError } from "../errors";
-import { foundedClusterId, founderId } from "../ids/member-ids";
+import { unnotedForceOf } from "../migrations/unnoted-force";
+import { IDENTITY } from "../record-schema";
 
-const IDENTITY = z.object({
-  name: z.string(),
-  memberId: ID,
-  clusterId: ID,
-  cluster: z.string(),
-  origin: z.enum(["founder", "joined"]),
-  hasRun: z.boolean(),
-  peers: z.array(z.string()),
-  /** `null`: the last start had no `--force-new-cluster`. The oldest builds don't note it. */
-  forced: z.object({ clusterId: ID, token: z.string().optional() }).nullish(),
-});
-const MEMBER_JSON = { format: 1, schema: IDENTITY };
+/** `forced` is `null` if the last start had no `--force-new-cluster`. */
+const MEMBER_JSON = { format: 1, schema: IDENTITY.extend({ forced: IDENTITY.shape.forced.nullable() }) };
 
 /** The file with the identity of a member, beside its directory `member`. */
 export const MEMBER_FILE = "member.json";
@@ -29,7 +19,9 @@ export function readMember(dataDir: string): Identity | undefined {
   try {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
     const stored = readJsonFile(join(dataDir, MEMBER_FILE), MEMBER_JSON);
-    return stored && { ...stored, forced: forcedIn(stored) };
+    if (stored === undefined) return undefined;
+    const { forced = unnotedForceOf(stored) } = stored;
+    return { ...stored, forced: forced ?? undefined };
   } catch (error) {
     if (error instanceof StorageFormatError) throw error;
     if (!(error instanceof DamagedJsonError))
@@ -47,13 +39,4 @@ export async function writeMember(dataDir: string, member: Identity): Promise<vo
   await mkdir(dataDir, { recursive: true, mode: 0o700 });
   const stored = { ...member, forced: member.forced ?? null };
   await replaceFileAsync(join(dataDir, MEMBER_FILE), storedJson(MEMBER_JSON, stored));
-}
-
-function forcedIn({ forced, cluster, memberId, clusterId }: z.infer<typeof IDENTITY>): Identity["forced"] {
-  if (forced !== undefined)
-    return forced === null ? undefined : { clusterId: forced.clusterId, token: forced.token };
-  // The oldest builds made the id of a forced cluster like this.
-  return clusterId === foundedClusterId([memberId, founderId([cluster], cluster)])
-    ? { clusterId, token: cluster }
-    : undefined;
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 import type { InPlaceOrder } from "@quorate/lifecycle";
 import { writeJsonFile } from "@quorate/storage";
-import { SUCCESSION } from "./record-schema";
+import { SUCCESSION } from "../record-schema";
 import { readRecoveryFile } from "./recovery-file";
 
 /**

@@ -2,39 +2,41 @@
 import { randomUUID } from "node:crypto";
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import type { MemberRecord } from "@quorate/lifecycle";
-import { writeJsonFile } from "@quorate/storage";
+import { isDeepStrictEqual } from "node:util";
+import { hasErrorCode } from "@quorate/base";
+import { NO_RECORD, type MemberRecord } from "@quorate/lifecycle";
+import { jsonWithIds, readJsonFileUnlessDamaged, writeJsonFile } from "@quorate/storage";
+import { readOldRecord, removeOldFiles } from "../migrations/old-record-files";
 import { anchorOf, LOG_DIRECTORY } from "../node/anchor-of";
-import { exportToNodeFiles, readUnlessDamaged, withNodeFiles } from "./earlier-builds";
-import { decodeRecord, encodeRecord, type StoredRecord } from "./record-codec";
-import { RECORD } from "./record-schema";
-
-/** Holds a member's record. It lies in the raft-node's directory, and moves with its data. */
-export const RECORD_FILE = "lifecycle.json";
-export const RECORD_FORMAT = 1;
+import { RECORD, RECORD_FILE, RECORD_FORMAT } from "../record-schema";
 
 const RECORD_JSON = { format: RECORD_FORMAT, schema: RECORD };
 
 /**
- * A damaged file counts as missing. Then the files for earlier builds count, or else the log alone.
+ * Returns the record in a raft-node's directory, and changes nothing there. Without a whole file, the log alone counts.
  *
- * @throws {StorageFormatError} A newer build wrote a file.
+ * @throws {StorageFormatError} A newer build wrote the file.
  */
 export function readRecord(dataDir: string): MemberRecord {
-  return decodeRecord(readStoredRecord(dataDir), () => anchorOf(dataDir)?.clusterId);
+  return storedRecord(dataDir) ?? recordOfLog(dataDir);
 }
 
-export function readStoredRecord(dataDir: string): StoredRecord {
-  return withNodeFiles(dataDir, readUnlessDamaged(join(dataDir, RECORD_FILE), RECORD_JSON));
-}
-
-/** Writes the files whose contents change. They are on disk when this returns. */
+/** The record is on disk when this returns. An unchanged one isn't written, because a member must be able to start on a full disk. */
 export function writeRecord(dataDir: string, record: MemberRecord): void {
+  const stored = storedRecord(dataDir);
+  if (stored !== undefined && isDeepStrictEqual(asJson(stored), asJson(record))) return;
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
-  const stored = encodeRecord(record);
-  // The own file comes first. If a kill follows, the exported files say that the step is still to be done.
-  writeJsonFile(join(dataDir, RECORD_FILE), RECORD_JSON, stored);
-  exportToNodeFiles(dataDir, stored);
+  replaceRecord(dataDir, record);
+}
+
+/** Writes a record of an older format in the present one. On a full disk it stays as it is, until its next change or the next start. */
+export function migrateRecord(dataDir: string): void {
+  const stored = storedRecord(dataDir);
+  try {
+    if (stored !== undefined) replaceRecord(dataDir, stored);
+  } catch (error) {
+    if (!hasErrorCode(error, ["ENOSPC", "EDQUOT"])) throw error;
+  }
 }
 
 export function changeRecord(dataDir: string, change: (record: MemberRecord) => MemberRecord): void {
@@ -51,4 +53,24 @@ export function directoryIdOf(dataDir: string): string {
 /** Whether the member in `dataDir` has a log with which it may have voted. If so, its data must be kept. */
 export function hasBegun(dataDir: string): boolean {
   return existsSync(join(dataDir, LOG_DIRECTORY)) && readRecord(dataDir).membership.state === "active";
+}
+
+function storedRecord(dataDir: string): MemberRecord | undefined {
+  return readJsonFileUnlessDamaged(join(dataDir, RECORD_FILE), RECORD_JSON) ?? readOldRecord(dataDir);
+}
+
+/** A member with a log may have voted. A corrupt record may have held an id that the leader has granted, so the id of the data counts then. */
+function recordOfLog(dataDir: string): MemberRecord {
+  if (!existsSync(join(dataDir, LOG_DIRECTORY))) return NO_RECORD;
+  const admittedId = existsSync(join(dataDir, RECORD_FILE)) ? anchorOf(dataDir)?.memberId : undefined;
+  return { ...NO_RECORD, membership: { state: "active", admittedId } };
+}
+
+function replaceRecord(dataDir: string, record: MemberRecord): void {
+  writeJsonFile(join(dataDir, RECORD_FILE), RECORD_JSON, record);
+  removeOldFiles(dataDir);
+}
+
+function asJson(record: MemberRecord): unknown {
+  return JSON.parse(jsonWithIds(record));
 }

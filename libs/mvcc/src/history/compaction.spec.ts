@@ -5,7 +5,7 @@ import { decodeEventRow, encodeEvent, eventRow } from "../rows/event-row";
 import { range } from "../ranges/range";
 import { MvccFixture, shown } from "../../testing/mvcc-fixture";
 import { deleteRequest, putRequest, rangeRequest, revision } from "../../testing/requests";
-import { LARGE_VALUES_IN_EVENTS } from "../rows/value-layout";
+import { VALUE_LAYOUT } from "../rows/value-layout";
 
 const zero = Uint8Array.of(0);
 
@@ -28,7 +28,7 @@ function step(
   const before = store.bytes;
   const { progress: next, freedBytes } = compactEvents(store, batch, progress, revision(at), {
     budget,
-    inlineBytesMax: LARGE_VALUES_IN_EVENTS.inlineBytesMax,
+    inlineBytesMax: VALUE_LAYOUT.updatedInlineBytesMax,
   });
   expect(batch.size).toBeLessThanOrEqual(budget);
   batch.write({ sync: false });

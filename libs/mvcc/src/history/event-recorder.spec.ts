@@ -89,13 +89,6 @@ describe("EventRecorder", () => {
 });
 
 describe("decodeEventRow", () => {
-  it("reads rows of format 1, which lack the size of superseded versions", () => {
-    const unsized = { ...SUPERSEDING, historyBytes: 0 };
-    const [{ key, row }] = rowsOf(1 << 20, [unsized]) as [{ key: Uint8Array; row: Uint8Array }];
-    row[0] = 1;
-    expect(decodeEventRow(key, row)).toEqual([unsized]);
-  });
-
   it("refuses an unknown format", () => {
     expect(() => decodeEventRow(eventRowKey(revision(2), 0), Uint8Array.of(9))).toThrow(EventFormatError);
   });

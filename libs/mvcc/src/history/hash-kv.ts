@@ -4,13 +4,14 @@ import { firstEventRow } from "./event-log";
 import { decodeEventRow } from "../rows/event-row";
 import { LateValuesCrc } from "./late-values-crc";
 import { modOfHistoryKey, prefixOfHistoryKey, userKeyOfPrefix } from "../rows/history-row";
-import { isSeparate, modOfLatest } from "../rows/latest-row";
+import { modOfLatest } from "../rows/latest-row";
 import { writeAfterValue, writeBeforeValue, writeTombstone } from "../rows/stored-key-value";
 import { versionInHistory, versionInLatest } from "../rows/stored-version";
 import { UnreadValue } from "../model/unread-value";
 import type { Event, Revision, StoredVersion } from "../model/types";
 import { VersionRows, type VersionRow } from "../rows/version-rows";
 import type { ReadView, Row, RowIterator } from "../model/view";
+import { isSeparate } from "../migrations/separate-values";
 
 /** A hash over many rows that is computed in steps, so that other work on the thread doesn't wait long. Must be closed. */
 export interface HashRun extends Disposable {

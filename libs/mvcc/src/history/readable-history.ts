@@ -1,15 +1,9 @@
 import { decodeEventRow, holdsValue } from "../rows/event-row";
-import {
-  isEndRowKey,
-  modOfHistoryKey,
-  prefixOfHistoryKey,
-  supersedingOf,
-  supersedingOfEnd,
-  userKeyOfPrefix,
-} from "../rows/history-row";
-import { isSeparate, modOfLatest } from "../rows/latest-row";
+import { modOfHistoryKey, prefixOfHistoryKey, supersedingOf, userKeyOfPrefix } from "../rows/history-row";
+import { modOfLatest } from "../rows/latest-row";
 import { versionInHistory, versionInLatest } from "../rows/stored-version";
 import type { Event, KeyValue, Revision, StoredVersion } from "../model/types";
+import { isSeparate, supersedingOfEnd, isEndRowKey } from "../migrations/separate-values";
 
 /*
  * Finds the readable data of a store, one row at a time. The versions that were readable at the compact revision are in `latest` and

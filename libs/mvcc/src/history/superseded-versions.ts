@@ -1,8 +1,6 @@
 import { binaryString } from "@quorate/base";
 import { eventRowKey } from "../rows/event-row";
 import {
-  END_ROW_BYTES,
-  endRowKey,
   historyBytesOf,
   historyKey,
   isReferringHistory,
@@ -12,8 +10,9 @@ import {
 import { REFERENCE_BYTES, referenceOf } from "../rows/latest-row";
 import type { Event, ValuePlace } from "../model/types";
 import type { MvccColumn, ReadView } from "../model/view";
+import { endRowKey, END_ROW_BYTES } from "../migrations/separate-values";
 
-/** Rows that one call looks up, and their bytes as the events tell them. Rows of earlier builds hold the values. */
+/** Rows that one call looks up, and their bytes as the events tell them. A row may hold its value. */
 const LOOKUPS_MAX = 256;
 const LOOKUP_BYTES_MAX = 1 << 20;
 
@@ -64,7 +63,7 @@ export class SupersededVersions {
     return found;
   }
 
-  /** Events of format 1 don't tell the size. */
+  /** The second change of a key within a revision doesn't tell the size. */
   #needsLookup({ kv, supersededRevision, historyBytes }: Event): boolean {
     if (supersededRevision === 0) return false;
     return historyBytes === 0 || historyBytes > historyBytesOf(kv.key, this.inlineBytesMax);

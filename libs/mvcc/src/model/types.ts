@@ -28,7 +28,7 @@ export interface Event {
   readonly supersededRevision: Revision;
   /**
    * Size of the superseded version's row of `history`, key and value: the bytes that compaction will free. 0 if this change made no
-   * such row, or if an old build wrote the event.
+   * such row.
    */
   readonly historyBytes: number;
 }

@@ -1,11 +1,9 @@
-import { assertNever, binaryString, invariant } from "@quorate/base";
-import { encodeSeparateVersion, historyBytesOf, historyKey, valueOfHistory } from "../rows/history-row";
+import { assertNever, invariant } from "@quorate/base";
+import { historyBytesOf } from "../rows/history-row";
 import {
   encodeLatest,
   encodeReferringLatest,
-  encodeSeparateLatest,
   isReferring,
-  isSeparate,
   modOfLatest,
   referenceOf,
   valueBytesOfLatest,
@@ -16,11 +14,12 @@ import { isBefore } from "../model/key-range";
 import type { BatchCost } from "../changes/merged-rows";
 import { differenceOf, SortedRows, type ChangedLatestRow, type ChangedRow } from "../changes/sorted-rows";
 import type { KeyValue, Revision, ValuePlace } from "../model/types";
-import { ALL_VALUES_INLINE } from "../rows/value-layout";
+import { VALUE_LAYOUT } from "../rows/value-layout";
 import type { MvccColumn, WriteBatch } from "../model/view";
 import { ROWS } from "./batch-memory";
-import type { LatestEntry, SeparateRow } from "./latest-entry";
+import type { LatestEntry } from "./latest-entry";
 import { SupersededRow } from "./superseded-row";
+import { isSeparate } from "../migrations/separate-values";
 
 const INLINE: ValuePlace = { sub: 0, rowBytes: 0 };
 
@@ -30,9 +29,7 @@ const INLINE: ValuePlace = { sub: 0, rowBytes: 0 };
  */
 export class BatchChanges {
   readonly #latest = new SortedRows<LatestEntry>();
-  readonly #history = new SortedRows<SupersededRow | SeparateRow>();
-  /** The rows of `#history` with separate values, by key. */
-  readonly #separate = new Map<string, SeparateRow>();
+  readonly #history = new SortedRows<SupersededRow>();
   /** Large values that this batch has put, by main and sub revision. */
   readonly #largeValues = new Map<Revision, Uint8Array[]>();
   /** The first main revision that changed something. */
@@ -40,7 +37,7 @@ export class BatchChanges {
   /** By how many bytes the store grows through the rows that are written already. */
   #earlyGrowth = 0;
   /** Where the next values are stored. Updates and deletes neither read nor move large ones. */
-  layout = ALL_VALUES_INLINE;
+  layout = VALUE_LAYOUT;
 
   /** @param cost Grows with each row. */
   constructor(readonly cost: BatchCost) {}
@@ -66,18 +63,12 @@ export class BatchChanges {
     this.#supersede(entry, main);
     if (value.length <= (version > 1 ? this.layout.updatedInlineBytesMax : this.layout.inlineBytesMax)) {
       const row = encodeLatest(create, main, version, lease, value, ROWS);
-      this.#set(entry, main, row);
+      this.#set(entry, row);
       return valueOfLatest(row);
-    }
-    if (this.layout.largeValuesIn === "history") {
-      const row = encodeSeparateLatest(create, main, version, lease, value.length, ROWS);
-      const separate = encodeSeparateVersion(create, version, lease, value, ROWS);
-      this.#set(entry, main, row, separate);
-      return valueOfHistory(separate);
     }
     const { supersededRevision, historyBytes, supersededValue } = entry;
     const rowBytes = valueRowBytes(kv, { main, sub, supersededRevision, historyBytes }, supersededValue);
-    this.#set(entry, main, encodeReferringLatest(kv, { valueBytes: value.length, rowBytes, sub }, ROWS));
+    this.#set(entry, encodeReferringLatest(kv, { valueBytes: value.length, rowBytes, sub }, ROWS));
     let values = this.#largeValues.get(main);
     if (values === undefined) this.#largeValues.set(main, (values = []));
     values[sub] = value;
@@ -86,7 +77,7 @@ export class BatchChanges {
 
   delete(entry: LatestEntry, main: Revision): void {
     this.#supersede(entry, main);
-    this.#set(entry, main, undefined);
+    this.#set(entry, undefined);
   }
 
   /** Deletes a row of the store that the batch hasn't touched, and keeps nothing of it in memory. */
@@ -100,7 +91,7 @@ export class BatchChanges {
   /** Gives a key that `deleteEarly` has deleted the state that `delete` would have left. */
   recallDeletion(entry: LatestEntry, main: Revision): void {
     this.#supersede(entry, main, true);
-    this.#set(entry, main, undefined);
+    this.#set(entry, undefined);
     entry.isWritten = true;
   }
 
@@ -127,24 +118,12 @@ export class BatchChanges {
     this.#history.add(new SupersededRow(entry.key, row, main, isWritten));
   }
 
-  /** @param separate The row of `history` with the value, if the value is separate. */
-  #set(entry: LatestEntry, main: Revision, row: Uint8Array | undefined, separate?: Uint8Array): void {
-    this.#setSeparate(entry, main, separate);
+  #set(entry: LatestEntry, row: Uint8Array | undefined): void {
     this.count(entry.row);
     entry.row = row;
     if (entry.changed) return;
     entry.changed = true;
     this.#latest.add(entry);
-  }
-
-  #setSeparate(entry: LatestEntry, main: Revision, row: Uint8Array | undefined): void {
-    if (entry.separate?.main === main) {
-      entry.separate.row = row;
-    } else if (row !== undefined) {
-      entry.separate = { key: historyKey(entry.key, main), row, main, isWritten: false };
-      this.#history.add(entry.separate);
-      this.#separate.set(binaryString(entry.separate.key), entry.separate);
-    }
   }
 
   /** Puts every change into `batch`. @returns By how many bytes the store grows; may be negative. */
@@ -157,17 +136,8 @@ export class BatchChanges {
         growth += entry.key.length + entry.row.length;
       } else if (entry.stored && !entry.isWritten) batch.del("latest", entry.key);
     }
-    for (const superseded of this.#history.all) {
-      if (superseded.isWritten) continue;
-      if (superseded instanceof SupersededRow) {
-        growth += superseded.writeTo(batch);
-        continue;
-      }
-      const { key, row } = superseded;
-      if (row === undefined) continue;
-      batch.put("history", key, row);
-      growth += key.length + row.length;
-    }
+    for (const superseded of this.#history.all)
+      if (!superseded.isWritten) growth += superseded.writeTo(batch);
     return growth;
   }
 
@@ -179,8 +149,7 @@ export class BatchChanges {
 
   /** A row with a large value of this batch. */
   rowWithValue(column: "history" | "event", key: Uint8Array): Uint8Array | undefined {
-    if (column === "event") return this.#largeValues.size === 0 ? undefined : this.#valueRow(key);
-    return this.#separate.size === 0 ? undefined : this.#separate.get(binaryString(key))?.row;
+    return column === "event" && this.#largeValues.size > 0 ? this.#valueRow(key) : undefined;
   }
 
   /** Makes a stand-in for the event row of a large value that this batch has put. Only the value at its end is filled in. */

@@ -1,5 +1,5 @@
 import { isReferring, liveBytesOf } from "../rows/latest-row";
-import type { ChangedLatestRow, ChangedRow } from "../changes/sorted-rows";
+import type { ChangedLatestRow } from "../changes/sorted-rows";
 import type { Revision, ValuePlace } from "../model/types";
 
 /** A key that the batch has read or changed. Its row is never changed in place. */
@@ -20,8 +20,6 @@ export class LatestEntry implements ChangedLatestRow {
   supersededValue: ValuePlace | undefined;
   /** The key's row before `changedIn`. */
   supersededRow: Uint8Array | undefined;
-  /** The last row of `history` with a separate value that this batch has put. */
-  separate: SeparateRow | undefined;
   /** True if a large deletion has already put the deletion of the stored row into the engine's batch. */
   isWritten = false;
 
@@ -48,11 +46,4 @@ export class LatestEntry implements ChangedLatestRow {
     this.storedBytes = row === undefined ? 0 : this.key.length + row.length;
     this.liveBytesBefore = liveBytesOf(this.key, row);
   }
-}
-
-/** A row of `history` with a separate value. It changes only within the main revision that created it. */
-export interface SeparateRow extends ChangedRow {
-  row: Uint8Array | undefined;
-  readonly main: Revision;
-  readonly isWritten: false;
 }

@@ -1,10 +1,11 @@
 import { ScratchMemory, type Allocator } from "@quorate/base";
-import { encodeEnd, endRowKey, historyKey, historyRowOf } from "../rows/history-row";
-import { isSeparate, modOfLatest } from "../rows/latest-row";
+import { historyKey, historyRowOf } from "../rows/history-row";
+import { modOfLatest } from "../rows/latest-row";
 import type { ChangedRow } from "../changes/sorted-rows";
 import type { Revision } from "../model/types";
 import type { WriteBatch } from "../model/view";
 import { ROWS } from "./batch-memory";
+import { isSeparate, endRowKey, encodeEnd } from "../migrations/separate-values";
 
 /** Memory for a row on its way into the batch, which copies it at once. */
 const SCRATCH_KEY = new ScratchMemory();

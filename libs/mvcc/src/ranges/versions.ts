@@ -9,11 +9,12 @@ import {
   userKeyOfPrefix,
 } from "../rows/history-row";
 import { isBefore, upperEndOf } from "../model/key-range";
-import { isSeparate, modOfLatest } from "../rows/latest-row";
+import { modOfLatest } from "../rows/latest-row";
 import { versionInHistory, versionInLatest } from "../rows/stored-version";
 import type { KeyRange, Revision, StoredVersion } from "../model/types";
 import { VersionRows, type VersionRow } from "../rows/version-rows";
 import type { CountOptions, ReadView, Row, RowIterator, KeyCount } from "../model/view";
+import { isSeparate } from "../migrations/separate-values";
 
 /** The versions visible at one revision, in key order. Must be closed. */
 export interface Versions<Version = StoredVersion> {

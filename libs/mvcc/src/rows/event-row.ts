@@ -20,7 +20,7 @@ import { NO_LEASE, type Event, type KeyValue, type Revision, type ValuePlace } f
  *    value  format (1 byte); in format 4 the `ValuePlace` of the superseded version (4 bytes each); then events, each:
  *           flags, key length, key,
  *           [main - superseded revision]                       if it superseded a version
- *           [size of the row of history that it made]          if it made one; missing in format 1
+ *           [size of the row of history that it made]          if it made one
  *           a put also: [main - create revision] if older, version, [lease, 8 bytes] if any, value length, value
  *
  * Numbers are varints. Main revisions are not stored: an event with the flag FIRST is one revision after the event before it. So the
@@ -31,7 +31,7 @@ const FORMAT = 2;
 const VALUE_FORMAT = 3;
 /** The same, with the place of the superseded value. The place isn't part of the event, because members may differ in it. */
 const LINKED_FORMAT = 4;
-const FORMATS_READ: readonly (number | undefined)[] = [1, FORMAT, VALUE_FORMAT, LINKED_FORMAT];
+const FORMATS_READ: readonly (number | undefined)[] = [FORMAT, VALUE_FORMAT, LINKED_FORMAT];
 const LINKED_HEAD_BYTES = 9;
 export const HEAD_BYTES_MAX = LINKED_HEAD_BYTES;
 

@@ -7,9 +7,9 @@ import {
   readUint64,
   writeUint64,
 } from "@quorate/base";
-import { readLease, writeLease } from "@quorate/lease";
+import { readLease } from "@quorate/lease";
 import { IN_EVENT, LATEST_HEADER_BYTES, readVersion, VERSION_OF_LATEST } from "./latest-row";
-import type { KeyValue, LeaseId, Revision } from "../model/types";
+import type { KeyValue, Revision } from "../model/types";
 
 /*
  * A row of `history` holds a superseded version.
@@ -19,9 +19,7 @@ import type { KeyValue, LeaseId, Revision } from "../model/types";
  *
  * If the value is in `event`, the row refers to it like the version's row of `latest` did.
  *
- * In stores of earlier builds, a row can also hold a separate value: one that is too large for `latest`. It was written together with
- * the version and never changes, so its superseding revision is 0. An end row is added when the version is superseded. Its key is the
- * same with a zero byte at the end, and its value is the superseding revision.
+ * For separate values and end rows, see `migrations/separate-values.ts`.
  *
  * Escaping turns each 00 into 00 ff, and 00 01 ends the key. So no escaped key is a prefix of another, and escaped keys have the
  * order of the user keys: "a" (61 00 01) < "a\0" (61 00 ff 00 01) < "ab" (61 62 00 01).
@@ -99,57 +97,12 @@ export function historyRowOf(latest: Uint8Array, superseding: Revision, memory: 
   return row;
 }
 
-/** The row of a version with a separate value. It is written in the same batch as the row of `latest`. */
-export function encodeSeparateVersion(
-  create: Revision,
-  version: number,
-  lease: LeaseId,
-  value: Uint8Array,
-  memory: Allocator,
-): Uint8Array {
-  const row = memory.take(HISTORY_HEADER_BYTES + value.length);
-  writeUint64(row, 0, create);
-  writeUint64(row, VERSION, version);
-  writeLease(row, LEASE, lease);
-  row.set(value, HISTORY_HEADER_BYTES);
-  return row;
-}
-
 /**
  * The size of a superseded version's row, key and value. It is part of the effect hash, so it must not depend on where the value is
  * stored.
  */
 export function historyBytesOf(key: Uint8Array, valueBytes: number): number {
   return escapedBytesOf(key) + TERMINATOR_BYTES + REVISION_BYTES + HISTORY_HEADER_BYTES + valueBytes;
-}
-
-/** The key of the end row of the version at `rowKey`. */
-export function endRowKey(rowKey: Uint8Array, memory = OWN_MEMORY): Uint8Array {
-  const key = memory.take(rowKey.length + 1);
-  key.set(rowKey);
-  key[rowKey.length] = 0;
-  return key;
-}
-
-/** Size of an end row without its key. */
-export const END_ROW_BYTES = REVISION_BYTES;
-
-export function encodeEnd(superseding: Revision, memory: Allocator): Uint8Array {
-  const row = memory.take(END_ROW_BYTES);
-  writeUint64(row, 0, superseding);
-  return row;
-}
-
-export function supersedingOfEnd(row: Uint8Array): Revision {
-  return readUint64(row, 0) as Revision;
-}
-
-/**
- * Checks the tenth byte from the end. It is 00 in a version row, where the terminator 00 01 begins there. An end row is one byte
- * longer, so the byte is 01.
- */
-export function isEndRowKey(rowKey: Uint8Array): boolean {
-  return rowKey[rowKey.length - REVISION_BYTES - TERMINATOR_BYTES] === TERMINATOR;
 }
 
 /** 0 if the value is separate. Then the end row has the revision, and without an end row the version isn't superseded. */

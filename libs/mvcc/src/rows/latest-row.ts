@@ -9,6 +9,7 @@ import {
 } from "@quorate/base";
 import { readLease, writeLease } from "@quorate/lease";
 import type { KeyValue, LeaseId, Revision } from "../model/types";
+import { isSeparate, separateValueBytes } from "../migrations/separate-values";
 
 /*
  * A row of `latest`: create revision, mod revision, version, lease (8 bytes each, big endian), then the value. The header has a
@@ -18,14 +19,12 @@ import type { KeyValue, LeaseId, Revision } from "../model/types";
  *
  *    40    in the version's row of `event`. The header is followed by the length of the value, the size of that row (key and value),
  *          and the sub revision of the event (4 bytes each).
- *    80    in the version's row of `history`, in stores of earlier builds. The length (8 bytes) follows the header.
+ *    80    in the version's row of `history`: see `migrations/separate-values.ts`.
  */
 export const LATEST_HEADER_BYTES = 32;
 const MOD = 8;
 export const VERSION_OF_LATEST = 16;
 const LEASE = 24;
-const SEPARATE = 0x80;
-const VALUE_LENGTH_BYTES = 8;
 export const IN_EVENT = 0x40;
 export const REFERENCE_BYTES = 12;
 const EVENT_ROW_SIZE = LATEST_HEADER_BYTES + 4;
@@ -60,21 +59,6 @@ export function encodeLatest(
   return row;
 }
 
-/** The row of a version whose value is separate: in `history`. */
-export function encodeSeparateLatest(
-  create: Revision,
-  mod: Revision,
-  version: number,
-  lease: LeaseId,
-  valueBytes: number,
-  memory: Allocator,
-): Uint8Array {
-  const row = encodeLatest(create, mod, version, lease, new Uint8Array(VALUE_LENGTH_BYTES), memory);
-  row[VERSION_OF_LATEST] = SEPARATE;
-  writeUint64(row, LATEST_HEADER_BYTES, valueBytes);
-  return row;
-}
-
 /** The row of a version whose value is in `event`. */
 export function encodeReferringLatest(
   { createRevision, modRevision, version, lease }: VersionFields,
@@ -92,11 +76,6 @@ export function encodeReferringLatest(
 
 const NO_REFERENCE = new Uint8Array(REFERENCE_BYTES);
 
-/** True if the value is in `history`. */
-export function isSeparate(row: Uint8Array): boolean {
-  return row[VERSION_OF_LATEST] === SEPARATE;
-}
-
 /** True if the value is in `event`. */
 export function isReferring(row: Uint8Array): boolean {
   return row[VERSION_OF_LATEST] === IN_EVENT;
@@ -113,14 +92,8 @@ export function referenceOf(row: Uint8Array): EventReference {
 
 /** Length of the value, also if it is large. */
 export function valueBytesOfLatest(row: Uint8Array): number {
-  switch (row[VERSION_OF_LATEST]) {
-    case IN_EVENT:
-      return readUint32(row, LATEST_HEADER_BYTES);
-    case SEPARATE:
-      return readUint64(row, LATEST_HEADER_BYTES);
-    default:
-      return row.length - LATEST_HEADER_BYTES;
-  }
+  if (isReferring(row)) return readUint32(row, LATEST_HEADER_BYTES);
+  return isSeparate(row) ? separateValueBytes(row) : row.length - LATEST_HEADER_BYTES;
 }
 
 /** The bytes of a key and its current value; 0 without a row. */

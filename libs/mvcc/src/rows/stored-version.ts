@@ -4,7 +4,6 @@ import { historyKey, isReferringHistory, valueOfHistory, versionFieldsOfHistory 
 import {
   createOfLatest,
   isReferring,
-  isSeparate,
   leaseOfLatest,
   modOfLatest,
   referenceOf,
@@ -15,6 +14,7 @@ import {
 import type { KeyValue, Revision, StoredVersion } from "../model/types";
 import { UnreadValue } from "../model/unread-value";
 import type { ReadView } from "../model/view";
+import { isSeparate } from "../migrations/separate-values";
 
 /** The version in a row of `latest`. The result refers to `key` and `row`, so copy a row of the engine first. */
 export function versionInLatest(key: Uint8Array, row: Uint8Array): StoredVersion {

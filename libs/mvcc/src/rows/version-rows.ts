@@ -1,7 +1,8 @@
 import { compareBytes } from "@quorate/base";
-import { isEndRowKey, supersedingOf, supersedingOfEnd } from "./history-row";
+import { supersedingOf } from "./history-row";
 import type { Revision } from "../model/types";
 import type { ReadView, Row, RowIterator, ScanOptions } from "../model/view";
+import { supersedingOfEnd, isEndRowKey } from "../migrations/separate-values";
 
 /** Marks a version that is not superseded. */
 export const NOT_SUPERSEDED = Number.POSITIVE_INFINITY as Revision;

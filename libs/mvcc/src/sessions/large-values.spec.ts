@@ -22,9 +22,10 @@ import {
 } from "../../testing/requests";
 import { holds } from "../transactions/compare";
 import type { Event, KeyValue, RangeRequest } from "../model/types";
-import { LARGE_VALUES_IN_EVENTS, UPDATES_IN_EVENTS } from "../rows/value-layout";
+import { VALUE_LAYOUT } from "../rows/value-layout";
+import { layoutOf } from "../../testing/old-layouts";
 
-const { inlineBytesMax } = LARGE_VALUES_IN_EVENTS;
+const { inlineBytesMax } = VALUE_LAYOUT;
 const zero = Uint8Array.of(0);
 
 function largeValue(name: string): string {
@@ -34,7 +35,7 @@ function largeValue(name: string): string {
 /** Keys "k000" and so on, each with a large value. */
 function withKeys(count: number): MvccFixture {
   const store = new MvccFixture();
-  store.layout = LARGE_VALUES_IN_EVENTS;
+  store.layout = layoutOf(3, inlineBytesMax);
   store.write((session) => {
     for (let n = 0; n < count; n += 1) {
       const key = `k${String(n).padStart(3, "0")}`;
@@ -81,7 +82,7 @@ function compact(
 }
 
 describe("a small value of an updated key", () => {
-  const { updatedInlineBytesMax } = UPDATES_IN_EVENTS;
+  const { updatedInlineBytesMax } = VALUE_LAYOUT;
 
   function put(store: MvccFixture, value: string): void {
     store.write((session) => ["a", "b"].forEach((key) => session.put(putRequest(key, value))));
@@ -92,7 +93,7 @@ describe("a small value of an updated key", () => {
     [updatedInlineBytesMax + 1, ["event"]],
   ])("of %d bytes is stored in %j", (length, expected) => {
     const store = new MvccFixture();
-    store.layout = UPDATES_IN_EVENTS;
+    store.layout = VALUE_LAYOUT;
     const value = "x".repeat(length);
     for (const each of ["first", value, value]) put(store, each);
     const columns = (["event", "history", "latest"] as const).filter((column) => {
@@ -107,7 +108,7 @@ describe("a small value of an updated key", () => {
 
   it("is compacted without a lookup, unless its key was deleted", () => {
     const store = new MvccFixture();
-    store.layout = UPDATES_IN_EVENTS;
+    store.layout = VALUE_LAYOUT;
     for (const letter of "uvwxy") put(store, letter.repeat(256));
     store.lookups = [];
     const progress = compact(store, NO_COMPACTION, store.revision);

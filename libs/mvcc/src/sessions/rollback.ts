@@ -3,23 +3,17 @@ import { firstEventRow } from "../history/event-log";
 import { decodeEventRow } from "../rows/event-row";
 import { EventRecorder } from "../history/event-recorder";
 import {
-  endRowKey,
   historyKey,
   isReferringHistory,
   supersedingOf,
   valueOfHistory,
   versionFieldsOfHistory,
 } from "../rows/history-row";
-import {
-  encodeLatest,
-  encodeReferringLatest,
-  encodeSeparateLatest,
-  modOfLatest,
-  referenceOf,
-} from "../rows/latest-row";
+import { encodeLatest, encodeReferringLatest, modOfLatest, referenceOf } from "../rows/latest-row";
 import { ReplayMismatchError } from "./replay-session";
 import type { Event, Revision } from "../model/types";
 import type { ReadView, WriteBatch } from "../model/view";
+import { separateLatestOf, endRowKey } from "../migrations/separate-values";
 
 /**
  * Undoes all changes after `target`, with one batch per event row.
@@ -88,8 +82,6 @@ function latestRowOf(modRevision: Revision, row: Uint8Array, isSeparate: boolean
   const fields = { modRevision, ...versionFieldsOfHistory(row) };
   if (isReferringHistory(row)) return encodeReferringLatest(fields, referenceOf(row), OWN_MEMORY);
   const { createRevision, version, lease } = fields;
-  const value = valueOfHistory(row);
-  return isSeparate
-    ? encodeSeparateLatest(createRevision, modRevision, version, lease, value.length, OWN_MEMORY)
-    : encodeLatest(createRevision, modRevision, version, lease, value, OWN_MEMORY);
+  const inline = encodeLatest(createRevision, modRevision, version, lease, valueOfHistory(row), OWN_MEMORY);
+  return isSeparate ? separateLatestOf(inline) : inline;
 }

@@ -39,7 +39,7 @@ import {
   type StoredVersion,
 } from "../model/types";
 import { versionInLatest, withValue, withValues } from "../rows/stored-version";
-import { hasSeparateValues, type ValueLayout } from "../rows/value-layout";
+import type { ValueLayout } from "../rows/value-layout";
 import type { ReadView, Row, WriteBatch } from "../model/view";
 
 /** Records which keys are attached to each lease. MVCC stores the lease of a key, but not the keys of a lease. */
@@ -341,9 +341,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
 
   get #isStepDue(): boolean {
     const { steps } = this.dependencies;
-    if (steps === undefined || this.unwrittenBytes <= steps.bytesMax) return false;
-    // In state format 2 the second change of a key removes a row of `history`, which no step can do.
-    return !hasSeparateValues(this.#overlay.changes.layout) || !this.changesKeyTwice;
+    return steps !== undefined && this.unwrittenBytes > steps.bytesMax;
   }
 
   /** Writes the changes so far if they fill a step, and goes on with an empty overlay. */

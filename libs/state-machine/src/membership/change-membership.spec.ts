@@ -243,7 +243,7 @@ describe("a membership with standbys", () => {
   );
   const switching = apply(sites, { kind: "switch", voters: [idOf(4), idOf(5)] });
 
-  it("stores neither a site nor a standby that an earlier release would leave out", () => {
+  it("stores neither a site nor a standby under an old cluster version", () => {
     const usual = apply(
       three,
       { kind: "raise-version", version: 9 },

@@ -9,7 +9,7 @@ import {
   type MemberId,
   ADDING,
 } from "@quorate/raft";
-import { assertApplicable, CLUSTER_VERSION_MAX, SINCE } from "../cluster-version";
+import { assertApplicable, CLUSTER_VERSION_MAX } from "../cluster-version";
 import {
   becomesStandby,
   votesWithItsSite,
@@ -22,6 +22,7 @@ import {
   type MembershipError,
   type MembershipRequest,
 } from "./membership";
+import { afterOldFailover, CLUSTER_VERSION_MIN, rulesAt } from "../migrations/old-rules";
 
 /** The number of change ids that are remembered. Changes are rare, and a repetition comes within seconds. */
 const REMEMBERED_CHANGES = 64;
@@ -81,13 +82,8 @@ function changed(membership: Membership, change: MembershipChange): MembershipRe
     case "switch":
       return switchVoters(membership, change.voters);
     case "failover": {
-      const source = find(membership, change.id);
-      if (source === undefined) return failed("member-not-found");
-      const votes = ({ site }: ClusterMember): boolean => site === source.site;
-      return {
-        ok: true,
-        membership: { ...withOnlyVoter(membership, source, votes), clusterId: change.clusterId },
-      };
+      const after = afterOldFailover(membership, change, withOnlyVoter);
+      return after === undefined ? failed("member-not-found") : { ok: true, membership: after };
     }
     case "witness":
       return setWitness(membership, change);
@@ -100,9 +96,7 @@ function changed(membership: Membership, change: MembershipChange): MembershipRe
     case "publish": {
       const member = find(membership, change.id);
       if (member === undefined) return failed("member-not-found");
-      const { name, clientUrls } = change;
-      const published = { ...member, name, clientUrls, ...publishedVersion(membership, change) };
-      return { ok: true, membership: withMember(membership, placed(published, membership, change)) };
+      return { ok: true, membership: withMember(membership, published(member, membership, change)) };
     }
     case "raise-version":
       if (change.version <= membership.clusterVersion) return { ok: true, membership };
@@ -147,7 +141,8 @@ function refound(membership: Membership, clusterId: bigint, member: ClusterMembe
     membership: {
       ...replacing,
       ...(mayBeCopy && replacing.witness && { witness: { formerObjects: [] } }),
-      ...(membership.clusterVersion >= SINCE.recovery && { isUnused: undefined, interimVoter: undefined }),
+      isUnused: undefined,
+      interimVoter: undefined,
       founded: true,
       clusterId,
       members: [asVoter(survivor)],
@@ -283,7 +278,7 @@ function recovered(
     ...membership,
     ...(mayBeCopy && membership.witness && { witness: { formerObjects: [] } }),
     ...{ founded: true, clusterId, isUnused: true, interimVoter: votes(source) ? undefined : source.id },
-    clusterVersion: Math.max(former.clusterVersion, SINCE.recovery),
+    clusterVersion: Math.max(former.clusterVersion, CLUSTER_VERSION_MIN),
     removed: membership.removed.filter((id) => id !== source.id),
   };
 }
@@ -381,24 +376,35 @@ const ERRORS: Readonly<Record<ConfigurationError, MembershipError["code"]>> = {
   "no-voters-left": "no-voters-left",
 };
 
-/** Members under the first cluster version don't store it, and the effect hash covers what is stored. */
-function publishedVersion(
-  { clusterVersion }: Membership,
-  { clusterVersionMax }: Extract<MembershipChange, { kind: "publish" }>,
-): Pick<ClusterMember, "clusterVersionMax"> {
-  return clusterVersion >= SINCE.publishedVersions && clusterVersionMax > 0 ? { clusterVersionMax } : {};
+type Publication = Omit<Extract<MembershipChange, { kind: "publish" }>, "kind">;
+
+/** Whether the membership holds these attributes of a member already, so that an entry with them would change nothing. */
+export function isPublished(publication: Publication, membership: Membership): boolean {
+  const known = find(membership, publication.id);
+  if (known === undefined) return false;
+  const wanted = published(known, membership, publication);
+  return (
+    known.name === wanted.name &&
+    known.clientUrls.join() === wanted.clientUrls.join() &&
+    known.clusterVersionMax === wanted.clusterVersionMax &&
+    known.site === wanted.site &&
+    known.standing === wanted.standing
+  );
 }
 
-function placed(
+function published(
   { site: _former, ...member }: ClusterMember,
   membership: Membership,
-  { site, isStandby }: Extract<MembershipChange, { kind: "publish" }>,
+  { name, clientUrls, clusterVersionMax, site, isStandby }: Publication,
 ): ClusterMember {
-  if (membership.clusterVersion < SINCE.standbys) return member;
+  const { storesVersions, storesSites } = rulesAt(membership.clusterVersion);
   return {
     ...member,
-    ...(site !== undefined && { site }),
-    ...(becomesStandby(membership, member, isStandby) && { standing: "standby" }),
+    name,
+    clientUrls,
+    ...(storesVersions && clusterVersionMax > 0 && { clusterVersionMax }),
+    ...(storesSites && site !== undefined && { site }),
+    ...(storesSites && becomesStandby(membership, member, isStandby) && { standing: "standby" }),
   };
 }
 

@@ -2,7 +2,7 @@ import { hexId, parseHexId, textOf, utf8 } from "@quorate/base";
 import { objectsOf } from "@quorate/quorum";
 import type { Configuration, MemberId } from "@quorate/raft";
 import type { StateBatch, StateView } from "../columns";
-import { assertApplicable, assertKnownFormat, CLUSTER_VERSION_FIRST } from "../cluster-version";
+import { assertApplicable, assertKnownFormat } from "../cluster-version";
 import {
   UNFOUNDED,
   type ClusterMember,
@@ -10,13 +10,13 @@ import {
   type Membership,
   type WitnessSetting,
 } from "./membership";
+import { CLUSTER_VERSION_FIRST, rulesAt } from "../migrations/old-rules";
 
 /*
  * The row "membership" of `meta` is JSON, so that an operator can read it with any tool. Ids are in hex, because JSON numbers would
  * lose digits. The effect hash covers these bytes, so every member must write the same.
  *
- * Format 1 belongs to cluster version 1 and doesn't hold a version. Format 2 holds it. Builds that know only version 1 refuse
- * format 2.
+ * Format 1 belongs to cluster version 1, under which every cluster is founded. It holds no versions.
  */
 const MEMBERSHIP = utf8("membership");
 const FORMAT_WITHOUT_VERSION = 1;
@@ -42,7 +42,7 @@ interface Row {
 }
 
 /**
- * The oldest stores have no membership. Then the next leader writes the founding members into the log.
+ * A new store has no membership. Then the next leader writes the founding members into the log.
  *
  * @throws {UnsupportedVersionError} The cluster is at a version above `clusterVersionMax`.
  */
@@ -62,11 +62,11 @@ export function storeMembership(batch: StateBatch, membership: Membership): void
 export function encodeMembership(membership: Membership): Uint8Array {
   const { clusterId, clusterVersion, members, removed, configuration, changes, departures, witness } =
     membership;
-  const isFirst = clusterVersion === CLUSTER_VERSION_FIRST;
+  const { storesVersions } = rulesAt(clusterVersion);
   const row: Row = {
-    format: isFirst ? FORMAT_WITHOUT_VERSION : FORMAT,
+    format: storesVersions ? FORMAT : FORMAT_WITHOUT_VERSION,
     cluster: hexId(clusterId),
-    ...(isFirst ? {} : { clusterVersion }),
+    ...(storesVersions && { clusterVersion }),
     members: members.map(
       ({ id, name, peerUrls, clientUrls, clusterVersionMax, site, standing, replaces }) => ({
         id: hexId(id),

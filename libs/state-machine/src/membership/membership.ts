@@ -1,6 +1,6 @@
 import { isStandby, type MemberRole, type StandbyFlag, type Standing } from "@quorate/quorum";
 import type { Configuration, MemberId } from "@quorate/raft";
-import { CLUSTER_VERSION_FIRST } from "../cluster-version";
+import { CLUSTER_VERSION_FIRST, type OldFailover } from "../migrations/old-rules";
 
 /** The attributes of a member. `configuration` says whether it votes. */
 export interface ClusterMember {
@@ -10,9 +10,9 @@ export interface ClusterMember {
   readonly name: string;
   readonly peerUrls: readonly string[];
   readonly clientUrls: readonly string[];
-  /** The highest cluster version that the member can apply, if published; see `SINCE.publishedVersions`. */
+  /** The highest cluster version that the member can apply, if published. */
   readonly clusterVersionMax?: number;
-  /** From `--site`, if published; see `SINCE.standbys`. */
+  /** From `--site`, if published. */
   readonly site?: string;
   /** Only for a learner, and for a voter that a switch is making one. A plain learner that a person added has none, and is left alone. */
   readonly standing?: Standing;
@@ -49,7 +49,7 @@ export interface Membership {
   readonly changes: readonly bigint[];
   /** The newest ones, oldest first. They limit how often a member is replaced, and say who may come back. */
   readonly departures?: readonly Departure[];
-  /** Missing until a witness is set, and after a restore. See `SINCE.witness`. */
+  /** Missing until a witness is set, and after a restore. */
   readonly witness?: WitnessSetting;
   /** Set from a recovery until a client's first write. Until then the recovery can be cancelled without a loss. */
   readonly isUnused?: true | undefined;
@@ -131,18 +131,20 @@ export type MembershipChange =
       readonly sites: readonly string[];
     }
   | HealingChange
-  | SiteChange
+  /** These members become the only voters, and the other voters become standbys. Finished when "leave-joint" is applied. */
+  | { readonly kind: "switch"; readonly voters: readonly MemberId[] }
+  | OldFailover
   /**
    * Sets the store of the witness, and gives the voters `object` in place of the one that they have. No other change brings an object, so
    * new voters begin without one. Finished when "leave-joint" is applied.
    */
   | { readonly kind: "witness"; readonly address: string; readonly object?: string }
-  /** Added by the leader when every member can apply the version. */
+  /** Added by the leader, if every member can apply the version. */
   | { readonly kind: "raise-version"; readonly version: number }
   /** Added by the leader to end a joint configuration. */
   | { readonly kind: "leave-joint" };
 
-/** Steps of healing, from `SINCE.healing` on. `at` is that of {@link Departure}. */
+/** Steps of healing. `at` is that of {@link Departure}. */
 export type HealingChange =
   /** Adds a learner. `former` has lost its data: a learner is removed at once, and a voter stays until it is replaced. */
   | {
@@ -155,16 +157,6 @@ export type HealingChange =
   | { readonly kind: "displace"; readonly id: MemberId; readonly by: MemberId; readonly at: number }
   /** Removes a member at its own request. */
   | { readonly kind: "leave"; readonly id: MemberId; readonly at: number };
-
-/** Changes that move the votes to another site, from `SINCE.standbys` on. */
-export type SiteChange =
-  /** These members become the only voters, and the other voters become standbys. Finished when "leave-joint" is applied. */
-  | { readonly kind: "switch"; readonly voters: readonly MemberId[] }
-  /**
-   * The form of "recover" that builds before `SINCE.recovery` know. The cluster goes on at the site of member `id`.
-   * `at` is the time in milliseconds since 1970, from which the new revision follows.
-   */
-  | { readonly kind: "failover"; readonly clusterId: bigint; readonly id: MemberId; readonly at: number };
 
 export type MembershipError =
   | { readonly code: "member-exists" }
@@ -201,12 +193,4 @@ export function votesWithItsSite(membership: Membership, member: ClusterMember):
 
 export function standbysOf({ members }: Membership): ClusterMember[] {
   return members.filter(isStandby);
-}
-
-/** Whether every member has last run a build that can apply `version`. One that has never started has no build yet. */
-export function allCanApply({ clusterVersion, members }: Membership, version: number): boolean {
-  return (
-    clusterVersion >= version ||
-    members.every(({ name, clusterVersionMax = 0 }) => name === "" || clusterVersionMax >= version)
-  );
 }

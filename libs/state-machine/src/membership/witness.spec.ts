@@ -1,5 +1,4 @@
 import type { MemberId } from "@quorate/raft";
-import { SINCE } from "../cluster-version";
 import { foundedMembership } from "../restoring/founding";
 import { changeMembership } from "./change-membership";
 import { UNFOUNDED, type Membership, type MembershipChange } from "./membership";
@@ -21,7 +20,7 @@ function after(from: Membership, ...changes: MembershipChange[]): Membership {
 const TWO = after(
   UNFOUNDED,
   { kind: "found", clusterId: 7n, members: [a, b] },
-  { kind: "raise-version", version: SINCE.witness },
+  { kind: "raise-version", version: 12 },
 );
 const PROTECTED = after(TWO, set("first"), END);
 

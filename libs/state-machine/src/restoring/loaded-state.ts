@@ -1,6 +1,6 @@
 import { afterPrefix, binaryString, copyOf, crc32, EMPTY_BYTES, invariant, utf8 } from "@quorate/base";
 import type { LeaseRecord } from "@quorate/lease";
-import { versionAt, withValues, type Event, type Revision } from "@quorate/mvcc";
+import { type ValueLayout, versionAt, withValues, type Event, type Revision } from "@quorate/mvcc";
 import { META_ROWS, metaRowOf } from "../columns";
 import { ALL_RECORDS } from "../lease-rows";
 import { loadPosition, storePosition } from "../meta-rows";
@@ -33,14 +33,14 @@ export class LoadedState {
 
   constructor(
     private readonly options: {
-      readonly inlineBytesMax: number | undefined;
+      readonly layout: ValueLayout | undefined;
       readonly loadingRows: Uint8Array;
     },
     { store, hash }: { readonly store: RestoringStore; readonly hash: LoadingHash },
   ) {
     this.#store = store;
     this.#hash = hash;
-    this.#machine = new StateMachine({ inlineBytesMax: options.inlineBytesMax }, { view: store });
+    this.#machine = new StateMachine({ layout: options.layout }, { view: store });
   }
 
   get position(): AppliedPosition {

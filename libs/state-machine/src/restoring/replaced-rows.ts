@@ -44,7 +44,6 @@ export class ReplacedRows {
       const value = values[at]!;
       // The keys of each lease are attached again at the end of a restore.
       if (column !== "meta" && isRecordKey(key)) set(this.#leases, key, value);
-      // Backups of earlier builds hold the key for tokens.
       if (column === "meta" && !isRowOfMember(column, key))
         set(this.#meta, key, withoutTokenKey(column, key, value));
     }

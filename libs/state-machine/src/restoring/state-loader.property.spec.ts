@@ -12,8 +12,9 @@ import { logs } from "../../testing/log-arbitraries";
 import { NaiveState } from "../../testing/naive-state";
 import { StateFixture } from "../../testing/state-fixture";
 import type { Command, CommittedEntry } from "../types";
-import { countStoredBytes } from "../stored-bytes";
+import { countStoredBytesInSteps } from "../stored-bytes";
 import { StateLoader, type LoadedPosition } from "./state-loader";
+import { layoutOf } from "../../../mvcc/testing/old-layouts";
 
 /*
  * Random histories. What etcd would keep of them is loaded into an empty store, also after a compaction that ended in the middle. The
@@ -60,8 +61,8 @@ describe("a state that is loaded from an etcd store", () => {
         logs,
         fc.nat({ max: 60 }),
         fc.nat({ max: 24 }),
-        fc.constantFrom(1, 3, 5, 8),
-        (log, done, later, clusterVersion) => {
+        fc.constantFrom(1, 3, 4),
+        (log, done, later, format) => {
           const lists = resolveSequences(resolveRevisions(log, 8), new NaiveState());
           const entries = lists.map((list, at): CommittedEntry => ({
             index: at + 1,
@@ -79,12 +80,12 @@ describe("a state that is loaded from an etcd store", () => {
           const { compactRevision } = position;
 
           const store = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
-          const loader = new StateLoader({ clusterVersion, inlineBytesMax: 1 }, { store });
+          const loader = new StateLoader({ layout: layoutOf(format, 1) }, { store });
           const events = [...readEvents(source.view, 0 as Revision)];
           const kept = keptByEtcd(events, compactRevision, done);
           loader.load(kept, { compactRevision, hasGaps: false, note: "" });
-          loader.finish(restOf(source.machine, clusterVersion)).seal(0);
-          const machine = new StateMachine({ inlineBytesMax: 1 }, { view: store });
+          loader.finish(restOf(source.machine)).seal(0);
+          const machine = new StateMachine({ layout: layoutOf(4, 1) }, { view: store });
           const write = (fill: (batch: ReturnType<typeof store.batch>) => unknown): void => {
             const batch = store.batch();
             fill(batch);
@@ -159,7 +160,7 @@ describe("a state that is loaded in rounds, while etcd writes and compacts", () 
             batch.write({ sync: false });
           }
           expectAlike(machine, source.machine);
-          expect(machine.condition.storedBytes).toBe(countStoredBytes(store));
+          expect(machine.condition.storedBytes).toBe(countStoredBytesInSteps(store, Infinity).next().value);
           for (const column of ["meta", "history"] as const) {
             const isOwn = (key: string): boolean => column === "meta" && key === "compaction";
             const [found, expected] = [store, other].map((each) =>
@@ -189,7 +190,7 @@ describe("a state that is loaded in rounds, while etcd writes and compacts", () 
   });
 });
 
-const OPTIONS = { clusterVersion: 5, inlineBytesMax: 1 };
+const OPTIONS = { layout: layoutOf(3, 1) };
 
 /** Loads what etcd still has behind the loader's revision. A whole round also forgets the keys whose rows etcd has lost, and compacts. */
 function loadRound(
@@ -217,14 +218,14 @@ function keysOf(store: MemoryKeyValueStore<StateColumn>, column: StateColumn): s
   return keys;
 }
 
-function restOf(machine: StateMachine, clusterVersion = OPTIONS.clusterVersion): LoadedPosition {
+function restOf(machine: StateMachine): LoadedPosition {
   const id = 7n as MemberId;
   return {
     position: machine.position,
     membership: {
       founded: true,
       clusterId: 1n,
-      clusterVersion,
+      clusterVersion: 5,
       members: [{ id, name: "m", peerUrls: [], clientUrls: [] }],
       removed: [],
       configuration: { incoming: [id], outgoing: [], learners: [] },

@@ -1,10 +1,10 @@
 import type { AuthState } from "@quorate/auth";
-import { binaryString, copyOf, EMPTY_BYTES, invariant, textOf, utf8 } from "@quorate/base";
+import { binaryString, copyOf, EMPTY_BYTES, textOf, utf8 } from "@quorate/base";
 import { NO_LEASE, type LeaseId } from "@quorate/lease";
 import {
+  type ValueLayout,
   compactEvents,
   forgetKey,
-  LARGE_VALUES_IN_EVENTS,
   LoadingSession,
   versionInLatest,
   type KeyValue,
@@ -28,15 +28,7 @@ import {
 import { storedLeaseKeys } from "../leases";
 import type { Membership } from "../membership/membership";
 import { storeMembership } from "../membership/membership-row";
-import {
-  loadCompaction,
-  stateFormatAt,
-  storeCompaction,
-  storeFormat,
-  storePosition,
-  storeStoredBytes,
-  valueLayoutOf,
-} from "../meta-rows";
+import { loadCompaction, storeCompaction, storeFormat, storePosition, storeStoredBytes } from "../meta-rows";
 import type { QuotaDefinition } from "../quotas/quota";
 import type { Alarm, AppliedPosition } from "../types";
 import { LoadedState } from "./loaded-state";
@@ -47,7 +39,6 @@ import type { RestoringStore } from "./restoring-store";
 /** What an etcd store holds besides its history. */
 export interface LoadedPosition {
   readonly position: AppliedPosition;
-  /** Its cluster version must be the one of the loader. */
   readonly membership: Membership;
   readonly leases: readonly {
     readonly id: LeaseId;
@@ -62,11 +53,16 @@ export interface LoadedPosition {
 }
 
 export interface StateLoaderOptions {
-  /** The cluster version that the store begins with. It decides where values are stored. */
-  readonly clusterVersion: number;
-  /** See `StateMachineOptions`. */
-  readonly inlineBytesMax?: number;
+  /** For tests, because their values are small. Default: {@link LOADED_LAYOUT}. */
+  readonly layout?: ValueLayout;
 }
+
+/**
+ * A loaded store has this format until its first entry is applied. The format is part of what all members of a takeover must have alike,
+ * and prepared data are continued in their layout. So another format needs a new `FORMATS.prepared`.
+ */
+const LOADED_FORMAT = 3;
+const LOADED_LAYOUT: ValueLayout = { inlineBytesMax: 1024, updatedInlineBytesMax: 1024, linksValues: false };
 
 export interface LoadOptions<Note> {
   /** The highest that etcd has had so far. */
@@ -98,6 +94,7 @@ interface LoadingRow<Note> extends LoadingSums {
 export class StateLoader<Note> {
   readonly #store: RestoringStore;
   readonly #options: StateLoaderOptions;
+  readonly #layout: ValueLayout;
   readonly #hash: LoadingHash;
   #storedBytes: number;
   #note: Note | undefined;
@@ -106,6 +103,7 @@ export class StateLoader<Note> {
   constructor(options: StateLoaderOptions, { store }: { readonly store: RestoringStore }) {
     this.#store = store;
     this.#options = options;
+    this.#layout = options.layout ?? LOADED_LAYOUT;
     const text = store.get("meta", LOADING);
     const row = text && (JSON.parse(textOf(text)) as LoadingRow<Note>);
     this.#hash = new LoadingHash(row ?? { current: 0, ended: 0 });
@@ -127,9 +125,10 @@ export class StateLoader<Note> {
   load(given: readonly LoadedChange[], { compactRevision, hasGaps, note }: LoadOptions<Note>): void {
     const changes = hasGaps ? this.#closeGaps(given) : given;
     const batch = this.#store.batch();
-    const { clusterVersion, inlineBytesMax } = this.#options;
-    const layout = valueLayoutOf(stateFormatAt(clusterVersion), inlineBytesMax);
-    const session = new LoadingSession({ compactRevision, layout }, { view: this.#store, batch });
+    const session = new LoadingSession(
+      { compactRevision, layout: this.#layout },
+      { view: this.#store, batch },
+    );
     session.prefetch(changes.map(({ kv }) => kv.key));
     for (const change of changes) {
       const { kind, main, kv } = change;
@@ -169,8 +168,7 @@ export class StateLoader<Note> {
     const before = loadCompaction(this.#store);
     if (before.done >= compactRevision) return false;
     const batch = this.#store.batch();
-    const { inlineBytesMax = LARGE_VALUES_IN_EVENTS.inlineBytesMax } = this.#options;
-    const limits = { budget, inlineBytesMax };
+    const limits = { budget, inlineBytesMax: this.#layout.updatedInlineBytesMax };
     const { progress, freedBytes } = compactEvents(this.#store, batch, before, compactRevision, limits);
     this.#storedBytes -= freedBytes;
     storeCompaction(batch, progress);
@@ -206,15 +204,13 @@ export class StateLoader<Note> {
 
   /** Ends the loading. After a crash before the state is sealed, the store must be deleted. */
   finish({ position, membership, leases, alarms, auth, quotas = [] }: LoadedPosition): LoadedState {
-    const { clusterVersion } = membership;
-    invariant(clusterVersion === this.#options.clusterVersion, "a state is loaded for one cluster version");
     const batch = this.#store.batch();
     batch.del("meta", LOADING);
     for (const lease of leases)
       batch.put("lease", recordKey(lease.id), encodeRecord({ ...lease, sequence: position.index }));
     this.#detachFromMissing(batch, new Set(leases.map(({ id }) => id)));
     storeStoredBytes(batch, this.#storedBytes + leases.length * LEASE_BYTES);
-    storeFormat(batch, stateFormatAt(clusterVersion));
+    storeFormat(batch, LOADED_FORMAT);
     storePosition(batch, position);
     storeMembership(batch, membership);
     storeAuth(batch, auth);
@@ -224,9 +220,8 @@ export class StateLoader<Note> {
     active.flush(batch);
     batch.write({ sync: false });
     this.#note = undefined;
-    const { inlineBytesMax } = this.#options;
     return new LoadedState(
-      { inlineBytesMax, loadingRows: LOADING },
+      { layout: this.#options.layout, loadingRows: LOADING },
       { store: this.#store, hash: this.#hash },
     );
   }

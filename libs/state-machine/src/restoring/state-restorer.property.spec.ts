@@ -12,6 +12,7 @@ import { StateFixture } from "../../testing/state-fixture";
 import { STATE_COLUMNS, type StateColumn } from "../columns";
 import type { CommittedEntry } from "../types";
 import { StateRestorer } from "./state-restorer";
+import { layoutOf } from "../../../mvcc/testing/old-layouts";
 
 /*
  * Random histories of members with different batches and compactions. A full backup of one member and incremental ones of others
@@ -33,7 +34,7 @@ const backups = fc.array(fc.tuple(fc.integer({ min: 0, max: 12 }), habits), { mi
 /** Values up to this length stay in `latest`. */
 const INLINE_BYTES = 1;
 /** A state format, and the entry from which on members write it: for all, some or none of the values. */
-const upgrades = fc.tuple(fc.constantFrom(2, 3, 4), fc.constantFrom(0, 3, 8, Number.POSITIVE_INFINITY));
+const upgrades = fc.tuple(fc.constantFrom(2, 3, 4, 4), fc.constantFrom(0, 3, 8, Number.POSITIVE_INFINITY));
 type Upgrade = readonly [format: number, from: number];
 
 function member(
@@ -77,7 +78,7 @@ function restore(
   style: string,
 ): MemoryKeyValueStore<StateColumn> {
   const store = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
-  const restorer = new StateRestorer({ target, inlineBytesMax: INLINE_BYTES }, { store });
+  const restorer = new StateRestorer({ target, layout: layoutOf(4, INLINE_BYTES) }, { store });
   for (const [at, { view, machine }] of chain.entries()) {
     restorer.begin(at === 0 ? "full" : "incremental");
     const before = chain[Math.max(0, at - (style === "overlapping" ? 2 : 1))]!.machine.position;
@@ -102,7 +103,7 @@ describe("a restored state", () => {
         const first = Math.max(chain.at(-2)?.machine.position.revision ?? 1, compactRevision, 1);
         const target = Math.max(first, revision - back);
         const store = restore(chain, target, style);
-        const machine = new StateMachine({ inlineBytesMax: INLINE_BYTES }, { view: store });
+        const machine = new StateMachine({ layout: layoutOf(4, INLINE_BYTES) }, { view: store });
 
         expect(machine.position).toMatchObject({ revision: target, compactRevision });
         for (let at = Math.max(compactRevision, 1); at <= target; at += 1) {
@@ -116,8 +117,8 @@ describe("a restored state", () => {
         expectSoundLeases(machine);
         if (target < revision) return;
         expect(machine.leases()).toEqual(source.machine.leases());
-        // A replayed value has the layout of its backup, even if it was put earlier.
-        if (upgrade[1] > 0 && Number.isFinite(upgrade[1])) return;
+        // A replayed value has the newest layout, whatever its source had.
+        if (chain.length > 1 && (upgrade[0] < 4 || upgrade[1] > 0)) return;
         source.compactFully();
         for (const column of ["latest", "history", "lease"] as const)
           expect(rowsOf(store, column)).toEqual(source.rows(column));

@@ -6,7 +6,6 @@ import { deleteRequest, putRequest, rangeRequest } from "../../../mvcc/testing/r
 import { StateMachine } from "../state-machine";
 import { fullRows, incrementRows } from "../../testing/backup-rows";
 import { StateFixture } from "../../testing/state-fixture";
-import { SINCE } from "../cluster-version";
 import { STATE_COLUMNS, type StateColumn } from "../columns";
 import type { Command } from "../types";
 import type { Founding } from "./founding";
@@ -125,7 +124,6 @@ describe("StateRestorer", () => {
     for (const to of [undefined, founding]) {
       const machine = restored(since + 1, [full, incrementRows(source.view, since)], to);
       expect(machine.auth).toEqual({ ...source.machine.auth, tokenKey: "" });
-      expect(machine.membership.clusterVersion >= SINCE.tokenKey).toBe(to !== undefined);
       expect(machine.condition.isAuthEnabled).toBe(true);
     }
   });

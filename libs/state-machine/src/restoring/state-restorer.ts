@@ -1,5 +1,7 @@
 import { copyOf, invariant, utf8 } from "@quorate/base";
 import {
+  VALUE_LAYOUT,
+  type ValueLayout,
   decodeEventRow,
   EVENT_ROW_BYTES,
   EventRecorder,
@@ -10,19 +12,18 @@ import {
   type HashRun,
   type Revision,
 } from "@quorate/mvcc";
-import { hasAuth, withoutTokenKey } from "../auth-row";
-import { CLUSTER_VERSION_MAX, SINCE } from "../cluster-version";
+import { withoutTokenKey } from "../auth-row";
+import { CLUSTER_VERSION_MAX } from "../cluster-version";
 import { RESTORED_REVISION_MAX } from "../last-revision";
 import { CHANGED_LEASES } from "../lease-journal";
 import { loadMembership, storeMembership } from "../membership/membership-row";
 import {
+  STATE_FORMAT,
   loadFormat,
   loadPosition,
-  stateFormatAt,
   storeFormat,
   storePosition,
   storeStoredBytes,
-  valueLayoutOf,
 } from "../meta-rows";
 import { StateMachine } from "../state-machine";
 import { COLUMN_USES, DATA_COLUMNS, isStateColumn, type StateColumn } from "../columns";
@@ -51,7 +52,7 @@ export interface StateRestorerOptions {
   /** The requested revision. */
   readonly target: number;
   /** See `StateMachineOptions`. */
-  readonly inlineBytesMax?: number;
+  readonly layout?: ValueLayout;
 }
 
 /**
@@ -69,14 +70,13 @@ export interface StateRestorerOptions {
 export class StateRestorer {
   readonly #store: RestoringStore;
   readonly #target: Revision;
-  readonly #inlineBytesMax: number | undefined;
+  readonly #layout: ValueLayout;
   readonly #recorder = new EventRecorder({ rowBytesMax: EVENT_ROW_BYTES });
   readonly #replaced: ReplacedRows;
   #kind: "full" | "incremental" | undefined;
   #revision = 0 as Revision;
   /** The revision at which the current backup began. */
   #since = 0 as Revision;
-  #format = 1;
   /** The changes that wait for their replay, and the size of their rows. */
   #changes: Event[] = [];
   #changedBytes = 0;
@@ -87,11 +87,11 @@ export class StateRestorer {
 
   /** @param store Must be empty. */
   constructor(
-    { target, inlineBytesMax }: StateRestorerOptions,
+    { target, layout = VALUE_LAYOUT }: StateRestorerOptions,
     { store }: { readonly store: RestoringStore },
   ) {
     this.#target = target as Revision;
-    this.#inlineBytesMax = inlineBytesMax;
+    this.#layout = layout;
     this.#store = store;
     this.#replaced = new ReplacedRows(store);
   }
@@ -118,17 +118,17 @@ export class StateRestorer {
     const { inIncrementalBackups } = COLUMN_USES[column];
     if (this.#kind === "full") {
       const batch = this.#store.batch();
-      // Backups of earlier builds hold the key for tokens.
       for (const [at, key] of keys.entries())
         batch.put(column, key, withoutTokenKey(column, key, values[at]!));
       batch.write({ sync: false });
-      if (column === "meta") this.#useFormat(loadFormat(this.#store));
+      if (column === "meta") loadFormat(this.#store); // refuses a newer one
       if (COUNTED_ON_THE_WAY.includes(column)) this.#grown(bytesOf(keys) + bytesOf(values));
       return;
     }
     if (inIncrementalBackups === "all") {
       this.#replaced.add(rows);
-      return this.#useFormat(loadFormat(this.#replaced.view));
+      loadFormat(this.#replaced.view); // refuses a newer one
+      return;
     }
     if (inIncrementalBackups === "none")
       throw new RestoreError(
@@ -165,10 +165,7 @@ export class StateRestorer {
       throw new RestoreError(
         `Revision ${this.#target} is compacted in these backups: the oldest one left is ${before.compactRevision}`,
       );
-    const former = loadMembership(store, CLUSTER_VERSION_MAX);
-    // The first login sets a key for tokens. It can't wait for the version to rise, which needs all members.
-    const versionMin = founding !== undefined && hasAuth(store) ? SINCE.tokenKey : 0;
-    const membership = { ...former, clusterVersion: Math.max(former.clusterVersion, versionMin) };
+    const membership = loadMembership(store, CLUSTER_VERSION_MAX);
     yield* repairLeases(store, before.index);
     yield* recountQuotas(store, this.#target);
     const revision = (this.#target + (founding?.bumpRevision ?? 0)) as Revision;
@@ -185,7 +182,7 @@ export class StateRestorer {
       effectHash: founding?.seed ?? before.effectHash,
     };
     this.#write((batch) => {
-      storeFormat(batch, Math.max(loadFormat(store) ?? 1, stateFormatAt(membership.clusterVersion)));
+      storeFormat(batch, STATE_FORMAT);
       storePosition(batch, position);
       if (founding !== undefined) storeMembership(batch, foundedMembership(membership, founding));
       // The size is counted again below. The alarms belong to former members.
@@ -193,7 +190,7 @@ export class StateRestorer {
       for (const key of this.#alarmKeys()) batch.del("meta", key);
     });
     const storedBytes = yield* this.#storedBytes();
-    const machine = new StateMachine({ inlineBytesMax: this.#inlineBytesMax, storedBytes }, { view: store });
+    const machine = new StateMachine({ layout: this.#layout, storedBytes }, { view: store });
     let isMore = true;
     while (isMore) yield this.#write((batch) => (isMore = machine.compactStep(batch, compactionWork)));
     const batch = store.batch();
@@ -254,12 +251,6 @@ export class StateRestorer {
     if (this.#changes.length > 0) this.#changedBytes += row.length;
   }
 
-  /** Values are stored in the layout of the backup that brings them. */
-  #useFormat(format = this.#format): void {
-    if (format !== this.#format) this.#replay();
-    this.#format = format;
-  }
-
   #flushAll(): void {
     this.#replay();
     this.#replaced.flush();
@@ -271,7 +262,7 @@ export class StateRestorer {
     if (changes.length === 0) return;
     [this.#changes, this.#changedBytes] = [[], 0];
     const session = new ReplaySession(
-      { revision: this.#storedRevision, layout: valueLayoutOf(this.#format, this.#inlineBytesMax) },
+      { revision: this.#storedRevision, layout: this.#layout },
       { view: this.#store, recorder: this.#recorder },
     );
     session.prefetch(changes.map(({ kv }) => kv.key));

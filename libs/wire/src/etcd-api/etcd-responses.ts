@@ -175,7 +175,7 @@ export class ResponseEncoder {
   /** An AuthState message. */
   auth({ revision, quotaDigest }: AuthResponse, state: Uint8Array, raftTerm: number): Uint8Array {
     const writer = this.#begin(revision, raftTerm).uint32(tag(2, BYTES)).bytes(state);
-    if (quotaDigest !== undefined) writer.uint32(tag(3, VARINT)).uint64(quotaDigest);
+    writer.uint32(tag(3, VARINT)).uint64(quotaDigest);
     return writer.finish(true);
   }
 

@@ -144,10 +144,10 @@ describe("isApplicable", () => {
     expect(() => decodeCommandBatch(batch)).toThrow(expect.objectContaining({ unknownKind: true }));
   });
 
-  it("is false for a new key of tokens before cluster version 7", () => {
+  it("is true for a new key of tokens", () => {
     const request = { action: "set-token-key", tokenKey: "00", replaces: true } as const;
     const batch = encodeCommandBatch([put, { kind: "auth", bytes: encodeAuthCommand(request) }]);
-    expect([isApplicable(batch, 6), isApplicable(batch, 7)]).toEqual([false, true]);
+    expect(isApplicable(batch, 12)).toBe(true);
     expect(decodeCommandBatch(batch)[1]).toEqual({ kind: "auth", request });
   });
 

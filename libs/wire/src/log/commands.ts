@@ -1,7 +1,7 @@
 import { assertNever, ByteArena, EMPTY_BYTES } from "@quorate/base";
 import type { Caller } from "@quorate/auth";
 import { decodeAlarmQuery, decodeAlarmRequest, DecodeError, decodeMessage, quorate } from "@quorate/protocol";
-import { SINCE, type Command, type ReadCommand } from "@quorate/state-machine";
+import { type Command, type ReadCommand } from "@quorate/state-machine";
 import { decodeApplyReport } from "./integrity-note";
 import { callerOf, decodeAuthCommand, decodeLeaseAccess, encodeCaller } from "../etcd-api/auth";
 import {
@@ -36,7 +36,7 @@ interface CommandRow<Kind> {
   >;
   readonly field: number;
   readonly decode: (bytes: Uint8Array) => Extract<Command, { kind: Kind }>["request"];
-  /** The cluster version that introduced it, unless that is the first. */
+  /** The cluster version that it needs, if that is above 12. */
   readonly since?: number;
 }
 
@@ -50,9 +50,9 @@ const COMMANDS: { readonly [Kind in RawCommand["kind"]]: CommandRow<Kind> } = {
   "lease-expire": { name: "leaseExpire", field: 7, decode: decodeLeaseExpire },
   "lease-checkpoint": { name: "leaseCheckpoint", field: 8, decode: decodeLeaseCheckpoint },
   alarm: { name: "alarm", field: 9, decode: decodeAlarmRequest },
-  "apply-report": { name: "applyReport", field: 10, decode: decodeApplyReport, since: SINCE.applyReports },
-  auth: { name: "auth", field: 11, decode: decodeAuthCommand, since: SINCE.auth },
-  quota: { name: "quota", field: 12, decode: decodeQuotaCommand, since: SINCE.quotas },
+  "apply-report": { name: "applyReport", field: 10, decode: decodeApplyReport },
+  auth: { name: "auth", field: 11, decode: decodeAuthCommand },
+  quota: { name: "quota", field: 12, decode: decodeQuotaCommand },
 };
 const KINDS = Object.keys(COMMANDS) as RawCommand["kind"][];
 
@@ -171,7 +171,7 @@ function readOf(raw: RawRead): ReadCommand {
  * stops at a command of an unknown kind. Reads only tags and lengths, without decoding the requests.
  *
  * @param clusterVersion The cluster version at the end of the log.
- * @param since For each kind that the first cluster version didn't have, the version that introduced it.
+ * @param since For each kind that needs a cluster version above 12, that version.
  */
 export function isApplicable(
   payload: Uint8Array,
@@ -185,12 +185,9 @@ export function isApplicable(
     if (request === undefined) return false;
     const kind = KINDS_BY_FIELD.get(request.field);
     if (kind === undefined || (since[kind] ?? 0) > clusterVersion) return false;
-    const action = kind === "auth" ? readHead(payload, request.start, request.end)?.field : undefined;
-    if (action === SET_TOKEN_KEY_FIELD && clusterVersion < SINCE.tokenKey) return false;
     if (request.end < command.end) {
       const caller = readHead(payload, request.end, command.end);
-      if (caller?.field !== CALLER_FIELD || caller.end !== command.end || clusterVersion < SINCE.auth)
-        return false;
+      if (caller?.field !== CALLER_FIELD || caller.end !== command.end) return false;
     }
     at = command.end;
   }
@@ -204,8 +201,6 @@ const COMMANDS_FIELD = 1;
 
 /** The field number of RawCommand.caller. */
 const CALLER_FIELD = 15;
-/** The field number of AuthCommand.set_token_key. */
-const SET_TOKEN_KEY_FIELD = 12;
 
 const KINDS_BY_FIELD = new Map(KINDS.map((kind) => [COMMANDS[kind].field, kind]));
 

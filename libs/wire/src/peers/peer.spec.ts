@@ -117,14 +117,13 @@ const envelope: fc.Arbitrary<PeerEnvelope> = fc.record(
     to: id.map((value) => value as MemberId),
     incarnation: uint32,
     bootNonce: uint32,
-    group: uint32,
     messages: fc.array(message, { maxLength: 8 }),
     receiverRemoved: fc.constant(true as const),
     clusterVersion: fc.integer({ min: 1, max: 9 }),
     clusterVersionMax: fc.integer({ min: 1, max: 9 }),
     integrity,
   },
-  { requiredKeys: ["clusterId", "from", "to", "incarnation", "bootNonce", "group", "messages"] },
+  { requiredKeys: ["clusterId", "from", "to", "incarnation", "bootNonce", "messages"] },
 );
 
 /** A number that isn't a defined entry type. */
@@ -136,7 +135,6 @@ const appendOfOneEntry: PeerEnvelope = {
   to: 3n as MemberId,
   incarnation: 1,
   bootNonce: 1,
-  group: 0,
   messages: [
     {
       kind: "append",
@@ -189,7 +187,7 @@ describe("peer envelopes", () => {
     ["an entry of an unknown type", { append: { entries: [{ type: nameless }] } }],
     ["a term beyond 2^53-1", { heartbeat: { term: 2 ** 53 } }],
   ])("are refused with %s", (_, inner) => {
-    const bytes = quorate.raft.v1.PeerEnvelope.encode({ version: 1, messages: [inner] }).finish();
+    const bytes = quorate.raft.v1.PeerEnvelope.encode({ version: 2, messages: [inner] }).finish();
     expect(() => decodePeerEnvelope(bytes)).toThrow(DecodeError);
   });
 });

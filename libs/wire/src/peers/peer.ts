@@ -27,10 +27,8 @@ import { termOf } from "../raft-numbers";
 
 type Wire = quorate.raft.v1.PeerMessage.$Properties;
 
-/**
- * The format of the envelopes that this build sends, and the highest that it reads. The messages of format 1 are the same.
- */
-export const PEER_FORMAT_MAX = 2;
+/** The format of the envelopes that this build sends and reads. */
+export const PEER_FORMAT = 2;
 
 /** All messages from one turn of the sender to one peer, in order. */
 export interface PeerEnvelope {
@@ -43,14 +41,12 @@ export interface PeerEnvelope {
   readonly incarnation: number;
   /** A random 32-bit number, new at each start. */
   readonly bootNonce: number;
-  /** The Raft group. Currently always 0. */
-  readonly group: number;
   readonly messages: readonly Message[];
   /** True if the sender has applied an entry that removed the receiver from the cluster. */
   readonly receiverRemoved?: boolean | undefined;
-  /** The cluster version that the sender has applied. `undefined`: the first. */
+  /** The cluster version that the sender has applied. `undefined`: it is too corrupt to start. */
   readonly clusterVersion?: number | undefined;
-  /** The highest cluster version that the sender supports. `undefined`: the first. */
+  /** The highest cluster version that the sender supports. `undefined`: the same. */
   readonly clusterVersionMax?: number | undefined;
   /** True if the envelope's format is unknown here. Its messages can't be read. */
   readonly unreadable?: boolean | undefined;
@@ -82,8 +78,7 @@ function writePeerEnvelope(envelope: PeerEnvelope): RecycledWriter {
       to: wireId(envelope.to),
       incarnation: envelope.incarnation,
       bootNonce: envelope.bootNonce,
-      version: PEER_FORMAT_MAX,
-      group: envelope.group,
+      version: PEER_FORMAT,
       messages: envelope.messages.map(encodeMessage),
       receiverRemoved: envelope.receiverRemoved ?? false,
       clusterVersion: envelope.clusterVersion ?? 0,
@@ -106,14 +101,13 @@ function writePeerEnvelope(envelope: PeerEnvelope): RecycledWriter {
  */
 export function decodePeerEnvelope(bytes: Uint8Array): PeerEnvelope {
   const wire = decodeMessage("PeerEnvelope", quorate.raft.v1.PeerEnvelope, bytes);
-  const isReadable = wire.version > 0 && wire.version <= PEER_FORMAT_MAX;
+  const isReadable = wire.version === PEER_FORMAT;
   return {
     clusterId: unsignedId(wire.clusterId),
     from: unsignedId(wire.from) as MemberId,
     to: unsignedId(wire.to) as MemberId,
     incarnation: wire.incarnation,
     bootNonce: wire.bootNonce,
-    group: wire.group,
     messages: isReadable ? wire.messages.map(decodePeerMessage) : [],
     receiverRemoved: wire.receiverRemoved || undefined,
     clusterVersion: wire.clusterVersion || undefined,

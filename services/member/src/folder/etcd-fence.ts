@@ -5,7 +5,7 @@ import { syncDirectory } from "@quorate/files";
 
 /**
  * etcd refuses a data folder that has an entry of this name, which its former proxy mode used. It looks for the name before it opens
- * any file, so a refused start changes nothing. Earlier builds of Quorate ignore it.
+ * any file, so a refused start changes nothing.
  */
 const FENCE_FILE = "proxy";
 

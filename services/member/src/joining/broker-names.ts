@@ -22,12 +22,12 @@ export function brokerClusterOf(cluster: string, clusterId: bigint): string {
   return isSeparated(clusterId) ? `${cluster}~${hexId(clusterId)}` : cluster;
 }
 
-/** Returns the name under which a clone of a cluster makes itself known to its original. Earlier builds ignore it. */
+/** Returns the name under which a clone of a cluster makes itself known to its original. */
 export function cloneNameOf(brokerCluster: string): string {
   return `${brokerCluster}~copy`;
 }
 
-/** Returns the name under which a member calls another cluster to give it a report. Earlier builds ignore it. */
+/** Returns the name under which a member calls another cluster to give it a report. */
 export function sideReportNameOf({ state, from, about, orderedAt }: SideReport): string {
   return ["claim", SIDE_STATE_NAMES[state], hexId(from), hexId(about), orderedAt].join("~");
 }
@@ -71,9 +71,8 @@ export function titleIn(serverName: string): BrokerTitle {
 }
 
 /**
- * The first part has the ids of the ancestors, and earlier builds read it too. The second part, in version 1, has their marks and forks,
- * with 0 for what is unknown. The time of the recovery, a 1 for a failover, a 1 for a recovery in place, and the next revision come last, where
- * earlier builds ignore them.
+ * The first part has the ids of the ancestors. The second part, in version 1, has their marks and forks, with 0 for what is unknown. The time
+ * of the recovery, a 1 for a failover, a 1 for a recovery in place, and the next revision come last.
  */
 function ancestorsTag(ancestors: readonly Ancestor[]): string {
   if (ancestors.length === 0) return "";

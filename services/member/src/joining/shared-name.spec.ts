@@ -61,7 +61,7 @@ describe("the name of a recovered member's broker", () => {
     { clusterId: 0xb2n, replacedAt: 6000 },
   ];
 
-  it("carries the ancestors, and their ids where earlier builds look for them", () => {
+  it("carries the ancestors, with their ids first", () => {
     const name = serverNameOf({ member: "m1", ancestors, etcdClusterId: 1n });
     expect(titleIn(`${name}-private`)).toEqual({ member: "m1", ancestors, etcdClusterId: 1n });
     expect(name).toContain(".after-a1_b2.");
@@ -75,7 +75,7 @@ describe("the name of a recovered member's broker", () => {
     expect(titleIn(`${encodeURIComponent(`ü.etcd-0.svc${tag}`)}-private`).member).toBe("ü.etcd-0.svc");
   });
 
-  it("is understood if an earlier build has made it", () => {
+  it("is understood without the details of the ancestors", () => {
     expect(titleIn("m1.after-a1.-private").ancestors).toEqual([{ clusterId: 0xa1n }]);
     expect(titleIn("m1").ancestors).toEqual([]);
   });

@@ -1,8 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 /**
  * A recovery from a copy that can't go on in place: a backup, quarantined data, or a log that has lost its end. The new data are restored
- * beside those in use, and then swapped for them. A cluster with members of an earlier build takes this way too, because they could not
- * apply the entry of a recovery in place.
+ * beside those in use, and then swapped for them.
  */
 import { copyFileSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -41,6 +40,7 @@ import {
   type DataPlace,
 } from "@quorate/member-folder";
 import { tryLock } from "../folder/file-lock";
+import { lineageOfOldOrder } from "../migrations/staged-recovery";
 
 const TEXTS = z.array(z.string()).readonly();
 const ORDER = z.object({
@@ -52,9 +52,9 @@ const ORDER = z.object({
   clusterId: HEX_ID,
   /** The clusters whose members shall join the new one. */
   formerIds: z.array(HEX_ID).readonly(),
-  /** Those of them whose mark is known. Missing from earlier builds. */
+  /** Those of them whose mark is known. */
   marked: z.array(z.object({ clusterId: HEX_ID, mark: z.int() })).optional(),
-  /** The peer URLs of the other members. Missing from earlier builds. */
+  /** The peer URLs of the other members. */
   formerPeers: TEXTS.optional(),
   /** The new revision, which counts as compacted. */
   revision: z.int(),
@@ -147,7 +147,7 @@ export async function stage(
 function recoveredLineage(record: MemberRecord, order: RecoveryOrder, source: Source): Lineage {
   const { clusterId, mark, ancestors = [], fork } = source;
   const own = record.identity && lineageOf(record, record.identity.clusterId);
-  // A backup of an earlier build has no mark.
+  // A backup without a lineage has no mark.
   const isOfFolder = clusterId === own?.clusterId && mark === undefined;
   const lineage = source.lineage ?? (isOfFolder ? own : { clusterId, mark: mark ?? ANY_MARK, ancestors });
   const named = [
@@ -209,13 +209,8 @@ export async function carryOutOrder(folder: string): Promise<"done" | "busy" | "
     peers: [],
     origin: "founder",
   } as const;
-  // An earlier build may have staged the data, without a record.
-  const lineage = {
-    clusterId,
-    ancestors: order.formerIds.map((id) => ({ clusterId: parseHexId(id), mark: ANY_MARK })),
-  };
   const staged = readRecord(nodeDir);
-  await place.write({ ...staged, lineage: staged.lineage ?? lineage, identity });
+  await place.write({ ...staged, lineage: staged.lineage ?? lineageOfOldOrder(order), identity });
   removeOrder(folder);
   return "done";
 }

@@ -1,6 +1,6 @@
-import { textOf, utf8 } from "@quorate/base";
-import type { FoundData, OwnData, MemberRecord } from "@quorate/lifecycle";
-import { decodeRecord, encodeRecord, RECORD } from "@quorate/member-folder";
+import { invariant, textOf, utf8 } from "@quorate/base";
+import { ACTIVE_RECORD, type FoundData, type OwnData, type MemberRecord } from "@quorate/lifecycle";
+import { FLAT_RETIREMENT, LINEAGE, retirementOf } from "@quorate/member-folder";
 import { jsonWithIds } from "@quorate/storage";
 import * as z from "zod";
 
@@ -13,13 +13,22 @@ import * as z from "zod";
 export const RETIRED_COPY = "retired-copy";
 
 const END = z.object({ term: z.int(), index: z.int() });
-const ANSWER = RECORD.pick({ lineage: true, retirement: true })
-  .required({ retirement: true })
-  .extend({ last: END, committed: END, revision: z.int() });
+/** The retirement has the field names that members and commands of 0.4.0 use. */
+const ANSWER = z.object({
+  lineage: LINEAGE.optional(),
+  retirement: FLAT_RETIREMENT,
+  last: END,
+  committed: END,
+  revision: z.int(),
+});
 
-export function encodeRetiredCopy(record: MemberRecord, { last, committed, revision }: OwnData): Uint8Array {
-  const { lineage, retirement } = encodeRecord(record);
-  return utf8(jsonWithIds({ lineage, retirement, last, committed, revision }));
+export function encodeRetiredCopy(
+  { lineage, retirement: retired }: MemberRecord,
+  { last, committed, revision }: OwnData,
+): Uint8Array {
+  invariant(retired.state !== "none", "only a retired member tells of its copy");
+  const { state: cause, extraWrites: kept, ...rest } = retired;
+  return utf8(jsonWithIds({ lineage, retirement: { ...rest, cause, kept }, last, committed, revision }));
 }
 
 /** @throws The answer is malformed. */
@@ -30,7 +39,7 @@ export function decodeRetiredCopy(payload: Uint8Array): Pick<FoundData, "last" |
   const { lineage, retirement, ...copy } = ANSWER.parse(JSON.parse(textOf(payload)));
   return {
     ...copy,
-    record: decodeRecord({ hasBegun: true, lineage, retirement }),
+    record: { ...ACTIVE_RECORD, lineage, retirement: retirementOf(retirement) },
     clusterId: retirement.clusterId,
   };
 }

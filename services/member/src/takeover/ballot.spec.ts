@@ -157,7 +157,7 @@ describe("messages about the source", () => {
     expect(REPORT.parse(JSON.parse(jsonWithIds(reportFields(whole))))).toEqual(whole);
   });
 
-  it("have the fields that members of earlier builds read and write", () => {
+  it("have the fields that members of 0.4.0 read and write", () => {
     const question = {
       kind: "accept",
       ballot: { round: 2, proposer: 0xan },

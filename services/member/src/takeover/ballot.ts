@@ -32,7 +32,7 @@ export interface Choice {
   readonly source: bigint;
   /** The data directories of the members that took part. A member with another directory has lost what it had since then. */
   readonly directories: ReadonlyMap<bigint, string>;
-  /** The name of the new cluster. The members may have different tokens. Earlier builds don't note it. */
+  /** The name of the new cluster. The members may have different tokens. */
   readonly cluster?: string | undefined;
 }
 

@@ -17,7 +17,7 @@ import { tryLock } from "../folder/file-lock";
 import type { EtcdFolder } from "./etcd-folder";
 import type { EtcdMember } from "./etcd-members";
 import type { Handover, Offer } from "./handover";
-import { CLUSTER_VERSION, type CopyProgress, type Pace } from "./history-copy";
+import type { CopyProgress, Pace } from "./history-copy";
 import { loggedCommand, type EntryWithRequest, type LoggedCommandsOptions } from "./logged-commands";
 import { openCopy, type OpenCopy } from "./open-copy";
 import {
@@ -29,6 +29,12 @@ import {
   whyUnusable,
   writePrepared,
 } from "./prepared-record";
+
+/**
+ * The cluster version of a converted state, until the first leader raises it. All members of a takeover must begin with the same one, and
+ * those of 0.4.0 begin with this.
+ */
+const CLUSTER_VERSION = 5;
 
 export interface ConversionOptions extends LoggedCommandsOptions {
   readonly folder: EtcdFolder;

@@ -154,7 +154,7 @@ function encode(head: Head, parts: readonly Uint8Array[] = []): Uint8Array {
   );
 }
 
-/** @returns `undefined` for another answer, as of an earlier build. */
+/** @returns `undefined` for a malformed answer. */
 function decode(
   bytes: Uint8Array,
 ): { readonly head: Head; readonly parts: readonly Uint8Array[] } | undefined {

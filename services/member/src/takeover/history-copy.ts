@@ -6,12 +6,6 @@ import { deletedKeys, maybeDeleted } from "./missed-deletes";
 
 type Revision = AppliedPosition["revision"];
 
-/**
- * The first version that stores a large value once. Every build that takes over from etcd can apply it. It decides the rows of prepared
- * data, so another one needs a new `FORMATS.prepared`.
- */
-export const CLUSTER_VERSION = 5;
-
 /** How far a copy has come. It is stored with the changes. */
 export interface CopyProgress {
   /** Rises with each step. */
@@ -85,7 +79,7 @@ export class HistoryCopy {
     readonly database: EtcdDatabase,
     readonly pace: Pace,
   ) {
-    this.loader = new StateLoader({ clusterVersion: CLUSTER_VERSION }, { store });
+    this.loader = new StateLoader({}, { store });
     this.#progress = this.loader.note ?? NOTHING_COPIED;
   }
 

@@ -39,7 +39,7 @@ export function markRestore(folder: string, walDir: string | undefined): void {
   }));
 }
 
-/** @returns The time of the file, which stays. Earlier builds would take a new one for a new restore. */
+/** @returns The time of the file, which stays. A later time would look like a new restore. */
 function mark(file: number): number {
   const { atimeMs, mtimeMs } = fstatSync(file);
   writeSync(file, MARK, 0, MARK.length, OFFSET);

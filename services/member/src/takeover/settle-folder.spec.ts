@@ -12,8 +12,9 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { directoryIdOf, readMember, writeMember, memberDirectory } from "@quorate/member-folder";
+import { writeRecord, directoryIdOf, readMember, writeMember, memberDirectory } from "@quorate/member-folder";
 import { continueCluster } from "@quorate/raft-node";
+import { ACTIVE_RECORD } from "@quorate/lifecycle";
 import { FRESH_ACCEPTOR, type Acceptor } from "./ballot";
 import { readEtcdFolder } from "./left-by-etcd";
 import { markRestore } from "./seen-restore";
@@ -83,8 +84,7 @@ describe("a data folder at the start of a member", () => {
 
   async function takeOver(label: string): Promise<void> {
     beginTakeover(CHOSEN);
-    const founding = { format: 1, directoryId: label, hasBegun: true };
-    writeFileSync(at("quorate", "member", "founding.json"), JSON.stringify(founding));
+    writeRecord(at("quorate", "member"), { ...ACTIVE_RECORD, directoryId: label });
     await writeData(at("quorate"), label, readEtcdFolder({ folder }).memberId);
   }
 
@@ -210,7 +210,7 @@ describe("a data folder at the start of a member", () => {
       await expect(start()).rejects.toThrow(/Files were written into/);
     });
 
-    it("refuses a restore that was copied over etcd's files under an earlier build", async () => {
+    it("refuses a restore that was copied over etcd's files without a mark", async () => {
       age();
       expect(await start()).toBe("first");
       utimesSync(at("member", "snap", "db"), new Date(), new Date());
@@ -232,7 +232,7 @@ describe("a data folder at the start of a member", () => {
     );
   });
 
-  describe("that an earlier build took over", () => {
+  describe("that was taken over without a mark", () => {
     async function takeOverUnmarked(data: OfEtcd, stopped?: number): Promise<void> {
       replace(data);
       await takeOver("first");
@@ -263,7 +263,7 @@ describe("a data folder at the start of a member", () => {
       },
     );
 
-    it("keeps the writes since a restore that the earlier build has passed over", async () => {
+    it("keeps the writes since a restore that the member has passed over", async () => {
       await takeOverUnmarked("ran", -1);
       replace();
       expect(await start()).toBe("first");

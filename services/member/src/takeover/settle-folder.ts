@@ -140,7 +140,7 @@ function quarantineIgnored(folder: string, { logger }: Dependencies): void {
   const aside = freeName(folder);
   move(folder, join(folder, "member"), aside);
   logger.warn(
-    "member/ was replaced under an earlier build, which went on with the former data. These stay in use, and that directory is quarantined. " +
+    "member/ was replaced, but this member has gone on with the former data since. These stay in use, and that directory is quarantined. " +
       "To serve it, put it in the place of member/ again",
     { aside },
   );

@@ -18,7 +18,7 @@ import {
 } from "@quorate/raft";
 import type { Lineage } from "@quorate/lifecycle";
 import { votersOf } from "@quorate/quorum";
-import { SINCE, type ClusterMember, type Membership } from "@quorate/state-machine";
+import { type ClusterMember, type Membership } from "@quorate/state-machine";
 import type { LogStart } from "@quorate/storage";
 import type { Logger, Tracer } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
@@ -213,8 +213,6 @@ export class Consensus implements ActorRef<RaftMessage> {
     this.leaderNotices.membership(listMembers(membership));
     this.peers.removed(membership.removed);
     this.peers.clusterVersion(membership.clusterVersion);
-    if (membership.clusterVersion >= SINCE.logInTwoColumns)
-      this.dependencies.logWriter.tell({ kind: "raise-format" });
   }
 
   /**

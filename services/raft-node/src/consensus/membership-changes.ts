@@ -1,13 +1,19 @@
 import { EMPTY_BYTES } from "@quorate/base";
 import type { LogIndex, MemberId, Raft, Term, TransferOutcome, RaftStatus } from "@quorate/raft";
-import { SINCE, type ClusterMember, type Membership, type MembershipRequest } from "@quorate/state-machine";
+import {
+  CLUSTER_VERSION_MIN,
+  isOldVersion,
+  isPublished,
+  type ClusterMember,
+  type Membership,
+  type MembershipRequest,
+} from "@quorate/state-machine";
 import {
   decodeNodeAnswer,
   encodeMembershipEntry,
   type LeaderRefusal,
   type MembershipChangeRequest,
 } from "@quorate/wire";
-import { isPublished } from "../membership/attribute-publisher";
 import type { Proposals } from "./proposals";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
 import { judgeReconfiguration } from "./reconfiguration-check";
@@ -18,14 +24,6 @@ export interface MembershipChangesOptions {
   /** The initial members, as the options give them. */
   readonly founders: readonly ClusterMember[];
 }
-
-const VERSION_NEEDED: Partial<Record<MembershipRequest["change"]["kind"], number>> = {
-  admit: SINCE.healing,
-  displace: SINCE.healing,
-  leave: SINCE.healing,
-  switch: SINCE.standbys,
-  witness: SINCE.witness,
-};
 
 /** The leader's own proposals need no answer. */
 const NOBODY: Requester = { answer: () => undefined, span: undefined };
@@ -40,8 +38,8 @@ export class MembershipChanges {
   readonly #transfers = new Map<number, (outcome: TransferOutcome) => void>();
   #membership: Membership;
   #nextTransfer = 1;
-  /** The term in which this leader has proposed the initial members. */
-  #foundedIn: Term | undefined;
+  /** What {@link prepareIfDue} has proposed last, unless Raft has refused it. */
+  #preparing: { readonly term: Term; readonly founded: boolean } | undefined;
 
   constructor(
     private readonly options: MembershipChangesOptions,
@@ -60,18 +58,25 @@ export class MembershipChanges {
   }
 
   /**
-   * Writes the initial members to the log, once. Members that join later read them there, and apply all changes from
-   * there on. A second such entry has no effect. Raft refuses the proposal while earlier entries are not applied yet;
-   * then the next turn repeats it.
+   * Writes the entries that a leader needs before it takes writes: the initial members of a new cluster, and then the raise of an old cluster
+   * version. Members that join later read the initial members there, and apply all changes from there on.
+   *
+   * A second entry of either kind has no effect. Raft refuses the proposal while another change is not applied yet; then the next turn
+   * repeats it.
    */
-  foundIfDue(view: { readonly term: Term; readonly established: boolean }): void {
-    if (this.#membership.founded || !view.established || this.#foundedIn === view.term) return;
+  prepareIfDue({ term, established }: { readonly term: Term; readonly established: boolean }): void {
+    const { founded, clusterVersion } = this.#membership;
+    if (!isOldVersion(clusterVersion) || !established) return;
+    if (this.#preparing?.term === term && this.#preparing.founded === founded) return;
+    this.#preparing = { term, founded };
     const { clusterId, founders } = this.options;
-    this.#foundedIn = view.term;
-    this.#propose({ changeId: 0n, change: { kind: "found", clusterId, members: founders } }, view.term, {
+    const change: MembershipRequest["change"] = founded
+      ? { kind: "raise-version", version: CLUSTER_VERSION_MIN }
+      : { kind: "found", clusterId, members: founders };
+    this.#propose({ changeId: 0n, change }, term, {
       ...NOBODY,
       answer: (bytes) => {
-        if (decodeNodeAnswer(bytes).kind === "refused") this.#foundedIn = undefined;
+        if (decodeNodeAnswer(bytes).kind === "refused") this.#preparing = undefined;
       },
     });
   }
@@ -102,12 +107,10 @@ export class MembershipChanges {
       change.kind === "failover"
     )
       return requester.answer(refusal("malformed", view));
-    // An older member could not apply them.
-    if (this.#membership.clusterVersion < (VERSION_NEEDED[change.kind] ?? 0))
-      return requester.answer(refusal("malformed", view));
     const status = this.dependencies.raft.status();
     if (status.role === "leader") {
-      if (!this.#membership.founded) return requester.answer(refusal("configuration-pending", view));
+      if (isOldVersion(this.#membership.clusterVersion))
+        return requester.answer(refusal("configuration-pending", view));
       // A member that lags behind repeats this request. One more entry each time could keep it behind for ever.
       if (change.kind === "publish" && isPublished(change, this.#membership)) return requester.answer(DONE);
       const { members } = this.#membership;

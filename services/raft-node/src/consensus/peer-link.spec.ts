@@ -38,7 +38,7 @@ function build() {
         incarnation: 1,
         bootNonce: 5,
         publishBytesMax,
-        clusterVersionMax: 7,
+        clusterVersionMax: 13,
       },
       {
         subjects: SUBJECTS,
@@ -63,10 +63,9 @@ function envelope(fields: Partial<PeerEnvelope>): Uint8Array {
     clusterId: 0xcn,
     from: A,
     to: B,
-    clusterVersionMax: 6,
+    clusterVersionMax: 12,
     incarnation: 1,
     bootNonce: 5,
-    group: 0,
     messages: [HEARTBEAT],
     ...fields,
   });
@@ -232,9 +231,8 @@ describe("PeerLink", () => {
   it.each<[string, Uint8Array, string]>([
     ["of another cluster", envelope({ clusterId: 0xdn }), SUBJECTS.raft(A, B)],
     ["for another member", envelope({ to: A }), SUBJECTS.raft(A, B)],
-    ["of another group", envelope({ group: 1 }), SUBJECTS.raft(A, B)],
     ["whose sender is not the one of its subject", envelope({}), SUBJECTS.raft(0xccn, B)],
-    ["of too old a build", envelope({ clusterVersionMax: 5 }), SUBJECTS.raft(A, B)],
+    ["of too old a build", envelope({ clusterVersionMax: 11 }), SUBJECTS.raft(A, B)],
     ["of a build without cluster versions", envelope({ clusterVersionMax: 0 }), SUBJECTS.raft(A, B)],
     ["that is no envelope", Uint8Array.of(1, 2, 3), SUBJECTS.raft(A, B)],
   ])("drops and counts what is %s", (_what, payload, subject) => {
@@ -260,21 +258,21 @@ describe("PeerLink", () => {
     expect(b.peer.clusterVersionMaxOf(A)).toBeUndefined();
     a.peer.send([{ to: B, message: HEARTBEAT }]);
     time.advance(10);
-    expect(b.peer.clusterVersionMaxOf(A)).toBe(7);
+    expect(b.peer.clusterVersionMaxOf(A)).toBe(13);
     // A restart with the oldest build that may take part.
     network.connect("someone").publish(SUBJECTS.raft(A, B), envelope({ incarnation: 2 }));
     time.advance(10);
-    expect(b.peer.clusterVersionMaxOf(A)).toBe(6);
+    expect(b.peer.clusterVersionMaxOf(A)).toBe(12);
   });
 
   it("reports a cluster version that this member can't apply, and drops the message", () => {
     const { time, network, b } = build();
-    const foreign = envelope({ clusterId: 0xdn, clusterVersion: 8 });
+    const foreign = envelope({ clusterId: 0xdn, clusterVersion: 14 });
     const sender = network.connect("someone");
-    for (const payload of [foreign, envelope({ clusterVersion: 7 }), envelope({ clusterVersion: 8 })])
+    for (const payload of [foreign, envelope({ clusterVersion: 13 }), envelope({ clusterVersion: 14 })])
       sender.publish(SUBJECTS.raft(A, B), payload);
     time.advance(10);
-    expect(b.outdatedBy).toEqual([[A, 8]]);
+    expect(b.outdatedBy).toEqual([[A, 14]]);
     expect(b.heard).toHaveLength(1);
   });
 

@@ -1,7 +1,7 @@
 import { type ActorRef, hexId, messageOf } from "@quorate/base";
 import { isSameCluster } from "@quorate/lifecycle";
 import type { Envelope, MemberId, Message } from "@quorate/raft";
-import { CLUSTER_VERSION_FIRST, PEER_VERSION_MIN } from "@quorate/state-machine";
+import { isOldVersion, CLUSTER_VERSION_FIRST } from "@quorate/state-machine";
 import type { Logger } from "@quorate/service";
 import type { InboundMessage, Subscription, Transport } from "@quorate/transport";
 import {
@@ -65,12 +65,11 @@ interface SenderSeen {
 /** What an envelope says about its receiver. */
 type Answer = Pick<PeerEnvelope, "receiverRemoved" | "knownStart">;
 
-const GROUP = 0;
 const LEADER_SEARCH: readonly Message["kind"][] = ["pre-vote", "vote", "read-index"];
 
 /**
  * Sends Raft messages over the broker, one publish per peer and turn. A received envelope is accepted only if cluster,
- * group, receiver and version fit. Its sender must match the `<from>` token of the subject, which the broker's
+ * receiver and version fit. Its sender must match the `<from>` token of the subject, which the broker's
  * permissions guarantee. It must also come from the newest start of the sender that this member knows.
  */
 export class PeerLink {
@@ -192,7 +191,6 @@ export class PeerLink {
       to,
       incarnation,
       bootNonce,
-      group: GROUP,
       messages,
       clusterVersion: this.#clusterVersion,
       clusterVersionMax,
@@ -237,13 +235,12 @@ export class PeerLink {
     if (envelope.clusterId !== clusterId) return `it belongs to cluster ${hexId(envelope.clusterId)}`;
     if (!isSameCluster(envelope, this.options)) return "it belongs to another cluster with the same id";
     if (envelope.to !== memberId) return `it is for member ${hexId(envelope.to)}`;
-    if (envelope.group !== GROUP) return `it belongs to group ${envelope.group}`;
     const seen = this.#senders.get(envelope.from);
     if (subject !== (seen?.subject ?? this.dependencies.subjects.raft(envelope.from, memberId)))
       return "its sender does not match its subject";
     const { clusterVersion = 0, clusterVersionMax = clusterVersion } = envelope;
     // A member that is too damaged to start tells no version.
-    if (clusterVersionMax < PEER_VERSION_MIN && envelope.integrity?.senderDamaged === undefined)
+    if (isOldVersion(clusterVersionMax) && envelope.integrity?.senderDamaged === undefined)
       return "the build of its sender is too old to work beside this one: stop that member, and start it with this build";
     const { incarnation, bootNonce } = envelope;
     if (seen === undefined || incarnation > seen.incarnation) {

@@ -202,7 +202,7 @@ export class RaftActor implements Actor<RaftMessage> {
   }
 
   turnEnded(): void {
-    this.#membershipChanges.foundIfDue(this.#leadership);
+    this.#membershipChanges.prepareIfDue(this.#leadership);
     for (const effect of this.dependencies.raft.takeEffects()) this.#perform(effect);
   }
 

@@ -36,7 +36,7 @@ const SOURCES_JSON = {
   schema: z.object({ backups: z.array(KNOWN_BACKUPS).readonly(), witnessFiles: S3_FILES.optional() }),
 };
 
-/** The part of an agent's status that matters here. An agent of an earlier build names no files. */
+/** The part of an agent's status that matters here. */
 const AGENT_REPORT = {
   format: 1,
   schema: KNOWN_BACKUPS.pick({ encryptionKeyFile: true, s3Files: true }).extend({
@@ -113,7 +113,7 @@ export class SourcesFile implements AsyncDisposable {
       );
       this.#sources = { ...this.#sources, backups };
     } catch {
-      return; // the earliest agents tell no address
+      return; // a malformed report changes nothing
     }
     this.#saveIfDue();
   }

@@ -90,7 +90,7 @@ export function pastOf(
   self: bigint,
   reports: readonly Pick<SurveyReport, "hasRun" | "founders">[],
 ): Answers["past"] {
-  const told = reports.map(({ hasRun }) => hasRun?.[hexId(self)]);
+  const told = reports.map(({ hasRun }) => hasRun[hexId(self)]);
   if (told.includes(true)) return "has-run";
   if (reports.some(({ founders }) => founders?.includes(self))) return "has-founded";
   return told.includes(false) ? "never-ran" : "unknown";

@@ -27,7 +27,7 @@ export interface Applicant {
   readonly clusterId?: bigint | undefined;
   /** The id in the data that it still has. A member that a person has removed must not come back by itself. */
   readonly formerId?: MemberId | undefined;
-  /** The last entry that those data know to be committed. Missing from earlier builds. */
+  /** The last entry that those data know to be committed. */
   readonly committed?: LogEnd | undefined;
 }
 
@@ -40,9 +40,9 @@ export type HealRequest =
   /** The member leaves for good, and the cluster gets smaller. `ifSilent`: only once nobody hears it. */
   | { readonly kind: "leave"; readonly id: MemberId; readonly ifSilent?: boolean };
 
-/** Two clusters of one name can share a member id, and so its subject. Missing from earlier builds. */
+/** Two clusters of one name can share a member id, and so its subject. */
 export interface OfCluster {
-  /** The identity of the sender's cluster. Earlier builds know the field by this name. */
+  /** The identity of the sender's cluster, if it knows that. */
   readonly history?: ClusterIdentity | undefined;
 }
 
@@ -57,17 +57,16 @@ export interface SurveyReport extends OfCluster {
   readonly incarnation: number;
   readonly applied: number;
   readonly isServing: boolean;
-  /** Its disk hangs, or it is held. Missing from earlier builds. */
-  readonly isStuck?: boolean | undefined;
-  /** The peer URLs that the sender advertises. Missing from earlier builds. */
+  /** Its disk hangs, or it is held. */
+  readonly isStuck: boolean;
+  /** The peer URLs that the sender advertises. */
   readonly peerUrls?: readonly string[] | undefined;
-  /** Missing from earlier builds. */
-  readonly leaderPriority?: number | undefined;
+  readonly leaderPriority: number;
   /** The members of the survey that have answered the sender. */
   readonly answering: readonly MemberId[];
-  /** Whether each member has run, by its id in hexadecimal. Missing from earlier builds. */
-  readonly hasRun?: Readonly<Record<string, boolean>> | undefined;
-  /** The founders in the sender's agreement. They may have voted before the log says that they have run. Missing from earlier builds. */
+  /** Whether each member has run, by its id in hexadecimal. */
+  readonly hasRun: Readonly<Record<string, boolean>>;
+  /** The founders in the sender's agreement. They may have voted before the log says that they have run. */
   readonly founders?: readonly bigint[] | undefined;
 }
 
@@ -117,6 +116,7 @@ function isComplete(message: HealMessage): boolean {
     case "report":
       return (
         Array.isArray(message.answering) &&
+        Object.values(message.hasRun).every((hasRun) => typeof hasRun === "boolean") &&
         message.applied >= 0 &&
         message.incarnation >= 0 &&
         message.history !== null

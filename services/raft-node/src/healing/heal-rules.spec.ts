@@ -7,7 +7,7 @@ import { judgeRequest, nextStep, type MemberHealth, type Situation, type Step } 
 const NOW = 1_000_000_000;
 const HOUR_MS = 3_600_000;
 const LIMITS = { lostAfterMs: 3000, stableAfterMs: 5000, spareAfterMs: 60_000, perHourMax: 2 };
-const WELL: MemberHealth = { isHealthy: true, silentMs: undefined, stableMs: 5000, clusterVersionMax: 9 };
+const WELL: MemberHealth = { isHealthy: true, silentMs: undefined, stableMs: 5000 };
 const ILL = { isHealthy: false, stableMs: 0 };
 const silent = (silentMs: number): Partial<MemberHealth> => ({ ...ILL, silentMs });
 const GONE = silent(3000);
@@ -113,11 +113,6 @@ describe("a member that comes back without data", () => {
     ["the others are no healthy majority", seen(three, { 2: ILL, 3: GONE }), "no majority"],
     ["the members' data differ", seen(three, { 3: GONE }, { isDisputed: true }), "differ"],
     [
-      "a member has an older build",
-      seen(founded(1, 2, 3), { 2: { clusterVersionMax: 8 }, 3: GONE }),
-      "m2 (2) is older",
-    ],
-    [
       "a change is unfinished",
       seen(applied(three, { kind: "replace", id: idOf(2), by: memberOf(4) }), { 3: GONE }),
       "not finished",
@@ -205,12 +200,6 @@ describe("a member that comes back without data", () => {
 
   it("changes nothing by a trial", () => {
     expect(asks(seen(three, { 3: GONE }), {}, true)).toEqual({ kind: "granted", clusterId: 7n });
-  });
-
-  it("lets the cluster version rise if only its former self held it back", () => {
-    expect(asks(seen(founded(1, 2, 3), { 3: { ...GONE, clusterVersionMax: 8 } }))).toMatchObject({
-      change: RAISE,
-    });
   });
 
   it("waits for another one that is catching up, but not for one that is gone", () => {

@@ -33,7 +33,6 @@ import { couldBeQuorum, isMajority, isStandby, standbySitesOf } from "@quorate/q
 import { isJoint, type MemberId } from "@quorate/raft";
 import {
   isLearner,
-  SINCE,
   type ClusterMember,
   type Departure,
   type Membership,
@@ -62,8 +61,6 @@ export interface MemberHealth {
   readonly silentMs: number | undefined;
   /** How long it has been healthy and kept up, without a restart. */
   readonly stableMs: number;
-  /** The highest cluster version that it can apply; 0: unknown. */
-  readonly clusterVersionMax: number;
   /** Those that it advertises, if it has told them. The list of members may have others. */
   readonly peerUrls?: readonly string[];
   /** If it has told it. */
@@ -108,7 +105,7 @@ export function isJoining({ standing, replaces }: ClusterMember): boolean {
 }
 
 /** A member publishes its client URLs and its version at its first start. */
-export function whoHasRun({ members }: Membership): NonNullable<SurveyReport["hasRun"]> {
+export function whoHasRun({ members }: Membership): SurveyReport["hasRun"] {
   return Object.fromEntries(
     members.map(({ id, clientUrls, clusterVersionMax }) => [
       hexId(id),
@@ -234,7 +231,6 @@ function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | S
       );
     if (silentMs < limits.lostAfterMs) return wait(`the members make sure that ${memberLabel(self)} is gone`);
   }
-  if (membership.clusterVersion < SINCE.healing) return raiseVersion(selves, situation);
   const hindrance = obstacle(situation) ?? (former && overLimit(former, ["lost", "silent"], situation));
   if (hindrance !== undefined) return hindrance;
   const busy = membership.members.find(
@@ -323,14 +319,8 @@ function placeOf(
 ): Place {
   if (!isLearner(membership, id)) return { standing: "joining", replaces: id };
   if (standing !== undefined) return { standing, ...(replaces !== undefined && { replaces }) };
-  return wish === "return" || wish === "standby"
-    ? plainPlace(wish, membership)
-    : { standing: wish === "voter" ? "joining" : "spare" };
-}
-
-/** The first standby joins as a plain learner. It publishes that it is one when the cluster version has risen. */
-function plainPlace(wish: Applicant["wish"], { clusterVersion }: Membership): Place {
-  return wish === "standby" && clusterVersion >= SINCE.standbys ? { standing: "standby" } : {};
+  if (wish === "return") return {};
+  return { standing: wish === "voter" ? "joining" : wish };
 }
 
 /** Returns the place of an applicant that is no member, or why it gets none. */
@@ -339,7 +329,7 @@ function newPlace(applicant: Applicant, situation: Situation): Place | Admission
   const { members, departures, configuration } = situation.membership;
   if (configuration.learners.length >= LEARNERS_MAX)
     return { kind: "too-many-learners", learnersMax: LEARNERS_MAX };
-  if (wish === "standby") return plainPlace(wish, situation.membership);
+  if (wish === "standby") return { standing: "standby" };
   // If a spare has replaced a silent voter of this name, the applicant returns as a spare. As a voter it would enlarge the cluster.
   const wasDisplaced = departures?.findLast((one) => one.name === name)?.why === "silent";
   if (wasDisplaced || wish === "spare") return { standing: "spare" };
@@ -360,30 +350,6 @@ function doubtfulVoter(situation: Situation): MemberId | undefined {
       (voter) => !membership.members.some(({ id, replaces }) => replaces === voter && answers(id, situation)),
     )
     .sort((a, b) => (healthOf(b).silentMs ?? -1) - (healthOf(a).silentMs ?? -1))[0];
-}
-
-/**
- * Raises the cluster version to the one that healing needs, without waiting for the `lost` members. Usually all members must report the new
- * version, but a lost member never will.
- */
-function raiseVersion(lost: readonly ClusterMember[], situation: Situation): Step | Wait {
-  const { membership, healthOf } = situation;
-  const old = membership.members.find((member) => {
-    const { isHealthy, clusterVersionMax } = healthOf(member.id);
-    return !lost.includes(member) && !(isHealthy && clusterVersionMax >= SINCE.healing);
-  });
-  if (old !== undefined)
-    return wait(
-      `healing begins once all members run a build that can heal, and ${memberLabel(old)} is older or down`,
-    );
-  const change = { kind: "raise-version", version: SINCE.healing } as const;
-  return (
-    obstacle(situation) ?? {
-      kind: "step",
-      change,
-      text: "the cluster version rises, because all remaining members can heal",
-    }
-  );
 }
 
 function judgeJoining(learner: ClusterMember, situation: Situation): Step | Wait | undefined {
@@ -511,7 +477,6 @@ function judgeLeaving(
   if (staying.length === 0) return refused({ kind: "only-voter" });
   const hindrance = obstacle(situation) ?? withoutMajority(staying, situation);
   if (hindrance !== undefined) return hindrance;
-  if (membership.clusterVersion < SINCE.healing) return raiseVersion([], situation);
   const text = `${leaving} leaves the cluster`;
   return { kind: "step", change: { kind: "leave", id, at: now }, text };
 }

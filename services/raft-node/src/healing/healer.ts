@@ -40,7 +40,6 @@ export interface HealerOptions extends Pick<HealLimits, "spareAfterMs" | "perHou
   /** Those in this member's agreement. */
   readonly founders?: readonly bigint[];
   readonly electionTimeoutMs: number;
-  readonly clusterVersionMax: number;
   readonly placement?: Placement | undefined;
 }
 
@@ -62,7 +61,6 @@ export interface HealerDependencies {
   readonly timeline?: { healed(text: string): void; healingWaits(why: string): void };
   /** Whether a member has this one's hash. */
   readonly agrees: (member: MemberId) => boolean;
-  readonly clusterVersionMaxOf: (member: MemberId) => number | undefined;
 }
 
 interface OpenRequest {
@@ -153,10 +151,6 @@ export class Healer {
   /** See {@link Placements.sites}. */
   get sites(): Record<string, string> {
     return this.#placements.sites;
-  }
-
-  get hasHeardStandby(): boolean {
-    return this.#membership.configuration.learners.some((id) => this.#placements.standbys.has(id));
   }
 
   /** An operator moves the leadership to `id`. It stays there until the next election, whatever the priorities say. */
@@ -344,12 +338,11 @@ export class Healer {
     isActive: boolean,
     { peers }: RaftStatus,
   ): Sighting {
-    const { agrees, clusterVersionMaxOf } = this.dependencies;
+    const { agrees } = this.dependencies;
     const isSelf = member === this.options.memberId;
     const follows = peers.some((peer) => peer.member === member && peer.state !== "snapshot");
     const isSound = !this.#isAlarmed(member) && (isSelf || (follows && agrees(member)));
-    const clusterVersionMax = isSelf ? this.options.clusterVersionMax : (clusterVersionMaxOf(member) ?? 0);
-    return { member, report, isActive, isStalled: this.#stalls.has(member), isSound, clusterVersionMax };
+    return { member, report, isActive, isStalled: this.#stalls.has(member), isSound };
   }
 
   /** The alarm names member 0 if no majority agrees. */

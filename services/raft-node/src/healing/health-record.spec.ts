@@ -3,8 +3,17 @@ import type { SurveyReport } from "./heal-messages";
 import { HealthRecord, type Sighting } from "./health-record";
 
 const [WITNESS, WATCHED] = [1n, 2n] as MemberId[] as [MemberId, MemberId];
-const REPORT: SurveyReport = { kind: "report", incarnation: 1, applied: 10, isServing: true, answering: [] };
-const WELL = { report: REPORT, isActive: true, isSound: true, clusterVersionMax: 9 };
+const REPORT: SurveyReport = {
+  kind: "report",
+  incarnation: 1,
+  applied: 10,
+  isServing: true,
+  answering: [],
+  isStuck: false,
+  leaderPriority: 1,
+  hasRun: {},
+};
+const WELL = { report: REPORT, isActive: true, isSound: true };
 const QUIET = { report: undefined, isActive: false };
 
 type Round = Partial<Sighting> & { readonly answering?: readonly MemberId[]; readonly pauseMs?: number };

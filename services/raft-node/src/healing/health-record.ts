@@ -13,7 +13,6 @@ export interface Sighting {
   readonly isStalled?: boolean | undefined;
   /** It needs no snapshot, has the leader's hash, and no alarm names it. */
   readonly isSound: boolean;
-  readonly clusterVersionMax: number;
 }
 
 export interface SurveyResult {
@@ -31,7 +30,7 @@ interface Course {
   readonly incarnation: number | undefined;
 }
 
-const UNKNOWN: MemberHealth = { isHealthy: false, silentMs: undefined, stableMs: 0, clusterVersionMax: 0 };
+const UNKNOWN: MemberHealth = { isHealthy: false, silentMs: undefined, stableMs: 0 };
 
 /** Turns an unbroken run of surveys into the health of each member. Time in which nobody asked counts for nothing. */
 export class HealthRecord {
@@ -50,11 +49,11 @@ export class HealthRecord {
     const last =
       this.#last !== undefined && beganAt - this.#last.endedAt <= this.gapMsMax ? this.#last : undefined;
     const heard = new Set(sightings.flatMap(({ report }) => report?.answering ?? []));
-    const courses = sightings.map(({ member, report, isActive, isStalled, isSound, clusterVersionMax }) => {
+    const courses = sightings.map(({ member, report, isActive, isStalled, isSound }) => {
       const before = last && this.#courses.get(member);
       const isUnheard = report === undefined && !isActive && !heard.has(member);
       // Its report proves that the network works. So if Raft doesn't hear it, its messages are dropped.
-      const isLeftOut = report !== undefined && (!isActive || isStalled === true || report.isStuck === true);
+      const isLeftOut = report !== undefined && (!isActive || isStalled === true || report.isStuck);
       const isSilent = isUnheard || isLeftOut;
       const isHealthy = report?.isServing === true && !isSilent && isSound;
       // Under load nobody is ever level with the leader. It is enough to be where the leader was one survey ago.
@@ -66,9 +65,8 @@ export class HealthRecord {
         isHealthy,
         silentMs: silentSince === undefined ? undefined : Math.max(0, beganAt - silentSince),
         stableMs: Math.max(0, beganAt - (stableSince ?? beganAt)),
-        clusterVersionMax,
         ...(report?.peerUrls && { peerUrls: report.peerUrls }),
-        ...(report?.leaderPriority !== undefined && { leaderPriority: report.leaderPriority }),
+        ...(report && { leaderPriority: report.leaderPriority }),
       };
       return [member, { health, silentSince, stableSince, incarnation: report?.incarnation }] as const;
     });

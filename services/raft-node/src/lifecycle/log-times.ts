@@ -65,7 +65,7 @@ export async function noteLogTime(
   );
 }
 
-/** The anchor follows each write within a tenth of a second. @returns `undefined` for the earliest builds, which have none. */
+/** The anchor follows each write within a tenth of a second. @returns `undefined` if there is no anchor yet. */
 export async function anchorChangedAt(nodeDir: string): Promise<number | undefined> {
   return (await stat(join(nodeDir, ANCHOR_FILE)).catch(() => undefined))?.mtimeMs;
 }

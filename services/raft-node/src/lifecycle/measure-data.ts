@@ -3,13 +3,11 @@ import { maxOf } from "@quorate/base";
 import type { OwnData, Voter, Answers, Question } from "@quorate/lifecycle";
 import { SCRATCH, LOG_DIRECTORY } from "@quorate/member-folder";
 import { hasVote, roleIn } from "@quorate/quorum";
-import { changeMembership } from "@quorate/state-machine";
 import type { LogStart } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
-import { decodeMembershipEntry } from "@quorate/wire";
 import { endOf } from "../log/log-end";
 import { openMemberCopy, type CopyContents, type MemberCopy } from "../startup/restore/member-copy";
-import { lookAtState, storedIdentityOf } from "../startup/stored-identity";
+import { storedIdentityOf } from "../startup/stored-identity";
 import { newestWrite } from "../timeline/revision-spans";
 import { readTimeline } from "../timeline/timeline-file";
 import type { TimelineContents } from "../timeline/timeline-store";
@@ -78,31 +76,10 @@ export async function readLogEnd(path: string): Promise<Answers["log"]> {
   }
 }
 
-export async function logEndOf(path: string, start: LogStart): Promise<Answers["log"]> {
-  const isRemoved = await isRemovedByLog(path, start).catch(() => undefined);
-  return isRemoved === undefined ? "unreadable" : { ...ownerAndEndOf(start), isRemoved };
-}
-
-function ownerAndEndOf(start: LogStart): Exclude<Answers["log"], "unreadable"> {
+export function ownerAndEndOf(start: LogStart): Exclude<Answers["log"], "unreadable"> {
   const { term, index } = endOf(start).at;
   const { memberId, clusterId, clusterName: cluster } = start.identity;
   return { memberId, cluster, clusterId, last: { term, index }, readAt: Date.now() };
-}
-
-async function isRemovedByLog(
-  path: string,
-  { tail, hardState, compacted, identity }: LogStart,
-): Promise<boolean> {
-  const changes = tail.filter(({ type }) => type === "configuration");
-  // A large state takes long to open.
-  if (changes.every(({ index }) => index <= hardState.commit)) return false;
-  const state = await lookAtState(path, compacted.index);
-  let { membership } = state;
-  for (const { data } of changes.filter(({ index }) => index > state.position.index)) {
-    const result = changeMembership(membership, decodeMembershipEntry(data));
-    if (result.ok) membership = result.membership;
-  }
-  return membership.removed.includes(identity.memberId);
 }
 
 /** Returns the voters that the data of a stopped member list. Damage is left to the start, which reports it. */

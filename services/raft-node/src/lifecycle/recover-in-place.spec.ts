@@ -1,43 +1,31 @@
-import { decodeRecord, encodeRecord, type StoredRecord } from "@quorate/member-folder";
+import { ACTIVE_RECORD, type MemberRecord } from "@quorate/lifecycle";
 import type { LogStorage } from "@quorate/storage";
-import { continueLog, type InPlaceFiles } from "./recover-in-place";
+import { continueLog } from "./recover-in-place";
 
 const [FORMER, NEW] = [8n, 0x19n];
 const FORK = { term: 2, index: 10, revision: 6 };
+const LINEAGE = {
+  clusterId: NEW,
+  ancestors: [{ clusterId: FORMER, fork: FORK, replacedAt: 5000, isFailover: true, isInPlace: true }],
+};
 
-describe("the failover order of an earlier build", () => {
-  it("still replaces the former cluster after a kill that follows the change of the log", async () => {
-    let stored: StoredRecord = {
-      hasBegun: true,
-      failoverOrder: { clusterId: NEW, orderedAt: 5000, held: FORK },
-    };
-    let clusterId = FORMER;
-    let isKilled = true;
-    const records = {
-      read: () => decodeRecord(stored, () => clusterId),
-      write: (record: ReturnType<typeof decodeRecord>) =>
-        Promise.resolve(void (stored = encodeRecord(record))),
-    };
-    const log = {
-      get start() {
-        const identity = { clusterId, memberId: 1n, memberName: "m1" };
-        return { identity, tail: [], hardState: { term: 2 }, compacted: FORK, compactedChain: 0 };
+describe("a stored failover order without a revision", () => {
+  it.each([
+    ["is finished if the log has its entry", NEW, undefined, LINEAGE],
+    ["is dropped if the log is unchanged", FORMER, "late", undefined],
+  ])("%s", async (_what, clusterId, obstacle, lineage) => {
+    const order = { lineage: LINEAGE, isSource: true };
+    let record: MemberRecord = { ...ACTIVE_RECORD, recovery: { state: "applying", order, next: "none" } };
+    const log = { start: { identity: { clusterId }, hardState: { term: 2 } } } as unknown as LogStorage;
+    const outcome = await continueLog(
+      log,
+      { read: () => record, write: (changed) => Promise.resolve(void (record = changed)) },
+      {
+        ...{ readOrder: () => undefined, removeOrder: () => undefined, corruption: () => undefined },
+        logEnd: () => ({ memberId: 1n, cluster: "c", clusterId, last: FORK, readAt: 5000 }),
+        reanchor: () => undefined,
       },
-      refound: () => void (clusterId = NEW),
-    } as unknown as LogStorage;
-    const files: InPlaceFiles = {
-      ...{ readOrder: () => undefined, removeOrder: () => undefined, corruption: () => undefined },
-      logEnd: () => Promise.resolve({ memberId: 1n, cluster: "c", clusterId, last: FORK, readAt: 5000 }),
-      reanchor: () => {
-        if (isKilled) throw new Error("killed");
-      },
-    };
-    await expect(continueLog(log, records, files)).rejects.toThrow("killed");
-    isKilled = false;
-    await continueLog(log, records, files);
-    expect(records.read()).toMatchObject({
-      recovery: { state: "none" },
-      lineage: { clusterId: NEW, ancestors: [{ clusterId: FORMER }] },
-    });
+    );
+    expect([outcome?.obstacle, record.recovery.state, record.lineage]).toEqual([obstacle, "none", lineage]);
   });
 });

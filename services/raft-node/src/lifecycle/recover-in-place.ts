@@ -23,7 +23,7 @@ import { drawTokenKey } from "@quorate/tokens";
 import { isDamage } from "../disk/damage";
 import { reanchor } from "../startup/force-new-cluster/force-new-cluster";
 import { planInPlaceRecovery } from "../startup/force-new-cluster/plan-new-cluster";
-import { logEndOf } from "./measure-data";
+import { ownerAndEndOf } from "./measure-data";
 
 /** `obstacle` says why the order was dropped. */
 export type InPlaceOutcome = { readonly order: InPlaceOrder; readonly obstacle: Obstacle | undefined };
@@ -33,7 +33,7 @@ export interface InPlaceFiles {
   readOrder(): InPlaceOrder | undefined;
   removeOrder(): void;
   corruption(): Corruption | undefined;
-  logEnd(start: LogStart): Promise<Answers["log"]>;
+  logEnd(start: LogStart): Answers["log"];
   reanchor(log: LogStorage, identity: LogIdentity, hardState: HardState): void;
 }
 
@@ -58,7 +58,7 @@ export async function recoverInPlace(
     readOrder: () => readInPlaceOrder(nodeDir),
     removeOrder: () => removeInPlaceOrder(nodeDir),
     corruption: () => readNodeFolder(nodeDir).corruption,
-    logEnd: (start) => logEndOf(nodeDir, start),
+    logEnd: ownerAndEndOf,
     reanchor: (...what) => reanchor(nodeDir, ...what),
   });
 }
@@ -75,11 +75,9 @@ export async function continueLog(
   const stored = storedOrderOf(record);
   const order = stored ?? files.readOrder();
   if (order === undefined) return undefined;
-  const found = log === undefined ? "unreadable" : await files.logEnd(log.start);
+  const found = log === undefined ? "unreadable" : files.logEnd(log.start);
   const obstacle = findObstacle(order, { record, corruption: files.corruption() }, found);
   if (log !== undefined && obstacle === undefined) {
-    // An earlier build's order is read against the cluster id of the data. So it must be stored whole before that id changes.
-    if (stored !== undefined) await records.write(record);
     const plan = planInPlaceRecovery(log.start, order, tokenKey);
     if (plan !== undefined) log.refound(plan.identity, plan.write);
     files.reanchor(log, plan?.identity ?? log.start.identity, plan?.write.hardState ?? log.start.hardState);

@@ -8,25 +8,20 @@ import { access, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { pause } from "@quorate/base";
 import { replaceFileAsync } from "@quorate/files";
-import { SINCE } from "@quorate/state-machine";
 import { decodeNodeStatus, encodeNodeStatus, type NodeStatus } from "@quorate/wire";
 import * as z from "zod";
 
 const [QUESTION, ANSWER] = ["survey.ask", "survey.json"];
-/** From this cluster version on, all members can follow a recovery in place. */
-export const RECOVERY_SINCE = SINCE.recovery;
 const POLL_MS = 100;
 const SURVEY = z.object({
   statuses: z.array(z.base64()),
-  canFollow: z.boolean(),
   writtenAt: z.number().optional(),
 });
 
 export interface RunningSurvey {
   /** Of the asked member first, and then of all that answer it. */
   readonly statuses: readonly NodeStatus[];
-  /** See `Survey` and `FoundData`. */
-  readonly canFollow: boolean;
+  /** See `FoundData`. */
   readonly writtenAt?: number | undefined;
 }
 
@@ -46,7 +41,7 @@ export async function answerSurvey(nodeDir: string, survey: () => Promise<Runnin
   await rm(join(nodeDir, QUESTION), { force: true });
 }
 
-/** @returns `undefined` without an answer, as from an earlier build. */
+/** @returns `undefined` without an answer. */
 export async function askForSurvey(nodeDir: string, withinMs: number): Promise<RunningSurvey | undefined> {
   const [question, answer] = [join(nodeDir, QUESTION), join(nodeDir, ANSWER)];
   for (const path of [question, answer]) await rm(path, { force: true });

@@ -43,7 +43,6 @@ function build() {
       return memory.last;
     },
     markAnchored: () => memory.markAnchored(),
-    raiseFormat: () => memory.raiseFormat(),
     append: (writes) => {
       syncs += 1;
       memory.append(writes);

@@ -67,9 +67,6 @@ export class LogWriterActor implements Actor<LogWriterMessage> {
       case "read":
         this.#flush(); // the entries to read may be among the writes that are not on disk yet
         return this.#read(message.from, message.to, message.bytesMax);
-      case "raise-format":
-        this.#flush(); // they belong before the change
-        return this.dependencies.storage.raiseFormat();
       case "compact":
         this.#compaction = message;
         return this.#compactLater();

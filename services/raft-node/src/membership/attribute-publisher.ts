@@ -1,5 +1,5 @@
 import type { MemberId } from "@quorate/raft";
-import { SINCE, becomesStandby, type Membership, type MembershipChange } from "@quorate/state-machine";
+import { isPublished, type Membership, type MembershipChange } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import { encodeMembershipOrder, type NodeMember, type Subjects } from "@quorate/wire";
 
@@ -67,23 +67,4 @@ export class AttributePublisher {
       isStandby: placement?.isStandby,
     };
   }
-}
-
-/**
- * Whether the log already holds these attributes. A member that lags behind does not know that yet, and repeats its
- * request.
- */
-export function isPublished(member: Omit<Publication, "kind">, membership: Membership): boolean {
-  const publishesVersions = membership.clusterVersion >= SINCE.publishedVersions;
-  const known = membership.members.find(({ id }) => id === member.id);
-  if (known === undefined) return false;
-  const isPlaced =
-    membership.clusterVersion < SINCE.standbys ||
-    (known.site === member.site && !becomesStandby(membership, known, member.isStandby));
-  return (
-    isPlaced &&
-    known.name === member.name &&
-    known.clientUrls.join() === member.clientUrls.join() &&
-    (!publishesVersions || known.clusterVersionMax === member.clusterVersionMax)
-  );
 }

@@ -7,16 +7,17 @@ const [SELF, VOTER, LEARNER] = [1n as MemberId, 2n as MemberId, 3n as MemberId];
 const MEMBERSHIP: Membership = {
   ...UNFOUNDED,
   founded: true,
+  clusterVersion: 12,
   configuration: { incoming: [SELF, VOTER], outgoing: [], learners: [LEARNER] },
 };
 
-function build(membership = MEMBERSHIP, founders?: bigint[]) {
+function build(membership = MEMBERSHIP) {
   const told: RaftMessage[] = [];
   const heard = new Map<MemberId, number>();
   const answering = new Set<MemberId>([VOTER, LEARNER]);
   const status: { role: Role; established: boolean } = { role: "leader", established: true };
   const raise = new ClusterVersionRaise(
-    { memberId: SELF, clusterVersionMax: 3, founders },
+    { memberId: SELF, clusterVersionMax: 14 },
     {
       raft: { tell: (message) => told.push(message) },
       status: () => {
@@ -37,18 +38,18 @@ function build(membership = MEMBERSHIP, founders?: bigint[]) {
 describe("ClusterVersionRaise", () => {
   it("raises to the highest version that all members can apply, including learners", () => {
     const { raised, heard } = build();
-    heard.set(VOTER, 3);
-    heard.set(LEARNER, 2);
-    expect(raised()).toEqual({ kind: "raise-cluster-version", version: 2 });
-    heard.set(LEARNER, 4);
-    expect(raised()).toEqual({ kind: "raise-cluster-version", version: 3 });
+    heard.set(VOTER, 14);
+    heard.set(LEARNER, 13);
+    expect(raised()).toEqual({ kind: "raise-cluster-version", version: 13 });
+    heard.set(LEARNER, 15);
+    expect(raised()).toEqual({ kind: "raise-cluster-version", version: 14 });
   });
 
   it("waits for members that have not sent anything yet, or do not answer now", () => {
     const { raised, heard, answering } = build();
-    heard.set(VOTER, 3);
+    heard.set(VOTER, 14);
     expect(raised()).toBeUndefined();
-    heard.set(LEARNER, 3);
+    heard.set(LEARNER, 14);
     answering.delete(LEARNER);
     expect(raised()).toBeUndefined();
     answering.add(LEARNER);
@@ -61,28 +62,21 @@ describe("ClusterVersionRaise", () => {
   ])("passes over a silent member with the name %j: %s", (name, isRaised) => {
     const members = [{ id: LEARNER, name, peerUrls: [], clientUrls: [] }];
     const { raised, heard, answering } = build({ ...MEMBERSHIP, members });
-    heard.set(VOTER, 3);
+    heard.set(VOTER, 14);
     answering.delete(LEARNER);
     expect(raised() !== undefined).toBe(isRaised);
   });
 
-  it("lets members publish their versions although a founder was left out", () => {
-    const { raised, heard, answering } = build(MEMBERSHIP, [SELF, VOTER]);
-    heard.set(VOTER, 3);
-    answering.delete(LEARNER);
-    expect(raised()).toMatchObject({ version: 2 });
-  });
-
-  it("waits while a member runs an older build", () => {
+  it("waits while a member can apply no higher version", () => {
     const { raised, heard } = build();
-    heard.set(VOTER, 3);
-    heard.set(LEARNER, 1);
+    heard.set(VOTER, 14);
+    heard.set(LEARNER, 12);
     expect(raised()).toBeUndefined();
   });
 
   it("runs only on an established leader of a founded cluster", () => {
     const { raised, heard, status } = build();
-    for (const member of [VOTER, LEARNER]) heard.set(member, 3);
+    for (const member of [VOTER, LEARNER]) heard.set(member, 14);
     expect(raised()).toBeDefined();
     status.established = false;
     expect(raised()).toBeUndefined();
@@ -95,8 +89,8 @@ describe("ClusterVersionRaise", () => {
 
   it("does nothing once the version is applied, and counts members that were added meanwhile", () => {
     const { raise, raised, heard } = build();
-    for (const member of [VOTER, LEARNER]) heard.set(member, 3);
-    raise.applied({ ...MEMBERSHIP, clusterVersion: 3 });
+    for (const member of [VOTER, LEARNER]) heard.set(member, 14);
+    raise.applied({ ...MEMBERSHIP, clusterVersion: 14 });
     expect(raised()).toBeUndefined();
     const learners = [LEARNER, 4n as MemberId];
     raise.applied({ ...MEMBERSHIP, configuration: { ...MEMBERSHIP.configuration, learners } });

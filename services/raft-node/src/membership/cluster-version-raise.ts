@@ -1,7 +1,7 @@
 import { type ActorRef, minOf } from "@quorate/base";
 import { membersOf } from "@quorate/quorum";
 import type { MemberId, PeerStatus, RaftStatus } from "@quorate/raft";
-import { CLUSTER_VERSION_USUAL, SINCE, type Membership } from "@quorate/state-machine";
+import { isOldVersion, type Membership } from "@quorate/state-machine";
 import type { RaftMessage } from "../messages/raft-messages";
 
 /** The part of the Raft status that is needed here. */
@@ -10,14 +10,13 @@ interface LeaderStatus extends Pick<RaftStatus, "role" | "established"> {
 }
 
 /**
- * Raises the cluster version, on the leader, once every voter and learner can apply a higher one.
+ * Raises the cluster version above 12, on the leader, once every voter and learner can apply a higher one. `MembershipChanges` makes
+ * the raise to 12, which waits for nobody.
  *
  * Only the versions of running members that answer count. A published version may be out of date, because the member
- * may have restarted with an older build. So each member can go back to the old build until all of them run the new one
- * and answer.
+ * may have restarted with a build that applies fewer versions.
  *
- * A member that was added but has never started doesn't count. It has nothing to go back to, and might as well have
- * been added after the raise. Otherwise a new cluster that gets such a member at once would stay at its first version.
+ * A member that was added but has never started doesn't count. It might as well have been added after the raise.
  */
 export class ClusterVersionRaise {
   #membership: Membership;
@@ -26,16 +25,12 @@ export class ClusterVersionRaise {
     private readonly options: {
       readonly memberId: MemberId;
       readonly clusterVersionMax: number;
-      /** The founders that have agreed to begin the cluster, if this member is one of them. */
-      readonly founders?: readonly bigint[] | undefined;
     },
     private readonly dependencies: {
       readonly raft: ActorRef<RaftMessage>;
       readonly status: () => LeaderStatus;
       /** Returns the version that the newest start of a member can apply. `undefined` if no message of it has come yet. */
       readonly heard: (member: MemberId) => number | undefined;
-      /** Returns the version that the cluster's features need. Default: the usual one. */
-      readonly needed?: () => number;
       /** As of the applied state. */
       readonly membership: Membership;
     },
@@ -50,12 +45,9 @@ export class ClusterVersionRaise {
   /** Raft refuses the proposal during another change. The next tick repeats it. */
   tick(): void {
     const { raft, status } = this.dependencies;
-    const { founded, clusterVersion, configuration } = this.#membership;
-    const wanted = Math.min(
-      this.options.clusterVersionMax,
-      this.dependencies.needed?.() ?? CLUSTER_VERSION_USUAL,
-    );
-    if (!founded || clusterVersion >= wanted) return;
+    const { clusterVersion, configuration } = this.#membership;
+    const wanted = this.options.clusterVersionMax;
+    if (isOldVersion(clusterVersion) || clusterVersion >= wanted) return;
     const { role, established, peers } = status();
     if (role !== "leader" || !established) return;
     const answering = new Set(peers.filter(({ active }) => active).map(({ member }) => member));
@@ -65,13 +57,10 @@ export class ClusterVersionRaise {
   }
 
   #versionOf(member: MemberId, answering: ReadonlySet<MemberId>): number {
-    const { memberId, clusterVersionMax, founders = [] } = this.options;
+    const { memberId, clusterVersionMax } = this.options;
     if (member === memberId) return clusterVersionMax;
     if (answering.has(member)) return this.dependencies.heard(member) ?? 0;
     const isUnstarted = this.#membership.members.some(({ id, name }) => id === member && name === "");
-    if (isUnstarted) return clusterVersionMax;
-    // A founder that was left out must not hold back this version: for a raft-node without client URLs, only its published version
-    // tells a lost disk from a first start.
-    return founders.length > 0 && !founders.includes(member) ? SINCE.publishedVersions : 0;
+    return isUnstarted ? clusterVersionMax : 0;
   }
 }

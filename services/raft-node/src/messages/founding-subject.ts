@@ -1,6 +1,6 @@
 /**
- * The dispatcher of `Subjects.founding`. Several protocols share that subject, because the brokers' permissions of every release allow it.
- * Their questions are JSON without a common tag, and earlier builds must understand them, so their fields tell them apart.
+ * The dispatcher of `Subjects.founding`. Several protocols share that subject.
+ * Their questions are JSON without a common tag, and members of 0.4.0 must understand them, so their fields tell them apart.
  */
 import { utf8 } from "@quorate/base";
 import { jsonWithIds } from "@quorate/storage";
@@ -67,7 +67,7 @@ function subscribe(transport: Transport, subject: string): Dispatcher {
   return { listeners, unsubscribe: () => subscription.unsubscribe() };
 }
 
-/** The ballots of a takeover are questions of founders. So is the empty message of the earliest builds. */
+/** The ballots of a takeover are questions of founders. */
 function protocolOf(fields: Record<string, unknown>): Protocol {
   if ("handover" in fields) return "handover";
   if ("question" in fields) return "witness";

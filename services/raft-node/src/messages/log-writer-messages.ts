@@ -37,8 +37,6 @@ export type LogWriterMessage =
   /** The log has lost entries up to `at`. The anchor must name them until they are back. */
   | { readonly kind: "promise"; readonly at: EntryId }
   | { readonly kind: "read"; readonly from: LogIndex; readonly to: LogIndex; readonly bytesMax: number }
-  /** No member goes back to an older build. */
-  | { readonly kind: "raise-format" }
   /** Removes the log up to `upTo`, in steps between the writes. A later message replaces an earlier one. */
   | { readonly kind: "compact"; readonly upTo: LogIndex; readonly configuration: Configuration };
 

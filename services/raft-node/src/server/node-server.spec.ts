@@ -27,7 +27,7 @@ const PUT = encodeCommandBatch([
 /** A command of kind 15, which no build knows. */
 const UNKNOWN = Uint8Array.of(0x0a, 4, 0x7a, 2, 1, 2);
 
-function build(startedIn = 2) {
+function build(startedIn = 2, clusterVersion = 12) {
   const time = new VirtualTime();
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const subjects = new Subjects(parseClusterName("c"));
@@ -49,7 +49,7 @@ function build(startedIn = 2) {
       machine: sampleMachine,
       metrics: () => "",
       expiredLeases: new ExpiredLeases(),
-      clusterVersion: () => 1,
+      clusterVersion: () => clusterVersion,
       answerPart: () => undefined,
       partsTransport: network.connect("parts"),
     },
@@ -95,6 +95,12 @@ describe("NodeServer", () => {
     const { told, propose } = build();
     propose(PUT);
     expect(told).toMatchObject([{ kind: "propose", expectedTerm: 3, data: PUT }]);
+  });
+
+  it("lets the gateway repeat a proposal until the cluster version has risen to 12", () => {
+    const { told, propose } = build(2, 11);
+    expect(propose(PUT)).toMatchObject({ kind: "refused", refusal: { reason: "configuration-pending" } });
+    expect(told).toEqual([]);
   });
 
   it("gives Raft entries that keep little other memory alive", () => {

@@ -4,7 +4,6 @@ import type { NoteContents } from "@quorate/inspection";
 import { tryDecode, wireId, withTraces } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import { contained, type Tracer } from "@quorate/service";
-import { SINCE } from "@quorate/state-machine";
 import {
   lastingPayload,
   type Headers,
@@ -33,6 +32,7 @@ import {
   type SiteOrder,
   type Note,
 } from "@quorate/wire";
+import { isOldVersion } from "@quorate/state-machine";
 import { FANOUT_LIMITS, Notes, PRESENCE_LIMITS } from "./notes";
 import { RequestWaits, type WaitHistograms } from "../meters/request-waits";
 import type { ExpiredLeases } from "../leases/expired-leases";
@@ -148,18 +148,20 @@ export class NodeServer {
     if (!this.#deliveries.first(request.gateway, request.sequence)) return;
     // The broker may have delivered this request before the restart, when this member led that term. So its outcome is
     // unknown.
-    if (request.expectedTerm <= this.options.startedIn) return this.#refuseRestarted(requester);
+    if (request.expectedTerm <= this.options.startedIn) return this.#refuse(requester, "restarted");
+    const clusterVersion = this.dependencies.clusterVersion();
+    // A leader raises the version first. The gateway repeats the batch.
+    if (isOldVersion(clusterVersion)) return this.#refuse(requester, "configuration-pending");
     // Usually the gateway runs a newer build than some member. That member could not apply the entry.
-    if (!isApplicable(request.batch, this.dependencies.clusterVersion()))
-      return requester.answer(malformed());
+    if (!isApplicable(request.batch, clusterVersion)) return requester.answer(malformed());
     const { batch, traces } = request;
-    const isTraced = traces !== undefined && this.dependencies.clusterVersion() >= SINCE.traces;
     this.dependencies.raft.tell({
       kind: "propose",
       expectedTerm: request.expectedTerm,
-      data: isTraced
-        ? withTraces(batch, traces)
-        : lastingPayload({ payload: batch, isLasting: message.isLasting }, this.#entryMemory),
+      data:
+        traces !== undefined
+          ? withTraces(batch, traces)
+          : lastingPayload({ payload: batch, isLasting: message.isLasting }, this.#entryMemory),
       requester: {
         answer: requester.answer,
         span: requester.span,
@@ -169,10 +171,10 @@ export class NodeServer {
     });
   }
 
-  #refuseRestarted(requester: Requester): void {
+  #refuse(requester: Requester, reason: "restarted" | "configuration-pending"): void {
     const { term, leader } = this.dependencies.status();
-    requester.span?.end("restarted");
-    requester.answer(refusal("restarted", { term, leader }));
+    requester.span?.end(reason);
+    requester.answer(refusal(reason, { term, leader }));
   }
 
   #read(message: InboundMessage): void {

@@ -7,16 +7,11 @@
 import { AFTERMATH, ageText, compareLogEnds, mostUpToDateFirst, keptRevisionsText } from "@quorate/lifecycle";
 import { isQuorum } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
-import {
-  allCanApply,
-  SINCE,
-  standbysOf,
-  votersAt,
-  votesWithItsSite,
-  type ClusterMember,
-} from "@quorate/state-machine";
+import { standbysOf, votersAt, votesWithItsSite, type ClusterMember } from "@quorate/state-machine";
 import type { SiteOrder, SitePlan, SiteRefusal } from "@quorate/wire";
 import {
+  hasStandbys,
+  NO_STANDBY,
   nameIn,
   nameOf,
   namesOf,
@@ -30,8 +25,7 @@ import {
 
 export interface FailoverPlan extends SitePlan {
   readonly sourceId: MemberId;
-  /** `undefined`: some member runs a build that knows only the failover to the source's own site. */
-  readonly sites: readonly string[] | undefined;
+  readonly sites: readonly string[];
 }
 
 /**
@@ -45,6 +39,7 @@ export function judgeFailover(
   now: number,
 ): FailoverPlan | SiteRefusal {
   const { membership, reports } = survey;
+  if (!hasStandbys(membership)) return NO_STANDBY;
   const sites = order.site === "" ? onlySite(survey) : parseSites(order.site);
   if ("refusal" in sites) return sites;
   const unknown =
@@ -56,9 +51,6 @@ export function judgeFailover(
     return {
       refusal: `the cluster lives (${life}), so nothing was changed. \`quorate site switch\` moves the votes without a loss`,
     };
-  const isNewBuild = allCanApply(membership, SINCE.recovery);
-  if (!isNewBuild && sites.length > 1)
-    return { refusal: "some members run an earlier build, which can fail over only to one site" };
   const listed = sites.flatMap((one) => votersAt(membership, one));
   const running = listed.filter(({ id }) => reports.some((one) => one.id === id && one.isSound));
   if (running.length === 0)
@@ -66,7 +58,7 @@ export function judgeFailover(
       refusal: `no member of site ${site} runs with whole data. Start one, or name the site that shall take over`,
     };
   // A rehearsal shows what the loss of the other sites would mean.
-  const takesOthers = isNewBuild && life === undefined;
+  const takesOthers = life === undefined;
   const others = membership.members.filter(
     (one) => takesOthers && !listed.includes(one) && votesWithItsSite(membership, one),
   );
@@ -97,7 +89,7 @@ export function judgeFailover(
   ].filter((note) => note !== false);
   return {
     ...{ site, voters: running.map(nameOf).sort(), notes, clusterId: membership.clusterId },
-    ...{ sourceId: source.id, sites: isNewBuild ? sites : undefined },
+    ...{ sourceId: source.id, sites },
     ...(life === undefined && { source: sourceName }),
   };
 }

@@ -35,8 +35,6 @@ const PRIORITY_MS = 5 * INTRODUCE_MS;
  * change them at any start. Members only tell each other. A member with neither a site nor a priority sends nothing.
  */
 export class Placements {
-  /** The other members that have said that they run with `--standby`. */
-  readonly standbys = new Set<MemberId>();
   /** By id in hexadecimal. */
   readonly #sites = new Map<string, string | undefined>();
   readonly #priorities = new Map<MemberId, { readonly priority: number; readonly heardAt: Instant }>();
@@ -78,8 +76,7 @@ export class Placements {
     return this.#chosenTerm === term;
   }
 
-  heard({ id, site, leaderPriority, sites, chosen, isStandby }: Introduction, now: Instant): void {
-    if (isStandby === true) this.standbys.add(id);
+  heard({ id, site, leaderPriority, sites, chosen }: Introduction, now: Instant): void {
     for (const [other, its] of Object.entries(sites))
       if (!this.#sites.has(other)) this.#sites.set(other, its);
     this.#sites.set(hexId(id), site);
@@ -97,7 +94,6 @@ export class Placements {
 
   /** An introduction is due at once, because a member may be new. */
   membersChanged({ members, removed }: Pick<Membership, "members" | "removed">): void {
-    // Only a cluster with standbys has the sites in its log.
     for (const { id, site } of members)
       if (site !== undefined && !this.#sites.has(hexId(id))) this.#sites.set(hexId(id), site);
     this.#introducedAt = -Infinity;

@@ -110,15 +110,10 @@ describe("an order to fail over", () => {
     expect([sources, begun]).toMatchObject([[4], [{ sites: ["b"] }]]);
   });
 
-  it("stays at the chosen site, with the entry that they know, if members run an earlier build", async () => {
-    const { sources, begun, failOver } = running([2, 4], { ...MEMBERSHIP, clusterVersion: 10 });
-    expect(await failOver(2, "b")).toMatchObject({
-      notes: expect.arrayContaining([expect.stringContaining("revisions 3 to 4, which m4 has")]),
-    });
-    expect([sources, begun]).toMatchObject([
-      [2],
-      [{ lineage: { ancestors: [{ nextRevision: undefined }] } }],
-    ]);
+  it("is refused without a standby, although the members have sites", async () => {
+    const members = MEMBERSHIP.members.map(({ standing: _standing, ...member }) => member);
+    const { begun, failOver } = running([2], { ...MEMBERSHIP, members });
+    expect([await failOver(2, "b"), begun]).toEqual([refusal("has no standby"), []]);
   });
 
   it("tells the age of the source's newest write", async () => {

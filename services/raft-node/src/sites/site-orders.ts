@@ -10,7 +10,6 @@ import {
 import type { MemberId } from "@quorate/raft";
 import {
   revisionAfterFailover,
-  SINCE,
   standbysOf,
   type AppliedPosition,
   type Membership,
@@ -29,7 +28,7 @@ import { askFounding, serveFounding } from "../messages/founding-subject";
 import { answerWith, refusal } from "../messages/node-answers";
 import { ownChange, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import { judgeFailover } from "./failover-rules";
-import { judgeSwitch, type SiteReport } from "./site-rules";
+import { hasStandbys, judgeSwitch, type SiteReport } from "./site-rules";
 import { StandbyLag } from "./standby-lag";
 
 export interface SiteOrdersDependencies {
@@ -138,8 +137,7 @@ export class SiteOrders {
     const { view } = this.dependencies;
     const self = view().raft.memberId;
     this.#subscription = serveFounding(this.dependencies, self, ["sites", QUESTION], (question, answer) => {
-      if (this.hasSites && isSameCluster(question.cluster, this.lineage))
-        void this.#answer(question).then(answer);
+      if (isSameCluster(question.cluster, this.lineage)) void this.#answer(question).then(answer);
     });
     this.applied(view().position);
   }
@@ -155,7 +153,7 @@ export class SiteOrders {
   }
 
   applied({ index, revision }: AppliedPosition): void {
-    if (this.hasSites) this.#lag.applied({ index, revision, at: this.dependencies.clock.now() });
+    if (this.hasStandbys) this.#lag.applied({ index, revision, at: this.dependencies.clock.now() });
   }
 
   /** @returns The answer for the gateway. */
@@ -163,8 +161,8 @@ export class SiteOrders {
     return order.isFailover ? encoded(await this.#failOver(order)) : await this.#switch(order);
   }
 
-  get hasSites(): boolean {
-    return this.#membership.clusterVersion >= SINCE.standbys;
+  get hasStandbys(): boolean {
+    return hasStandbys(this.#membership);
   }
 
   async #switch({ site, dryRun }: SiteOrder): Promise<Uint8Array> {
@@ -260,7 +258,7 @@ export class SiteOrders {
       ...{ clusterId, at, sites, isFailover: true, source: this.lineage },
       fork: { term: last.term, index: last.index, revision },
       others: abandoned.map((id) => ({ clusterId: id, ancestors: [] })),
-      revision: sites && revisionAfterFailover(newest, at),
+      revision: revisionAfterFailover(newest, at),
     });
   }
 

@@ -1,11 +1,5 @@
 import type { MemberId } from "@quorate/raft";
-import {
-  changeMembership,
-  SINCE,
-  UNFOUNDED,
-  type Membership,
-  type MembershipChange,
-} from "@quorate/state-machine";
+import { changeMembership, UNFOUNDED, type Membership, type MembershipChange } from "@quorate/state-machine";
 import { nextStep } from "../healing/heal-rules";
 import { judgeSwitch } from "./site-rules";
 
@@ -26,7 +20,7 @@ function cluster(voters: string, standbys: string, spares = ""): Membership {
   const ids = (votes: boolean) =>
     members.filter(({ name }) => voters.includes(name) === votes).map(({ id }) => id);
   const configuration = { incoming: ids(true), outgoing: [], learners: ids(false) };
-  return { ...UNFOUNDED, founded: true, clusterVersion: SINCE.standbys, members, configuration };
+  return { ...UNFOUNDED, founded: true, clusterVersion: 12, members, configuration };
 }
 
 function applied(before: Membership, first: MembershipChange): Membership {
@@ -62,7 +56,6 @@ function healed(membership: Membership, lost = ""): Membership {
       isHealthy: id !== lostId,
       silentMs: id === lostId ? 9 : undefined,
       stableMs: 9,
-      clusterVersionMax: 10,
     }),
     isDisputed: false,
     now: 0,

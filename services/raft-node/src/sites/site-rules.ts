@@ -8,11 +8,11 @@ import type { LogEnd } from "@quorate/lifecycle";
 import { standbySitesOf } from "@quorate/quorum";
 import { isJoint, type MemberId } from "@quorate/raft";
 import {
-  SINCE,
+  standbysOf,
   votersAt,
   type ClusterMember,
   type Membership,
-  type SiteChange,
+  type MembershipChange,
 } from "@quorate/state-machine";
 import type { SitePlan, SiteRefusal } from "@quorate/wire";
 
@@ -49,7 +49,7 @@ export function judgeSwitch(
   list: string,
   { membership, reports }: SiteSurvey,
   recentIndex: number,
-): (SitePlan & { readonly change?: SiteChange }) | SiteRefusal {
+): (SitePlan & { readonly change?: MembershipChange }) | SiteRefusal {
   const { members, configuration, clusterId } = membership;
   const sites = parseSites(list);
   const unknown = sites.length === 0 ? list : sites.find((one) => votersAt(membership, one).length === 0);
@@ -99,15 +99,20 @@ function fewerVotersNote(
   );
 }
 
-export function unknownSite(site: string, { members, clusterVersion }: Membership): SiteRefusal {
-  if (clusterVersion < SINCE.standbys)
-    return {
-      refusal:
-        "the cluster has no standby. A member with --standby becomes one while all members run, and none of them an earlier build. " +
-        "Without one, a lost majority needs `quorate recover`",
-    };
+/** Also true until a failover has taken a write. It may have given the votes to all sites, and must be repeated if its source is lost. */
+export function hasStandbys(membership: Membership): boolean {
+  return membership.isUnused === true || standbysOf(membership).length > 0;
+}
+
+export const NO_STANDBY: SiteRefusal = {
+  refusal:
+    "the cluster has no standby. A member with --standby becomes one. Without one, a lost majority needs `quorate recover`",
+};
+
+export function unknownSite(site: string, membership: Membership): SiteRefusal {
+  if (!hasStandbys(membership)) return NO_STANDBY;
   return {
-    refusal: `no voter or standby is at site "${site}". The sites are: ${sitesAmong(members).join(", ")}`,
+    refusal: `no voter or standby is at site "${site}". The sites are: ${sitesAmong(membership.members).join(", ")}`,
   };
 }
 

@@ -55,7 +55,6 @@ export async function announceDamage(
         to,
         incarnation,
         bootNonce,
-        group: 0,
         messages: [],
         integrity,
       };

@@ -2,7 +2,7 @@ import { backOffMs, hexId, messageOf, pause, utf8, type ActorRef, type Clock } f
 import { includesMajority } from "@quorate/quorum";
 import { isJoint, type MemberId, type RaftStatus } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
-import { SINCE, type Membership, type MembershipChange } from "@quorate/state-machine";
+import { type Membership, type MembershipChange } from "@quorate/state-machine";
 import {
   addressProblem,
   objectAddress,
@@ -50,8 +50,6 @@ const PAUSES = { renewal: { firstMs: 500, maxMs: 10_000 }, test: { firstMs: 1000
 export class WitnessChanges {
   /** Why the last change that nobody has ordered has failed. */
   failure: string | undefined;
-  /** Set once a store has passed its test. The cluster version doesn't rise earlier, because that can't be undone. */
-  needsVersion = false;
   #running: { readonly address: string; readonly outcome: Promise<Outcome> } | undefined;
   /** The store and the voters of the last test that has passed, while their change isn't done. */
   #tested: string | undefined;
@@ -168,7 +166,6 @@ export class WitnessChanges {
       await this.#test(address);
       this.#tested = planned;
     }
-    await this.#raiseVersion();
     // An operator may move the witness of a half that serves alone. That object is claimed at once, and so is never a reserve.
     const isOrderedMove = address !== this.address;
     const object = needsObject ? await this.#create(address, !isOrderedMove) : undefined;
@@ -207,22 +204,11 @@ export class WitnessChanges {
         if (answer?.contest !== undefined) return answer.contest;
         throw new Error(
           answer === undefined
-            ? `${name} doesn't answer about the store. It has stopped, is overloaded, or runs an earlier build`
+            ? `${name} doesn't answer about the store. It has stopped, or is overloaded`
             : `${name} can't use the store: ${answer.failure}`,
         );
       },
     };
-  }
-
-  async #raiseVersion(): Promise<void> {
-    const { membership, clock } = this.dependencies;
-    this.needsVersion = true;
-    for (let waitedMs = 0; membership().clusterVersion < SINCE.witness; waitedMs += POLL_MS) {
-      this.needsVersion = waitedMs < APPLY_MS;
-      if (!this.needsVersion)
-        throw new Error("all members must run for the first witness, and none of them an earlier build");
-      await pause(POLL_MS, clock);
-    }
   }
 
   /** @param needsMajority If a share isn't mounted at the leader, the object would otherwise lie on the leader's own disk. */

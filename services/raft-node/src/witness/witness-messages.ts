@@ -53,7 +53,7 @@ export class WitnessMessages {
     this.#subscription?.unsubscribe();
   }
 
-  /** @returns `undefined` without an answer, as from an earlier build. */
+  /** @returns `undefined` without an answer. */
   async ask(
     member: MemberId,
     question: WitnessQuestion,

@@ -28,7 +28,7 @@ export async function knownTargets(
   const member = readableMember();
   const backups = member && folders.includes(member.dataDir) ? member.backups : undefined;
   const installed = backups && { ...backups, target: await addressOf(backups.target) };
-  // A member of an earlier build remembers nothing, and neither does one that has only just met its agent.
+  // A member that has only just met its agent remembers nothing yet.
   const live = await agentTarget(folders, installed);
   // A directory that no agent has made yet has no backups.
   const isUsed =

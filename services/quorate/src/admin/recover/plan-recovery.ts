@@ -33,11 +33,8 @@ export interface Choice {
 }
 
 /** Whether the chosen copy's log can go on where it is. Otherwise its state is restored as a new member. */
-export function isInPlace({ place, chosen, found, otherSide }: Choice): boolean {
-  if (chosen.folder === undefined || chosen.quarantined !== undefined || chosen.isLogShort === true)
-    return false;
-  // Members of an earlier build can join only a restored cluster. On shared brokers they would take no notice of that one either.
-  return found.canFollow === true || otherSide !== undefined || memberLogin(place.folder) === undefined;
+export function isInPlace({ folder, quarantined, isLogShort }: FoundData): boolean {
+  return folder !== undefined && quarantined === undefined && isLogShort !== true;
 }
 
 /** Returns the member that runs in the chosen directory. */

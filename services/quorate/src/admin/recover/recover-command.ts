@@ -187,7 +187,7 @@ async function recover(flags: RecoverFlags): Promise<void> {
   const otherSide = keep ? (side?.otherSide ?? otherSideAmong(found, chosen)) : undefined;
   const name = flags.name ?? process.env["ETCD_NAME"];
   const choice = { place, chosen, found, name, bump, cluster: backup?.clusterOf, otherSide };
-  if (otherSide !== undefined && !isInPlace(choice))
+  if (otherSide !== undefined && !isInPlace(choice.chosen))
     throw new CommandError(
       "--keep needs the whole data of a member of this side. Run it on the machine of another member.",
     );
@@ -230,7 +230,7 @@ async function recover(flags: RecoverFlags): Promise<void> {
   }
   await becomeOwnerOf(place.folder);
   const wasRunning = holderOf(place.folder) !== undefined;
-  const { expected, aside } = isInPlace(choice)
+  const { expected, aside } = isInPlace(choice.chosen)
     ? { expected: orderInPlaceRecovery(choice, revision), aside: undefined }
     : await orderRestore(choice, revision, backup, wasRunning);
   // This comes before the wait, which an operator may interrupt. The next call finds only the order.
@@ -270,7 +270,7 @@ function refuseAfterNewNote(before: WitnessReading, after: WitnessReading, { mem
 
 export function planLines(choice: Choice, revision: number, deletesWitness: boolean): string[] {
   const { place, chosen, found, otherSide } = choice;
-  const [name, staysInPlace] = [memberOf(choice).name, isInPlace(choice)];
+  const [name, staysInPlace] = [memberOf(choice).name, isInPlace(choice.chosen)];
   const hasStandbys = found.members.some(isStandby);
   return [
     `The ${chosen.madeAt === undefined ? "copy of " : ""}${chosen.name} becomes the cluster, with ${name} in ${place.folder} as its only ${staysInPlace && hasStandbys ? "voter" : "member"}.`,
@@ -283,10 +283,6 @@ export function planLines(choice: Choice, revision: number, deletesWitness: bool
     hasStandbys &&
       !staysInPlace &&
       "Warning: all members without --standby become voters, at whatever site. `quorate site switch` corrects that.",
-    staysInPlace &&
-      (found.canFollow === true
-        ? "Afterwards no member can go back to an earlier release."
-        : "Warning: not every member has reported a build that can follow this recovery. Upgrade those of 0.2.0 or earlier before they join."),
   ].filter((line) => line !== false);
 }
 

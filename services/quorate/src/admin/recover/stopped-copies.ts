@@ -44,7 +44,6 @@ export function answerOfCopy(
       ...{ changes: copy.recentChanges(), isLogShort: copy.isLogShort },
     },
     memberId: identity.memberId,
-    canFollow: copy.canFollow,
     cluster: identity.clusterName,
     members: membership.members.map((member) =>
       named({ ...member, role: roleIn(configuration, member.id), isStandby: isStandby(member) }),

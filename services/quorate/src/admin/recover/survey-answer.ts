@@ -10,7 +10,6 @@ export interface SurveyAnswer {
   readonly witnessObjects?: Survey["witnessObjects"];
   readonly isRunning?: boolean;
   readonly hasLeader?: boolean;
-  readonly canFollow?: boolean | undefined;
   /** The name of the cluster. Only stopped data tell it. */
   readonly cluster?: string;
 }

@@ -17,7 +17,7 @@ import {
 import { decodeRetiredCopy, RETIRED_COPY, lockHolder, memberLogin } from "@quorate/member";
 import { anchorOf, dataPlaceAt, hasBegun, LOG_DIRECTORY } from "@quorate/member-folder";
 import { hasVote } from "@quorate/quorum";
-import { askForSurvey, RECOVERY_SINCE } from "@quorate/raft-node";
+import { askForSurvey } from "@quorate/raft-node";
 import { parseListenUrl, socketPathOf } from "@quorate/service";
 import { StorageFormatError, StorageFullError } from "@quorate/storage";
 import { answerTo } from "@quorate/transport";
@@ -100,7 +100,6 @@ export async function survey(
     gaps: [...answers.flatMap(({ gap }) => gap ?? []), ...replaced, ...empty],
     running: alive.flatMap((finding) => (finding.isRunning === true ? (idOf(finding) ?? []) : [])),
     led: alive.find(({ hasLeader }) => hasLeader)?.copy?.name,
-    canFollow: found.some(({ canFollow }) => canFollow === true),
   };
 }
 
@@ -171,7 +170,7 @@ async function askFolder(folder: string, flags: ConnectionFlags): Promise<Survey
   const [heard] = (login && (await askBrokers(login, [memberId]).catch(() => []))) ?? [];
   if (heard !== undefined || holder !== undefined) {
     const told = await askForSurvey(nodeDir, SURVEY_MS).catch(() => undefined);
-    // A member of an earlier build answers only at its broker.
+    // A member that is too busy, or has a full disk, answers only at its broker.
     const others =
       told || !heard
         ? []
@@ -189,10 +188,8 @@ async function askFolder(folder: string, flags: ConnectionFlags): Promise<Survey
         },
       ];
     const { copy, ...answer } = answerOfStatus(own, record, folder);
-    // A member that is too busy to answer in its directory is no earlier build.
-    const canFollow = told?.canFollow ?? own.clusterVersion >= RECOVERY_SINCE;
     return [
-      { ...answer, copy: { ...copy, writtenAt: told?.writtenAt }, canFollow },
+      { ...answer, copy: { ...copy, writtenAt: told?.writtenAt } },
       ...rest.map((status) => answerOfStatus(status, record, undefined)),
     ];
   }

@@ -33,7 +33,7 @@ export function findingText(finding: WitnessFinding, { name, revision }: Chosen)
     case "open":
       return `The witness is open: no half has claimed it.${doubt} Half of the voters take over without a recovery, if they run with whole data and reach it.`;
     case "stopped-without-writes":
-      return `No acknowledged write is missing: ${names} stopped in order at ${timeText(finding.stoppedAt)}, and ${name} has every write until then. That holds unless ${names} ran again with an earlier release, or couldn't write to the witness.`;
+      return `No acknowledged write is missing: ${names} stopped in order at ${timeText(finding.stoppedAt)}, and ${name} has every write until then. That holds unless ${names} ran again and couldn't write to the witness.`;
     case "claimed-by-own-half":
       return `The witness says that ${names} served alone${since}. So the data of ${name} have those writes, unless its disk has gone back in time.${doubt}`;
     case "claimed-by-other-half":

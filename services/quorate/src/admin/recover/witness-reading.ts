@@ -46,7 +46,7 @@ export async function readWitness(
   return { objects: all.map(([object]) => object), notes: all.flatMap(([, notes]) => notes) };
 }
 
-/** Whether a voter that the survey hasn't found may still run. Without a note, it has an earlier build, and waiting would show nothing. */
+/** Whether a voter that the survey hasn't found may still run. Without a note of it, waiting would show nothing. */
 export function mayBeAlive({ notes }: WitnessReading, { copies }: Survey): boolean {
   const isFound = (member: bigint): boolean => copies.some(({ memberId }) => memberId === member);
   return notes.some(({ member, isStopped }) => !isStopped && !isFound(member));

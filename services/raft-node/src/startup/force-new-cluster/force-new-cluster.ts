@@ -9,7 +9,6 @@ import type { HardState } from "@quorate/raft";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
 import { drawTokenKey } from "@quorate/tokens";
 import type { Logger } from "@quorate/service";
-import { SINCE } from "@quorate/state-machine";
 import type { NodeMember } from "@quorate/wire";
 import { endOf } from "../../log/log-end";
 import type { NodeOptions } from "../../options";
@@ -43,7 +42,6 @@ export async function forceNewCluster(
   const { identity, compacted } = log.start;
   if (identity.memberId !== memberId) refuse(`it belongs to member ${hexId(identity.memberId)}`);
   const { position, membership, auth } = await lookAtState(dataDir, compacted.index);
-  const getsKey = auth.isEnabled && membership.clusterVersion >= SINCE.tokenKey;
   const isRenamed = identity.clusterName !== cluster;
 
   const plan = planNewCluster(
@@ -53,7 +51,7 @@ export async function forceNewCluster(
       clusterName: cluster,
       member: self,
       isRelisted: options.isInMember === true && isRelistedByForce(self, membership.members, isRenamed),
-      tokenKey: getsKey ? drawTokenKey() : undefined,
+      tokenKey: auth.isEnabled ? drawTokenKey() : undefined,
     },
   );
   switch (plan.kind) {

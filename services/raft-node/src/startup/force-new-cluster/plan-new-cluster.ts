@@ -117,11 +117,9 @@ export function planInPlaceRecovery(
   const identity = { ...start.identity, clusterId, refoundedFrom };
   if (!isSource)
     return { identity, write: { truncateFrom: undefined, entries: [], hardState: start.hardState } };
-  const { nextRevision: revision, replacedAt } = ancestors[0]!;
-  const change: MembershipChange =
-    revision === undefined
-      ? { kind: "failover", clusterId, id, at: replacedAt! }
-      : { kind: "recover", clusterId, member: { id, name, peerUrls, clientUrls: [] }, revision, sites };
+  const member = { id, name, peerUrls, clientUrls: [] };
+  const revision = ancestors[0]!.nextRevision!;
+  const change: MembershipChange = { kind: "recover", clusterId, member, revision, sites };
   const { at, chain } = endOf(start);
   const term = (start.hardState.term + 1) as Term;
   const first = entryAfter(

@@ -5,8 +5,6 @@ import { compareLogEnds, type LogEnd, type RecentChanges } from "@quorate/lifecy
 import { fenceOf, LOG_DIRECTORY } from "@quorate/member-folder";
 import type { Entry, EntryId, LogIndex } from "@quorate/raft";
 import {
-  allCanApply,
-  SINCE,
   STATE_COLUMNS,
   isClientWrite,
   isLearner,
@@ -41,8 +39,6 @@ export interface CopyContents {
   readonly membership: Membership;
   /** Both at `committed` and at the end. */
   readonly isLearner: boolean;
-  /** See `Survey`. */
-  readonly canFollow: boolean;
   /** Its log has lost entries that its state has. */
   readonly isLogShort: boolean;
   /** Set if a fork was given. */
@@ -120,7 +116,6 @@ export function contentsOf(
     position,
     membership,
     isLearner: [before, membership].every((one) => isLearner(one, log.start.identity.memberId)),
-    canFollow: allCanApply(membership, SINCE.recovery),
     isLogShort: endOf(log.start).at.index < position.index,
     ...(fork && { sinceFork: sinceFork(fork, log) }),
     recentChanges: () => recentChangesIn(state.store, position),

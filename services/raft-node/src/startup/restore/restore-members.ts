@@ -138,7 +138,7 @@ function seedOf({ clusterId, members, source, bumpRevision }: RestoredCluster, r
   return crc32(utf8(JSON.stringify([hexId(clusterId), ids, source, revision, bumpRevision])));
 }
 
-/** Backups and members of earlier builds tell clusters apart by the id alone. */
+/** A backup or a cluster without a mark is told from others by its id alone. */
 function refuseFormerIds({ clusterId, formerIds }: RestoredCluster): void {
   if (!formerIds.includes(clusterId)) return;
   throw new RestoreTargetError(

@@ -1,21 +1,20 @@
-// The stored names in this file are a released format, which earlier builds read and write. Don't rename them.
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+// The stored names in this file are a released format. Don't rename them.
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { NO_RECORD, NONE, STATE_MACHINES, type Identity, type MemberRecord } from "@quorate/lifecycle";
+import { NO_RECORD, NONE, STATE_MACHINES, type MemberRecord } from "@quorate/lifecycle";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { jsonWithIds, SlottedAnchor } from "@quorate/storage";
 import { readMemberRecord } from "../member-record";
 import { AnchorFile } from "../node/anchor-file";
 import { readNodeFolder } from "../node-folder";
-import { decodeRecord, encodeRecord, type StoredRecord } from "./record-codec";
-import { readRecord, writeRecord } from "./record-file";
-import { RECORD } from "./record-schema";
+import { migrateRecord, readRecord, writeRecord } from "../record/record-file";
+import { FLAT_RECORD, recordOfOldFiles, type FlatRecord } from "./flat-record";
 
 type Machine = keyof typeof STATE_MACHINES;
-type Row = { [Name in Machine]: [Name, string, MemberRecord[Name], Partial<StoredRecord>] }[Machine];
+type Row = { [Name in Machine]: [Name, string, MemberRecord[Name], Partial<FlatRecord>] }[Machine];
 
-const IDENTITY: Identity = {
+const IDENTITY: NonNullable<FlatRecord["identity"]> = {
   ...{ name: "m1", memberId: 1n, clusterId: 8n, cluster: "c" },
   ...{ origin: "founder", hasRun: true, peers: ["http://m2"] },
 };
@@ -110,7 +109,7 @@ const FORMS: Row[] = [
 ];
 
 let dir: string;
-beforeEach(() => void (dir = mkdtempSync(join(tmpdir(), "record-codec-"))));
+beforeEach(() => void (dir = mkdtempSync(join(tmpdir(), "flat-record-"))));
 afterEach(() => rmSync(dir, { recursive: true }));
 
 describe("the stored form of a state", () => {
@@ -120,8 +119,12 @@ describe("the stored form of a state", () => {
       { hasBegun: false, ...fields },
     ];
 
-    it("is written", () => expect(encodeRecord(record)).toEqual(stored));
-    it("is read", () => expect(decodeRecord(stored)).toEqual(record));
+    it("is read", () => expect(recordOf(stored)).toEqual(record));
+
+    it("comes back from the present format", () => {
+      writeRecord(dir, record);
+      expect(readRecord(dir)).toEqual(record);
+    });
   });
 
   it.each(Object.entries(STATE_MACHINES))("is tested for each state of %s", (machine, transitions) => {
@@ -130,17 +133,15 @@ describe("the stored form of a state", () => {
   });
 
   it("has no admitted id if the member has begun without the leader's grant", () => {
-    const { membership } = decodeRecord({ hasBegun: true, admission: { memberId: 7n, isGranted: false } });
+    const { membership } = recordOf({ hasBegun: true, admission: { memberId: 7n, isGranted: false } });
     expect(membership).toEqual({ state: "active" });
   });
 
-  it.each<[string, Partial<StoredRecord>]>([
+  it.each<[string, Partial<FlatRecord>]>([
     ["checking", { outlivedBy: ["http://m3"] }],
     ["cancelled", { isUsed: true }],
   ])("is %s if `cancelled` is stored beside %j", (state, fields) => {
-    expect(decodeRecord({ hasBegun: true, cancelled: RECOVERY_ID, ...fields }).cancellation.state).toBe(
-      state,
-    );
+    expect(recordOf({ hasBegun: true, cancelled: RECOVERY_ID, ...fields }).cancellation.state).toBe(state);
   });
 });
 
@@ -152,9 +153,9 @@ describe("a stored record with every field", () => {
     formerPeers: ["http://former"],
     predecessorPeers: ["http://before"],
   };
-  // The three fields of a cancellation exclude each other. `failoverOrder` is only read.
+  // The three fields of a cancellation exclude each other.
   const cancellations = [{ outlivedBy: ["http://m3"] }, { isUsed: true }, { cancelled: RECOVERY_ID }];
-  const whole: Required<Omit<StoredRecord, "outlivedBy" | "isUsed" | "cancelled" | "failoverOrder">> = {
+  const whole: Required<Omit<FlatRecord, "outlivedBy" | "isUsed" | "cancelled" | "failoverOrder">> = {
     ...{ directoryId: "d", hasBegun: true, admission: { memberId: 1n, isGranted: true } },
     identity: { ...IDENTITY, forced: { clusterId: 8n, token: "t" } },
     lineage: { ...LINEAGE, outlived: [RECOVERY_ID], restoredIndex: 4 },
@@ -175,16 +176,11 @@ describe("a stored record with every field", () => {
 
   it("leaves out no field of the file", () => {
     const fields = [...[whole, ...cancellations].flatMap((one) => Object.keys(one)), "failoverOrder"];
-    expect(fields.toSorted()).toEqual(Object.keys(RECORD.shape).toSorted());
-  });
-
-  it("keeps the order of keys that earlier builds have written, so an upgrade rewrites no file", () => {
-    const keys = Object.keys(encodeRecord(decodeRecord(whole)));
-    expect(keys).toEqual(Object.keys(RECORD.shape).filter((key) => key !== "failoverOrder"));
+    expect(fields.toSorted()).toEqual(Object.keys(FLAT_RECORD.shape).toSorted());
   });
 
   it("gives each fact its place in the record", () => {
-    expect(decodeRecord(whole)).toMatchObject({
+    expect(recordOf(whole)).toMatchObject({
       ...{ directoryId: "d", identity: whole.identity, lineage: whole.lineage, agreement: whole.agreement },
       addresses: { own: ["http://m1"], ...urls, vacated, forcedFrom },
       ...{ notedSuccessor: SUCCESSOR, proposedFailovers: [0x21n] },
@@ -192,17 +188,66 @@ describe("a stored record with every field", () => {
     });
   });
 
-  it.each(cancellations)("comes back whole, also through its file: %#", (cancellation) => {
-    const stored = { ...whole, ...cancellation };
-    const record = decodeRecord(stored);
-    expect(encodeRecord(record)).toEqual(stored);
-    writeRecord(dir, record);
-    expect(storedFile()).toEqual(JSON.parse(jsonWithIds({ format: 1, ...stored })));
-    expect(readRecord(dir)).toEqual(record);
+  it.each(cancellations)("is the same after its migration: %#", (cancellation) => {
+    put("lifecycle.json", { ...whole, ...cancellation });
+    migrateRecord(dir);
+    expect(storedFile()).toMatchObject({ format: 2, membership: { state: "active", admittedId: "1" } });
+    expect(readRecord(dir)).toEqual(recordOf({ ...whole, ...cancellation }));
   });
 });
 
-describe("the failover order of an earlier build", () => {
+describe("the three files of format 1", () => {
+  const agreement = { clusterId: 0xc1n, directories: new Map([[0xa1n, "d1"]]) };
+  const admission = { memberId: 0xa1n, isGranted: true };
+  const founding = { directoryId: "d1", hasBegun: true, ...agreement };
+  const flat = { directoryId: "d1", hasBegun: true, agreement, admission, lineage: LINEAGE };
+  const expected: MemberRecord = {
+    ...NO_RECORD,
+    membership: { state: "active", admittedId: 0xa1n },
+    ...{ directoryId: "d1", agreement, lineage: LINEAGE },
+  };
+
+  beforeEach(() => {
+    put("lifecycle.json", flat);
+    put("founding.json", founding);
+    put("admission.json", admission);
+  });
+
+  it.each(["none", "founding.json", "admission.json"])("are enough if the corrupt one is %s", (name) => {
+    writeFileSync(join(dir, name), "{");
+    expect(readRecord(dir)).toEqual(expected);
+  });
+
+  it("are enough without `lifecycle.json`", () => {
+    rmSync(join(dir, "lifecycle.json"));
+    expect(readRecord(dir)).toEqual({ ...expected, lineage: undefined });
+  });
+
+  it("follow `founding.json` where they differ", () => {
+    put("lifecycle.json", { ...flat, hasBegun: false, agreement: undefined });
+    expect(readRecord(dir)).toEqual(expected);
+    put("founding.json", { ...founding, directoryId: "d2" });
+    expect(readRecord(dir)).toEqual({ ...expected, directoryId: "d2", lineage: undefined });
+  });
+
+  it("stay as they are while the record is read, or is written without a change", () => {
+    writeRecord(dir, readRecord(dir));
+    expect([storedFile(), existsSync(join(dir, "founding.json"))]).toMatchObject([{ format: 1 }, true]);
+  });
+
+  it("are merged once, also if a kill has left the small ones", () => {
+    const changed = { ...expected, membership: { state: "active" }, agreement: undefined } as const;
+    writeRecord(dir, changed);
+    put("founding.json", founding);
+    put("admission.json", admission);
+    expect(readRecord(dir)).toEqual(changed);
+    migrateRecord(dir);
+    expect(["founding.json", "admission.json"].filter((name) => existsSync(join(dir, name)))).toEqual([]);
+    expect(readRecord(dir)).toEqual(changed);
+  });
+});
+
+describe("a failover order", () => {
   const failoverOrder = { clusterId: 0x19n, orderedAt: 5000, held: FORK };
   const stored = { hasBegun: true, identity: IDENTITY, lineage: LINEAGE, failoverOrder };
   const replaced = {
@@ -224,24 +269,18 @@ describe("the failover order of an earlier build", () => {
     failoverOrder: { clusterId: "19", orderedAt: 5000, held: FORK },
   };
 
-  it("is read as the order for a source, and is written in the present form", () => {
-    const record = decodeRecord(stored);
-    expect(record.recovery).toEqual(applying(replaced));
-    expect(encodeRecord(record)).toEqual({
-      ...stored,
-      failoverOrder: undefined,
-      succession: applying(replaced).order,
-    });
+  it("is read as the order for a source", () => {
+    expect(recordOf(stored).recovery).toEqual(applying(replaced));
   });
 
   it("replaces the failovers that were proposed before it too", () => {
-    expect(
-      decodeRecord({ ...stored, failoverOrder: { ...failoverOrder, abandoned: [0x17n] } }).recovery,
-    ).toEqual(applying(replaced, { clusterId: 0x17n, replacedAt: 5000, isFailover: true }));
+    expect(recordOf({ ...stored, failoverOrder: { ...failoverOrder, abandoned: [0x17n] } }).recovery).toEqual(
+      applying(replaced, { clusterId: 0x17n, replacedAt: 5000, isFailover: true }),
+    );
   });
 
   it("doesn't count beside an order in the present form", () => {
-    expect(decodeRecord({ ...stored, succession: ORDER }).recovery).toHaveProperty("order", ORDER);
+    expect(recordOf({ ...stored, succession: ORDER }).recovery).toHaveProperty("order", ORDER);
   });
 
   it("is unfinished work in a directory, until the record is written without it", () => {
@@ -263,6 +302,15 @@ describe("the failover order of an earlier build", () => {
     expect(readMemberRecord(dir).recovery).toEqual(expected);
   });
 });
+
+/** An admission counts only with its own file. */
+function recordOf(record: FlatRecord): MemberRecord {
+  return recordOfOldFiles({ record, admission: record.admission });
+}
+
+function put(name: string, content: object): void {
+  writeFileSync(join(dir, name), jsonWithIds({ format: 1, ...content }));
+}
 
 function storedFile(): unknown {
   return JSON.parse(readFileSync(join(dir, "lifecycle.json"), "utf8"));

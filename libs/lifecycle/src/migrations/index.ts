@@ -1,0 +1,1 @@
+export { hasIgnoredReplacement, isRenamedOnAdvice } from "./unmarked-takeover";

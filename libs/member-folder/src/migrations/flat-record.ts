@@ -1,0 +1,152 @@
+/**
+ * Format 1 of a member's record: a flat list of optional fields in `lifecycle.json`, with parts of it repeated in `founding.json` and
+ * `admission.json`. The oldest directories have only those two files, or none of the three.
+ *
+ * These functions are pure, so that `quorate recover` can read a stopped or quarantined directory without changing it.
+ */
+import {
+  lineageOf,
+  markOrdered,
+  NONE,
+  orderFor,
+  type InPlaceOrder,
+  type Lineage,
+  type MemberRecord,
+  type Retired,
+} from "@quorate/lifecycle";
+import { ID } from "@quorate/storage";
+import * as z from "zod";
+import {
+  ADDRESSES,
+  AGREEMENT,
+  FORK,
+  IDENTITY,
+  LINEAGE,
+  OTHER_SIDE,
+  RECOVERY_ID,
+  RETIRED,
+  SUCCESSION,
+} from "../record-schema";
+
+export const FOUNDING = AGREEMENT.partial().extend({ directoryId: z.string(), hasBegun: z.boolean() });
+export const ADMISSION = z.object({ memberId: ID, isGranted: z.boolean() });
+export const FLAT_RETIREMENT = RETIRED.pick({ clusterId: true, fromIndex: true }).extend({
+  cause: RETIRED.shape.state,
+  kept: RETIRED.shape.extraWrites,
+});
+const FAILOVER_ORDER = RECOVERY_ID.extend({ held: FORK, abandoned: z.array(ID).optional() });
+export const FLAT_RECORD = ADDRESSES.omit({ own: true }).extend({
+  directoryId: z.string().optional(),
+  hasBegun: z.boolean(),
+  identity: IDENTITY.optional(),
+  lineage: LINEAGE.optional(),
+  agreement: AGREEMENT.optional(),
+  admission: ADMISSION.optional(),
+  retirement: FLAT_RETIREMENT.optional(),
+  rivalId: ID.optional(),
+  peerUrls: ADDRESSES.shape.own,
+  marksRestores: z.boolean().optional(),
+  restoredAt: z.number().optional(),
+  cancelled: RECOVERY_ID.optional(),
+  failoverOrder: FAILOVER_ORDER.optional(),
+  proposals: z.array(ID).optional(),
+  successor: LINEAGE.optional(),
+  succession: SUCCESSION.optional(),
+  mayBeUnlisted: z.boolean().optional(),
+  outlivedBy: z.array(z.string()).optional(),
+  isUsed: z.boolean().optional(),
+  split: z.object({ clusterId: ID, rival: OTHER_SIDE, isHeld: z.boolean() }).optional(),
+});
+
+export type FlatRecord = z.infer<typeof FLAT_RECORD>;
+
+/** What a raft-node's directory holds. A file is `undefined` if it is missing or corrupt. */
+export interface OldFiles {
+  readonly record?: FlatRecord | undefined;
+  readonly founding?: z.infer<typeof FOUNDING> | undefined;
+  readonly admission?: z.infer<typeof ADMISSION> | "corrupt" | undefined;
+  readonly hasLog?: boolean;
+  readonly anchor?: { readonly memberId: bigint; readonly clusterId: bigint } | undefined;
+}
+
+export function recordOfOldFiles(files: OldFiles): MemberRecord {
+  const flat = merged(files);
+  const { directoryId, identity, lineage, agreement, failoverOrder } = flat;
+  const { peerUrls: own, rejoin, formerPeers, predecessorPeers, vacated, forcedFrom } = flat;
+  const record: MemberRecord = {
+    membership: membershipOf(flat),
+    retirement: flat.retirement === undefined ? NONE : retirementOf(flat.retirement),
+    recovery: recoveryOf(flat),
+    cancellation: cancellationOf(flat),
+    splitBrain: splitBrainOf(flat),
+    ...{ directoryId, identity, lineage, agreement },
+    addresses: { own, rejoin, formerPeers, predecessorPeers, vacated, forcedFrom },
+    notedSuccessor: flat.successor,
+    proposedFailovers: flat.proposals,
+    etcdRestore: { revivedClusterId: flat.rivalId, isMarked: flat.marksRestores, writtenAt: flat.restoredAt },
+  };
+  if (failoverOrder === undefined || flat.succession !== undefined) return record;
+  // That order doesn't name the cluster that it replaces.
+  const source = lineageOf(record, (files.anchor ?? identity ?? lineage)?.clusterId ?? 0n);
+  return markOrdered(record, orderOf(failoverOrder, source));
+}
+
+/** The two small files were written last, and some builds wrote only them. So they have the truth wherever they differ from the record. */
+function merged({ record: found, founding, admission: asked, hasLog, anchor }: OldFiles): FlatRecord {
+  const record = founding === undefined || founding.directoryId === found?.directoryId ? found : undefined;
+  const hadBegun = record?.hasBegun === true;
+  const anchored = anchor && { memberId: anchor.memberId, isGranted: true };
+  const admission =
+    asked === "corrupt"
+      ? (record?.admission ?? anchored)
+      : (asked ?? (hadBegun ? record.admission : undefined));
+  if (founding === undefined) return { ...record, admission, hasBegun: hadBegun || hasLog === true };
+  const { directoryId, clusterId, hasInitialBackup, directories = new Map<bigint, string>() } = founding;
+  const agreement = clusterId === undefined ? undefined : { clusterId, directories, hasInitialBackup };
+  return { ...record, directoryId, hasBegun: founding.hasBegun || hadBegun, agreement, admission };
+}
+
+function membershipOf({ hasBegun, admission }: FlatRecord): MemberRecord["membership"] {
+  if (hasBegun)
+    return { state: "active", admittedId: admission?.isGranted === true ? admission.memberId : undefined };
+  if (admission === undefined) return { state: "blank" };
+  return { state: admission.isGranted ? "admitted" : "joining", memberId: admission.memberId };
+}
+
+export function retirementOf({ cause, kept, ...rest }: z.infer<typeof FLAT_RETIREMENT>): Retired {
+  return { ...rest, state: cause, extraWrites: kept };
+}
+
+function recoveryOf({ succession: order, mayBeUnlisted }: FlatRecord): MemberRecord["recovery"] {
+  const state = mayBeUnlisted === true ? "following" : "none";
+  return order === undefined ? { state } : { state: "applying", order, next: state };
+}
+
+/** Some builds didn't clear one field when they set the next, and a kill may have left two. An unfinished check is repeated then. */
+function cancellationOf({ outlivedBy, isUsed, cancelled }: FlatRecord): MemberRecord["cancellation"] {
+  if (outlivedBy !== undefined) return { state: "checking", predecessorUrls: outlivedBy };
+  if (cancelled !== undefined) return { state: "cancelled", recovery: cancelled };
+  return isUsed === true ? { state: "ruled-out" } : NONE;
+}
+
+function splitBrainOf({ split }: FlatRecord): MemberRecord["splitBrain"] {
+  if (split === undefined) return NONE;
+  return { state: split.isHeld ? "fenced" : "serving", clusterId: split.clusterId, otherSide: split.rival };
+}
+
+/** Such an order has no revision. It is finished if the log has its entry already, and dropped otherwise. */
+function orderOf(order: z.infer<typeof FAILOVER_ORDER>, source: Lineage): InPlaceOrder {
+  const { clusterId, held: fork, orderedAt: at, abandoned = [] } = order;
+  const others = abandoned.map((id) => ({ clusterId: id, ancestors: [] }));
+  const { lineage, ...rest } = orderFor({
+    clusterId,
+    source,
+    fork,
+    others,
+    at,
+    revision: 0,
+    isFailover: true,
+  });
+  const ancestors = lineage.ancestors.with(0, { ...lineage.ancestors[0]!, nextRevision: undefined });
+  return { ...rest, lineage: { ...lineage, ancestors } };
+}

@@ -1,0 +1,62 @@
+/**
+ * The rows of state format 2, which stored a value above 4 KiB *separately*: in `history` from the start, and not in `latest`.
+ *
+ *    latest     the usual header, with 80 as the first byte of its version field; then the length of the value (8 bytes)
+ *    history    the usual row with the value. It never changes, so its superseding revision is 0
+ *    end row    added to `history` when the version is superseded. Its key is that of the version with a zero byte at the end, and its
+ *               value is the superseding revision (8 bytes)
+ *
+ * Such rows arrive in data directories, in backups and in the snapshots of other members. A conversion at each of these entrances would take
+ * as much code as reading them. So they stay until their keys change and are compacted. No new value is stored like this.
+ */
+import { type Allocator, OWN_MEMORY, readUint64, writeUint64 } from "@quorate/base";
+import type { Revision } from "../model/types";
+
+const HEADER_BYTES = 32;
+const VERSION_FIELD = 16;
+const SEPARATE = 0x80;
+const NUMBER_BYTES = 8;
+
+/** Size of an end row without its key. */
+export const END_ROW_BYTES = NUMBER_BYTES;
+
+/** True if the value of this row of `latest` is in `history`. */
+export function isSeparate(latest: Uint8Array): boolean {
+  return latest[VERSION_FIELD] === SEPARATE;
+}
+
+export function separateValueBytes(latest: Uint8Array): number {
+  return readUint64(latest, HEADER_BYTES);
+}
+
+/** Returns the row of `latest` that stands for `inline` if the value is in `history`. */
+export function separateLatestOf(inline: Uint8Array): Uint8Array {
+  const row = new Uint8Array(HEADER_BYTES + NUMBER_BYTES);
+  row.set(inline.subarray(0, HEADER_BYTES));
+  row[VERSION_FIELD] = SEPARATE;
+  writeUint64(row, HEADER_BYTES, inline.length - HEADER_BYTES);
+  return row;
+}
+
+/** The key of the end row of the version at `rowKey`. */
+export function endRowKey(rowKey: Uint8Array, memory = OWN_MEMORY): Uint8Array {
+  const key = memory.take(rowKey.length + 1);
+  key.set(rowKey);
+  key[rowKey.length] = 0;
+  return key;
+}
+
+/** The key of a version ends with 00 01 and a revision, so its tenth byte from the end is 00. That of an end row is one byte longer. */
+export function isEndRowKey(rowKey: Uint8Array): boolean {
+  return rowKey[rowKey.length - NUMBER_BYTES - 2] === 0x01;
+}
+
+export function encodeEnd(superseding: Revision, memory: Allocator): Uint8Array {
+  const row = memory.take(END_ROW_BYTES);
+  writeUint64(row, 0, superseding);
+  return row;
+}
+
+export function supersedingOfEnd(row: Uint8Array): Revision {
+  return readUint64(row, 0) as Revision;
+}
