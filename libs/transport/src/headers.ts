@@ -34,8 +34,7 @@ const REPLY_OF_TRANSPORT = /\.(?:service-)?[0-9A-Z]{22}\.r\.[0-9a-z]{1,11}$/;
 
 /**
  * True if the sender of `request` joins an answer in parts. To any other client, each part would look like a whole
- * answer. The client library of 0.4.0 opens watches without the header,
- * so the reply subject of its transport counts too.
+ * answer. The client library of 0.4.0 opens watches without the header, so the reply subject of its transport counts too.
  */
 export function takesParts({ reply, headers }: Pick<InboundMessage, "reply" | "headers">): boolean {
   return (

@@ -11,7 +11,7 @@ import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../
  * sender keeps the answer and sends only its size. The requester then fetches the parts with ordinary requests.
  */
 
-/** The value of the fragment header. Older versions ignore it, because it doesn't describe a fragment. */
+/** The value of the fragment header. It doesn't describe a fragment. */
 const HELD = /^held (\d{1,12})$/;
 
 const PACE = { windowMax: WINDOW_PARTS, timeoutMsMin: 5000 };

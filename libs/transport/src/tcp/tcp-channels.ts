@@ -32,7 +32,7 @@ interface Expected {
   readonly accepted: (channel: PeerChannel) => void;
 }
 
-/** Both sides have new builds, so they need no older version. The key is a secret of both, in place of certificates. */
+/** Both sides run Quorate, so they need no older version of TLS. The key is a secret of both, in place of certificates. */
 const PROTOCOL = { minVersion: "TLSv1.3", maxVersion: "TLSv1.3", ciphers: "TLS_AES_128_GCM_SHA256" } as const;
 /** Longer than a handshake takes on a slow network. */
 const HANDSHAKE_MS = 3000;

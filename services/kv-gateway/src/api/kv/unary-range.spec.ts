@@ -140,7 +140,7 @@ describe("a Range whose response comes in slices", () => {
     const from = (address: string) => ({ takesParts: true, client: { protocol: "grpc", address } }) as const;
     const keep = (outcome: CallOutcome) => void (outcome.kind === "ok" && outcome.hold?.keep());
 
-    /** A list of all keys has about 1900 bytes. Its members send no parts, like those of an earlier build. */
+    /** A list of all keys has about 1900 bytes. Its members count the requests for parts. */
     function counting(bytesMax: number) {
       const built = build(100, 10, bytesMax);
       const inParts = jest.fn();
@@ -152,7 +152,7 @@ describe("a Range whose response comes in slices", () => {
       return { ...built, askedInParts: () => inParts.mock.calls.length };
     }
 
-    it("is asked for in parts once its connection holds half of the memory, and joined if none come", () => {
+    it("is asked for in parts once its connection holds half of the memory", () => {
       const { send, time, askedInParts } = counting(6000);
       const kinds: string[] = [];
       const counts = ["a:1", "b:1", "a:1"].map((address) => {
