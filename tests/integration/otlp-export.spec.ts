@@ -168,18 +168,7 @@ describe("the export of the log", () => {
     expect(collector.logs).toHaveLength(1);
   });
 
-  it("sends the last lines of a process directly if the proxy is down", async () => {
-    await using collector = await TraceCollector.start();
-    await logging(collector, "waitLongerAtExit(); process.exit(70);", {
-      OTEL_EXPORTER_OTLP_ENDPOINT: proxied(collector),
-      OTEL_EXPORTER_OTLP_TIMEOUT: "600000", // the SDK's retries would outlast the test
-      http_proxy: "http://127.0.0.1:1",
-      no_proxy: "other",
-    });
-    expect(collector.logs).toHaveLength(1);
-  });
-
-  it("warns of a proxy that refuses, and sends directly, as earlier releases did", async () => {
+  it("warns of a proxy that refuses, and doesn't go around it", async () => {
     await using collector = await TraceCollector.start();
     using proxy = await startProxy();
     const { stdout } = await logging(
@@ -188,10 +177,8 @@ describe("the export of the log", () => {
        await until(() => isWarned); waitLongerAtExit();`,
       { OTEL_EXPORTER_OTLP_ENDPOINT: proxied(collector), http_proxy: proxy.url, no_proxy: "other" },
     );
-    expect(collector.logs.map(({ body }) => body)).toEqual([
-      expect.stringContaining("starts"),
-      "logs go directly to the collector, because an export through the proxy has failed",
-    ]);
+    expect(collector.logs).toEqual([]);
+    expect(stdout).toMatch(/HTTP status 403.*NO_PROXY.*cannot export logs/);
     expect(stdout).not.toContain("hunter2");
   });
 

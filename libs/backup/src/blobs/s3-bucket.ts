@@ -11,7 +11,7 @@ import {
   type ServiceInputTypes,
   type ServiceOutputTypes,
 } from "@aws-sdk/client-s3";
-import { messageOf, startTimer, backOffMs } from "@quorate/base";
+import { proxyFor, startTimer, backOffMs, type Proxies } from "@quorate/base";
 import { isThrottlingError, isTransientError } from "@smithy/core/retry";
 import type { BlobStoreLocation } from "./blob-store";
 import { BlobStoreError } from "./errors";
@@ -107,11 +107,10 @@ export class S3Bucket implements AsyncDisposable {
     warn: (text: string) => void = () => undefined,
   ): Promise<S3BucketLocation> {
     const place = await s3Place(address, warn);
-    const { escapedPrefix: prefix, fallback } = place;
-    const escaped = { ...place, prefix, ...(fallback && { fallback: { ...fallback, prefix } }) };
+    const escaped = { ...place, prefix: place.escapedPrefix };
     const troubles = new S3Troubles();
     const opener = (at: S3Place) => (): Promise<S3Bucket> =>
-      S3Bucket.#openOrFallBack(at, { ...LIMITS, ...limits }, troubles, warn);
+      S3Bucket.#openAt(at, { ...LIMITS, ...limits }, troubles);
     return {
       place: textOf(place),
       address: addressOf(place),
@@ -119,32 +118,8 @@ export class S3Bucket implements AsyncDisposable {
         return troubles.last;
       },
       open: opener(place),
-      openEscaped: prefix === place.prefix ? undefined : opener(escaped),
+      openEscaped: escaped.prefix === place.prefix ? undefined : opener(escaped),
     };
-  }
-
-  /** If both ways fail, the error is that of the way which the settings ask for. */
-  static async #openOrFallBack(
-    place: S3Place,
-    limits: S3Limits,
-    troubles: S3Troubles,
-    warn: (text: string) => void,
-  ): Promise<S3Bucket> {
-    try {
-      return await S3Bucket.#openAt(place, limits, troubles);
-    } catch (error) {
-      const { endpoint, connections, fallback } = place;
-      const bucket = fallback && (await S3Bucket.#openAt(fallback, limits, troubles).catch(() => undefined));
-      if (bucket === undefined) throw error;
-      const dropped = [
-        ...(connections.httpAgent.proxyEnv === undefined ? [] : ["a proxy (see NO_PROXY)"]),
-        ...(endpoint === fallback?.endpoint ? [] : ["the path of its endpoint"]),
-      ];
-      warn(
-        `S3 is used without ${dropped.join(" and without ")}, because only that works. ${messageOf(error)}`,
-      );
-      return bucket;
-    }
   }
 
   /** S3 names the region of a bucket if a request came to another one. The SDK would follow that anew for each request. */
@@ -161,10 +136,14 @@ export class S3Bucket implements AsyncDisposable {
       return bucket;
     } catch (error) {
       await bucket[Symbol.asyncDispose]();
-      if (hasCode(error, MISSING)) throw new BlobStoreError(bucket.place, "there is no such bucket");
-      const region = ((error as Error).cause as Failure).$response?.headers["x-amz-bucket-region"];
-      if (!mayMove || !region || region === place.region) throw error;
-      return await S3Bucket.#openAt({ ...place, region }, limits, troubles, false);
+      const advice = adviceOnWay(place);
+      if (hasCode(error, MISSING)) throw new BlobStoreError(bucket.place, `there is no such bucket${advice}`);
+      const failure = (error as Error).cause as Failure;
+      const region = failure.$response?.headers["x-amz-bucket-region"];
+      if (mayMove && region && region !== place.region)
+        return await S3Bucket.#openAt({ ...place, region }, limits, troubles, false);
+      if (advice === "") throw error;
+      throw new BlobStoreError(bucket.place, `${reasonOf(failure, limits.idleMs)}${advice}`, failure);
     }
   }
 
@@ -306,6 +285,18 @@ export class S3Bucket implements AsyncDisposable {
 
 function textOf({ bucket, prefix, endpoint }: S3Place): string {
   return `s3://${bucket}/${prefix} at ${endpoint === undefined ? "s3.amazonaws.com" : new URL(endpoint).hostname}`;
+}
+
+/** Names the proxy and the endpoint's path, if requests use them. The place in an error shows neither, but either may be its cause. */
+function adviceOnWay({ endpoint, region, connections }: S3Place): string {
+  const url = endpoint ?? `https://s3.${region}.amazonaws.com`;
+  if (!URL.canParse(url)) return "";
+  const { pathname } = new URL(url);
+  const isProxied = proxyFor(url, connections.httpAgent.proxyEnv as Proxies | undefined) !== undefined;
+  return (
+    (isProxied ? ". Requests go through a proxy: to go around it, add the host to NO_PROXY" : "") +
+    (pathname === "/" ? "" : `. The endpoint has the path ${pathname}: remove it if the server has none`)
+  );
 }
 
 function addressOf({

@@ -96,11 +96,17 @@ describe("the path of an endpoint", () => {
     ["/storage/", ["/storage/b/"], []],
     ["/b", ["/b/"], ["the path /b of the S3 endpoint is ignored"]],
     ["/b/prefix", ["/b/"], ["the path /b/prefix of the S3 endpoint is ignored"]],
-    ["/wrong", ["/wrong/b/", "/b/"], ["S3 is used without the path of its endpoint"]],
   ])("%s leads to %j", async (path, asked, warned) => {
     await open(`http://${hostOf(plain)}${path}`, KEYS);
     expect(requests).toEqual(asked.map((each) => `server ${each}`));
     expect(warnings).toEqual(warned.map((each): unknown => expect.stringContaining(each)));
+  });
+
+  it("is named in the error, and is not left out, if it is wrong", async () => {
+    await expect(open(`http://${hostOf(plain)}/wrong`, KEYS)).rejects.toThrow(
+      "has the path /wrong: remove it",
+    );
+    expect(new Set(requests)).toEqual(new Set(["server /wrong/b/"]));
   });
 });
 
@@ -114,9 +120,10 @@ describe("a proxy", () => {
     expect(warnings).toEqual([]);
   });
 
-  it("is left out with a warning if only the direct way works", async () => {
-    await open(`http://${hostOf(other)}`, { ...KEYS, http_proxy: `http://${hostOf(proxy)}` });
-    expect(warnings).toEqual([expect.stringMatching(/without a proxy .* 407/)]);
+  it("is not left out if it refuses, and the error names NO_PROXY", async () => {
+    const opening = open(`http://${hostOf(other)}`, { ...KEYS, http_proxy: `http://${hostOf(proxy)}` });
+    await expect(opening).rejects.toThrow(/407.*add the host to NO_PROXY/);
+    expect(requests.filter((request) => request.startsWith("server"))).toEqual([]);
   });
 
   it("is asked again for a tunnel, and is named in the error without its password", async () => {

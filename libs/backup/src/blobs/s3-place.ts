@@ -35,11 +35,6 @@ export interface S3Place extends KeySource {
   readonly endpoint: string | undefined;
   readonly region: string;
   readonly connections: Connections;
-  /**
-   * The same place without a proxy and without the endpoint's path, if there is one of them. Earlier builds ignored both, so settings
-   * that work only this way are in use.
-   */
-  readonly fallback?: S3Place;
 }
 
 /** These names stand for all regions of Amazon. */
@@ -64,26 +59,16 @@ export async function s3Place(url: URL, warn: (text: string) => void = () => und
   const path = url.pathname.replace(/^\/+|\/+$/g, "");
   const escapedPrefix = path === "" ? "" : `${path}/`;
   const trust = await trustWith(env["AWS_CA_BUNDLE"] || profile["ca_bundle"], warn);
-  const direct = connectionsOf(trust, undefined);
-  const plain: S3Place = {
+  const connections = connectionsOf(trust, proxiesIn(env, "S3", warn));
+  const endpointPath = pathOf(endpoint, url.host, warn);
+  return {
     bucket: url.host,
     prefix: escapedPrefix.replace(/(?:%[\da-f]{2})+/gi, unescaped),
     escapedPrefix,
-    endpoint: AMAZON.includes(endpoint.host) ? undefined : endpoint.origin,
+    endpoint: AMAZON.includes(endpoint.host) ? undefined : `${endpoint.origin}${endpointPath}`,
     region: url.searchParams.get("region") || region,
-    ...(await keySourceIn(region, direct)),
-    connections: direct,
-  };
-  const endpointPath = pathOf(endpoint, url.host, warn);
-  const proxies = proxiesIn(env, "S3", warn);
-  if (endpointPath === "" && proxies === undefined) return plain;
-  const connections = connectionsOf(trust, proxies);
-  return {
-    ...plain,
-    endpoint: plain.endpoint && `${plain.endpoint}${endpointPath}`,
     ...(await keySourceIn(region, connections)),
     connections,
-    fallback: plain,
   };
 }
 

@@ -1,11 +1,9 @@
-// Adds two things to an exporter of the SDK. It reports what a collector has rejected in a successful response, which the SDK tells only
-// to its diagnostic log. And it goes around a proxy that has never worked, because earlier releases ignored the proxy variables, and
-// their users had no reason to put the collector into NO_PROXY.
-import { connect } from "node:net";
+// Wraps an exporter of the SDK, to report what a collector has rejected in a successful response. The SDK tells that only to its
+// diagnostic log.
 import { diag, DiagLogLevel } from "@opentelemetry/api";
 import { printable } from "@quorate/base";
 import type { ExportNotice } from "./export-failures";
-import { exporterOptions, exportFailureText, type ExporterOptions } from "./exporter-options";
+import { exporterOptions, type ExporterOptions } from "./exporter-options";
 import type { Collector } from "./otlp-settings";
 
 interface Exporter<Items, Result> {
@@ -20,15 +18,8 @@ const MESSAGE_LENGTH_MAX = 300;
 /** The `partial_success` of the response that is being handled, as JSON. The SDK logs it just before it calls back, in the same turn. */
 let partialSuccess: string | undefined;
 
-export class CollectorExporter<Items, Result extends { readonly error?: Error }> implements Exporter<
-  Items,
-  Result
-> {
-  #current: Exporter<Items, Result>;
-  /** The way without the proxy, until one of the two ways has worked. */
-  #direct: Exporter<Items, Result> | undefined;
-  /** Settles when the exports have ended that may try both ways. */
-  #finding: Promise<void> = Promise.resolve();
+export class CollectorExporter<Items, Result> implements Exporter<Items, Result> {
+  readonly #exporter: Exporter<Items, Result>;
 
   constructor(
     create: (options: ExporterOptions) => Exporter<Items, Result>,
@@ -40,50 +31,19 @@ export class CollectorExporter<Items, Result extends { readonly error?: Error }>
       if (message === PARTIAL_SUCCESS) partialSuccess = String(json);
     };
     diag.setLogger({ error: ignore, warn, info: ignore, debug: ignore, verbose: ignore }, DiagLogLevel.WARN);
-    this.#current = create(exporterOptions(collector));
-    if (collector.proxy !== undefined)
-      this.#direct = create(exporterOptions({ ...collector, proxy: undefined }));
+    this.#exporter = create(exporterOptions(collector));
+  }
+
+  forceFlush(): Promise<void> {
+    return this.#exporter.forceFlush();
+  }
+
+  shutdown(): Promise<void> {
+    return this.#exporter.shutdown();
   }
 
   export(items: Items, done: (result: Result) => void): void {
-    const direct = this.#direct;
-    if (direct === undefined) return this.#send(this.#current, items, done);
-    const sending = this.#findWay(direct, items).then(done);
-    this.#finding = Promise.allSettled([this.#finding, sending]).then(() => undefined);
-  }
-
-  async forceFlush(): Promise<void> {
-    await this.#finding;
-    await this.#current.forceFlush();
-  }
-
-  async shutdown(): Promise<void> {
-    await this.forceFlush();
-    await this.#current.shutdown();
-  }
-
-  async #findWay(direct: Exporter<Items, Result>, items: Items): Promise<Result> {
-    const send = (exporter: Exporter<Items, Result>): Promise<Result> =>
-      new Promise((resolve) => this.#send(exporter, items, resolve));
-    // The SDK would try a proxy that is down until its timeout, and a process that exits doesn't wait so long.
-    const unreachable = await connectError(this.collector);
-    const proxied = unreachable === undefined ? await send(this.#current) : undefined;
-    const error = unreachable ?? proxied?.error;
-    if (error === undefined) {
-      this.#direct = undefined;
-      return proxied!;
-    }
-    const result = await send(direct);
-    if (result.error !== undefined) return proxied ?? result;
-    if (this.#direct !== undefined) {
-      [this.#current, this.#direct] = [direct, undefined];
-      this.notify({ kind: "proxy-bypassed", reason: exportFailureText(error) });
-    }
-    return result;
-  }
-
-  #send(exporter: Exporter<Items, Result>, items: Items, done: (result: Result) => void): void {
-    exporter.export(items, (result) => {
+    this.#exporter.export(items, (result) => {
       const json = partialSuccess;
       partialSuccess = undefined;
       if (json !== undefined) this.#reportRejected(json);
@@ -104,20 +64,6 @@ export class CollectorExporter<Items, Result extends { readonly error?: Error }>
       `${fields.errorMessage ?? ""}`,
     );
     if (count > 0 || message !== "")
-      this.notify({ kind: "rejected", count, reason: printable(message.slice(0, MESSAGE_LENGTH_MAX)) });
+      this.notify({ count, reason: printable(message.slice(0, MESSAGE_LENGTH_MAX)) });
   }
-}
-
-/** Returns why the proxy takes no connection. */
-function connectError({ proxy = "", timeoutMs }: Collector): Promise<Error | undefined> {
-  const { hostname, port, protocol } = new URL(proxy);
-  const address = {
-    host: hostname.replace(/^\[|\]$/g, ""),
-    port: Number(port || (protocol === "https:" ? 443 : 80)),
-  };
-  return new Promise((resolve) => {
-    const socket = connect({ ...address, timeout: timeoutMs }, () => socket.destroy());
-    socket.on("timeout", () => socket.destroy(new Error("the proxy doesn't answer")));
-    socket.on("error", resolve).on("close", () => resolve(undefined));
-  });
 }

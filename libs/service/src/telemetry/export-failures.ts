@@ -7,11 +7,11 @@ const WARNING_EVERY_MS = 10 * 60_000;
 /** A collector counts as failing for this long after a failure. */
 const FAILING_MS = 60_000;
 
-/** What an exporter has to say about an export that succeeded. */
-export type ExportNotice =
-  /** A `partial_success`. With a count of 0 it is only a warning of the collector. */
-  | { readonly kind: "rejected"; readonly count: number; readonly reason: string }
-  | { readonly kind: "proxy-bypassed"; readonly reason: string };
+/** The `partial_success` of an export. With a count of 0 it is only a warning of the collector. */
+export interface ExportNotice {
+  readonly count: number;
+  readonly reason: string;
+}
 
 /** Counts and logs what did not reach a collector. */
 export class ExportFailures {
@@ -31,15 +31,6 @@ export class ExportFailures {
 
   note(signal: Signal, url: string, notice: ExportNotice): void {
     const { reason } = notice;
-    if (notice.kind === "proxy-bypassed")
-      return this.#warn(
-        `${signal} go directly to the collector, because an export through the proxy has failed`,
-        url,
-        {
-          reason,
-          remedy: "add the collector's host to NO_PROXY, or correct the proxy variables",
-        },
-      );
     this.dropped[signal] += notice.count;
     const what = notice.count === 0 ? "warns about" : "has rejected some of";
     this.#warn(`the collector ${what} the ${signal}`, url, { rejected: notice.count, reason });

@@ -32,11 +32,15 @@ function agentOptions({ timeoutMs, proxy }: Collector): AgentOptions {
 }
 
 /** Says why an export has failed. It leaves out the collector's own words, which may repeat a header. */
-export function exportFailureText(error: Error): string {
+export function exportFailureText(error: Error, { proxy }: Pick<Collector, "proxy">): string {
   const { code } = error as { code?: number | string };
-  return typeof code === "number"
-    ? `HTTP status ${code}`
-    : hideQuotedCredentials(error.message) || (code ?? error.name);
+  const text =
+    typeof code === "number"
+      ? `HTTP status ${code}`
+      : hideQuotedCredentials(error.message) || (code ?? error.name);
+  return proxy === undefined
+    ? text
+    : `${text}. The export went through a proxy: to go around it, add the collector to NO_PROXY`;
 }
 
 /**

@@ -33,7 +33,7 @@ export function startSpanExport(
   );
   const queue = spanQueue(exporter, batching, (count, error) => {
     failures.dropped.traces += count;
-    if (error !== undefined) failures.report("traces", collector.url, exportFailureText(error));
+    if (error !== undefined) failures.report("traces", collector.url, exportFailureText(error, collector));
   });
   const provider = new TracerProvider({
     resource: defaultResource().merge(resourceFromAttributes(resource)),

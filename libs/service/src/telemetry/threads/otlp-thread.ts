@@ -38,11 +38,16 @@ function setFlag(flag: Int32Array): void {
   Atomics.notify(flag, 0);
 }
 
-function report(signal: ExportOutcome["signal"], lines: number, error: Error | undefined): void {
+function report(
+  signal: ExportOutcome["signal"],
+  lines: number,
+  error: Error | undefined,
+  collector: Collector,
+): void {
   parentPort!.postMessage({
     signal,
     lines,
-    failure: error && exportFailureText(error),
+    failure: error && exportFailureText(error, collector),
   } satisfies ExportOutcome);
 }
 
@@ -55,7 +60,7 @@ function logSender({ collector, batching }: BatchedSignal): Sender<string> {
   const exporter: LogRecordExporter = {
     export: (records, done) =>
       otlp.export(records, (result) => {
-        report("logs", records.length, result.error);
+        report("logs", records.length, result.error, collector);
         done(result);
       }),
     forceFlush: () => otlp.forceFlush(),
@@ -80,7 +85,7 @@ function metricSender(collector: Collector): Sender<MetricPage> {
     const scopeMetrics = [{ scope: SCOPE, metrics: converter.convert(waiting!) }];
     waiting = undefined;
     exporter.export({ resource, scopeMetrics }, ({ error }) => {
-      report("metrics", 0, error);
+      report("metrics", 0, error, collector);
       done();
     });
   };
