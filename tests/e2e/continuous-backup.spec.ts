@@ -218,7 +218,7 @@ describe("a continuous backup", () => {
     await backedUp((await client.put("checked", "before")).revision, "scheduled");
     await backedUp((await client.put("checked", "the-first-value")).revision, "scheduled");
     await agent.kill();
-    expect((await listed("scheduled")).at(-1)).toMatchObject({ formatVersion: 1, hashKv: undefined });
+    expect((await listed("scheduled")).at(-1)).toMatchObject({ formatVersion: 2, hashKv: undefined });
     await alter("scheduled", "the-first-value", "the-other-value");
     for (const copy of ["scheduled-newest", "scheduled-earlier"])
       cpSync(path("scheduled"), path(copy), { recursive: true });

@@ -288,7 +288,7 @@ describe("BackupRepository", () => {
     });
     await expect(readAll(repository, manifest)).rejects.toThrow(BackupFormatError);
     store.tamper(`north/${manifest.id}/manifest`, (whole) =>
-      Buffer.from(Buffer.from(whole).toString().replace('"formatVersion":1', '"formatVersion":4')),
+      Buffer.from(Buffer.from(whole).toString().replace('"formatVersion":2', '"formatVersion":4')),
     );
     expect((await repository.list()).problems).toMatchObject([{ error: { code: "backup-format" } }]);
   });

@@ -39,7 +39,7 @@ describe("the histories of a target", () => {
     ]);
   });
 
-  it("don't hide a later backup that an earlier build has filed under the abandoned branch", () => {
+  it("don't hide a later backup without a branch, which counts for the abandoned one", () => {
     const back = backupsOf(A, { rollbacks: 1 })(12, 15);
     const ofEarlierBuild = { ...ofA(13, 20), branch: undefined };
     expect(sorted([...early, back, ofEarlierBuild])).toEqual([

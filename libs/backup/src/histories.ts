@@ -19,6 +19,7 @@ import {
 import { byAge } from "./backup-order";
 import type { Branch, ForkPoint } from "./lineage";
 import type { BackupRecord } from "./manifest";
+import { firstOriginIn, guessFork, oldestMarks, timesWithoutBranch } from "./migrations/history-guesses";
 
 export interface History<B extends BackupRecord> {
   /** For people and flags: the cluster id, then the mark and the number of rollbacks if it has them. */
@@ -95,9 +96,7 @@ export function branchesOf<H extends History<BackupRecord>>(
 
 /** The time of its last backup; `Infinity` for a running cluster that has none yet. */
 export function lastTimeOf({ made }: History<BackupRecord>): number {
-  // An earlier build files each backup under the first branch. If that was abandoned, the latest backup isn't the one with the highest revision.
-  const unlabelled = made.filter(({ branch, label }) => (branch ?? label) === undefined);
-  return maxOf([made.at(-1)?.createdAt ?? Infinity, ...unlabelled.map(({ createdAt }) => createdAt)]);
+  return maxOf([made.at(-1)?.createdAt ?? Infinity, ...timesWithoutBranch(made)]);
 }
 
 function grouped<B extends BackupRecord>(sorted: readonly B[], running?: RunningCluster): Draft<B>[] {
@@ -107,9 +106,7 @@ function grouped<B extends BackupRecord>(sorted: readonly B[], running?: Running
     const { clusterId, createdAt } = made[0]!;
     const { mark, branch } = labelOf(made.find((backup) => backup.branch) ?? made[0]!);
     const newest = made.findLast(({ lineage }) => lineage !== undefined)?.lineage;
-    // Agents and members of earlier builds drop the origin.
-    const origin = made.find(({ lineage }) => lineage?.origin !== undefined)?.lineage?.origin;
-    const lineage = { clusterId, ancestors: [], ...newest, mark, origin };
+    const lineage = { clusterId, ancestors: [], ...newest, mark, origin: firstOriginIn(made) };
     const since = Math.min(made.findLast((backup) => backup.branch)?.branch?.since ?? Infinity, createdAt);
     return draftOf(id, { lineage, branch: { ...branch, since } }, made);
   });
@@ -127,25 +124,19 @@ interface Label {
   readonly branch: Branch;
 }
 
-/**
- * Earlier builds name no branch, the earliest no mark either, and a blob `lineage` can get lost. The manifest's label or the other backups of
- * the chain then tell. Failing that, it is the first branch of the oldest cluster with this id.
- */
+/** A blob `lineage` can get lost. The manifest's label or the other backups of the chain then tell. Failing that, it is the first branch. */
 function labeller(sorted: readonly BackupRecord[], running?: RunningCluster): (of: BackupRecord) => Label {
   const chains = new Map<string, string>();
   const [marks, branches] = [new Map<string, number>(), new Map<string, Branch>()];
-  const oldest = new Map<bigint, { readonly mark: number | undefined; readonly time: number }>();
-  if (running) oldest.set(running.lineage.clusterId, { mark: running.lineage.mark, time: Infinity });
-  for (const { id, clusterId, stream, parent, lineage, branch, createdAt: time } of sorted) {
+  const oldest = oldestMarks(sorted, running?.lineage);
+  for (const { id, stream, parent, lineage, branch } of sorted) {
     const chain = stream?.id ?? (parent === undefined ? id : (chains.get(parent.id) ?? parent.id));
     chains.set(id, chain);
     if (branch !== undefined) branches.set(chain, branch);
-    if (lineage?.mark === undefined) continue;
-    marks.set(chain, lineage.mark);
-    if (time < (oldest.get(clusterId)?.time ?? Infinity)) oldest.set(clusterId, { mark: lineage.mark, time });
+    if (lineage?.mark !== undefined) marks.set(chain, lineage.mark);
   }
   return ({ id, clusterId, lineage, branch, label }) => ({
-    mark: lineage?.mark ?? label?.mark ?? marks.get(chains.get(id)!) ?? oldest.get(clusterId)?.mark,
+    mark: lineage?.mark ?? label?.mark ?? marks.get(chains.get(id)!) ?? oldest.get(clusterId),
     branch: branch ?? branches.get(chains.get(id)!) ?? { ...FIRST_BRANCH, rollbacks: label?.rollbacks ?? 0 },
   });
 }
@@ -194,13 +185,8 @@ function* sourcesOf<B extends BackupRecord>(
     const named = all.filter((one) => ancestorIn({ ancestors: [ancestor] }, one.lineage) !== undefined);
     const source = named.toSorted((one, other) => one.branch.rollbacks - other.branch.rollbacks).at(-1);
     if (source === undefined || isSameCluster(source.lineage, lineage)) continue;
-    if (ancestor.fork !== undefined) yield [source, ancestor.fork];
-    // A recovery by an earlier build has noted no fork. The successor can't lack what it has overtaken.
-    else if (ancestor.replacedAt === undefined) {
-      const last = source.made.findLast(({ createdAt }) => createdAt < branch.since);
-      if (last !== undefined && last.revision <= (made.at(-1)?.revision ?? 0))
-        yield [source, { index: last.appliedIndex, revision: last.revision }];
-    }
+    const fork = ancestor.fork ?? guessFork(ancestor, source.made, { since: branch.since, made });
+    if (fork !== undefined) yield [source, fork];
   }
 }
 

@@ -30,7 +30,7 @@ export type { Branch } from "./lineage";
 export {
   backupId,
   decodeManifest,
-  formatOf,
+  CHAIN_FORMAT,
   isBackupId,
   partsOfId,
   STREAM_FORMAT,

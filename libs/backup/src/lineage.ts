@@ -5,8 +5,8 @@ import type { BackupKey } from "./backup-key";
 import { isSealed, sealed } from "./seal";
 
 /*
- * A backup says which history it is of, as far as the cluster id doesn't: see `histories.ts`. Earlier builds refuse a manifest with an unknown
- * field, so this has a blob of its own. In this blob they ignore unknown fields.
+ * A backup says which history it is of, as far as the cluster id doesn't: see `histories.ts`. 0.4.0 refuses a manifest with an unknown
+ * field, so this has a blob of its own. In this blob, unknown fields are ignored.
  */
 
 /** The last state that a branch is known to share with an earlier branch of its cluster. */
@@ -27,7 +27,7 @@ export interface Branch {
   readonly forks: readonly ForkPoint[];
 }
 
-/** The contents of the blob. Each part is missing in the backups of some earlier build. */
+/** The contents of the blob. A backup may lack the blob, and a blob may lack any part but the lineage. */
 export interface BackupLineage {
   readonly lineage?: Lineage | undefined;
   readonly branch?: Branch | undefined;

@@ -3,13 +3,17 @@ import * as z from "zod";
 import type { BackupKey } from "./backup-key";
 import { BackupDamagedError, BackupFormatError, BackupKeyError } from "./errors";
 import type { BackupLineage } from "./lineage";
+import { upgradeManifest } from "./migrations/upgrade-manifest";
 import { PACKED_MARK_LENGTH, packMarks, unpackMarks, type RevisionMark } from "./packed-marks";
 import { isSealed, sealed } from "./seal";
 
 export type BackupKind = "full" | "incremental";
 
-/** Formats 1 and 2 have the same fields and data: see {@link formatOf}. The backups of a stream have format 3. */
-export type BackupFormat = 1 | 2 | 3;
+/** The format of a backup that names its parent, or that begins such a chain. */
+export const CHAIN_FORMAT = 2;
+/** The format of a backup in a stream. */
+export const STREAM_FORMAT = 3;
+export type BackupFormat = typeof CHAIN_FORMAT | typeof STREAM_FORMAT;
 
 /** The place of a backup in a continuous backup. `stream.ts` explains it. */
 export interface StreamPlace {
@@ -78,13 +82,12 @@ export interface HistoryLabel {
   readonly rollbacks: number;
 }
 
-/** Earlier builds refuse an unknown field, but take any version. So the label is stored behind that, as SemVer's build metadata. */
+/** 0.4.0 refuses an unknown field, but takes any version. So the label is stored behind that, as SemVer's build metadata. */
 const LABEL = /\+history\.(\d{1,10})\.(\d{1,10})$/;
 
 /** The part of a manifest that an agent keeps in memory for all backups. The many marks stay in the store. */
 export type BackupRecord = Omit<Manifest, "marks" | "members">;
 
-export const STREAM_FORMAT = 3;
 const FORMAT_VERSION = STREAM_FORMAT;
 /** Far more than the marks of a day at one per second need. */
 export const MANIFEST_BYTES_MAX = 8 * 1024 * 1024;
@@ -98,7 +101,7 @@ const count = z.number().int().nonnegative();
 const signed = z.number().int().min(-1);
 
 const chainedSchema = z.strictObject({
-  formatVersion: z.literal([1, 2]),
+  formatVersion: z.literal(CHAIN_FORMAT),
   id,
   kind: z.enum(["full", "incremental"]),
   parent: z.strictObject({ id, sha256 }).optional(),
@@ -133,15 +136,6 @@ const streamSchema = chainedSchema.omit({ parent: true }).extend({
     .transform(unpackMarks),
 });
 const manifestSchema = z.discriminatedUnion("formatVersion", [chainedSchema, streamSchema]);
-
-/**
- * The oldest format that is safe for a new backup. A build of format 1 takes backups of one revision for equal, and would silently
- * restore older users. So an incremental backup that adds no revision has format 2. So do all that continue it: that build would
- * remove them for the gap in their chain.
- */
-export function formatOf(revision: number, parent: BackupRecord | undefined): BackupFormat {
-  return parent?.revision === revision ? 2 : (parent?.formatVersion ?? 1);
-}
 
 /** Makes the id of a new backup. Ids sort by time and contain the kind. @param random 8 hexadecimal digits. */
 export function backupId(kind: BackupKind, createdAt: number, revision: number, random: string): string {
@@ -239,7 +233,7 @@ function parse(name: string, body: string): Manifest {
   }
   const version = (json as { formatVersion?: unknown } | null)?.formatVersion;
   if (typeof version === "number" && version > FORMAT_VERSION) throw new BackupFormatError(name, version);
-  const parsed = manifestSchema.safeParse(json);
+  const parsed = manifestSchema.safeParse(upgradeManifest(json));
   if (!parsed.success) {
     const [issue] = parsed.error.issues;
     throw new BackupDamagedError(

@@ -7,6 +7,7 @@ import { chainTo, findChain, linksOf, timelineOf, type RestorePoint, type Restor
 import { NoSuchBackupError } from "./errors";
 import type { History } from "./histories";
 import { partsOfId, type Manifest } from "./manifest";
+import { possibleLinks } from "./migrations/history-guesses";
 import { spoiledIn, type TargetContents } from "./removal-plan";
 
 export interface RestoreWish {
@@ -108,8 +109,7 @@ export function originOf({ history: { lineage, branch }, point: { index, revisio
 function namedIn(scope: readonly History<Manifest>[], id: string): RestorePlan {
   const exact = scope.filter(({ made }) => made.some((backup) => backup.id === id));
   const found = (exact.length > 0 ? exact : scope).flatMap((history) => {
-    // An earlier build may have continued the chain of another cluster with the same id.
-    const chain = findChain(exact.length > 0 ? scope.flatMap(({ made }) => made) : history.made, id);
+    const chain = findChain(exact.length > 0 ? possibleLinks(scope) : history.made, id);
     return chain ? [{ history, point: { ...chain, time: chain.createdAt, next: undefined } }] : [];
   });
   // The id of a piece that was merged is known only by its second and its revision, which another cluster may have too.
@@ -151,7 +151,7 @@ function hasReused(head: History<Manifest>, other: History<Manifest>, revision: 
   let at = head;
   for (; at.source !== undefined && revision <= at.source.revision; at = at.source.history)
     if (at.source.history === other) return false;
-  // A recovery skips the revisions that it has lost. One by an earlier build doesn't say where it has begun.
+  // A recovery skips the revisions that it has lost. Without `nextRevision`, it isn't known to have used any of them.
   const replaced = ancestorIn(at.lineage, other.lineage);
   return replaced === undefined || revision >= (replaced.nextRevision ?? Infinity);
 }

@@ -10,7 +10,7 @@ export function headOf(
   const kind = head.kind ?? "full";
   const createdAt = head.createdAt ?? NOON;
   return {
-    formatVersion: 1,
+    formatVersion: 2,
     id: backupId(kind, createdAt, revision, random),
     kind,
     parent: undefined,

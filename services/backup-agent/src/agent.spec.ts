@@ -243,7 +243,7 @@ describe("BackupAgent", () => {
       ["the checkpoint of a lease", [lease(200, 140)]],
       ["a step of a compaction", [row("meta", utf8("compaction"), new Uint8Array(20)), lease(200, 0)]],
     ])("makes no backup after %s", async (_, rows) => {
-      expect(await after(({ cluster }) => (cluster.rows = rows))).toEqual(["full at 10 in 1"]);
+      expect(await after(({ cluster }) => (cluster.rows = rows))).toEqual(["full at 10 in 2"]);
     });
 
     it("makes a backup of a change that only the leader has applied", async () => {
@@ -251,7 +251,7 @@ describe("BackupAgent", () => {
         for (const member of [2n, 3n]) cluster.lagging.set(member, { appliedIndex: 10, rows: cluster.rows });
         cluster.rows = [lease(100, 0)];
       });
-      expect(backups).toEqual(["full at 10 in 1", "incremental at 11 in 2"]);
+      expect(backups).toEqual(["full at 10 in 2", "incremental at 11 in 2"]);
     });
 
     it("keeps format 2 up to the next full backup", async () => {
@@ -267,14 +267,14 @@ describe("BackupAgent", () => {
       expect(backups.slice(1)).toEqual([
         "incremental at 11 in 2",
         "incremental at 12 in 2",
-        "full at 13 in 1",
-        "incremental at 14 in 1",
+        "full at 13 in 2",
+        "incremental at 14 in 2",
       ]);
     });
 
     it("makes one full backup of a cluster that has lost entries", async () => {
       const backups = await after(({ cluster }) => Object.assign(cluster, { appliedIndex: 9, rows: [] }));
-      expect(backups).toEqual(["full at 10 in 1", "full at 9 in 1"]);
+      expect(backups).toEqual(["full at 10 in 2", "full at 9 in 2"]);
     });
 
     it("makes a full backup if the last one is damaged", async () => {
@@ -282,7 +282,7 @@ describe("BackupAgent", () => {
         const [last] = await bed.manifests();
         bed.store.tamper(`${CLUSTER}/${last!.id}/data`, (whole) => whole.subarray(0, 100));
       });
-      expect(backups).toEqual(["full at 10 in 1", "full at 11 in 1"]);
+      expect(backups).toEqual(["full at 10 in 2", "full at 11 in 2"]);
     });
   });
 

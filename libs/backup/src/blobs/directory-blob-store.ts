@@ -17,6 +17,7 @@ import {
 import { basename, dirname, join, resolve } from "node:path";
 import { isDiskFull, messageOf } from "@quorate/base";
 import { syncDirectoryAsync, syncRenamedFile } from "@quorate/files";
+import { isUnfinishedWithoutFolder } from "../migrations/unfinished-names";
 import { checkBlobName, checkBlobPrefix, type BlobInfo, type BlobStore } from "./blob-store";
 import { absent, codeOf, isFaultOfItem } from "./directory-faults";
 import { DirectoryListing } from "./directory-listing";
@@ -25,8 +26,8 @@ import { BlobExistsError, BlobMissingError, BlobStoreError, BlobUnreadableError 
 
 /** The folder of blobs that are being written. No blob name begins with a dot. */
 const UNFINISHED = ".unfinished";
-/** The file of an unfinished blob: the first segment of its name and a UUID. Earlier builds used only a UUID. */
-const UNFINISHED_FILE = /^(?:(?<folder>[^~]+)~)?[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
+/** The file of an unfinished blob: the first segment of its name and a UUID. */
+const UNFINISHED_FILE = /^(?<folder>[^~]+)~[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 const READ_BYTES = 256 * 1024;
 /** What file systems without hard links answer, as many shares do: SMB, FAT, and some servers of NFS. */
 const NO_LINKS: readonly unknown[] = [
@@ -143,8 +144,9 @@ export class DirectoryBlobStore implements BlobStore {
     return await this.#withStoreError(async () => {
       let swept = 0;
       for (const path of await this.#olderThan(ageMs, UNFINISHED)) {
-        const match = UNFINISHED_FILE.exec(basename(path));
-        if (match === null || (match.groups!["folder"] ?? folder) !== folder) continue;
+        const file = basename(path);
+        if (UNFINISHED_FILE.exec(file)?.groups!["folder"] !== folder && !isUnfinishedWithoutFolder(file))
+          continue;
         if (await unlink(path).then(() => true, passOver)) swept += 1;
       }
       // A process that died may have left empty folders.

@@ -52,7 +52,7 @@ describe("S3BlobStore", () => {
     expect((await contentOf(store, "large")).equals(Buffer.concat([part, part, part]))).toBe(true);
   });
 
-  it("keeps a space in its prefix, and still finds what 0.1 has stored below an escape", async () => {
+  it("keeps a space in its prefix, and still finds backups that are stored below an escape", async () => {
     const warnings: string[] = [];
     const at = (prefix: string) =>
       openBlobStore(`s3://backups/spaces/${prefix}?endpoint=${endpoint}`, {

@@ -23,8 +23,8 @@ import {
   type WriteOptions,
 } from "./blob-store";
 import { BlobExistsError, BlobMissingError, BlobStoreError, BlobUnreadableError } from "./errors";
-import { bodyOf, hasCode, S3Bucket, type Failure, type S3Limits } from "./s3-bucket";
-import { openWhereBackupsAre } from "./s3-escaped-prefix";
+import { hasObjects, bodyOf, hasCode, S3Bucket, type Failure, type S3Limits } from "./s3-bucket";
+import { openWhereBackupsAre } from "../migrations/s3-escaped-prefix";
 import { refusesOneObject } from "./s3-refusals";
 
 /** The size of a part, which is held in memory. S3 allows 10,000 parts, so a blob has at most 156 GiB. */
@@ -63,7 +63,7 @@ export class S3BlobStore implements BlobStore {
       get trouble() {
         return location.trouble;
       },
-      open: async () => new S3BlobStore(await openWhereBackupsAre(location, warn)),
+      open: async () => new S3BlobStore(await openWhereBackupsAre(location, hasObjects, warn)),
     };
   }
 

@@ -411,3 +411,20 @@ function reasonOf({ name, code, message, $response, $fault }: Failure, idleMs: n
   // An answer without a body has no code, and the SDK makes one up.
   return $fault === undefined || /^(?:Unknown|\d+)$/.test(name) ? status : `${status}, ${name}: ${message}`;
 }
+
+/** True if the bucket has an object below its prefix. */
+export async function hasObjects(open: () => Promise<S3Bucket>): Promise<boolean> {
+  try {
+    await using bucket = await open();
+    const { Bucket, Key: Prefix } = bucket.object("");
+    const { Contents = [], IsTruncated = false } = await bucket.send(
+      new ListObjectsV2Command({ Bucket, Prefix }),
+    );
+    // Consoles mark a folder by an empty object.
+    return IsTruncated || Contents.some(({ Key = "" }) => !Key.endsWith("/"));
+  } catch (error) {
+    // A user may have rights for only one of the two prefixes.
+    if (isForbidden(error)) return false;
+    throw error;
+  }
+}

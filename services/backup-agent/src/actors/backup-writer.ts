@@ -1,6 +1,6 @@
 import {
   backupId,
-  formatOf,
+  CHAIN_FORMAT,
   STREAM_FORMAT,
   type BackupHead,
   type BackupRecord,
@@ -153,7 +153,7 @@ export class BackupWriter {
       ...{ kind, cluster: this.cluster, version: QUORATE_VERSION, createdAt },
       ...(stream === undefined
         ? {
-            formatVersion: formatOf(reading.revision, parent),
+            formatVersion: CHAIN_FORMAT,
             parent: parent && { id: parent.id, sha256: parent.data.sha256 },
           }
         : {

@@ -14,6 +14,7 @@ import {
   RESTORE_SETTINGS,
   urlOf,
 } from "../installation/layout";
+import { membersWithoutList } from "../migrations/installed-members";
 import { CommandError } from "../terminal/command-error";
 import type { ConnectionFlags } from "./cluster-address";
 
@@ -30,7 +31,7 @@ export interface InstalledMember {
   readonly dataDir: string;
   /** The user of its units. */
   readonly owner: { readonly uid: number; readonly gid: number };
-  /** All machines in the form of `--initial-cluster`. An earlier release has listed only the first ones, and only for those. */
+  /** All machines in the form of `--initial-cluster`. `undefined` if its settings name none. */
   readonly members: string | undefined;
   readonly backups: BackupAccess | undefined;
 }
@@ -59,7 +60,7 @@ export function installedMember(root = "/"): InstalledMember | undefined {
   const [home, { uid, gid }] = [dirname(generated), statSync(generated)];
   return {
     ...{ home, unit, cluster, name, owner: { uid, gid }, dataDir: join(root, DATA_DIRECTORY) },
-    members: settingsIn([join(home, RESTORE_SETTINGS)])["MEMBERS"] ?? member["ETCD_INITIAL_CLUSTER"],
+    members: settingsIn([join(home, RESTORE_SETTINGS)])["MEMBERS"] ?? membersWithoutList(member),
     backups: target ? { target, encryptionKeyFile: key || undefined, s3Files: s3FilesIn(agent) } : undefined,
   };
 }

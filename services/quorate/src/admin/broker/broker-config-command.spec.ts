@@ -228,7 +228,7 @@ describe("quorate broker-config", () => {
       [[]],
       [["client-b.nkey"]],
       [["client-b.nkey", "../permissions.conf"]],
-      // Earlier releases wrote no list.
+      // Without the list, the rights of the last run name the applications.
       [["applications.txt", "client-b.nkey"]],
       [["applications.txt", "../permissions.conf"]],
     ])("removes an application until it is named again, after %j were deleted", (deleted: string[]) => {

@@ -11,7 +11,7 @@ const ANONYMOUS = "connections without credentials";
 const SHOWN_MAX = 3;
 
 /**
- * Reads the rights from the files of the last run, which an earlier build may have written.
+ * Reads the rights from the files of the last run.
  *
  * @param own The cluster's account.
  * @returns `undefined` if there are no such files.
@@ -47,7 +47,7 @@ function jwtRightsAt(path: string): Rights {
 
 function rightsIn(text: string, own: string | undefined): Rights {
   const rights = new Map<string, string[]>();
-  const add = (who: string, right: string): void => void rights.set(who, [...(rights.get(who) ?? []), right]);
+  const add = (who: string, right: string): void => void rights.getOrInsert(who, []).push(right);
   for (const [, who, block] of text.matchAll(/^ {4}# (.+?): .*\n([^]*?)^ {4}\}/gm))
     for (const [, operation, list] of block!.matchAll(/(publish|subscribe) \{\s+allow: \[([^\]]*)/g))
       for (const [, subject] of list!.matchAll(/"(.*)"/g)) add(who!, `${operation} ${subject}`);

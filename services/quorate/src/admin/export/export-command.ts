@@ -105,9 +105,7 @@ async function exportKeys(
       ({ revision, left: total } = page);
       const { users, quotas } = wanted;
       const header = { cluster: page.clusterId, revision, time: new Date().toISOString() };
-      await write(
-        encodeHeader(header, quotas.length > 0 ? "quotas" : users === undefined ? "keys" : "users"),
-      );
+      await write(encodeHeader(header));
       if (users !== undefined) await write(encodeUsers(users));
       await write(quotas.map(encodeQuota).join(""));
     }

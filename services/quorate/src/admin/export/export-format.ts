@@ -10,9 +10,8 @@ import { base64 } from "../../output/kv-json";
  * the hash of all lines before it, each with `\n` as its end. A file without this last line is incomplete.
  */
 export const EXPORT_FORMAT = "quorate-export";
+/** A file with a lower version has the same lines, but no quotas (2), or neither quotas nor users (1). */
 export const EXPORT_VERSION = 3;
-/** A file has the lowest version that can hold its contents, so that earlier builds can import it. */
-const VERSIONS = { keys: 1, users: 2, quotas: EXPORT_VERSION } as const;
 
 /** Largest length of a line. Key and value come from a request of 1.5 MiB, and grow by base64 or by JSON's escapes. */
 export const EXPORT_LINE_BYTES_MAX = 16 * 1024 * 1024;
@@ -125,12 +124,12 @@ export type ExportLine =
   | { readonly kind: "quota"; readonly quota: ExportedQuota }
   | { readonly kind: "trailer"; readonly trailer: ExportTrailer };
 
-export function encodeHeader(
-  { cluster, revision, time }: Pick<ExportHeader, "cluster" | "revision" | "time">,
-  holds: keyof typeof VERSIONS = "keys",
-): string {
-  const version = VERSIONS[holds];
-  return lineOf({ format: EXPORT_FORMAT, version, cluster: hexId(cluster), revision, time });
+export function encodeHeader({
+  cluster,
+  revision,
+  time,
+}: Pick<ExportHeader, "cluster" | "revision" | "time">): string {
+  return lineOf({ format: EXPORT_FORMAT, version: EXPORT_VERSION, cluster: hexId(cluster), revision, time });
 }
 
 export function encodeUsers({ roles, ...rest }: ExportedUsers): string {

@@ -87,7 +87,7 @@ describe("ExportedContents", () => {
     });
   });
 
-  it("returns users and roles, which earlier versions refuse", () => {
+  it("returns users and roles", () => {
     const users: ExportedUsers = {
       authentication: true,
       users: [
@@ -98,23 +98,19 @@ describe("ExportedContents", () => {
         { name: "r", permissions: [{ access: "read", start: Uint8Array.of(0xff), end: Uint8Array.of(0) }] },
       ],
     };
-    const header = encodeHeader({ cluster: 1n, revision: 2, time: "" }, "users");
-    expect(header).toContain('"version":2');
-    const text = header + encodeUsers(users) + keyLine("a");
+    const text = HEADER + encodeUsers(users) + keyLine("a");
     const sha256 = createHash("sha256").update(text).digest("hex");
     const { source, keys } = read(text + encodeTrailer({ keys: 1, leases: 0, sha256 }));
     expect(source.users).toEqual(users);
     expect(keys).toEqual([["a", "v", 0n]]);
   });
 
-  it("returns quotas, which earlier versions refuse", () => {
+  it("returns quotas", () => {
     const quotas = [
       { quota: { prefix: Uint8Array.of(0xff) }, limits: { bytes: 2 ** 50, keys: 1 } },
       { quota: { user: "ann" }, limits: { leases: 2 } },
     ];
-    const header = encodeHeader({ cluster: 1n, revision: 2, time: "" }, "quotas");
-    expect(header).toContain('"version":3');
-    const text = header + quotas.map(encodeQuota).join("") + keyLine("a");
+    const text = HEADER + quotas.map(encodeQuota).join("") + keyLine("a");
     const sha256 = createHash("sha256").update(text).digest("hex");
     const { source, keys } = read(text + encodeTrailer({ keys: 1, leases: 0, sha256 }));
     expect([source.quotas, keys]).toEqual([quotas, [["a", "v", 0n]]]);
@@ -173,8 +169,14 @@ describe("ExportedContents", () => {
     expect(read(changed, false).keys).toEqual([["a", "v", 0n]]);
   });
 
+  it.each([1, 2])("reads a file of version %d", (version) => {
+    const text = HEADER.replace('"version":3', `"version":${version}`) + keyLine("a");
+    const sha256 = createHash("sha256").update(text).digest("hex");
+    expect(read(text + encodeTrailer({ keys: 1, leases: 0, sha256 })).keys).toEqual([["a", "v", 0n]]);
+  });
+
   it("refuses a file of a newer version", () => {
-    expect(() => read(exportOf([]).replace('"version":1', '"version":4'))).toThrow("made by a newer version");
+    expect(() => read(exportOf([]).replace('"version":3', '"version":4'))).toThrow("made by a newer version");
   });
 });
 

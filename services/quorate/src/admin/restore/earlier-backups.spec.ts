@@ -10,7 +10,7 @@ afterAll(() => rmSync(root, { recursive: true, force: true }));
 /** HashKV of the original cluster at each revision. */
 const HASHES = { 3: 1700442830, 5: 1134058067 };
 
-// `testdata/format-1` holds a full and an incremental backup of an earlier version. It must never change.
+// `testdata/format-1` holds a full and an incremental backup in format 1. It must never change.
 describe.each([
   ["plain", undefined],
   ["encrypted", new BackupKey(Buffer.alloc(32, 7))],
@@ -58,15 +58,15 @@ describe("backups with the key of tokens", () => {
 // After the full backup only users changed, and then a key. These files must never change.
 describe("backups of format 2", () => {
   it.each([
-    [2, 2587454935, [1, 2]],
-    [3, 1827592406, [1, 2, 2]],
-  ])("are restored to revision %d with the later users", async (revision, hash, formats) => {
+    [2, 2587454935, 2],
+    [3, 1827592406, 3],
+  ])("are restored to revision %d with the later users", async (revision, hash, length) => {
     const [place, directory] = [join(root, `format-2-${revision}`), mkdtempSync(join(root, "restored-"))];
     cpSync(join(__dirname, "testdata/format-2"), place, { recursive: true });
     await using store = await DirectoryBlobStore.open(place);
     const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
     const { chain } = chainTo((await repository.list()).manifests, { revision });
-    expect(chain.map(({ formatVersion }) => formatVersion)).toEqual(formats);
+    expect(chain).toHaveLength(length);
     const backups = chain.map((manifest) => ({ kind: manifest.kind, chunks: repository.read(manifest) }));
     expect(await restoreState({ directory, backups, revision })).toMatchObject({ hash });
     const state = join(directory, "state");

@@ -18,7 +18,7 @@ export function historyTable(histories: readonly History<Manifest>[]): string {
   return textOf(table(head, rows)).trimEnd();
 }
 
-/** Its last backup that knows the number of keys. The incremental ones of earlier builds don't. */
+/** Its last backup that knows the number of keys. An incremental one has it only in its blob `lineage`, if at all. */
 export function lastCounted({
   backups,
 }: History<Manifest>): { readonly keys: number; readonly revision: number } | undefined {

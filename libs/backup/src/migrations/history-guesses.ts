@@ -1,0 +1,63 @@
+/**
+ * Backups of earlier builds say less about their history, and backups can't be rewritten. Each guess here needs the other backups of the
+ * target, so none can be made while one manifest is read.
+ */
+import type { Ancestor, Lineage, Origin } from "@quorate/lifecycle";
+
+/** The fields of a backup's record that the guesses use. */
+interface Backup {
+  readonly clusterId: bigint;
+  readonly createdAt: number;
+  readonly revision: number;
+  readonly appliedIndex: number;
+  readonly lineage?: Lineage | undefined;
+  readonly branch?: object | undefined;
+  readonly label?: object | undefined;
+}
+
+/** The earliest builds name no mark. Returns the mark that counts for their backups, by cluster id: that of the oldest cluster with this id. */
+export function oldestMarks(
+  backups: readonly Backup[],
+  running: Lineage | undefined,
+): Map<bigint, number | undefined> {
+  const marks = new Map<bigint, number | undefined>();
+  for (const { clusterId, lineage } of backups.toSorted((one, other) => one.createdAt - other.createdAt))
+    if (lineage?.mark !== undefined) marks.getOrInsert(clusterId, lineage.mark);
+  if (running !== undefined) marks.getOrInsert(running.clusterId, running.mark);
+  return marks;
+}
+
+/**
+ * Returns the times of the backups that name no branch. They count as backups of the first branch. If that was abandoned, its latest backup
+ * isn't the one with the highest revision.
+ */
+export function timesWithoutBranch(made: readonly Backup[]): number[] {
+  return made
+    .filter(({ branch, label }) => (branch ?? label) === undefined)
+    .map(({ createdAt }) => createdAt);
+}
+
+/** Agents and members of earlier builds drop the origin, so the newest backup of a history may lack it. */
+export function firstOriginIn(made: readonly Backup[]): Origin | undefined {
+  return made.find(({ lineage }) => lineage?.origin !== undefined)?.lineage?.origin;
+}
+
+/**
+ * A recovery by an earlier build has noted neither its fork nor its time. The successor can't lack what it has overtaken, so the fork is the
+ * last backup of `ofAncestor` before the successor began.
+ */
+export function guessFork(
+  ancestor: Ancestor,
+  ofAncestor: readonly Backup[],
+  successor: { readonly since: number; readonly made: readonly Backup[] },
+): { readonly index: number; readonly revision: number } | undefined {
+  if (ancestor.replacedAt !== undefined) return undefined;
+  const last = ofAncestor.findLast(({ createdAt }) => createdAt < successor.since);
+  if (last === undefined || last.revision > (successor.made.at(-1)?.revision ?? 0)) return undefined;
+  return { index: last.appliedIndex, revision: last.revision };
+}
+
+/** Returns the backups that a chain may consist of. An earlier build may have continued the chain of another cluster with the same id. */
+export function possibleLinks<B>(histories: readonly { readonly made: readonly B[] }[]): B[] {
+  return histories.flatMap(({ made }) => made);
+}

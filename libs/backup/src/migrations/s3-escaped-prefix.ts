@@ -1,0 +1,31 @@
+interface Location<Bucket> {
+  readonly place: string;
+  open(): Promise<Bucket>;
+  readonly openEscaped: (() => Promise<Bucket>) | undefined;
+}
+
+/**
+ * Opens a bucket for backups. Builds of 0.1 stored those for `s3://bucket/a b` below `a%20b`. While only that prefix has objects, it stays
+ * in use, so that the address still finds its backups.
+ *
+ * @throws {BlobStoreError}
+ */
+export async function openWhereBackupsAre<Bucket extends { readonly place: string }>(
+  location: Location<Bucket>,
+  hasObjects: (open: () => Promise<Bucket>) => Promise<boolean>,
+  warn?: (text: string) => void,
+): Promise<Bucket> {
+  const { place, openEscaped } = location;
+  if (openEscaped === undefined || !(await hasObjects(openEscaped))) return await location.open();
+  if (await hasObjects(() => location.open())) {
+    warn?.(
+      `${place} is used, but its escaped form has objects too. To read these, write a space as %2520 in the address`,
+    );
+    return await location.open();
+  }
+  const escaped = await openEscaped();
+  warn?.(
+    `${escaped.place} is used in place of ${place}, because it has the objects. Move them to end this warning`,
+  );
+  return escaped;
+}
