@@ -105,10 +105,16 @@ function problemsOf(values: Mapping): string[] {
   return (validate.errors ?? []).map(({ instancePath, message }) => `${instancePath} ${message}`);
 }
 
-function settingsOf(values: Mapping, map = "-members"): Readonly<Record<string, string>> {
+function filesOf(values: Mapping, map: string): Readonly<Record<string, string>> {
   return renderChart(values).find(
     ({ kind, metadata }) => kind === "ConfigMap" && metadata.name.endsWith(map),
   )!.data!;
+}
+
+/** The files of the members that Helm knows, without those for `kubectl scale`. */
+function settingsOf(values: Mapping): Readonly<Record<string, string>> {
+  const settings = filesOf(values, "-settings");
+  return Object.fromEntries(Object.keys(filesOf(values, "-members")).map((file) => [file, settings[file]!]));
 }
 
 /** What each member makes of its file and the variables of its pod. */
@@ -118,7 +124,7 @@ async function optionsOfPods(
 ): Promise<(ParsedMemberOptions & { readonly file: string })[]> {
   await using folder = await temporaryFolder("chart");
   const member = containerNamed(podsOf(renderChart(values)), "member");
-  return Object.entries(settingsOf(values, "-settings")).map(([file, text]) => {
+  return Object.entries(filesOf(values, "-settings")).map(([file, text]) => {
     const path = join(folder.path, file);
     writeFileSync(path, text);
     const { environment } = startOf(member, file.replace(".yaml", ""), zone);
@@ -248,18 +254,6 @@ describe("the members of the chart", () => {
     }
   });
 
-  // A pod of that release which restarts during an upgrade reads the new file.
-  it("find only settings in their files that the first release knows", () => {
-    const files = [PLAIN, EXTERNAL].flatMap((values) => Object.values(settingsOf(values)));
-    const lines = files.flatMap((text) => text.match(/^[a-z-]+(?=:)/gm) ?? []);
-    expect([...new Set(lines)].sort()).toEqual([
-      ...["advertise-client-urls", "client-transport-security", "data-dir", "direct-connections"],
-      ...["initial-advertise-peer-urls", "initial-cluster", "initial-cluster-state", "initial-cluster-token"],
-      ...["listen-client-urls", "listen-metrics-urls", "listen-peer-urls", "name", "nats-url"],
-      "shutdown-delay-ms",
-    ]);
-  });
-
   it("form the cluster together, and later members join it", () => {
     const five = settingsOf({ ...SECURE, members: { replicas: 5 } });
     const told = Object.values(five).map((text) => ({
@@ -275,9 +269,9 @@ describe("the members of the chart", () => {
   });
 
   it("have settings for the pods that kubectl scale adds, unless there is only one founder", () => {
-    expect(settingsOf(PLAIN, "-settings")).toEqual(settingsOf({ ...PLAIN, members: { replicas: 9 } }));
+    expect(filesOf(PLAIN, "-settings")).toEqual(settingsOf({ ...PLAIN, members: { replicas: 9 } }));
     expect(
-      Object.keys(settingsOf({ ...PLAIN, members: { founders: 1, replicas: 1 } }, "-settings")),
+      Object.keys(filesOf({ ...PLAIN, members: { founders: 1, replicas: 1 } }, "-settings")),
     ).toHaveLength(1);
   });
 

@@ -25,7 +25,7 @@ initial-cluster: {{ include "quorate.initialCluster" (dict "root" .root "count" 
 
 {{- /*
 What all members are told alike. When this changes they are restarted one by one; not when their number does.
-During an upgrade, pods of the earlier build read it too. So a new option belongs into the variables of members.yaml.
+During an upgrade, pods of 0.4.0 read it too. So a new option belongs into the variables of members.yaml.
 */ -}}
 {{- define "quorate.sharedSettings" -}}
 {{- $tls := .Values.tls -}}

@@ -54,7 +54,7 @@ helm.sh/chart: {{ printf "%s-%s" .root.Chart.Name .root.Chart.Version }}
 {{- printf "%s:%s" .Values.image.repository (default .Chart.AppVersion .Values.image.tag) -}}
 {{- end -}}
 
-{{- /* The next two values are missing after `helm upgrade --reuse-values` from an earlier chart. */ -}}
+{{- /* The next two values may be missing: `helm upgrade --reuse-values` carries along the values of the first installation, without new defaults. */ -}}
 {{- define "quorate.initialBackup" -}}
 {{- default "" (index .Values.backups "restore") -}}
 {{- end -}}

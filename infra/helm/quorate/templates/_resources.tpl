@@ -31,7 +31,7 @@ two. The one that still has the chart's default then follows the other.
 {{- toYaml $resources -}}
 {{- end -}}
 
-{{- /* Kubernetes refuses to change the volumes of a StatefulSet, so an installed one keeps its size. Charts of 0.1 had the default 10Gi. */ -}}
+{{- /* Kubernetes refuses to change the volumes of a StatefulSet, so an installed one keeps its size. If it can't be looked up, an upgrade assumes 10Gi, the size of the oldest volumes. */ -}}
 {{- define "quorate.volumeSize" -}}
 {{- if .Values.members.storage.size -}}
 {{- .Values.members.storage.size -}}

@@ -57,7 +57,7 @@ own, these templates give it its part of them. Otherwise an audit log would be w
 What the values add to the container of a gateway, fan-out or backup agent: a dictionary with root, program, and own (the service's values).
 Returns args, env, mounts, volumes and warnings.
 
-Inherited settings become variables, not flags: the image of an earlier release ignores a variable that it doesn't know.
+Inherited settings become variables, not flags, so that a variable in the service's own env can take their place.
 */ -}}
 {{- define "quorate.serviceAdditions" -}}
 {{- $root := .root -}}

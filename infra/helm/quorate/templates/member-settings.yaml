@@ -2,7 +2,7 @@
 {{- $root := . }}
 {{- $name := include "quorate.name" . }}
 {{- $isNode := eq .Values.topology "services" }}
-# The members that Helm knows. A leader that can't ask Kubernetes removes those without a file. Pods of earlier charts start from these files.
+# The members that Helm knows. A leader that can't ask Kubernetes removes those without a file. Only the names count.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -11,12 +11,7 @@ metadata:
     {{- include "quorate.labels" (dict "root" . "component" "member") | nindent 4 }}
 data:
   {{- range $ordinal := until (int .Values.members.replicas) }}
-  {{- if $isNode }}
   {{ $name }}-{{ $ordinal }}.yaml: ""
-  {{- else }}
-  {{ $name }}-{{ $ordinal }}.yaml: |
-    {{- include "quorate.memberSettings" (dict "root" $root "ordinal" $ordinal) | nindent 4 }}
-  {{- end }}
   {{- end }}
 ---
 # The file that each pod starts from, also for the pods that `kubectl scale` may add. A cluster with one founder must not grow.

@@ -89,7 +89,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
-            # These count unless members.settings says otherwise. Pods of an earlier build never see them.
+            # These count unless members.settings says otherwise. A pod keeps its variables until it is replaced, unlike its file.
             - name: QUORATE_AUTO_HEAL
               value: "true"
             - name: QUORATE_MEMBER_FILES
