@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtempDisposable } from "node:fs/promises";
 import { join } from "node:path";
 import { invariant } from "@quorate/base";
 import { rangeSlice, type KeyRange, type KeyValue } from "@quorate/mvcc";
@@ -22,13 +22,10 @@ export interface ScratchHashRequest extends Pick<
  * @throws As {@link restoreState}.
  */
 export async function scratchHash({ scratchDirectory, ...request }: ScratchHashRequest): Promise<number> {
-  const directory = await mkdtemp(join(scratchDirectory, "quorate-scratch-"));
-  try {
-    const { hash } = await restoreState({ ...request, directory, sharesThread: true });
-    return hash;
-  } finally {
-    await rm(directory, { recursive: true, force: true });
-  }
+  await using scratch = await mkdtempDisposable(join(scratchDirectory, "quorate-scratch-"));
+  const directory = scratch.path;
+  const { hash } = await restoreState({ ...request, directory, sharesThread: true });
+  return hash;
 }
 
 /** Reads one key of a restored state. */
@@ -50,23 +47,20 @@ export async function* scratchRange(
   }: ScratchHashRequest & { readonly check?: (lookUp: KeyLookup) => void },
   { key, rangeEnd }: KeyRange,
 ): AsyncGenerator<readonly KeyValue[], void> {
-  const directory = await mkdtemp(join(scratchDirectory, "quorate-scratch-"));
-  try {
-    const { position } = await restoreState({ ...request, directory });
-    await using storage = await openState(directory);
-    const defaults = decodeRangeRequest(etcdserverpb.RangeRequest.encode({}).finish());
-    const read = (range: Partial<KeyRange>) => {
-      const slice = rangeSlice(storage.store, { ...defaults, ...range }, position.revision, { ...PAGE });
-      invariant(slice !== undefined && "response" in slice, "a range in key order is read in slices");
-      return slice;
-    };
-    check?.((one) => read({ key: one }).response.kvs[0]);
-    for (let from: Uint8Array | undefined = key; from !== undefined;) {
-      const slice = read({ key: from, rangeEnd });
-      yield slice.response.kvs;
-      from = slice.next;
-    }
-  } finally {
-    await rm(directory, { recursive: true, force: true });
+  await using scratch = await mkdtempDisposable(join(scratchDirectory, "quorate-scratch-"));
+  const directory = scratch.path;
+  const { position } = await restoreState({ ...request, directory });
+  await using storage = await openState(directory);
+  const defaults = decodeRangeRequest(etcdserverpb.RangeRequest.encode({}).finish());
+  const read = (range: Partial<KeyRange>) => {
+    const slice = rangeSlice(storage.store, { ...defaults, ...range }, position.revision, { ...PAGE });
+    invariant(slice !== undefined && "response" in slice, "a range in key order is read in slices");
+    return slice;
+  };
+  check?.((one) => read({ key: one }).response.kvs[0]);
+  for (let from: Uint8Array | undefined = key; from !== undefined;) {
+    const slice = read({ key: from, rangeEnd });
+    yield slice.response.kvs;
+    from = slice.next;
   }
 }

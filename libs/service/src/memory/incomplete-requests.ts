@@ -74,8 +74,7 @@ export class IncompleteRequests {
 
   /** @param bytes The size of the part that has arrived. */
   hold(request: IncompleteRequest, bytes: number): void {
-    const host = this.#hosts.get(request.host) ?? { held: new Map(), bytes: 0 };
-    this.#hosts.set(request.host, host);
+    const host = this.#hosts.getOrInsertComputed(request.host, () => ({ held: new Map(), bytes: 0 }));
     const before = this.#held.get(request);
     const more = bytes - (before?.bytes ?? 0);
     this.#bytes += more;

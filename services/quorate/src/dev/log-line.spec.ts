@@ -55,6 +55,6 @@ describe("renderLogLine", () => {
 
   it("colours only the level", () => {
     const line = logged("warn", "m");
-    expect(renderLogLine("n1", line, { ...options, color: true })).toContain("\u001b[33mwarn \u001b[0m m");
+    expect(renderLogLine("n1", line, { ...options, color: true })).toContain("\u001b[33mwarn \u001b[39m m");
   });
 });

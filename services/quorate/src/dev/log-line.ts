@@ -1,3 +1,4 @@
+import { styleText } from "node:util";
 import { brokerLogLine } from "@quorate/broker";
 import { printable } from "@quorate/base";
 import { shortened } from "@quorate/inspection";
@@ -8,7 +9,7 @@ export interface LogLineOptions {
   readonly nameWidth: number;
 }
 
-type Level = "trace" | "debug" | "info" | "warn" | "error" | "fatal";
+type Level = keyof typeof COLORS;
 
 interface LogRecord {
   /** Milliseconds since 1970; `undefined` if the line has no time. */
@@ -21,10 +22,14 @@ interface LogRecord {
 const OMITTED_FIELDS = new Set(["level", "time", "message", "name", "service", "error"]);
 const FIELDS_MAX = 6;
 const FIELD_CHARACTERS_MAX = 60;
-const COLORS = { trace: 90, debug: 90, info: 32, warn: 33, error: 31, fatal: 31 } satisfies Record<
-  Level,
-  number
->;
+const COLORS = {
+  trace: "gray",
+  debug: "gray",
+  info: "green",
+  warn: "yellow",
+  error: "red",
+  fatal: "red",
+} as const;
 const NATS_LEVELS: Readonly<Record<string, Level>> = {
   INF: "info",
   WRN: "warn",
@@ -48,7 +53,9 @@ export function renderLogLine(name: string, line: string, options: LogLineOption
   const record = serviceRecord(line) ?? fromBroker ?? { time: undefined, level: undefined, message: line };
   const level = (record.level ?? "").padEnd(5);
   const painted =
-    options.color && record.level !== undefined ? `\u001b[${COLORS[record.level]}m${level}\u001b[0m` : level;
+    options.color && record.level !== undefined
+      ? styleText(COLORS[record.level], level, { validateStream: false })
+      : level;
   const time = record.time === undefined ? " ".repeat(12) : timeOfDay(record.time);
   return `${time} ${name.padEnd(options.nameWidth)} ${painted} ${printable(record.message)}`;
 }

@@ -24,10 +24,9 @@ export function parseMetricText(text: string): MetricFamily[] {
   for (const line of text.split("\n")) {
     const [, comment, name = "", rest = ""] = /^# (HELP|TYPE) (\S+) (.*)$/s.exec(line) ?? [];
     if (comment === "HELP") help = unescaped(rest);
-    else if (comment === "TYPE") {
-      family = families.get(name) ?? { name, type: rest, help, series: new Map() };
-      families.set(name, family);
-    } else if (family !== undefined) addSample(family, line);
+    else if (comment === "TYPE")
+      family = families.getOrInsert(name, { name, type: rest, help, series: new Map() });
+    else if (family !== undefined) addSample(family, line);
   }
   return [...families.values()];
 }
@@ -40,8 +39,7 @@ function addSample(family: MetricFamily, line: string): void {
     Array.from(pairs, ([, label, value]) => [label!, unescaped(value!)]),
   );
   const key = family.name + JSON.stringify(labels);
-  const series = family.series.get(key) ?? { labels, value: 0, sum: 0, buckets: [] };
-  family.series.set(key, series);
+  const series = family.series.getOrInsert(key, { labels, value: 0, sum: 0, buckets: [] });
   const value = Number(number);
   if (le !== undefined) series.buckets.push({ bound: le === "+Inf" ? Infinity : Number(le), count: value });
   else if (name === `${family.name}_sum`) series.sum = value;

@@ -63,8 +63,7 @@ class Attachments {
 
   #attach(key: string, lease: string): void {
     this.#leaseOf.set(key, lease);
-    const keys = this.#keysOf.get(lease) ?? new Set();
-    this.#keysOf.set(lease, keys.add(key));
+    this.#keysOf.getOrInsertComputed(lease, () => new Set()).add(key);
   }
 
   #detach(key: string): void {

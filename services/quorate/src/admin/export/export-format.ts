@@ -25,7 +25,7 @@ const id = z.string().transform((text, context) => {
   }
 });
 const count = z.int().nonnegative();
-const inBase64 = z.base64().transform((text) => new Uint8Array(Buffer.from(text, "base64")));
+const inBase64 = z.base64().transform((text) => Uint8Array.fromBase64(text));
 const text = z
   .string("must be text in quotes")
   .refine((value) => value.isWellFormed(), "has half of a character")
