@@ -114,7 +114,7 @@ async function expectHealing(running: LocalProcesses, member: string, gateway: s
   }
 }
 
-/** Returns a container as the compose file of the earlier releases has it. */
+/** Returns a container whose raft-node gets its ids by flags. */
 function withChosenIds(container: PlannedContainer): PlannedContainer {
   const { name, command } = container;
   if (command[1] !== "raft-node") return container;

@@ -77,8 +77,8 @@ export function jwtSettingsOf(given: string, read?: (path: string) => Buffer): J
 /**
  * JSON Web Tokens. As in etcd, they end with each change of users and roles.
  *
- * Copies of a cluster often get the same key files, so the claim `cluster` names the issuer. A token without it holds, too: earlier builds
- * and programs that sign their own tokens don't write it.
+ * Copies of a cluster often get the same key files, so the claim `cluster` names the issuer. A token without it holds, too: programs
+ * that sign their own tokens don't write it.
  */
 export class JwtTokens implements TokenProvider {
   readonly #sign: ((claims: object) => string) | undefined;

@@ -33,8 +33,6 @@ interface VerifiedToken {
  *
  * The key is replicated with the users, so every gateway takes the tokens of all others, also after a restart. etcd's simple tokens are
  * known only to the members that were up when they were issued.
- *
- * Earlier builds write no cluster id, and read `since` only up to the hyphen. So tokens hold at both builds during an upgrade.
  */
 export class SimpleTokens implements TokenProvider {
   readonly #verified = new Map<string, VerifiedToken>();
@@ -95,7 +93,7 @@ function verifiedToken(tokenKey: string, ownCluster: string, token: string): Ver
     rest.length > 0
   )
     return undefined;
-  const [since = "", cluster = ownCluster] = last.split("-");
+  const [since = "", cluster] = last.split("-");
   if (cluster !== ownCluster) return undefined;
   const signature = Buffer.from(token.slice(at + 1), "base64url");
   const expected = signatureOf(tokenKey, token.slice(0, at));

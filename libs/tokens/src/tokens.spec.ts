@@ -78,12 +78,12 @@ describe("a simple token", () => {
     expect([0xc1n, 0xc2n].map((id) => join(id).callerOf(state, token))).toEqual([caller, undefined]);
   });
 
-  it("holds if an earlier build has issued it", () => {
+  it("is refused without a cluster id", () => {
     const text = `${Buffer.from(ann.name).toString("base64url")}.0.3`;
     const signature = createHmac("sha256", Buffer.from(state.tokenKey, "hex"))
       .update(text)
       .digest("base64url");
-    expect(broker().join().callerOf(state, `${text}.${signature}`)).toEqual(caller);
+    expect(broker().join().callerOf(state, `${text}.${signature}`)).toBeUndefined();
   });
 
   it("is refused if any part is changed, or if authentication was turned on anew", () => {

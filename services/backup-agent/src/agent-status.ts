@@ -36,9 +36,9 @@ export interface AgentStatus extends Pick<
   readonly standby: readonly Agent[];
   /** The store of the backups, without credentials. */
   readonly target: string;
-  /** The same store as a value for `--from`. Missing from earlier builds. */
-  readonly targetAddress?: string | undefined;
-  /** The files with which this agent opens the store, on its machine. Missing from earlier builds. */
+  /** The same store as a value for `--from`. */
+  readonly targetAddress: string;
+  /** The files with which this agent opens the store, on its machine. */
   readonly encryptionKeyFile?: string | undefined;
   readonly s3Files?: S3Files | undefined;
   /** Its `--bytes-per-second`, if that was given. */
@@ -63,18 +63,10 @@ export type BackupNotice =
       readonly bytes: number;
       readonly share?: number;
     }
-  /** `hasLeader` is false if the cluster may have writes that the members which answered lack. Earlier builds don't tell. */
+  /** `hasLeader` is false if the cluster may have writes that the members which answered lack. */
   | { readonly kind: "made"; readonly backup: BackupSummary; readonly hasLeader?: false }
   | { readonly kind: "nothing-new"; readonly since: BackupSummary; readonly hasLeader?: false }
   | { readonly kind: "failed"; readonly reason: string };
-
-/** Returns the address of the agent's store. An earlier build sends only the text for people: `s3://bucket/prefix/ at host`. */
-export function targetAddressOf({
-  target,
-  targetAddress,
-}: Pick<AgentStatus, "target" | "targetAddress">): string {
-  return targetAddress ?? target.replace(/^(s3:\/\/\S*) at \S+$/, "$1");
-}
 
 export function summaryOf(backup: BackupRecord): BackupSummary {
   const { id, kind, parent, revision, createdAt, data, keys, encryption } = backup;

@@ -38,7 +38,7 @@ export interface AgentOptions {
   readonly name: string;
   readonly key: BackupKey | undefined;
   /** The address by which other programs find the store. */
-  readonly targetAddress?: string;
+  readonly targetAddress: string;
   /** The files that open the store. The members remember them for `quorate recover`. */
   readonly files?: Pick<AgentStatus, "encryptionKeyFile" | "s3Files">;
   /** This process has backed up another cluster before, from which this one was not made. */

@@ -56,6 +56,7 @@ export class TestBed {
   start(name: string, options: Partial<AgentOptions> = {}, store: BlobStore = this.store): BackupAgent {
     const agent = new BackupAgent(
       {
+        targetAddress: "/backups",
         ...{
           name,
           cluster: CLUSTER,

@@ -53,6 +53,7 @@ export class AgentProcess implements AgentFacts {
     const incremental = isContinuous ? never : every(incrementalSeconds);
     this.#agent = new BackupAgent(
       {
+        targetAddress: "/backups",
         ...{ name, cluster: CLUSTER, key: undefined, isContinuous, isUnrelated, retention },
         // A verification restores into RocksDB, which these rows are not made for.
         schedules: { full: every(fullSeconds), incremental, verify: never },

@@ -18,14 +18,10 @@ export function registerMemberMetrics(registry: MetricRegistry, status: () => No
       });
   const [gauge, counter] = [metric("gauge"), metric("counter")];
 
-  gauge(
-    "quorate_build_info",
-    "Version and commit of the home member. Members of 0.1 tell no commit.",
-    (known) => {
-      const [version = "", commit = ""] = known.version.split("+");
-      return [{ labels: { version, commit }, value: 1 }];
-    },
-  );
+  gauge("quorate_build_info", "Version and commit of the home member.", (known) => {
+    const [version = "", commit = ""] = known.version.split("+");
+    return [{ labels: { version, commit }, value: 1 }];
+  });
   gauge(
     "etcd_server_proposals_committed_total",
     "Commit index of the home member.",

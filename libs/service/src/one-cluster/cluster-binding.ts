@@ -57,7 +57,6 @@ export class ClusterBinding implements ClusterScope {
   #lineage: Lineage | undefined;
   /** The clusters that have run while its own had a leader. So they were not made to take its place. */
   readonly #bystanders = new Set<string>();
-  #hasEarlierBuild = false;
   #hasHadLeader = false;
   #isReplaced = false;
   #fault: string | undefined;
@@ -76,7 +75,7 @@ export class ClusterBinding implements ClusterScope {
   }
 
   get isChoosing(): boolean {
-    return this.#clusterIdentity === undefined && !this.#hasEarlierBuild;
+    return this.#clusterIdentity === undefined;
   }
 
   /** Describes the other cluster; `undefined` while there is none. */
@@ -124,9 +123,8 @@ export class ClusterBinding implements ClusterScope {
 
   #hear(payload: Uint8Array): void {
     const notice = tryDecode(decodeLeaderNotice, payload);
-    if (notice === undefined) return;
+    if (notice?.lineage === undefined) return;
     const { sender, member, leader, lineage, isUnused = false } = notice;
-    if (lineage === undefined) return void (this.#hasEarlierBuild = true);
     const name = member?.name ?? hexId(sender);
     const heard = { sender, name, lineage, hasLeader: leader !== undefined, isUnused, round: this.#round };
     this.#heard.set(`${identityText(lineage)}/${sender}`, heard);

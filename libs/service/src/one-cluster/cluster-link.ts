@@ -15,7 +15,7 @@ import { decodeLeaderNotice } from "@quorate/wire";
 
 /** The cluster that a service serves. Once it is set, it never changes. */
 export interface ClusterScope {
-  /** `undefined`: it isn't chosen yet, or the members run an earlier build, which names none. */
+  /** `undefined`: it isn't chosen yet. */
   readonly clusterIdentity: ClusterIdentity | undefined;
   /** True until the cluster is chosen. The service then reaches no member and no watch stream. */
   readonly isChoosing?: boolean | undefined;
@@ -23,7 +23,7 @@ export interface ClusterScope {
   heardLeader?(): void;
 }
 
-/** The header with the sender's cluster: `<cluster id>[ <mark>]`, in hexadecimal. Earlier builds send none, and ignore it. */
+/** The header with the sender's cluster: `<cluster id>[ <mark>]`, in hexadecimal. A sender that knows no cluster yet sends none. */
 const STAMP = "Quorate-History";
 const STAMP_FORM = /^([0-9a-f]{1,16})(?: ([0-9a-f]{1,8}))?$/;
 /** Raft's envelopes name their cluster themselves. Members that found a cluster or claim an id may have none yet. */
@@ -83,6 +83,7 @@ class ClusterLink extends LinkLayer implements BrokerLink {
     if (this.isNode || !LEADER.test(subject)) return this.link.subscribe(subject, queue, receive);
     return this.link.subscribe(subject, queue, (message) => {
       const { lineage, leader } = tryDecode(decodeLeaderNotice, message.payload) ?? {};
+      // An empty message asks for notices, and names no cluster.
       if (lineage === undefined) return receive(message);
       if (this.scope.isChoosing === true || !this.#accepts(lineage)) return;
       if (leader !== undefined) this.scope.heardLeader?.();

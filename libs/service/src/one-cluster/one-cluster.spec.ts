@@ -40,8 +40,8 @@ class Place {
     return this.network.connect(name, withinCluster(scope, isNode, direct));
   }
 
-  /** Starts a member that answers requests for leader notices. Without a lineage it runs an earlier build. */
-  member(id: bigint, lineage: Lineage | undefined, hasLeader = true, isUnused = false): Disposable {
+  /** Starts a member that answers requests for leader notices. */
+  member(id: bigint, lineage: Lineage, hasLeader = true, isUnused = false): Disposable {
     const transport = this.connect(`m${id}`, { clusterIdentity: lineage }, true);
     const notice = {
       sender: id,
@@ -81,7 +81,7 @@ describe("a connection within a cluster", () => {
     ["another mark", EMPTY, REAL, 0],
     ["another cluster id", RECOVERED, REAL, 0],
     ["its cluster id without a mark", { clusterId: REAL.clusterId }, REAL, 1],
-    ["an earlier build", undefined, REAL, 1],
+    ["a sender without a cluster", undefined, REAL, 1],
   ];
 
   it.each(pairs)("decides on the messages of %s", (_, sender, receiver, count) => {
@@ -171,16 +171,6 @@ describe("ClusterBinding", () => {
     place.network.crash("m1");
     place.time.advance(2000);
     expect([binding.clusterIdentity?.mark, binding.fault]).toEqual([REAL.mark, undefined]);
-  });
-
-  it("serves members of an earlier build, and learns their cluster after an upgrade", () => {
-    const place = new Place();
-    place.member(1n, undefined);
-    const binding = place.bind();
-    expect([binding.isChoosing, binding.clusterIdentity]).toEqual([false, undefined]);
-    place.member(2n, REAL);
-    place.time.advance(5000);
-    expect(binding.clusterIdentity).toMatchObject(REAL);
   });
 
   it("reports another cluster with a leader once, until it is gone", () => {

@@ -7,5 +7,5 @@ declare const BUILT_COMMIT: string | undefined;
 /** The first eight digits of the commit that was built, with `-dirty` if files had changed since. */
 export const QUORATE_COMMIT = typeof BUILT_COMMIT === "undefined" ? "unknown" : BUILT_COMMIT;
 
-/** Tells this build from all others, in the form of semantic versions: `0.2.0+1a2b3c4d`. Builds of 0.1 give only their version. */
+/** Tells this build from all others, in the form of semantic versions: `1.2.3+1a2b3c4d`. */
 export const QUORATE_BUILD = `${QUORATE_VERSION}+${QUORATE_COMMIT}`;

@@ -5,7 +5,6 @@ import type { NodeStatus } from "@quorate/wire";
 /** The state of a cluster according to its members. */
 export interface ClusterView {
   readonly clusterId: bigint;
-  /** Members of an earlier build tell only the cluster id. */
   readonly lineage: Lineage;
   readonly members: NodeStatus["members"];
   /** Of the members that have answered. */

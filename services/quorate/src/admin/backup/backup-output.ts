@@ -89,7 +89,7 @@ export function renderStatus(status: AgentStatus, now: number, isJson: boolean):
         ? []
         : [["unusable backups", `${unusable.count}, the newest is ${unusable.newest}`]]),
       ["next full", when(next.full)],
-      ["next incremental", status.continuous === true ? "continuous" : when(next.incremental)],
+      ["next incremental", status.continuous ? "continuous" : when(next.incremental)],
       ["next verification", when(next.verify)],
     ],
   );

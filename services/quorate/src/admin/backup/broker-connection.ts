@@ -108,8 +108,7 @@ export class BrokerConnection implements AsyncDisposable {
       const receive = ({ payload, headers }: InboundMessage): void => {
         silence.cancel();
         const refusal = headers?.["Nats-Service-Error"];
-        const advice = bytesPerSecond === undefined ? "" : " An agent of an earlier release knows no --rate.";
-        if (refusal !== undefined) return reject(new CommandError(`The agent refuses: ${refusal}.${advice}`));
+        if (refusal !== undefined) return reject(new CommandError(`The agent refuses: ${refusal}.`));
         const notice = JSON.parse(textOf(payload)) as BackupNotice;
         if (notice.kind !== "progress") return resolve(notice);
         silence = systemClock.setTimer(SILENCE_MS, giveUp);

@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { targetAddressOf, type AgentStatus } from "@quorate/backup-agent";
+import type { AgentStatus } from "@quorate/backup-agent";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { installationOf } from "../../connection/cluster-resolver";
 import type { BackupAccess } from "../../connection/installation";
@@ -40,7 +40,7 @@ export function accessOfAgent(status: AgentStatus, installed: BackupAccess | und
   const isHere = (path: string | undefined): boolean => path !== undefined && existsSync(path);
   const isPlain = keyFile === undefined && last?.encrypted === false;
   return {
-    target: targetAddressOf(status),
+    target: status.targetAddress,
     encryptionKeyFile: isHere(keyFile) ? keyFile : isPlain ? undefined : installed?.encryptionKeyFile,
     s3Files: isHere(s3Files?.credentialsFile) ? s3Files : (installed?.s3Files ?? s3Files),
   };

@@ -220,9 +220,7 @@ export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): s
   }
   const userNames = planned.map(({ name }) => name);
   for (const path of listApplications(folder, userNames, [...(before?.keys() ?? [])], flags.admitsAdmins))
-    warn(
-      `${path} is now listed as removed. Copy all of credentials/ to each member with --nats-clients. At a member of 0.2.0 or earlier, delete this secret and restart the member.`,
-    );
+    warn(`${path} is now listed as removed. Copy all of credentials/ to each member with --nats-clients.`);
   const inbox = (token: string): string =>
     `other NATS clients need the inbox prefix ${new Subjects(cluster).inbox(token)}`;
   return [

@@ -89,7 +89,7 @@ async function openOwn(
   return await open({ ...choice, toRevision: `${revision}` });
 }
 
-/** `undefined` at etcd and at earlier builds. */
+/** `undefined` at etcd. */
 async function lineageFacts(client: Client): Promise<LineageFacts | undefined> {
   try {
     return (await withRetries((options) => client.inspection.overview(options))).lineage;

@@ -13,7 +13,7 @@ export interface OwnPast {
 /**
  * Returns the cluster's own history and its sources, the nearest first. A cluster without backups of its own begins with its source.
  *
- * @param facts `undefined` at etcd and at earlier builds, which tell only the cluster id.
+ * @param facts `undefined` at etcd, which tells only the cluster id.
  */
 export function ownPastIn(
   histories: readonly History<Manifest>[],

@@ -163,7 +163,7 @@ async function latestAt(time: number, selection: KeySelection, client: Client): 
 
 async function periodOf(revision: number, client: Client): Promise<RevisionTime | undefined> {
   const asked = withRetries((options) => client.inspection.revisionTimes([revision], options));
-  // etcd and earlier builds tell no times. Any other failure would lead a search to a wrong revision.
+  // etcd tells no times. Any other failure would lead a search to a wrong revision.
   const times = await asked.catch((error: unknown) => {
     if (!(error instanceof QuorateError) || error.code !== "UNIMPLEMENTED") throw error;
   });

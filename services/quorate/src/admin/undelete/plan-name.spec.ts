@@ -25,8 +25,8 @@ describe("the name of a plan", () => {
     expect(() => planNamed(name, { ...request, ...change })).toThrow("That plan was made for other keys"),
   );
 
-  it("is accepted as 0.3.0 has printed it", () => {
+  it("is refused with a checksum that leaves the cluster out", () => {
     const moment = momentOf("2026-01-31T12:00:00Z", NOW);
-    expect(planNamed("history-5-9-a079", { ...request, moment })).toEqual({ ...facts, isUnseen: false });
+    expect(() => planNamed("history-5-9-a079", { ...request, moment })).toThrow("leave --plan out");
   });
 });

@@ -34,7 +34,7 @@ export function planName(
 ): string {
   const { moment } = request;
   const instant = "age" in moment ? `-${moment.time}` : "";
-  return `${source}-${pastRevision}-${plannedAt}-${checksumsOf(request)[0]}${instant}${isUnseen ? "-unseen" : ""}`;
+  return `${source}-${pastRevision}-${plannedAt}-${checksumOf(request)}${instant}${isUnseen ? "-unseen" : ""}`;
 }
 
 /** An age means the same instant as when the plan was shown. @throws {CommandError} That is no name of a plan. */
@@ -46,7 +46,7 @@ export function pinnedMoment(moment: Moment, name: string | undefined): Moment {
 /** @throws {CommandError} The plan was made for another request. */
 export function planNamed(name: string, request: PlanRequest): PlanFacts {
   const { source, past, plannedAt, checksum, unseen } = partsOf(name);
-  if (!checksumsOf(request).includes(checksum!))
+  if (checksum !== checksumOf(request))
     throw usageError(
       "That plan was made for other keys, or for another --as-of, --replace or cluster. Nothing was changed. Give the same again, or leave --plan out.",
     );
@@ -65,10 +65,14 @@ function partsOf(name: string): Readonly<Record<string, string | undefined>> {
   return parts;
 }
 
-/** The second checksum is that of 0.3.0, which leaves the cluster out. */
-function checksumsOf({ range, namespace, moment, replaced, clusterId }: PlanRequest): string[] {
-  const asked = [[...range.start], range.end && [...range.end], namespace, moment, ...replaced];
-  return [[...asked, `${clusterId}`], asked].map((parts) =>
-    (crc32(utf8(JSON.stringify(parts))) & 0xffff).toString(16).padStart(4, "0"),
-  );
+function checksumOf({ range, namespace, moment, replaced, clusterId }: PlanRequest): string {
+  const asked = [
+    [...range.start],
+    range.end && [...range.end],
+    namespace,
+    moment,
+    ...replaced,
+    `${clusterId}`,
+  ];
+  return (crc32(utf8(JSON.stringify(asked))) & 0xffff).toString(16).padStart(4, "0");
 }
