@@ -68,7 +68,6 @@ describe("the status of agents", () => {
   it("shows the last and the next backups", () => {
     const status: AgentStatus = {
       targetAddress: "/backups",
-      continuous: false,
       active: { id: "a1", name: "first", startedAt: NOON },
       standby: [{ id: "b2", name: "second", startedAt: NOON }],
       ...{ target: "/backups", running: undefined, late: true, lastSuccessAt: undefined, last: undefined },
