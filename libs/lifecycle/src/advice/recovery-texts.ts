@@ -45,10 +45,12 @@ export function signOfLifeText(sign: SignOfLife): string {
 
 export function lossLines(report: LossReport): string[] {
   const { chosen, lost, unseen, isSuccessorMissing, uncompared, alternatives, restartable } = report;
+  // The copy may be of a deposed leader. Its later revisions were then given to other writes, which were acknowledged.
+  const committedRevision = chosen.committed?.revision ?? chosen.revision;
   return [
     ...lost.map(lostWritesText),
     unseen.length > 0 &&
-      `May be lost: writes after revision ${chosen.revision} that only ${unseen.join(", ")} received.`,
+      `May be lost: writes after revision ${committedRevision} that only ${unseen.join(", ")} received.`,
     isSuccessorMissing &&
       "May be lost: all writes since an earlier `quorate recover` replaced this copy's cluster. No copy is known to have them.",
     uncompared.length > 0 &&

@@ -376,6 +376,14 @@ describe("the loss of a choice", () => {
     expect(printed(copies[0]!, { ...left, copies }).join("|")).toMatch(text);
   });
 
+  it("counts the writes that may be lost from the last committed one, because a deposed leader's later ones may differ", () => {
+    const copies = [copy("a", 2, 15, { committed: { index: 12, revision: 12 } })];
+    const gaps = [{ name: "b", memberId: 2n, why: "" }];
+    expect(printed(copies[0]!, { ...left, copies, gaps })).toEqual([
+      "May be lost: writes after revision 12 that only b received.",
+    ]);
+  });
+
   it("names no doubt about the chosen copy itself, a missing backup, or a successor that was found", () => {
     const copies = [copy("a", 2, 10, { mayHaveMore: true })];
     expect(printed(copies[0]!, { ...left, copies, gaps: [{ name: "backup", why: "" }] })).toEqual([]);
