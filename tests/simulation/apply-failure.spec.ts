@@ -186,12 +186,31 @@ describe("an entry that fails once", () => {
 });
 
 describe("entries that leaders create", () => {
+  it("raise the cluster version again after the first raise was voided", async () => {
+    const cluster = new SmallCluster(1);
+    let isBroken = true;
+    const planted = new Planted(
+      (command) =>
+        isBroken && command.kind === "membership" && command.request.change.kind === "raise-version",
+    );
+    planted.on(cluster.members);
+    await cluster.pass(20_000);
+    expect(planted.failures).toBeGreaterThanOrEqual(3);
+    isBroken = false;
+    await cluster.pass(5000);
+    const beside = cluster.writeMany("beside/", 20);
+    await cluster.pass(5000);
+    expect(beside.size).toBe(20);
+    await expectSound(cluster, beside, "beside/");
+  }, 60_000);
+
   it.each(["lease-expire", "lease-checkpoint", "membership", "apply-report"] as const)(
     "stop nobody if no member can apply them: %s",
     async (kind) => {
       const cluster = new SmallCluster(1);
+      // A leader takes no write before these two entries.
       const isFounding = (command: Command): boolean =>
-        command.kind === "membership" && command.request.change.kind === "found";
+        command.kind === "membership" && ["found", "raise-version"].includes(command.request.change.kind);
       const planted = new Planted((command) => command.kind === kind && !isFounding(command));
       planted.on(cluster.members);
       await cluster.pass(3000);

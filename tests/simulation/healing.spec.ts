@@ -89,7 +89,7 @@ describe("a simulated cluster that heals", () => {
     await cluster.pass(2 * SPARE_AFTER_MS);
 
     expect(twin.verdict).toEqual({ kind: "wait", why: expect.stringContaining("still answers") as string });
-    expect(cluster.membership).toBe(before);
+    expect(cluster.membership).toStrictEqual(before);
   });
 
   it("lets a spare take the place of a silent voter, which comes back as a spare", async () => {

@@ -38,7 +38,7 @@ export class MembershipChanges {
   readonly #transfers = new Map<number, (outcome: TransferOutcome) => void>();
   #membership: Membership;
   #nextTransfer = 1;
-  /** What {@link prepareIfDue} has proposed last, unless Raft has refused it. */
+  /** What {@link prepareIfDue} has proposed last, unless that has failed. */
   #preparing: { readonly term: Term; readonly founded: boolean } | undefined;
 
   constructor(
@@ -61,8 +61,8 @@ export class MembershipChanges {
    * Writes the entries that a leader needs before it takes writes: the initial members of a new cluster, and then the raise of an old cluster
    * version. Members that join later read the initial members there, and apply all changes from there on.
    *
-   * A second entry of either kind has no effect. Raft refuses the proposal while another change is not applied yet; then the next turn
-   * repeats it.
+   * A second entry of either kind has no effect. The next turn repeats a proposal that has failed: Raft refuses it while another change is
+   * not applied yet, and an entry that no member can apply is voided.
    */
   prepareIfDue({ term, established }: { readonly term: Term; readonly established: boolean }): void {
     const { founded, clusterVersion } = this.#membership;
@@ -76,7 +76,8 @@ export class MembershipChanges {
     this.#propose({ changeId: 0n, change }, term, {
       ...NOBODY,
       answer: (bytes) => {
-        if (decodeNodeAnswer(bytes).kind === "refused") this.#preparing = undefined;
+        const answer = decodeNodeAnswer(bytes);
+        if (answer.kind === "refused" || answer.results.some(({ ok }) => !ok)) this.#preparing = undefined;
       },
     });
   }
