@@ -50,13 +50,11 @@ export class QueueLoad {
    * The load closes the clients.
    *
    * @param countsAttempts Checks that only the failures of handlers use attempts. No worker may crash then, and none is overtaken.
-   * @param sharesTokens True for a worker of 0.3.0, whose jobs may have the same fencing token.
    */
   constructor(
     private readonly producer: QuorateClient,
     private readonly workers: readonly QuorateClient[],
     private readonly countsAttempts = false,
-    private readonly sharesTokens: (worker: QuorateClient) => boolean = () => false,
   ) {
     this.#adding = this.#add();
     this.#working = Promise.all(workers.map((worker) => this.#work(worker)));
@@ -76,9 +74,7 @@ export class QueueLoad {
     await this.#adding;
     await eventually("the queue to be empty", { withinMs }, async () => {
       const { keyValues } = await this.producer.range(prefix(`${QUEUE.name}/`), { keysOnly: true });
-      // Workers of earlier releases leave the notes of a job behind.
-      const isMixed = this.workers.some((worker) => !(worker instanceof this.producer.constructor));
-      return keyValues.every(({ keyText }) => isMixed && keyText.startsWith(`${QUEUE.name}/excused/`));
+      return keyValues.length === 0;
     });
     this.#stopWorking.abort();
     await this.#working;
@@ -166,7 +162,7 @@ export class QueueLoad {
   #checkToken(number: number, token: number, worker: QuorateClient): void {
     if (token <= (this.#lastTokens.get(number) ?? 0))
       this.violations.push(`the token of job ${number} hasn't risen`);
-    if (this.#jobsOfTokens.has(token) && !this.sharesTokens(worker))
+    if (this.#jobsOfTokens.has(token))
       this.violations.push(`jobs ${this.#jobsOfTokens.get(token)} and ${number} have the token ${token}`);
     this.#lastTokens.set(number, token);
     this.#jobsOfTokens.set(token, number);

@@ -76,9 +76,7 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
     this.#attachments.delete(id);
     this.#ending = id;
     for (const page of this.#storedPagesOf(id)) {
-      const ended = this.#endedAttachments.get(id) ?? [];
-      pushAll(ended, page);
-      this.#endedAttachments.set(id, ended);
+      pushAll(this.#endedAttachments.getOrInsert(id, []), page);
       yield withMoved(page, moved && takeUpTo(moved, page.at(-1)!));
     }
     if (moved !== undefined) yield withMoved([], moved);
@@ -155,9 +153,7 @@ export class LeaseSession implements LeaseTable, LeaseAttachments {
   }
 
   #attachmentsOf(id: LeaseId): Map<string, boolean> {
-    let attachments = this.#attachments.get(id);
-    if (attachments === undefined) this.#attachments.set(id, (attachments = new Map<string, boolean>()));
-    return attachments;
+    return this.#attachments.getOrInsertComputed(id, () => new Map());
   }
 }
 

@@ -75,8 +75,7 @@ export class UndoLog implements StateBatch {
   }
 
   #note(column: StateColumn, key: Uint8Array): void {
-    let keys = this.#keys.get(column);
-    if (keys === undefined) this.#keys.set(column, (keys = new ByteWriter()));
+    const keys = this.#keys.getOrInsertComputed(column, () => new ByteWriter());
     keys.varint(key.length);
     keys.raw(key);
   }

@@ -19,7 +19,7 @@ import { TIMELINE_FORMAT } from "./timeline/timeline-file";
  * A new field that the last release can ignore needs no new format. A change in the effects of an entry needs a new cluster
  * version instead.
  *
- * A raft-node reads no backups and no exports. Their formats, both 3, are in `manifest.ts` of libs/backup and `export-format.ts` of
+ * A raft-node reads no backups and no exports. Their formats are in `manifest.ts` of libs/backup and `export-format.ts` of
  * the command line. The blob `lineage` beside a backup has format 1, in `lineage.ts`. Small JSON files that only their own reader needs
  * have format 1, beside their schema.
  */

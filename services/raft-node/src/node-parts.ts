@@ -40,10 +40,7 @@ export class NodeParts {
 
   constructor(private readonly parts: readonly NodePart[]) {
     for (const [kind, handler] of parts.flatMap(({ reports = {} }) => Object.entries(reports)))
-      this.#handlers.set(kind, [
-        ...(this.#handlers.get(kind) ?? []),
-        handler as (report: NodeReport) => void,
-      ]);
+      this.#handlers.getOrInsert(kind, []).push(handler as (report: NodeReport) => void);
   }
 
   start(): void {

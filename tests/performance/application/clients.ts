@@ -65,8 +65,7 @@ async function quorate({
     tls: clientPaths(certificates),
   });
   const queue = client.queue(name);
-  // 0.3.0 always skips ahead, and has no such option.
-  const skipping = library === undefined ? client.queue(name, { skipAhead: true }) : queue;
+  const skipping = client.queue(name, { skipAhead: true });
   const increment = (key: string): Promise<void> =>
     client.transact(async (tx) => tx.put(key, `${Number((await tx.get(key))?.text ?? 0) + 1}`));
   return {

@@ -22,9 +22,7 @@ const blocks = new WeakMap<OutgoingHttpHeaders, Buffer>();
  * @param headers Must not be changed afterwards.
  */
 export function encodeHeaders(headers: OutgoingHttpHeaders): Buffer {
-  let block = blocks.get(headers);
-  if (block === undefined) blocks.set(headers, (block = blockOf(headers)));
-  return block;
+  return blocks.getOrInsertComputed(headers, blockOf);
 }
 
 function blockOf(headers: OutgoingHttpHeaders): Buffer {

@@ -40,7 +40,7 @@ export function parseInitialCluster(text: string): Founder[] {
   for (const part of text.split(",")) {
     const at = part.indexOf("=");
     const [name, url] = [part.slice(0, at).trim(), part.slice(at + 1).trim()];
-    urls.set(name, [...(urls.get(name) ?? []), url]);
+    urls.getOrInsert(name, []).push(url);
   }
   return [...urls].map(([name, peerUrls]) => ({ name, peerUrls: peerUrls.sort() }));
 }

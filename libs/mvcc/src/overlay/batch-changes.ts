@@ -69,9 +69,7 @@ export class BatchChanges {
     const { supersededRevision, historyBytes, supersededValue } = entry;
     const rowBytes = valueRowBytes(kv, { main, sub, supersededRevision, historyBytes }, supersededValue);
     this.#set(entry, encodeReferringLatest(kv, { valueBytes: value.length, rowBytes, sub }, ROWS));
-    let values = this.#largeValues.get(main);
-    if (values === undefined) this.#largeValues.set(main, (values = []));
-    values[sub] = value;
+    this.#largeValues.getOrInsert(main, [])[sub] = value;
     return value;
   }
 

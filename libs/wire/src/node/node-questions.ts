@@ -23,7 +23,6 @@ export type NodeQuestion =
   | { readonly kind: "leave-note"; readonly note: Note };
 
 export interface StatusWithNotes extends NodeStatus {
-  /** Empty at the oldest builds. */
   readonly notes: readonly AgedNote[];
 }
 

@@ -6,7 +6,7 @@ import type { Copy } from "@quorate/lifecycle";
 /**
  * Returns the data of a running member, by its answers at a client address.
  *
- * @param overview etcd and the oldest builds have none. `mayHaveMore` is then set, because the end of the log is unknown.
+ * @param overview etcd has none. `mayHaveMore` is then set, because the end of the log is unknown.
  */
 export function runningCopy(
   { memberId, clusterId, term, raftIndex }: MemberStatus,

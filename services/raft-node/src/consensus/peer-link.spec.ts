@@ -259,7 +259,7 @@ describe("PeerLink", () => {
     a.peer.send([{ to: B, message: HEARTBEAT }]);
     time.advance(10);
     expect(b.peer.clusterVersionMaxOf(A)).toBe(13);
-    // A restart with the oldest build that may take part.
+    // A restart with the lowest version that may take part.
     network.connect("someone").publish(SUBJECTS.raft(A, B), envelope({ incarnation: 2 }));
     time.advance(10);
     expect(b.peer.clusterVersionMaxOf(A)).toBe(12);

@@ -276,11 +276,7 @@ export class PeerLink {
 
 function groupByReceiver(envelopes: readonly Envelope[]): Map<MemberId, Message[]> {
   const groups = new Map<MemberId, Message[]>();
-  for (const { to, message } of envelopes) {
-    const group = groups.get(to);
-    if (group === undefined) groups.set(to, [message]);
-    else group.push(message);
-  }
+  for (const { to, message } of envelopes) groups.getOrInsert(to, []).push(message);
   return groups;
 }
 

@@ -28,9 +28,8 @@ export function serveFounding<Question>(
   handle: (question: Question, answer: (content: object) => void) => void,
 ): Subscription {
   const subject = subjects.founding(self);
-  const dispatchers = DISPATCHERS.get(transport) ?? new Map<string, Dispatcher>();
-  const dispatcher = dispatchers.get(subject) ?? subscribe(transport, subject);
-  DISPATCHERS.set(transport, dispatchers.set(subject, dispatcher));
+  const dispatchers = DISPATCHERS.getOrInsertComputed(transport, () => new Map());
+  const dispatcher = dispatchers.getOrInsertComputed(subject, () => subscribe(transport, subject));
   const receive = ({ payload, reply }: InboundMessage): void => {
     const question = decoded(payload, decoder);
     if (question === undefined) return;
