@@ -99,7 +99,15 @@ export class Chronicle {
     const key = `${clusterId} ${mark}`;
     const founding = this.#foundings.get(key) ?? {
       origin: this.newOrigin("founded"),
-      log: [firstEntry(clusterId, this.membersOf(founders))],
+      // Some begin at an old version, so that accidents also meet the raise before the first witness.
+      log: [
+        firstEntry(
+          clusterId,
+          this.membersOf(founders),
+          undefined,
+          this.hasWitness && !this.hasSites ? 9 : undefined,
+        ),
+      ],
     };
     this.#foundings.set(key, founding);
     return founding;

@@ -125,12 +125,13 @@ export function firstEntry(
   clusterId: bigint,
   members: Extract<MembershipChange, { kind: "found" }>["members"],
   from: Entry = BEFORE_ALL,
+  version = CLUSTER_VERSION_MAX,
 ): Entry {
   const founded = changed(UNFOUNDED, { kind: "found", clusterId, members })!;
   return {
     ...from,
     term: 1,
-    membership: changed(founded, { kind: "raise-version", version: CLUSTER_VERSION_MAX })!,
+    membership: changed(founded, { kind: "raise-version", version })!,
   };
 }
 

@@ -10,7 +10,7 @@ import {
   type RaftEffect,
   type RaftStatus,
 } from "@quorate/raft";
-import type { MembershipChange } from "@quorate/state-machine";
+import { CLUSTER_VERSION_MAX, isOldVersion, type MembershipChange } from "@quorate/state-machine";
 import { forbiddingEntry, NOTE_MS, type StoredObject } from "@quorate/witness";
 import { Witness } from "../../../libs/raft/src/member/witness";
 import type { Seen } from "../../../services/raft-node/src/witness/witness-answers";
@@ -161,6 +161,8 @@ export class MemberWitness {
       return undefined;
     if (plan.needsObject && !isOrdered && !includesMajority(this.configuration.incoming, among(seeing)))
       return undefined;
+    if (isOldVersion(membership.clusterVersion))
+      return { kind: "raise-version", version: CLUSTER_VERSION_MAX };
     return { kind: "witness", address, ...(plan.needsObject && { object: objects.create(address) }) };
   }
 
