@@ -2,6 +2,7 @@ import { run, type Finished } from "../harness/child-process";
 import { freePorts } from "../harness/ports";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
+import { QuorateCluster } from "../harness/quorate-cluster";
 
 const WARNING = /no flag of this program belongs to [^"]*QUORATE_TOKEN_TTL_MS/;
 const NO_BROKER = ["--nats-url=nats://127.0.0.1:1", "--broker-wait-ms=0", "--cluster=c"];
@@ -43,6 +44,12 @@ describe("a variable that sets no option gets a warning", () => {
     expect(stderr).not.toContain("QUORATE_LOG_LEVEL");
   });
 });
+
+it("quorate dev gives no process a shared address for metrics", async () => {
+  const environment = { QUORATE_LISTEN_METRICS_URLS: `http://127.0.0.1:${(await freePorts(1))[0]}` };
+  await using cluster = await QuorateCluster.start({ members: 1, environment });
+  expect(cluster.processes.filter(({ pid }) => pid === undefined)).toEqual([]);
+}, 60_000);
 
 function anyPort(kind: string): string {
   return `--listen-${kind}-urls=http://127.0.0.1:0`;

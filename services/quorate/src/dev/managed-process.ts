@@ -84,7 +84,9 @@ export class ManagedProcess {
   #launch(): Launch {
     const { service, command, args } = this.plan;
     this.#command = [command, ...args];
-    const env = service === "nats-server" ? brokerEnvironment() : process.env;
+    // One address can't serve all processes. The gateways have the metrics of the cluster.
+    const { QUORATE_LISTEN_METRICS_URLS: _shared, ...inherited } = process.env;
+    const env = service === "nats-server" ? brokerEnvironment() : inherited;
     const output = (line: string): void => {
       this.log.write(line);
       if (line.includes("healing: ")) this.dependencies.changed(); // the id may be new
