@@ -41,8 +41,6 @@ const GENERAL_REMEDY =
 const SCHEDULED_REMEDY =
   "Automatic compaction is on. Lower --auto-compaction-retention, use --auto-compaction-mode space, delete keys, or raise --quota-backend-bytes.";
 
-/** Only the leader compacts. */
-
 /** By mode of compaction: a store that will be full within a day gets a warning once `part` of its quota is used. */
 const SPACE_ADVICE: Readonly<Record<SpaceFacts["compaction"], { part: number; remedy: string }>> = {
   off: {

@@ -300,7 +300,7 @@ export type ReadOfKind =
 export interface AuthResponse {
   readonly revision: Revision;
   readonly state: AuthState;
-  /** The sum of `liveDigestOf` over all quotas. `undefined`: the cluster version has no quotas yet. */
+  /** The sum of `liveDigestOf` over all quotas. */
   readonly quotaDigest: number;
 }
 
