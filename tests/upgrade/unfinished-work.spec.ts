@@ -1,7 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
 
 import { whereEtcdIsInstalled } from "../compatibility/etcd-installed";
 import { damage } from "../e2e/disk-damage";
@@ -16,7 +15,6 @@ import { lastCommit } from "../harness/earlier-build";
 // release writes them during the test.
 
 const ALL = ["m1", "m2", "m3"];
-const WITHIN_MS = 60_000;
 const present = serviceMain("quorate");
 const release = new ReleasedBuild("10c51d1db3717bd2a95614dbd4b892b36385c7dd");
 const lastRelease = new ReleasedBuild(lastCommit);

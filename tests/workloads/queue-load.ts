@@ -159,7 +159,7 @@ export class QueueLoad {
     }
   }
 
-  #checkToken(number: number, token: number, worker: QuorateClient): void {
+  #checkToken(number: number, token: number): void {
     if (token <= (this.#lastTokens.get(number) ?? 0))
       this.violations.push(`the token of job ${number} hasn't risen`);
     if (this.#jobsOfTokens.has(token))

@@ -1,4 +1,4 @@
-import { backOffMs, hexId, messageOf, pause, utf8, type ActorRef, type Clock } from "@quorate/base";
+import { backOffMs, hexId, messageOf, utf8, type ActorRef, type Clock } from "@quorate/base";
 import { includesMajority } from "@quorate/quorum";
 import { isJoint, type MemberId, type RaftStatus } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
@@ -42,7 +42,6 @@ type Outcome = "done" | "busy" | { readonly failure: string };
 const TEST_MS = 60_000;
 /** How long the leader waits for its own entries to be applied. */
 const APPLY_MS = 3000;
-const POLL_MS = 50;
 /** A test costs some hundred requests, so it is repeated more slowly than a renewal. */
 const PAUSES = { renewal: { firstMs: 500, maxMs: 10_000 }, test: { firstMs: 1000, maxMs: 60_000 } };
 
