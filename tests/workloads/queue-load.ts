@@ -125,7 +125,7 @@ export class QueueLoad {
     const handler = async (job: Job): Promise<void> => {
       const number = Number(job.text);
       if ((begun += 1) % DEPLOYED_EVERY === 0) deployment.abort();
-      this.#checkToken(number, job.fencingToken, client);
+      this.#checkToken(number, job.fencingToken);
       const failures = Number(this.#failed.has(number));
       if (this.countsAttempts && job.attempt !== failures + 1)
         this.violations.push(`job ${number} is in attempt ${job.attempt} after ${failures} failures`);
