@@ -14,7 +14,10 @@ describe("a change of a quota", () => {
     leader.propose = () => refuse("malformed", leader.term, leader.leader);
     let answer: unknown;
 
-    const request = quorate.api.v1.QuotaSetRequest.encode({ prefix: utf8("a"), limits: { keys: 1 } }).finish();
+    const request = quorate.api.v1.QuotaSetRequest.encode({
+      prefix: utf8("a"),
+      limits: { keys: 1 },
+    }).finish();
     gateway.quotas.set(request, { timeoutMs: 5000, requireLeader: false }, (outcome) => {
       answer = outcome.kind === "ok" ? outcome : statusOf(outcome.failure).message;
     });
