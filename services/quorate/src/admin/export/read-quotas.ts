@@ -5,7 +5,7 @@ import type { ExportedQuota } from "./export-format";
 /** Reads all quotas. There are none if this user isn't root, or if the server is an etcd. */
 export async function readQuotas(client: QuorateClient): Promise<ExportedQuota[]> {
   const { storageVersion } = await withRetries((options) => client.status(options));
-  if (!storageVersion.includes("+quorate.")) return [];
+  if (!/\+quorate\.\d+$/.test(storageVersion)) return [];
   const quotas = await withRetries((options) => client.quotas.list(undefined, options));
   try {
     // Other users get only some of the quotas, without an error.

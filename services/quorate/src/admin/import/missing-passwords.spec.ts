@@ -23,7 +23,7 @@ async function run(
   const result = { stderr: "", isEnabled: command === "export" };
   const client = {
     members: () => [],
-    status: () => ({ clusterId: 1n, revision: 1 }),
+    status: () => ({ clusterId: 1n, revision: 1, storageVersion: "3.6.0" }),
     range: () => ({ header: { clusterId: 1n }, revision: 1, count: 0, more: false, keyValues: [] }),
     quotas: { list: () => Promise.resolve([]) },
     auth: {
