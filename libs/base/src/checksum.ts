@@ -1,11 +1,26 @@
-export { crc32 } from "node:zlib";
+import { crc32 as nativeCrc32 } from "node:zlib";
+
+/** CRC-32 (IEEE 802.3). With the checksum of earlier data as `seed`, the result covers both. */
+export function crc32(bytes: Uint8Array, seed = 0): number {
+  if (bytes.length > HEAP_ARRAY_BYTES_MAX) return nativeCrc32(bytes, seed);
+  crc32Tables ??= tablesFor(IEEE);
+  return slicedCrc(crc32Tables, bytes, seed);
+}
 
 /**
- * CRC-32C (Castagnoli), which etcd uses for hashes of its store. With the checksum of earlier data as `seed`, the result covers
- * both. Written in JavaScript, because Node has only CRC-32.
+ * V8 keeps arrays up to this length in its heap, and Node's function would move them out. That can start a garbage collection in the middle of
+ * a fast API call, after which V8 may abort the process.
+ */
+const HEAP_ARRAY_BYTES_MAX = 64;
+const IEEE = 0xedb88320;
+let crc32Tables: Int32Array | undefined;
+
+/**
+ * CRC-32C (Castagnoli), which etcd uses for hashes of its store. `seed` works as in {@link crc32}. Written in
+ * JavaScript, because Node has only CRC-32.
  */
 export function crc32c(bytes: Uint8Array, seed = 0): number {
-  crc32cTables ??= makeTables();
+  crc32cTables ??= tablesFor(CASTAGNOLI);
   return slicedCrc(crc32cTables, bytes, seed);
 }
 
@@ -70,11 +85,11 @@ function effectOf(tables: Int32Array, table: number, word: number): number {
 }
 
 /** Makes sixteen tables in one array. Table n gives the effect of a byte that is followed by n more bytes of the round. */
-function makeTables(): Int32Array {
+function tablesFor(polynomial: number): Int32Array {
   const tables = new Int32Array(16 * 256);
   for (let byte = 0; byte < 256; byte += 1) {
     let crc = byte;
-    for (let bit = 0; bit < 8; bit += 1) crc = (crc & 1) === 0 ? crc >>> 1 : (crc >>> 1) ^ CASTAGNOLI;
+    for (let bit = 0; bit < 8; bit += 1) crc = (crc & 1) === 0 ? crc >>> 1 : (crc >>> 1) ^ polynomial;
     tables[byte] = crc;
   }
   for (let at = 256; at < tables.length; at += 1) {

@@ -1,4 +1,4 @@
-import { crc32 } from "node:zlib";
+import { crc32, utf8 } from "@quorate/base";
 import { FIRST_CHANGE, type RecentChanges } from "@quorate/lifecycle";
 import { readEvents, type ReadView, type Revision } from "@quorate/mvcc";
 import type { AppliedPosition } from "@quorate/state-machine";
@@ -16,7 +16,7 @@ export function recentChangesIn(
   for (const { kind, main, kv } of readEvents(view, fromRevision as Revision)) {
     const head = `${kind} ${kv.createRevision} ${kv.version} ${kv.lease} ${kv.key.length} ${kv.value.length}`;
     const at = main - fromRevision;
-    hashes[at] = crc32(kv.value, crc32(kv.key, crc32(head, hashes[at])));
+    hashes[at] = crc32(kv.value, crc32(kv.key, crc32(utf8(head), hashes[at])));
   }
   return { fromRevision, hashes };
 }
