@@ -58,6 +58,8 @@ export interface OverviewDetails {
   readonly gateways: readonly GatewayFacts[];
   /** The watchers of NATS clients, which no gateway counts. */
   readonly natsWatchers: readonly NamedWatchers[];
+  /** The names of the fan-outs that clients can't choose. Only gateways of 0.4.0 send it. */
+  readonly earlierFanouts?: readonly string[] | undefined;
   /** Gateways, fan-outs, brokers and backup agents. */
   readonly services: readonly ServiceOverview[];
   /** The credentials of members and services that have an expiry. */
