@@ -12,9 +12,9 @@ import { TIMELINE_FORMAT } from "./timeline/timeline-file";
  * The newest format of everything that this build stores or sends to other builds. Each number is defined beside its
  * codec.
  *
- * A running member writes only these formats. Older ones stay readable for ever, through the directory `migrations/` of each library. If a build finds a newer one on disk, it changes nothing and ends with
- * `EXIT.unsupportedVersion`. So a store must be marked with a new format before its first row in this format is
- * written, or in the same batch.
+ * A running member writes only these formats. Older ones stay readable for ever, through the directory `migrations/` of each library. If a build
+ * finds a newer one on disk, it changes nothing and ends with `EXIT.unsupportedVersion`. So a store must be marked with a new format before its
+ * first row in this format is written, or in the same batch.
  *
  * A new field that the last release can ignore needs no new format. A change in the effects of an entry needs a new cluster
  * version instead.

@@ -2,7 +2,7 @@ import { hexId, type ActorRef } from "@quorate/base";
 import { lossIndexOf, precedesRecovery, type LogEnd } from "@quorate/lifecycle";
 import type { Revision } from "@quorate/mvcc";
 import type { EntryId, LogIndex, MemberId, RaftStatus } from "@quorate/raft";
-import { type Membership } from "@quorate/state-machine";
+import type { Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import type { NodeStatus, Note } from "@quorate/wire";
 import { LargeAnswers } from "./answers/large-answers";

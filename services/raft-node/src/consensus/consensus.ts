@@ -18,7 +18,7 @@ import {
 } from "@quorate/raft";
 import type { Lineage } from "@quorate/lifecycle";
 import { votersOf } from "@quorate/quorum";
-import { type ClusterMember, type Membership } from "@quorate/state-machine";
+import type { ClusterMember, Membership } from "@quorate/state-machine";
 import type { LogStart } from "@quorate/storage";
 import type { Logger, Tracer } from "@quorate/service";
 import type { Transport } from "@quorate/transport";

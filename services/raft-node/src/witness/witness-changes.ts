@@ -2,7 +2,7 @@ import { backOffMs, hexId, messageOf, utf8, type ActorRef, type Clock } from "@q
 import { includesMajority } from "@quorate/quorum";
 import { isJoint, type MemberId, type RaftStatus } from "@quorate/raft";
 import type { Logger } from "@quorate/service";
-import { type Membership, type MembershipChange } from "@quorate/state-machine";
+import type { Membership, MembershipChange } from "@quorate/state-machine";
 import {
   addressProblem,
   objectAddress,

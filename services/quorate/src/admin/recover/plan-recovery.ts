@@ -13,7 +13,7 @@ import {
   type InPlaceOrder,
   type Survey,
 } from "@quorate/lifecycle";
-import { type RecoveryOrder } from "@quorate/member";
+import type { RecoveryOrder } from "@quorate/member";
 import { anchorOf, drawClusterId, freeFormerName, type DataPlace } from "@quorate/member-folder";
 import { isStandby } from "@quorate/quorum";
 import { revisionAfterFailover } from "@quorate/restore";
