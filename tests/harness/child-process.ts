@@ -19,7 +19,7 @@ export interface RunOptions {
 
 /** Returns the variables of this process without those that steer the tests, of which a member or a service would warn. */
 export function inheritedEnvironment(): NodeJS.ProcessEnv {
-  const ofTests = /^QUORATE_(?:TIER|STEP|PROGRAM|MUTATION|MUTANT_REPORT)$/;
+  const ofTests = /^QUORATE_(?:TIER|STEP|SEED|CONTAINERS|PROGRAM|MUTATION|MUTANT_REPORT)$/;
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !ofTests.test(name)));
 }
 

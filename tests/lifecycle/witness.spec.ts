@@ -87,7 +87,7 @@ describe("two members with a witness", () => {
         exitCode: 1,
         stderr: expect.stringContaining("doesn't exist") as string,
       });
-      expect((await operator.quorate("m2", "status")).stdout).toContain("+quorate.9");
+      expect(await succeed(operator, "m2", "witness")).toBe("The cluster has no witness.\n");
       for (const path of [first, second]) mkdirSync(path);
       expect(await succeed(operator, "m2", "witness", "set", `file://${first}`)).toContain(
         "either half of the voters may be lost",
