@@ -4,7 +4,7 @@ import { nodeExecutable, serviceMain } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
 import { QuorateCluster } from "../harness/quorate-cluster";
 
-const WARNING = /no flag of this program belongs to [^"]*QUORATE_TOKEN_TTL_MS/;
+const WARNING = /ignoring [^"]*QUORATE_TOKEN_TTL_MS[^"]*no such option/;
 const NO_BROKER = ["--nats-url=nats://127.0.0.1:1", "--broker-wait-ms=0", "--cluster=c"];
 
 function quorate(...words: readonly string[]): Promise<Finished> {

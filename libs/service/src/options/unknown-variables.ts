@@ -24,7 +24,5 @@ export function unknownVariables(env: Environment, known: readonly string[]): st
  */
 export function variableWarnings(unknown: readonly string[]): string[] {
   if (unknown.length === 0) return [];
-  return [
-    `no flag of this program belongs to ${unknown.join(", ")}, so these variables have no effect on it`,
-  ];
+  return [`ignoring ${unknown.join(", ")}: this program has no such option; --help lists those that it has`];
 }

@@ -28,7 +28,7 @@ describe("listenOn", () => {
     await once(connect({ host: "127.0.0.1", port }), "connect");
     await expect(ensureFree(["http://127.0.0.1:0", url])).rejects.toMatchObject({
       code: "listen",
-      message: `Cannot listen on localhost:${port}: another process does (EADDRINUSE)`,
+      message: `Cannot listen on localhost:${port}: another process does (EADDRINUSE). Stop it, or give each process its own --listen-* addresses, also in the environment.`,
     });
   });
 
@@ -51,7 +51,7 @@ describe("listenOn", () => {
     expect(await listen(`unix://${path}`)).toBe(`unix://${path}`);
     await once(connect({ path }), "connect");
     await expect(listen(`unixs://${path}`)).rejects.toMatchObject({
-      message: `Cannot listen on ${path}: another process does (EADDRINUSE)`,
+      message: `Cannot listen on ${path}: another process does (EADDRINUSE). Stop it, or give each process its own --listen-* addresses, also in the environment.`,
     });
     await new Promise((resolve) => servers.splice(0)[0]!.close(resolve));
     expect(existsSync(path)).toBe(false);

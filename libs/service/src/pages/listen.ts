@@ -110,10 +110,10 @@ export class ListenError extends Error {
     options: { readonly cause: Error },
   ) {
     const inUse = (options.cause as NodeJS.ErrnoException).code === "EADDRINUSE";
-    super(
-      `Cannot listen on ${address}: ${inUse ? "another process does (EADDRINUSE)" : options.cause.message}`,
-      options,
-    );
+    const why = inUse
+      ? "another process does (EADDRINUSE). Stop it, or give each process its own --listen-* addresses, also in the environment."
+      : options.cause.message;
+    super(`Cannot listen on ${address}: ${why}`, options);
     this.isInUse = inUse;
   }
 }

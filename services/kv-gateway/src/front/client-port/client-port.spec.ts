@@ -139,7 +139,7 @@ describe("ClientPort", () => {
     await expect(second).rejects.toThrow(ListenError);
     await expect(second).rejects.toMatchObject({
       code: "listen",
-      message: `Cannot listen on 127.0.0.1:${number}: another process does (EADDRINUSE)`,
+      message: `Cannot listen on 127.0.0.1:${number}: another process does (EADDRINUSE). Stop it, or give each process its own --listen-* addresses, also in the environment.`,
     });
     await new Promise((resolve) => other.close(resolve));
   });
