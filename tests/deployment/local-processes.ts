@@ -2,7 +2,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { CapturedOutput, killAndWait, run } from "../harness/child-process";
+import { inheritedEnvironment, CapturedOutput, killAndWait, run } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
 import { freePorts } from "../harness/ports";
 import { nodeExecutable, serviceMain } from "../harness/repository";
@@ -83,7 +83,7 @@ export class LocalProcesses implements AsyncDisposable {
       }
     }
     const { program, args, environment } = this.#launch(name, command);
-    const child = spawn(program, args, { env: { ...process.env, ...environment } });
+    const child = spawn(program, args, { env: { ...inheritedEnvironment(), ...environment } });
     this.#running.set(name, { child, output: new CapturedOutput(child) });
   }
 

@@ -3,7 +3,13 @@ import { existsSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 
-import { CapturedOutput, killAndWait, run, type Finished } from "../harness/child-process";
+import {
+  inheritedEnvironment,
+  CapturedOutput,
+  killAndWait,
+  run,
+  type Finished,
+} from "../harness/child-process";
 import { eventually } from "../harness/eventually";
 import { freePorts } from "../harness/ports";
 import { QuorateCluster } from "../harness/quorate-cluster";
@@ -121,7 +127,10 @@ describe("the start of a development cluster", () => {
       hangingGateway,
       `if (process.argv[1].includes("kv-gateway")) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ${WITHIN_MS});`,
     );
-    const background = begun(["--detach"], { ...process.env, NODE_OPTIONS: `--require ${hangingGateway}` });
+    const background = begun(["--detach"], {
+      ...inheritedEnvironment(),
+      NODE_OPTIONS: `--require ${hangingGateway}`,
+    });
     await eventually("a process to run", { withinMs: WITHIN_MS }, isStarting);
     await background.stop();
     expect(background.stderr).toContain("The start was interrupted. No process is left.");

@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 
-import { CapturedOutput, killAndWait, run } from "../harness/child-process";
+import { inheritedEnvironment, CapturedOutput, killAndWait, run } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
 import { HttpCaller } from "../harness/http-caller";
 import { freePorts } from "../harness/ports";
@@ -60,7 +60,7 @@ describe("the process of a member", () => {
     const [program = "", ...args] = [...command, "member", ...flags];
     const child = spawn(program, args, {
       stdio: ["ignore", "pipe", "pipe"],
-      env: { ...process.env, NOTIFY_SOCKET: manager?.notifySocket, WATCHDOG_USEC: "200000" },
+      env: { ...inheritedEnvironment(), NOTIFY_SOCKET: manager?.notifySocket, WATCHDOG_USEC: "200000" },
     });
     return { cluster, address, flags, child, output: new CapturedOutput(child) };
   }

@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { cpSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-import { CapturedOutput, killAndWait } from "../harness/child-process";
+import { inheritedEnvironment, CapturedOutput, killAndWait } from "../harness/child-process";
 import { findProgram } from "../harness/etcd-server";
 import { eventually } from "../harness/eventually";
 import { writeNscStandIn } from "../harness/nsc-stand-in";
@@ -74,7 +74,7 @@ function blocksOf(language: string): string[] {
       ];
       const child = spawn(nodeExecutable, [serviceMain("quorate"), "member", ...flags], {
         env: {
-          ...process.env,
+          ...inheritedEnvironment(),
           ...Object.fromEntries([...settings].map(([, name, value]) => [name!, value])),
         },
       });

@@ -2,7 +2,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { CapturedOutput, isRunning } from "../harness/child-process";
+import { inheritedEnvironment, CapturedOutput, isRunning } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
 
 /** A block of commands on a page, and what the page says that they print. */
@@ -86,7 +86,7 @@ export class WalkThroughShell implements AsyncDisposable {
     // A process group of its own, for background jobs to be found by.
     this.#bash = spawn("bash", ["-euo", "pipefail"], {
       cwd: options.directory,
-      env: { ...process.env, ...options.environment },
+      env: { ...inheritedEnvironment(), ...options.environment },
       stdio: ["pipe", "pipe", "pipe"],
       detached: true,
     });

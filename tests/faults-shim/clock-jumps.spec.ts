@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 
-import { killAndWait } from "../harness/child-process";
+import { inheritedEnvironment, killAndWait } from "../harness/child-process";
 import { clockEnvironment, setClock } from "../harness/clock-jumps";
 import { describeWithPreloading } from "../harness/preloaded-library";
 import { nodeExecutable } from "../harness/repository";
@@ -22,7 +22,7 @@ describeWithPreloading("a wall clock that is set", () => {
   it("changes only in its own process, and leaves monotonic clocks and timers alone", async () => {
     await using folder = await temporaryFolder("clocks");
     const clock = join(folder.path, "clocks", "of a process");
-    const environment = { ...process.env, ...clockEnvironment(clock) };
+    const environment = { ...inheritedEnvironment(), ...clockEnvironment(clock) };
     const child = spawn(nodeExecutable, ["-e", PROGRAM], {
       env: environment,
       stdio: ["pipe", "pipe", "inherit"],

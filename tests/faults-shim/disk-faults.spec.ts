@@ -3,7 +3,7 @@ import { mkdirSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface, type Interface } from "node:readline";
 
-import { killAndWait } from "../harness/child-process";
+import { inheritedEnvironment, killAndWait } from "../harness/child-process";
 import {
   diskFaultsEnvironment,
   failSyncs,
@@ -291,7 +291,7 @@ class Writer implements AsyncDisposable {
     const program = join(repositoryRoot, "tests", "dist", "faults-shim", "writer.js");
     this.#child = spawn(nodeExecutable, [program, disk], {
       stdio: ["pipe", "pipe", "inherit"],
-      env: { ...process.env, ...diskFaultsEnvironment(root) },
+      env: { ...inheritedEnvironment(), ...diskFaultsEnvironment(root) },
     });
     const lines: Interface = createInterface({ input: this.#child.stdout! });
     this.#answers = lines[Symbol.asyncIterator]();

@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { mkdirSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-import { killAndWait, succeed } from "../harness/child-process";
+import { inheritedEnvironment, killAndWait, succeed } from "../harness/child-process";
 import { diskFaultsEnvironment, noteSyncs, release, stallSyncs, syncsDone } from "../harness/disk-faults";
 import { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
@@ -66,7 +66,7 @@ describeWithPreloading("a load that is killed, or loses power,", () => {
       const words = [QUORATE, "restore", "--from", backups, ...identityOf(target)];
       const child = spawn(nodeExecutable, words, {
         stdio: "ignore",
-        env: { ...process.env, ...environment },
+        env: { ...inheritedEnvironment(), ...environment },
       });
       const ended = once(child, "exit");
       await untilSyncs(dataDir, syncs, () => child.exitCode !== null);

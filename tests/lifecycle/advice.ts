@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { rmSync } from "node:fs";
 import { delimiter, join } from "node:path";
 
-import { CapturedOutput, killAndWait, succeed } from "../harness/child-process";
+import { inheritedEnvironment, CapturedOutput, killAndWait, succeed } from "../harness/child-process";
 import { ROOT_LOGIN, WRITTEN, type Operator, type Write } from "../harness/operator";
 import { freePorts } from "../harness/ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../harness/repository";
@@ -86,7 +86,7 @@ async function keysBehind(operator: Operator, command: string): Promise<string[]
     // The member takes the place of the shell, so that the kill reaches it.
     .replace("&& quorate ", "&& exec quorate ");
   const programs = ["services/quorate/bin", "node_modules/.bin"].map((path) => join(repositoryRoot, path));
-  const env = { ...process.env, PATH: [...programs, process.env.PATH].join(delimiter) };
+  const env = { ...inheritedEnvironment(), PATH: [...programs, process.env.PATH].join(delimiter) };
   const child = cleanUp.adopt(spawn("sh", ["-c", script], { cwd: folder.path, env }), killAndWait);
   const output = new CapturedOutput(child);
   const get = [

@@ -1,12 +1,12 @@
 import type { ChildProcess } from "node:child_process";
 
-import { killAndWait } from "../harness/child-process";
+import { inheritedEnvironment, killAndWait } from "../harness/child-process";
 import { freePorts } from "../harness/ports";
 import { runToEnd, spawnCommand, type CommandLine, type InstalledMember } from "./installed-member";
 
 /** No program of this checkout is on the path. */
 export const CLEAN_ENVIRONMENT: NodeJS.ProcessEnv & { readonly PATH: string } = {
-  ...process.env,
+  ...inheritedEnvironment(),
   PATH: (process.env["PATH"] ?? "")
     .split(":")
     .filter((folder) => !folder.includes("node_modules"))
