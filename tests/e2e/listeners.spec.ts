@@ -29,7 +29,7 @@ function kubeadm(...more: readonly string[]): (local: Localize) => Launch {
 function chart(local: Localize, folder: string): Launch {
   const tls = { client: { secretName: "c" }, peer: { secretName: "p" } };
   const { data } = renderChart({ tls, members: { replicas: 1, founders: 1 } }).find(
-    ({ kind, metadata }) => kind === "ConfigMap" && metadata.name === "demo-quorate-members",
+    ({ kind, metadata }) => kind === "ConfigMap" && metadata.name === "demo-quorate-settings",
   )!;
   const path = join(folder, "member.yaml");
   writeFileSync(path, local(Object.values(data!)[0]!).replace("connections: 2383", "connections: auto"));
