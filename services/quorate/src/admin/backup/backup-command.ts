@@ -1,27 +1,16 @@
-import { BackupKey, openBlobStore } from "@quorate/backup";
-import { makeBackup, summaryOf, type BackupNotice } from "@quorate/backup-agent";
-import { sizeText } from "@quorate/inspection";
-import { SILENT_LOGGER } from "@quorate/service";
 import { Command } from "commander";
-import { CommandError, usageError } from "../../terminal/command-error";
-import { printWarning } from "../../output/print-warning";
-import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
-import { wantsJson, jsonLine, textLine, type JsonObject } from "../../output/output-format";
-import { expectBulkData } from "../bulk-data";
+import { usageError } from "../../terminal/command-error";
+import { wantsJson, textLine } from "../../output/output-format";
 import { jumpNotes } from "../restore/point-notes";
 import { restoreCommand } from "../restore/restore-command";
 import { agentCommand } from "./agent-command";
-import { BrokerConnection, type WantedBackup } from "./broker-connection";
-import { renderBackups, renderStatus, summaryText } from "./backup-output";
+import { renderBackups } from "./backup-output";
+import { nowCommand } from "./now-command";
+import { statusCommand } from "./status-command";
 import { historyTable } from "../restore/history-table";
 import { pruneCommand } from "./prune-command";
 import { explained, storeCommand, withRepository, type StoreFlags } from "./target-access";
 import { verify } from "./verify-backups";
-import { ProgressBar } from "../../terminal/progress-line";
-import { rateOf } from "../../terminal/rate";
-
-/** Time for a backup that was stopped to remove its data, in milliseconds. */
-const STOP_MS = 3000;
 
 /** `quorate backup …`. */
 export function backupCommand(): Command {
@@ -34,115 +23,6 @@ export function backupCommand(): Command {
     .addCommand(statusCommand())
     .addCommand(agentCommand())
     .addCommand(restoreCommand());
-}
-
-function nowCommand(): Command {
-  interface Flags extends OutputFlags {
-    readonly full?: boolean;
-    readonly rate?: string;
-    readonly target?: string;
-    readonly encryptionKeyFile?: string;
-  }
-  return clusterCommand("now")
-    .description("make an incremental backup: the changes since the last backup")
-    .option("--full", "make a full backup")
-    .option(
-      "--rate <bytes>",
-      "how much is read from the member per second, such as 100MiB; 0: no limit. An agent's --bytes-per-second still holds (default: that, or 8MiB)",
-    )
-    .option(
-      "--target <url>",
-      "make the backup without an agent and store it here: a directory, or s3://BUCKET/PREFIX?endpoint=…",
-    )
-    .option("--encryption-key-file <file>", "with --target: file with the encryption key")
-    .action((flags: Flags) =>
-      explained(async () => {
-        const isJson = wantsJson(flags);
-        const { target, full = false } = flags;
-        const bytesPerSecond = flags.rate === undefined ? undefined : rateOf(flags.rate);
-        if (target === undefined && flags.encryptionKeyFile !== undefined)
-          throw usageError("--encryption-key-file needs --target. The agent has its own key.");
-        await using connection = await BrokerConnection.open(
-          flags,
-          target === undefined ? "admin" : "backup",
-        );
-        const bar = new ProgressBar(process.stderr);
-        const progress = (step: BackupNotice): void => showProgress(bar, step);
-        const making =
-          target === undefined
-            ? backUpByAgent(connection, { full, bytesPerSecond }, progress)
-            : backUpHere(
-                connection,
-                { target, full, bytesPerSecond, keyFile: flags.encryptionKeyFile },
-                progress,
-              );
-        const notice = await making.finally(() => bar.end());
-        if (notice.kind === "failed") throw new CommandError(`The backup failed: ${notice.reason}.`);
-        if ("hasLeader" in notice)
-          printWarning(
-            "No member that answers has a leader. If they are cut off from a majority, the backups lack its newest writes",
-          );
-        if (isJson)
-          return void process.stdout.write(jsonLine(JSON.parse(JSON.stringify(notice)) as JsonObject));
-        if (notice.kind === "made")
-          process.stdout.write(textLine(`Backed up: ${summaryText(notice.backup)}`));
-        if (notice.kind === "nothing-new")
-          process.stdout.write(textLine(`Nothing has changed since ${summaryText(notice.since)}`));
-      }),
-    );
-}
-
-async function backUpByAgent(
-  connection: BrokerConnection,
-  wanted: WantedBackup,
-  progress: (notice: BackupNotice) => void,
-): Promise<BackupNotice> {
-  const leave = (): void => {
-    printWarning(
-      "The agent finishes a backup that it was asked for, and other backups wait for it. To stop it, restart the agent",
-    );
-    process.kill(process.pid, "SIGINT");
-  };
-  process.once("SIGINT", leave);
-  return await connection.backUp(wanted, progress).finally(() => process.off("SIGINT", leave));
-}
-
-async function backUpHere(
-  { transport, cluster, denied }: BrokerConnection,
-  {
-    target,
-    full,
-    bytesPerSecond,
-    keyFile,
-  }: WantedBackup & { readonly target: string; readonly keyFile: string | undefined },
-  progress: (notice: BackupNotice) => void,
-): Promise<BackupNotice> {
-  const key = keyFile === undefined ? undefined : await BackupKey.fromFile(keyFile);
-  await using store = await openBlobStore(target, { create: true, warn: printWarning });
-  expectBulkData();
-  const abort = new AbortController();
-  const stop = (): void => {
-    abort.abort();
-    // A store that hangs may not hold up the end. What is left is no backup, and is swept later.
-    setTimeout(() => void store[Symbol.asyncDispose](), STOP_MS).unref();
-  };
-  process.once("SIGINT", stop);
-  process.once("SIGTERM", stop);
-  const making = makeBackup(
-    { cluster, key, kind: full ? "full" : "incremental", bytesPerSecondMax: bytesPerSecond },
-    { transport, store, logger: SILENT_LOGGER },
-    abort.signal,
-    (step) => progress({ kind: "progress", ...step }),
-  );
-  const outcome = await denied.orResultOf(making).catch(async (error: unknown) => {
-    abort.abort();
-    await making.catch(() => undefined);
-    throw error;
-  });
-  const doubt = outcome.hasLeader ? {} : ({ hasLeader: false } as const);
-  return outcome.kind === "made"
-    ? { kind: "made", backup: summaryOf(outcome.manifest), ...doubt }
-    : { kind: "nothing-new", since: summaryOf(outcome.since), ...doubt };
 }
 
 function listCommand(): Command {
@@ -177,22 +57,4 @@ function verifyCommand(): Command {
         await withRepository(flags, (repository) => verify(repository, id, flags.all ?? false));
       }),
     );
-}
-
-function statusCommand(): Command {
-  return clusterCommand("status")
-    .description("show the active backup agent, and the last and next backups")
-    .action((flags: OutputFlags) =>
-      explained(async () => {
-        const isJson = wantsJson(flags);
-        await using connection = await BrokerConnection.open(flags);
-        process.stdout.write(renderStatus(await connection.status(), Date.now(), isJson));
-      }),
-    );
-}
-
-function showProgress(bar: ProgressBar, notice: BackupNotice): void {
-  if (notice.kind !== "progress") return;
-  const done = notice.phase === "wait" ? "waiting" : notice.phase === "write" ? "written" : "read back";
-  bar.show(`${sizeText(notice.bytes)} ${done}`, notice.share ?? 0);
 }
