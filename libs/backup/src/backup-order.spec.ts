@@ -4,7 +4,7 @@ import { endOf, headOf, NOON } from "../testing/sample-backups";
 import { BackupKey } from "./backup-key";
 import { BackupRepository } from "./backup-repository";
 import type { RestoreTarget } from "./chain";
-import { planRestore } from "./restore-plan";
+import { HistoryChoiceError, planRestore, PointUnavailableError } from "./restore-plan";
 
 const minutes = (count: number): number => NOON + count * 60_000;
 const MAIN: Lineage = { clusterId: 0xan, ancestors: [] };
@@ -24,8 +24,13 @@ async function afterFailover(key?: BackupKey) {
   await make(MAIN, 20, 5);
   await make(STANDBY, 1000, 20);
   await make(MAIN, 30, 30);
+  /** The state that is taken, or offered first. */
   const restored = async (target: RestoreTarget): Promise<string> => {
-    const { chain, revision } = planRestore(await repository.list(), { target }).point;
+    const { point } = await Promise.try(planRestore, await repository.list(), { target }).catch(
+      (error: unknown) =>
+        error instanceof PointUnavailableError ? error.offers[0]! : Promise.reject(error as Error),
+    );
+    const { chain, revision } = point;
     return `${chain[0]!.clusterId.toString(16)} ${revision}`;
   };
   return { store, make, restored };
@@ -54,10 +59,11 @@ describe("the ranking of backups after a failover", () => {
     expect([await restored("newest"), await restored({ time: minutes(51) })]).toEqual(["a 40", "a 40"]);
   });
 
-  it("prefers a cluster that was restored later, although the abandoned site has the last backup", async () => {
+  it("offers a cluster that was restored later, although the abandoned site has the last backup", async () => {
     const { make, restored } = await afterFailover();
     await make({ clusterId: 0xcn, mark: 1, ancestors: [] }, 900, 25);
-    expect([await restored("newest"), await restored({ time: minutes(31) })]).toEqual(["c 900", "c 900"]);
+    await expect(restored("newest")).rejects.toThrow(HistoryChoiceError);
+    expect(await restored({ time: minutes(31) })).toBe("c 900");
   });
 
   it("lists encrypted backups in that order without their key", async () => {

@@ -45,15 +45,11 @@ describe("chainTo", () => {
     expect([ids(found.chain), found.revision]).toEqual([ids(chain), revision]);
   });
 
-  it("takes an earlier state only on request if the revision of a time was compacted before the next backup", () => {
+  it("takes no earlier state if the revision of a time was compacted before the next backup", () => {
     const marks = [{ time: minutes(6), revision: 155 }];
     const late = manifestOf({ revision: 210, compactRevision: 160, createdAt: minutes(9), marks });
     const [backups, time] = [[full, first, late], minutes(7)];
     expect(() => chainTo(backups, { time })).toThrow("No backup has revision 155");
-    expect(chainTo(backups, { time, orEarlier: true })).toMatchObject({
-      ...{ revision: 150, time: minutes(5) },
-      next: { revision: 210 },
-    });
   });
 
   it.each<[string, Parameters<typeof chainTo>[1], RegExp]>([

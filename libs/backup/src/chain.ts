@@ -16,11 +16,8 @@ import { Timeline } from "./timeline";
 /** The revision or time to which a cluster will be restored. */
 export type RestoreTarget =
   | { readonly revision: number }
-  /**
-   * Milliseconds since 1970. The target is the last revision known to exist at that time. If that was compacted before the next backup,
-   * `orEarlier` takes the last one that can be restored.
-   */
-  | { readonly time: number; readonly orEarlier?: boolean }
+  /** Milliseconds since 1970. The target is the last revision known to exist at that time. */
+  | { readonly time: number }
   | "newest";
 
 /** The backups to restore in order, the full one first. */
@@ -45,10 +42,12 @@ export interface RestorePoint extends BackupChain {
    * time. `undefined`: no backup covers the time.
    */
   readonly next: RevisionMark | undefined;
+  /** For a target time: a member without a leader had the revision at `time`, so the cluster may have had a later one. */
+  readonly isLeaderless?: boolean | undefined;
 }
 
 /** A state with which a restore can end: that of a backup, or of a piece of a merged one. */
-interface RestorableEnd<B extends BackupRecord> extends PieceEnd {
+export interface RestorableEnd<B extends BackupRecord> extends PieceEnd {
   readonly link: BackupLink<B>;
 }
 
@@ -72,10 +71,7 @@ export function chainTo(manifests: readonly Manifest[], target: RestoreTarget): 
   if (target !== "newest" && "time" in target) {
     const moment = timelineIn(links).at(target.time);
     if (moment === undefined) throw new NoSuchBackupError(noneBefore(links, target.time));
-    const isLost = target.orEarlier === true && endsAround(links, moment.revision).length === 0;
-    const earlier = isLost ? links.findLast(({ backup }) => backup.revision < moment.revision) : undefined;
-    const { revision, createdAt: time } = earlier?.backup ?? { ...moment, createdAt: moment.time };
-    return { ...nearestChain(links, revision, target.time), time, next: moment.next };
+    return { ...nearestChain(links, moment.revision, target.time), ...moment };
   }
   const way = nearestChain(links, target === "newest" ? newest.revision : target.revision);
   return { ...way, time: timelineIn(links).writtenBy(way.revision) ?? way.createdAt, next: undefined };
@@ -128,27 +124,39 @@ function chainToPiece<B extends BackupRecord>(
   return end && chainToEnd(backups, end, revision);
 }
 
+/** All states with which a restore can end, oldest first. @param backups Of one history. */
+export function endsOf<B extends BackupRecord>(backups: readonly B[]): RestorableEnd<B>[] {
+  return [...linksOf(backups).values()]
+    .flatMap(endsIn)
+    .sort((one, other) => one.revision - other.revision || one.index - other.index);
+}
+
+function endsIn<B extends BackupRecord>(link: BackupLink<B>): RestorableEnd<B>[] {
+  return pieceEndsOf(link.backup)
+    .filter(({ index }) => index >= (link.oldestBase?.appliedIndex ?? 0))
+    .map((end) => ({ ...end, link }));
+}
+
 /** The ends from which a restore can reach this revision, in the order of `links`. */
 function endsAround<B extends BackupRecord>(
   links: readonly BackupLink<B>[],
   revision: number,
 ): RestorableEnd<B>[] {
   return links.flatMap((link) => {
-    const { backup, oldestBase } = link;
+    const { backup } = link;
     if (revision > backup.revision || revision < Math.min(startOf(link), backup.revision)) return [];
-    const ends = pieceEndsOf(backup).filter(({ index }) => index >= (oldestBase?.appliedIndex ?? 0));
+    const ends = endsIn(link);
     // The last revision of a backup is always available. A full backup also has the earlier ones that aren't compacted.
-    return ends
-      .filter(
-        (end, at) =>
-          end.revision === revision ||
-          (end.revision > revision && revision > (ends[at - 1]?.revision ?? startOf(link))),
-      )
-      .map((end) => ({ ...end, link }));
+    return ends.filter(
+      (end, at) =>
+        end.revision === revision ||
+        (end.revision > revision && revision > (ends[at - 1]?.revision ?? startOf(link))),
+    );
   });
 }
 
-function chainToEnd<B extends BackupRecord>(
+/** Returns the chain for a revision that this end has. */
+export function chainToEnd<B extends BackupRecord>(
   backups: readonly B[],
   end: RestorableEnd<B>,
   revision: number,

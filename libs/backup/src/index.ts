@@ -1,3 +1,4 @@
+export { accessSidesOf } from "./access-point";
 export { BackupCatalog } from "./backup-catalog";
 export { BackupKey } from "./backup-key";
 export { clustersIn } from "./backup-listing";
@@ -26,6 +27,7 @@ export {
 } from "./errors";
 export { branchesOf, FIRST_BRANCH, historiesOf, lastTimeOf, type History } from "./histories";
 export { inParallel } from "./in-parallel";
+export { judgeTarget, type ListedTarget } from "./judge-target";
 export type { Branch } from "./lineage";
 export {
   backupId,
@@ -46,6 +48,7 @@ export { planMerge } from "./merge-plan";
 export { mergeBackups, readChain, readEnd } from "./pieces";
 export { chainInStream, isSameStream, type BackupLink } from "./stream";
 export { planDiscard, planExpiry, spoiledIn } from "./removal-plan";
+export { lackingIn, type RememberedBackup } from "./restore-doubts";
 export {
   findHistory,
   HistoryChoiceError,

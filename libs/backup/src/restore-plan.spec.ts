@@ -1,13 +1,20 @@
 import { backupsOf, minutes, targetOf } from "../testing/sample-histories";
+import { BackupKeyError } from "./errors";
+import type { RememberedBackup, TargetEvidence } from "./restore-doubts";
 import { HistoryChoiceError, planRestore, PointUnavailableError, type RestoreWish } from "./restore-plan";
 
-function outcome(target: ReturnType<typeof targetOf>, wish: Partial<RestoreWish> = {}): string {
+function outcome(
+  target: TargetEvidence,
+  wish: Partial<RestoreWish> = {},
+  ...known: RememberedBackup[]
+): string {
   try {
-    const { history, point } = planRestore(target, { target: "newest", ...wish });
+    const { history, point } = planRestore(target, { target: "newest", ...wish }, known);
     return `${history.id} ${point.revision}`;
   } catch (error) {
     if (error instanceof HistoryChoiceError) return "choose";
-    if (error instanceof PointUnavailableError) return `offer ${error.offer?.point.revision}`;
+    if (error instanceof PointUnavailableError)
+      return ["offer", ...error.offers.map(({ point }) => point.revision)].join(" ");
     throw error;
   }
 }
@@ -30,12 +37,23 @@ describe("the plan of a restore", () => {
     expect(outcome(target, { history: "c" })).toBe("choose");
   });
 
-  it("takes the newest of unrelated clusters that ran one after the other", () => {
-    const target = targetOf([...all, backupsOf({ clusterId: 0xbn })(1, 15)]);
-    expect([outcome(target), outcome(target, at(11)), outcome(target, at(16))]).toEqual([
-      "b 1",
+  it("needs a choice between unrelated clusters that ran one after the other, unless only one has the state", () => {
+    const target = targetOf([...all, backupsOf({ clusterId: 0xbn })(20, 15)]);
+    const wishes = [
+      {},
+      { target: { revision: 20 } },
+      { target: { revision: 30 } },
+      at(10),
+      at(15),
+      { history: "b" },
+    ];
+    expect(wishes.map((wish) => outcome(target, wish))).toEqual([
+      "choose",
+      "choose",
       "a 30",
-      "b 1",
+      "a 30",
+      "b 20",
+      "b 20",
     ]);
   });
 
@@ -44,9 +62,9 @@ describe("the plan of a restore", () => {
     const target = targetOf([...all, back(20, 15)]);
     const wishes = [
       {},
-      at(16),
+      at(15),
       { target: { revision: 20 } },
-      at(11),
+      at(10),
       { target: { revision: 30 } },
       { history: "a" },
     ];
@@ -58,13 +76,13 @@ describe("the plan of a restore", () => {
 
   it("doesn't fall back to an abandoned history if the own backups of that time were removed", () => {
     const pruned = backupsOf(A, { rollbacks: 1, since: minutes(15) })(50, 60);
-    expect(() => outcome(targetOf([...all, pruned]), at(30))).toThrow("No backup covers");
+    expect(outcome(targetOf([...all, pruned]), at(30))).toBe("offer 50");
   });
 
   it("refuses a revision that a history has used again but has no backup of", () => {
     const back = backupsOf(A, { rollbacks: 1, forks: [{ rollbacks: 0, index: 10, revision: 10 }] });
     const [target, wish] = [targetOf([...all, back(40, 15)]), { target: { revision: 25 } }];
-    expect(() => outcome(target, wish)).toThrow("No backup has revision 25");
+    expect(outcome(target, wish)).toBe("offer 10 40");
     expect(outcome(target, { ...wish, history: "a" })).toBe("a 25");
   });
 
@@ -76,8 +94,8 @@ describe("the plan of a restore", () => {
 
   it("doesn't take the backup of a member without a leader for the newest revision of its time", () => {
     const stale = { ...ofA(30, 20), isLeaderless: true };
-    const { point } = planRestore(targetOf([...all, stale, ofA(50, 30)]), at(15));
-    expect([point.revision, point.next?.revision]).toEqual([30, 50]);
+    const target = targetOf([...all, stale, ofA(50, 30)]);
+    expect([outcome(target, at(15)), outcome(target, at(20))]).toEqual(["offer 30 50", "offer 30 50"]);
   });
 
   it("is spoiled only by what it needs, and then offers the newest state that is left", () => {
@@ -88,12 +106,85 @@ describe("the plan of a restore", () => {
     expect(outcome(targetOf(all, [], [next]))).toBe("offer 20");
     expect(outcome(targetOf(all, [], [full]))).toBe("offer 10");
     expect(outcome(targetOf(all, [], [next]), { target: { backup: full.id } })).toBe("a 20");
-    expect(outcome(targetOf(all, [old, full]))).toBe("offer undefined");
+    expect(outcome(targetOf(all, [old, full]))).toBe("offer");
   });
 
   it("takes another chain to the same state, under the same id", () => {
     const again = ofA(30, 11);
     const { point } = planRestore(targetOf([...all, again], [again]), { target: "newest" });
     expect([point.id, point.chain]).toEqual([again.id, [full, next]]);
+  });
+});
+
+describe("evidence of a later state", () => {
+  const last = ofA(40, 15, next);
+  const ofOtherKey = (unverified: typeof last): TargetEvidence => ({
+    ...targetOf(all),
+    problems: [{ id: unverified.id, error: new BackupKeyError(unverified.id, "another key"), unverified }],
+  });
+
+  it.each<[string, TargetEvidence, string]>([
+    ["a backup in the middle is gone", targetOf([old, full, last]), "offer 20"],
+    ["the newest manifest can't be read", targetOf([...all, last], [], [last]), "offer 30"],
+    [
+      "such a manifest is dated earlier, after a clock was set back",
+      targetOf(all, [], [ofA(40, 1)]),
+      "offer 30",
+    ],
+    ["such a manifest has the same revision", targetOf(all, [], [ofA(30, 12)]), "offer 30"],
+    ["the newest manifest is gone", { ...targetOf(all), unfinished: [last.id] }, "offer 30"],
+    ["a later backup has another key", ofOtherKey(last), "offer 30"],
+    ["a fuller cluster had another key", ofOtherKey(backupsOf({ clusterId: 0xbn })(99, -5)), "offer 30"],
+    ["only an older backup has another key", ofOtherKey(ofA(5, -5)), "a 30"],
+    ["only an older manifest is gone", { ...targetOf(all), unfinished: [ofA(5, -5).id] }, "a 30"],
+  ])("decides if %s", (_what, target, expected) => {
+    expect(outcome(target)).toBe(expected);
+    expect(outcome(target, { target: { backup: full.id } })).toBe("a 20");
+  });
+
+  it("comes from what agents and members remember", () => {
+    const agent = "m2";
+    const given = (known: RememberedBackup, wish = {}) => outcome(targetOf(all), wish, known);
+    expect(given({ agent, revision: 30 })).toBe("a 30");
+    expect(given({ agent, revision: 31 })).toBe("offer 30");
+    expect(given({ agent, revision: 31 }, { history: "a" })).toBe("offer 30");
+    expect(given({ agent, revision: 30, createdAt: minutes(11) })).toBe("offer 30");
+    expect(given({ agent, revision: 3, history: "b" })).toBe("offer 30");
+    expect(given({ agent, revision: 3, history: "b" }, { history: "a" })).toBe("a 30");
+    expect(given({ agent, revision: 31 }, { target: { revision: 20 } })).toBe("a 20");
+  });
+
+  it("is no backup that the running agent hasn't finished", () => {
+    const known = { agent: "m1", revision: 30, createdAt: next.createdAt };
+    expect(outcome({ ...targetOf(all), unfinished: [last.id] }, {}, known)).toBe("a 30");
+  });
+});
+
+describe("a restore to a time", () => {
+  const marks = [
+    { time: minutes(12), revision: 30 },
+    { time: minutes(12) + 1000, revision: 35 },
+  ];
+  const target = targetOf([...all, { ...ofA(40, 15, next), marks }]);
+
+  it.each([
+    ["while nothing was written", minutes(11), "a 30"],
+    ["between two looks of the agent", minutes(12) + 500, "a 30"],
+    ["in a gap", minutes(14), "offer 35 40"],
+    ["after the last backup", minutes(16), "offer 40"],
+    ["before the first backup", minutes(-1), "offer 10"],
+  ])("decides for a time %s", (_what, time, expected) => {
+    expect(outcome(target, { target: { time } })).toBe(expected);
+  });
+
+  it("takes the revision that the cluster knows for a time in a gap", () => {
+    expect(outcome(target, { ...at(14), revisionAtTime: 37 })).toBe("a 37");
+    expect(outcome(target, { ...at(16), revisionAtTime: 41 })).toBe("offer 40");
+  });
+
+  it("refuses a time that a clock has passed twice", () => {
+    const again = [ofA(40, 3), ofA(40, 20)];
+    expect(outcome(targetOf([...all, ...again]), at(7))).toMatch(/^offer/);
+    expect(outcome(targetOf([...all, ...again]), at(15))).toBe("a 40");
   });
 });

@@ -1,29 +1,45 @@
 /**
- * Chooses the history and the backups for a restore. It never guesses between clusters that ran at the same time, and never passes off an
- * older state as the one that was asked for.
+ * The judge of backups. It chooses the history and the backups that give exactly the state that was asked for. If any evidence speaks for a
+ * later or another state, it refuses, and names the states that a person may choose.
  */
 import { ancestorIn, isSameCluster, type ClusterIdentity, type Origin } from "@quorate/lifecycle";
-import { chainTo, findChain, linksOf, timelineOf, type RestorePoint, type RestoreTarget } from "./chain";
+import {
+  chainTo,
+  chainToEnd,
+  endsOf,
+  findChain,
+  linksOf,
+  timelineOf,
+  type RestorePoint,
+  type RestoreTarget,
+} from "./chain";
 import { NoSuchBackupError } from "./errors";
 import type { History } from "./histories";
-import { partsOfId, type Manifest } from "./manifest";
+import type { Manifest } from "./manifest";
 import { possibleLinks } from "./migrations/history-guesses";
-import { spoiledIn, type TargetContents } from "./removal-plan";
+import { spoiledIn } from "./removal-plan";
+import {
+  doubtOfNewest,
+  doubtOfTime,
+  lackingIn,
+  unrelatedTo,
+  type Doubt,
+  type RememberedBackup,
+  type TargetEvidence,
+} from "./restore-doubts";
 
 export interface RestoreWish {
   readonly target: RestoreTarget | { readonly backup: string };
   /** The id of a history. Only this history and its predecessors are then read. */
   readonly history?: string | undefined;
+  /** The revision that the running cluster knows for the target's time. It counts if the backups can't tell. */
+  readonly revisionAtTime?: number | undefined;
 }
 
 export interface RestorePlan {
   readonly point: RestorePoint;
   /** The history that has made the last backup of `point`. */
   readonly history: History<Manifest>;
-}
-
-interface Contents extends TargetContents<Manifest> {
-  readonly problems: readonly (TargetContents<Manifest>["problems"][number] & { readonly error: Error })[];
 }
 
 /** Several histories fit, and only a person can choose. */
@@ -38,21 +54,30 @@ export class HistoryChoiceError extends NoSuchBackupError {
   }
 }
 
-/** The backups for the requested state are there, but one of them can't be used. */
+/** The requested state can't be restored, or the backups can't tell which one it is. */
 export class PointUnavailableError extends NoSuchBackupError {
   override readonly name = "PointUnavailableError";
 
-  /** @param offer The newest earlier state that can be restored. */
+  /** @param offers The nearest states that can be restored, oldest first. */
   constructor(
     why: string,
-    readonly offer: RestorePlan | undefined,
+    readonly offers: readonly RestorePlan[],
+    readonly doubt?: Doubt,
   ) {
     super(why);
   }
 }
 
-/** @throws {NoSuchBackupError} Also as one of the two classes above. @throws The problem of a backup that `wish` names. */
-export function planRestore(contents: Contents, wish: RestoreWish): RestorePlan {
+/**
+ * @param remembered What agents and members know of the backups of this cluster.
+ * @throws {NoSuchBackupError} Also as one of the two classes above.
+ * @throws The problem of a backup that `wish` names.
+ */
+export function planRestore(
+  contents: TargetEvidence,
+  wish: RestoreWish,
+  remembered: readonly RememberedBackup[] = [],
+): RestorePlan {
   const { histories, problems } = contents;
   const { target } = wish;
   const head = wish.history === undefined ? histories.at(-1) : findHistory(histories, wish.history);
@@ -60,28 +85,130 @@ export function planRestore(contents: Contents, wish: RestoreWish): RestorePlan 
   const isListed = (id: string): boolean => histories.some(({ made }) => made.some((one) => one.id === id));
   const own = isNamed ? problems.find(({ id }) => id === target.backup && !isListed(id)) : undefined;
   if (own !== undefined) throw own.error;
+  const isChosen = wish.history !== undefined;
+  const lacking = lackingIn(contents, remembered, isChosen ? head : undefined);
+  const explained = (why: string): string => (lacking === undefined ? why : `${why}. ${lacking.why}`);
   if (head === undefined)
-    throw new NoSuchBackupError(isNamed ? `There is no backup ${target.backup}` : "There are no backups");
+    throw new NoSuchBackupError(
+      explained(isNamed ? `There is no backup ${target.backup}` : "There are no backups"),
+    );
   const scope = histories
-    .filter((one) => wish.history === undefined || one === head || head.predecessors.has(one))
+    .filter((one) => !isChosen || one === head || head.predecessors.has(one))
     .toSorted((one, other) => Number(one === head) - Number(other === head))
     .reverse();
-  const refuseRivals = ({ rivals }: History<Manifest>): void => {
-    if (wish.history === undefined && rivals.length > 0)
+  if (isNamed) return withoutSpoiled(contents, namedIn(scope, target.backup));
+  if (target === "newest") return planNewest(contents, scope, isChosen, remembered);
+  try {
+    return planPast(contents, scope, isChosen, target);
+  } catch (error) {
+    if (!(error instanceof NoSuchBackupError) || error instanceof HistoryChoiceError) throw error;
+    if (wish.revisionAtTime !== undefined)
+      return planRestore(
+        contents,
+        { history: wish.history, target: { revision: wish.revisionAtTime } },
+        remembered,
+      );
+    const offers = error instanceof PointUnavailableError ? error.offers : nearestTo(contents, scope, target);
+    throw new PointUnavailableError(explained(error.message), offers);
+  }
+}
+
+/** @param scope The preferred history first, as in the next functions. */
+function planNewest(
+  contents: TargetEvidence,
+  scope: readonly History<Manifest>[],
+  isChosen: boolean,
+  remembered: readonly RememberedBackup[],
+): RestorePlan {
+  const { histories } = contents;
+  const head = scope[0]!;
+  if (!isChosen) refuseRivals(head, histories);
+  if (!isChosen && unrelatedTo(head, histories).length > 0)
+    throw new HistoryChoiceError(
+      "Unrelated clusters of this name have made backups. The newest may have begun on an emptied disk",
+      histories,
+    );
+  if (linksOf(head.backups).size === 0) {
+    const why =
+      scope.length === 1
+        ? "There is no full backup"
+        : `The newest history, ${head.id}, has no complete full backup`;
+    throw new PointUnavailableError(why, newestSound(contents, scope, Infinity));
+  }
+  const point = chainTo(head.backups, "newest");
+  const plan = withoutSpoiled(contents, { point, history: makerOf(histories, point) });
+  const doubt = doubtOfNewest(contents, { head, point, isChosen }, remembered);
+  if (doubt !== undefined) throw new PointUnavailableError(doubt.why, [plan], doubt);
+  return plan;
+}
+
+function planPast(
+  contents: TargetEvidence,
+  scope: readonly History<Manifest>[],
+  isChosen: boolean,
+  target: Exclude<RestoreTarget, "newest">,
+): RestorePlan {
+  const { histories } = contents;
+  const head = scope[0]!;
+  if (!isChosen) refuseRivals(head, histories);
+  const ran = "time" in target ? historyAt(scope, target.time) : head;
+  const point = "time" in target ? pointAt(ran, target) : pointOfRevision(contents, scope, target);
+  const history = makerOf(histories, point);
+  if (!isChosen && !head.predecessors.has(history)) refuseRivals(history, histories);
+  if ("revision" in target) {
+    const others = isChosen ? [] : unrelatedTo(history, histories);
+    if (others.some((other) => mayHaveHad(other, history, target.revision)))
       throw new HistoryChoiceError(
-        "Several clusters of this name have made backups at the same time",
+        `Unrelated clusters of this name have had a revision ${target.revision}`,
         histories,
       );
-  };
-  if (isNamed) return withoutSpoiled(contents, namedIn(scope, target.backup));
-  refuseRivals(head);
-  const point = pointIn(contents, scope, target);
-  const wanted = { point, history: makerOf(histories, point) };
-  if (!head.predecessors.has(wanted.history)) refuseRivals(wanted.history);
-  const plan = withoutSpoiled(contents, wanted, target !== "newest" && "revision" in target);
-  const hidden = unreadAfter(contents, head, plan.point, target);
-  if (hidden === undefined) return plan;
-  throw new PointUnavailableError(`A later state may need backup ${hidden}, which can't be read`, plan);
+    return withoutSpoiled(contents, { point, history }, true);
+  }
+  const plan = withoutSpoiled(contents, { point, history });
+  const why = doubtOfTime(history.made, point, target.time);
+  if (why === undefined) return plan;
+  const { next } = point;
+  const later = next && unlessMissing(() => planPast(contents, [history], true, { revision: next.revision }));
+  throw new PointUnavailableError(
+    why,
+    later === undefined || later.point.revision === point.revision ? [plan] : [plan, later],
+  );
+}
+
+function refuseRivals({ rivals }: History<Manifest>, histories: readonly History<Manifest>[]): void {
+  if (rivals.length > 0)
+    throw new HistoryChoiceError(
+      "Several clusters of this name have made backups at the same time",
+      histories,
+    );
+}
+
+/** Whether `other` may have had other data at a revision of `history`. Two copies of one cluster share what they both inherit. */
+function mayHaveHad(other: History<Manifest>, history: History<Manifest>, revision: number): boolean {
+  const reached = other.made.at(-1)?.revision ?? 0;
+  return (
+    revision <= reached &&
+    !history.backups.some((one) => one.revision >= revision && other.backups.includes(one))
+  );
+}
+
+/** Returns the last state that can be restored before the target, and the first one after it. */
+function nearestTo(
+  contents: TargetEvidence,
+  scope: readonly History<Manifest>[],
+  target: Exclude<RestoreTarget, "newest">,
+): RestorePlan[] {
+  const spoiled = spoiledIn(contents);
+  const { backups } = "time" in target ? historyAt(scope, target.time) : scope[0]!;
+  const sound = backups.filter(({ id }) => !spoiled.has(id));
+  const ends = endsOf(sound);
+  const isAfter = (end: (typeof ends)[number]): boolean =>
+    "time" in target ? end.time > target.time : end.revision > target.revision;
+  return [ends.findLast((end) => !isAfter(end)), ends.find(isAfter)].flatMap((end) => {
+    if (end === undefined) return [];
+    const point = { ...chainToEnd(sound, end, end.revision), time: end.time, next: undefined };
+    return { point, history: makerOf(contents.histories, point) };
+  });
 }
 
 /** @throws {HistoryChoiceError} No history has this id. */
@@ -105,7 +232,6 @@ export function originOf({ history: { lineage, branch }, point: { index, revisio
   return { clusterId: lineage.clusterId, mark: lineage.mark, rollbacks: branch.rollbacks, index, revision };
 }
 
-/** @param scope The preferred history first, as in the next functions. */
 function namedIn(scope: readonly History<Manifest>[], id: string): RestorePlan {
   const exact = scope.filter(({ made }) => made.some((backup) => backup.id === id));
   const found = (exact.length > 0 ? exact : scope).flatMap((history) => {
@@ -120,17 +246,16 @@ function namedIn(scope: readonly History<Manifest>[], id: string): RestorePlan {
   throw new HistoryChoiceError(`Backup ${id} was merged, and fits several histories`, fitting);
 }
 
-function pointIn(contents: Contents, scope: History<Manifest>[], target: RestoreTarget): RestorePoint {
+function historyAt(scope: readonly History<Manifest>[], time: number): History<Manifest> {
+  return scope.find((one) => startOf(one) <= time) ?? scope.at(-1)!;
+}
+
+function pointOfRevision(
+  contents: TargetEvidence,
+  scope: readonly History<Manifest>[],
+  target: { readonly revision: number },
+): RestorePoint {
   const head = scope[0]!;
-  if (target === "newest") {
-    if (linksOf(head.backups).size > 0 || scope.length === 1) return chainTo(head.backups, target);
-    const why = `The newest history, ${head.id}, has no complete full backup`;
-    throw new PointUnavailableError(why, newestSound(contents, scope, Infinity));
-  }
-  if ("time" in target) {
-    const history = scope.find((one) => startOf(one) <= target.time) ?? scope.at(-1)!;
-    return pointAt(history, target);
-  }
   let refusal: NoSuchBackupError | undefined;
   for (const { backups } of scope) {
     try {
@@ -181,9 +306,9 @@ function makerOf(histories: readonly History<Manifest>[], { chain }: RestorePoin
 /**
  * Another chain may lead to the same state. The id then stays, because members that are restored on other machines must agree on it.
  *
- * @param isByRevision The keys of that revision suffice, with the users and leases of a later backup.
+ * @param isByRevision A later backup may give the keys of that revision.
  */
-function withoutSpoiled(contents: Contents, wanted: RestorePlan, isByRevision = false): RestorePlan {
+function withoutSpoiled(contents: TargetEvidence, wanted: RestorePlan, isByRevision = false): RestorePlan {
   const { point, history } = wanted;
   const spoiled = spoiledIn(contents);
   const bad = point.chain.find(({ id }) => spoiled.has(id));
@@ -223,10 +348,10 @@ function unlessMissing<T>(find: () => T): T | undefined {
 
 /** Prefers a state of the first history that is not past `revision`. */
 function newestSound(
-  contents: Contents,
-  scope: History<Manifest>[],
+  contents: TargetEvidence,
+  scope: readonly History<Manifest>[],
   revision: number,
-): RestorePlan | undefined {
+): RestorePlan[] {
   const spoiled = spoiledIn(contents);
   for (const { backups } of scope) {
     const sound = backups.filter(({ id }) => !spoiled.has(id));
@@ -235,31 +360,7 @@ function newestSound(
     if (last === undefined) continue;
     const chain = findChain(sound, last.id)!;
     const point = { ...chain, time: chain.createdAt, next: undefined };
-    return { point, history: makerOf(contents.histories, point) };
+    return [{ point, history: makerOf(contents.histories, point) }];
   }
-  return undefined;
-}
-
-/** Finds a backup without a readable manifest that may lead to a later state than `point`. Only its id tells its time. */
-function unreadAfter(
-  { problems, histories }: Contents,
-  head: History<Manifest>,
-  point: RestorePoint,
-  target: RestoreTarget,
-): string | undefined {
-  const isExact = target !== "newest" && ("revision" in target || point.next?.revision === point.revision);
-  if (isExact) return undefined;
-  const until = target === "newest" ? Infinity : target.time;
-  const second = Math.floor(point.createdAt / 1000) * 1000;
-  const listed = new Set(histories.flatMap(({ made }) => made.map(({ id }) => id)));
-  const unread = problems.filter(({ id, error }) => error.code === "backup-unreadable" && !listed.has(id));
-  const later = unread.findLast(({ id }) => {
-    const { time, revision } = partsOfId(id)!;
-    return time <= until && (time > second || (time === second && revision > point.revision));
-  });
-  const links = linksOf(head.backups);
-  const isCutOff = head.backups.some(
-    ({ id, revision, createdAt }) => revision > point.revision && createdAt <= until && !links.has(id),
-  );
-  return (later ?? (isCutOff ? unread.at(-1) : undefined))?.id;
+  return [];
 }

@@ -20,11 +20,7 @@ export class Timeline {
   }
 
   /** The last mark at or before `time`, and the next one after it. `undefined` if there is none before. */
-  at(
-    time: number,
-  ):
-    | { readonly revision: number; readonly time: number; readonly next: RevisionMark | undefined }
-    | undefined {
+  at(time: number): (Omit<Mark, "index"> & { readonly next: RevisionMark | undefined }) | undefined {
     const at = this.#marks.findLastIndex((mark) => mark.time <= time);
     const mark = this.#marks[at];
     if (mark === undefined) return undefined;
@@ -33,6 +29,7 @@ export class Timeline {
     return {
       time: mark.time,
       revision: mark.revision,
+      ...(mark.isLeaderless === true && { isLeaderless: true }),
       next: next && { time: next.time, revision: next.revision },
     };
   }

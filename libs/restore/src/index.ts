@@ -1,4 +1,11 @@
-export { loadPosition, RESTORED_REVISION_MAX, revisionAfterFailover } from "@quorate/state-machine";
+export {
+  loadPosition,
+  NO_ACCESS,
+  type Access,
+  RESTORED_REVISION_MAX,
+  revisionAfterFailover,
+} from "@quorate/state-machine";
+export { readAccess } from "./read-access";
 export { restoreState, type RestoreRequest } from "./restore-state";
 export { openState } from "./open-state";
 export { scratchHash, scratchRange, type KeyLookup } from "./scratch-state";

@@ -2,6 +2,7 @@ import { setImmediate as yieldToOthers } from "node:timers/promises";
 import {
   RESTORED_REVISION_MAX,
   StateRestorer,
+  type Access,
   type AppliedPosition,
   type Founding,
 } from "@quorate/state-machine";
@@ -33,6 +34,8 @@ export interface RestoreRequest {
   readonly revision: number;
   /** Compared only if it has the requested revision. */
   readonly expected?: ExpectedHash | undefined;
+  /** Default: the users, roles and quotas of the last backup. */
+  readonly access?: Access | undefined;
   /** The new cluster of the state; missing: it stays in its cluster. */
   readonly founding?: Founding | undefined;
   /** The thread has other work, which must not wait for more than a few milliseconds. */
@@ -93,7 +96,7 @@ export async function restoreState(
   if (bumpRevision > 0 && revision + bumpRevision > RESTORED_REVISION_MAX)
     throw new RevisionLimitError(revision, bumpRevision);
   await using storage = await openState(directory);
-  const restorer = new StateRestorer({ target: revision }, { store: storage.store });
+  const restorer = new StateRestorer({ target: revision, access: request.access }, { store: storage.store });
   let rows = 0;
   for (const { kind, chunks } of backups) {
     restorer.begin(kind);

@@ -72,6 +72,11 @@ export function withoutTokenKey(column: StateColumn, key: Uint8Array, value: Uin
   return encodeAuth({ ...authIn(value), tokenKey: "" });
 }
 
+/** @returns The users and roles without the key of tokens, or `undefined` for another row of `meta`. */
+export function authInRow(key: Uint8Array, value: Uint8Array): AuthState | undefined {
+  return equalBytes(key, AUTH) ? { ...authIn(value), tokenKey: "" } : undefined;
+}
+
 function loadAuth(view: StateView): AuthState {
   const row = view.get("meta", AUTH);
   return row === undefined ? NO_AUTH : authIn(row);

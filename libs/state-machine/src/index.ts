@@ -35,6 +35,7 @@ export * from "./quotas/quota";
 export { storedQuotas } from "./quotas/quota-rows";
 export { PAGE_QUOTAS_MAX } from "./quotas/quota-page";
 export type { Founding } from "./restoring/founding";
+export { NO_ACCESS, withAccessRows, type Access } from "./restoring/restored-access";
 export { RESTORED_LEASE_TTL_SECONDS } from "./restoring/restored-leases";
 export type { RestoredRows, RestoringStore } from "./restoring/restoring-store";
 export { FIRST_TERM, RestoreError, StateRestorer } from "./restoring/state-restorer";

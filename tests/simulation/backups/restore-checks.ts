@@ -18,10 +18,14 @@ interface Subject {
   /** The backups of this life in the history, and those of them that can be restored. */
   readonly made: readonly TrueBackup[];
   readonly restorable: readonly TrueBackup[];
+  /** The backups of this life of which the target still has a manifest or data, whole or not. */
+  readonly traces: readonly TrueBackup[];
 }
 
 /** A date is taken when the members' answers have arrived, so a backup may lack a write of just before it. */
 const ANSWER_MS = 2 * SECOND;
+/** As the manual states it. */
+const PRECISION_MS = 2 * SECOND;
 
 export async function checkRestores(world: World, contents: Contents): Promise<void> {
   if (contents.histories.length === 0) return;
@@ -32,7 +36,14 @@ export async function checkRestores(world: World, contents: Contents): Promise<v
   const made = all.filter(({ state }) => state.life === life);
   const sound = restorableOf(ledger.usable);
   const restorable = made.filter((backup) => sound.has(backup));
-  const subject = { world, contents, history: history.id, life, made, restorable };
+  const ids = new Set(
+    [...contents.manifests, ...contents.problems].map(({ id }) => id).concat(contents.unfinished),
+  );
+  const traces = [...ledger.backups.values()].filter(
+    ({ id, state, rollbacks }) =>
+      state.life === life && rollbacks === history.branch.rollbacks && ids.has(id),
+  );
+  const subject = { world, contents, history: history.id, life, made, restorable, traces };
   await checkNewest(subject);
   await checkNamed(subject, sound);
   await checkRevision(subject);
@@ -59,11 +70,15 @@ function isAdopted({ world, life }: Subject, { plan }: Restored): boolean {
 async function checkNewest(subject: Subject): Promise<void> {
   const { world, contents, history, life, restorable } = subject;
   const outcome = await restore(world, contents, { target: "newest", history });
-  const offer = outcome instanceof PointUnavailableError ? outcome.offer : undefined;
+  const offer = outcome instanceof PointUnavailableError ? outcome.offers.at(-1) : undefined;
   if (offer !== undefined) world.count("an earlier state is offered");
   const got = offer === undefined ? outcome : await carryOut(world, offer);
   if (restorable.length === 0) return;
-  if (outcome instanceof Error && world.ledger.isSound && restorable.includes(subject.made.at(-1)!))
+  const seen = newestRevisionOf(subject.traces);
+  if (!(outcome instanceof Error) && outcome.last.revision < seen)
+    throw violation(subject, "newest", outcome, `the target shows revision ${seen}`);
+  const isTidy = world.ledger.isSound && contents.unfinished.length === 0;
+  if (outcome instanceof Error && isTidy && restorable.includes(subject.made.at(-1)!))
     throw violation(subject, "newest", outcome, "a sound backup is refused");
   if (got instanceof Error || !life.has(got.last) || got.last.revision < newestRevisionOf(restorable))
     throw violation(subject, "newest", got, "the newest restorable state is not given or offered");
@@ -101,25 +116,22 @@ async function checkTime(subject: Subject): Promise<void> {
   const outcome = await restore(world, contents, { target, history });
   const earlier = restorable.filter(({ manifest }) => manifest.createdAt <= target.time);
   if (outcome instanceof Error) {
-    // The revision of that time may have been compacted before the next backup.
-    const [reached, { revision }] = [
-      newestRevisionOf(earlier),
-      newestOf(life.state.last, ({ date }) => date <= target.time),
-    ];
-    const isLost = revision > reached && made.some(({ state }) => state.compactRevision > reached);
-    if (earlier.length > 0 && world.ledger.isSound && !isLost)
-      throw violation(subject, target, outcome, "a sound backup is refused");
+    const offers = outcome instanceof PointUnavailableError ? outcome.offers : [];
+    for (const offer of offers) await carryOut(world, offer);
+    const offered = offers[0]?.point.revision ?? 0;
+    if (world.ledger.isSound && offered < newestRevisionOf(earlier))
+      throw violation(subject, target, outcome, "the last state before the time is not offered");
     return;
   }
   world.count("a time is restored");
-  const { last, plan } = outcome;
+  const { last } = outcome;
   if (last.date > target.time) throw violation(subject, target, outcome, "the state is from after the time");
   // Before its first backup, the history that it has replaced may be meant.
   if (made[0]!.manifest.createdAt > target.time || isAdopted(subject, outcome)) return;
   if (!life.has(last)) throw violation(subject, target, outcome, "the state is of another history");
-  const truth = newestOf(life.state.last, ({ date }) => date < target.time - ANSWER_MS);
-  if (last.revision < newestRevisionOf(earlier) || truth.revision > (plan.point.next?.revision ?? Infinity))
-    throw violation(subject, target, outcome, "the state is older than the plan says");
+  const truth = newestOf(life.state.last, ({ date }) => date < target.time - ANSWER_MS - PRECISION_MS);
+  if (last.revision < newestRevisionOf(earlier) || last.revision < truth.revision)
+    throw violation(subject, target, outcome, "the state is older than the time");
 }
 
 /** If two unrelated clusters that still run have made backups at the same time, only a person can choose. */

@@ -69,21 +69,24 @@ async function checkPromise(
     throw new Violation(`${name} is ok and doesn't warn, but a restore without a history ${describe(plain)}`);
 }
 
-/** Nobody can tell whose an unreadable manifest is. If it has a later date, a restore names it, and only offers the newest state. */
+/** Nobody can tell whose a lost or unreadable manifest is. If it may be a later one, a restore names it, and only offers the newest state. */
 async function newest(
   world: World,
   contents: Contents,
   history: string | undefined,
 ): ReturnType<typeof restore> {
   const outcome = await restore(world, contents, { target: "newest", history });
-  const offer = outcome instanceof PointUnavailableError ? outcome.offer : undefined;
-  const isInDoubt = (name: string): boolean => {
-    const [, id = "", part = "manifest"] = name.split("/");
-    return part === "manifest" && partsOfId(id)!.time > offer!.point.createdAt - SECOND;
+  const offer = outcome instanceof PointUnavailableError ? outcome.offers.at(-1) : undefined;
+  if (offer === undefined) return outcome;
+  const listed = new Set(contents.manifests.map(({ id }) => id));
+  const unread = [...contents.problems.map(({ id }) => id), ...contents.unfinished].filter(
+    (id) => !listed.has(id),
+  );
+  const isInDoubt = (id: string): boolean => {
+    const { time, revision } = partsOfId(id)!;
+    return time > offer.point.createdAt - SECOND || revision > offer.point.revision;
   };
-  return offer !== undefined && [...world.target.refused].some(isInDoubt)
-    ? await carryOut(world, offer)
-    : outcome;
+  return unread.some(isInDoubt) ? await carryOut(world, offer) : outcome;
 }
 
 /** An agent knows the age of an earlier agent's backup only from its date. So the lag lacks what the clock was set back since. */

@@ -59,6 +59,8 @@ export interface Gap {
   readonly mayRun?: boolean;
   /** Set if it is known to have data, and can't be read: a sentence that tells the operator how to make it readable. */
   readonly need?: string;
+  /** For backups: the highest revision that they are known to have. A disk with this revision doesn't need them. */
+  readonly reach?: number | undefined;
 }
 
 export interface KnownMember extends StandbyFlag {

@@ -2,6 +2,7 @@ import {
   afterPrefix,
   concatBytes,
   copyOf,
+  equalBytes,
   readUint64,
   utf8,
   writeUint64,
@@ -70,6 +71,14 @@ export function storedQuotas(view: StateView): QuotaDefinition[] {
   return [...storedAccounts(view, "prefix"), ...storedAccounts(view, "user")].map(
     ({ definition }) => definition,
   );
+}
+
+/** @returns `undefined` for a row of `meta` that defines no quota. */
+export function quotaInRow(key: Uint8Array, row: Uint8Array): QuotaDefinition | undefined {
+  const kind = (["prefix", "user"] as const).find((one) =>
+    equalBytes(key.subarray(0, ACCOUNTS[one].length), ACCOUNTS[one]),
+  );
+  return kind && accountOf(kind, copyOf(key.subarray(ACCOUNTS[kind].length)), row).definition;
 }
 
 export function storedOwners(view: StateView): (readonly [id: LeaseId, user: Uint8Array])[] {

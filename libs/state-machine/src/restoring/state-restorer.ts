@@ -31,6 +31,7 @@ import type { AppliedPosition } from "../types";
 import { countStoredBytesInSteps } from "../stored-bytes";
 import { foundedMembership, type Founding } from "./founding";
 import { ReplacedRows } from "./replaced-rows";
+import { replaceAccess, type Access } from "./restored-access";
 import { repairLeases } from "./restored-leases";
 import { recountQuotas } from "./restored-quotas";
 import { STEP_ROWS, type RestoredRows, type RestoringStore } from "./restoring-store";
@@ -51,6 +52,8 @@ export class RestoreError extends Error {
 export interface StateRestorerOptions {
   /** The requested revision. */
   readonly target: number;
+  /** Takes the place of the users, roles and quotas of the last backup. */
+  readonly access?: Access | undefined;
   /** See `StateMachineOptions`. */
   readonly layout?: ValueLayout;
 }
@@ -70,6 +73,7 @@ export interface StateRestorerOptions {
 export class StateRestorer {
   readonly #store: RestoringStore;
   readonly #target: Revision;
+  readonly #access: Access | undefined;
   readonly #layout: ValueLayout;
   readonly #recorder = new EventRecorder({ rowBytesMax: EVENT_ROW_BYTES });
   readonly #replaced: ReplacedRows;
@@ -87,10 +91,11 @@ export class StateRestorer {
 
   /** @param store Must be empty. */
   constructor(
-    { target, layout = VALUE_LAYOUT }: StateRestorerOptions,
+    { target, access, layout = VALUE_LAYOUT }: StateRestorerOptions,
     { store }: { readonly store: RestoringStore },
   ) {
     this.#target = target as Revision;
+    this.#access = access;
     this.#layout = layout;
     this.#store = store;
     this.#replaced = new ReplacedRows(store);
@@ -167,6 +172,7 @@ export class StateRestorer {
       );
     const membership = loadMembership(store, CLUSTER_VERSION_MAX);
     yield* repairLeases(store, before.index);
+    if (this.#access !== undefined) replaceAccess(store, this.#access);
     yield* recountQuotas(store, this.#target);
     const revision = (this.#target + (founding?.bumpRevision ?? 0)) as Revision;
     if (revision > RESTORED_REVISION_MAX)

@@ -40,8 +40,11 @@ async function outputOf(...words: readonly string[]): Promise<string> {
 describe("quorate backup, with a store and no running cluster", () => {
   it("takes the only cluster that the store has", async () => {
     expect(JSON.parse(await outputOf("list", "--from", one, "-w", "json"))).toHaveLength(1);
-    expect(await outputOf("verify", "--from", one)).toMatch(/is whole/);
-    expect(await outputOf("verify", "--from", two, "--cluster", "stage")).toMatch(/is whole/);
+    expect(await outputOf("list", "--from", two, "--cluster", "stage")).toContain("full");
+  });
+
+  it("fails the rehearsal of a backup that has the right checksums, but not the cluster's keys", async () => {
+    await expect(outputOf("verify", "--from", one)).rejects.toThrow("The restored data differs");
   });
 
   it("takes -w simple, which is the default", async () => {

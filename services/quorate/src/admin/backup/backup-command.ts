@@ -1,7 +1,9 @@
+import { lackingIn } from "@quorate/backup";
 import { Command } from "commander";
 import { usageError } from "../../terminal/command-error";
 import { wantsJson, textLine } from "../../output/output-format";
 import { jumpNotes } from "../restore/point-notes";
+import { HISTORY_HELP } from "../restore/restore-flags";
 import { restoreCommand } from "../restore/restore-command";
 import { agentCommand } from "./agent-command";
 import { renderBackups } from "./backup-output";
@@ -10,7 +12,7 @@ import { statusCommand } from "./status-command";
 import { historyTable } from "../restore/history-table";
 import { pruneCommand } from "./prune-command";
 import { explained, storeCommand, withRepository, type StoreFlags } from "./target-access";
-import { verify } from "./verify-backups";
+import { verify, type VerifyFlags } from "./verify-backups";
 
 /** `quorate backup …`. */
 export function backupCommand(): Command {
@@ -31,7 +33,12 @@ function listCommand(): Command {
     .action((flags: StoreFlags) =>
       explained(async () => {
         const isJson = wantsJson(flags);
-        const contents = await withRepository(flags, (repository) => repository.list());
+        const { contents, remembered } = await withRepository(flags, async (repository, knowledge) => ({
+          ...knowledge,
+          contents: await repository.list(),
+        }));
+        const lacking = lackingIn(contents, remembered);
+        if (lacking !== undefined) process.stderr.write(textLine(`${lacking.why}.`));
         const { histories, problems } = contents;
         for (const { error } of problems) process.stderr.write(textLine(error.message));
         for (const note of histories.flatMap(({ made }) => jumpNotes(made)))
@@ -40,7 +47,10 @@ function listCommand(): Command {
         if (histories.length > 1 && !isJson) process.stderr.write(`${historyTable(histories)}\n`);
         // A backup whose data are only closed to this user, or archived, may well be whole.
         const isListed = (id: string): boolean => contents.manifests.some((manifest) => manifest.id === id);
-        if (problems.some(({ id, error }) => error.code !== "backup-unreadable" || !isListed(id)))
+        if (
+          lacking !== undefined ||
+          problems.some(({ id, error }) => error.code !== "backup-unreadable" || !isListed(id))
+        )
           process.exitCode = 1;
       }),
     );
@@ -48,13 +58,18 @@ function listCommand(): Command {
 
 function verifyCommand(): Command {
   return storeCommand("verify")
-    .description("read a backup and those that it depends on, and check them for corruption")
-    .argument("[id]", "default: the newest backup of each cluster of that name")
-    .option("--all", "check all backups")
-    .action((id: string | undefined, flags: StoreFlags & { readonly all?: boolean }) =>
+    .description("rehearse a restore: restore the newest state into a temporary directory, and check it")
+    .argument("[id]", "restore the state of this backup instead")
+    .option("--all", "also check all other backups for corruption")
+    .option("--history <id>", `${HISTORY_HELP} (the running cluster's)`)
+    .option(
+      "--scratch-directory <dir>",
+      "directory with room for all data (the system's temporary directory)",
+    )
+    .action((id: string | undefined, flags: StoreFlags & VerifyFlags) =>
       explained(async () => {
         if (id !== undefined && flags.all === true) throw usageError("Give either an id or --all.");
-        await withRepository(flags, (repository) => verify(repository, id, flags.all ?? false));
+        await withRepository(flags, (repository, knowledge) => verify(repository, knowledge, id, flags));
       }),
     );
 }

@@ -5,12 +5,11 @@ import {
   BackupKey,
   BackupRepository,
   clustersIn,
-  highestRevisionIn,
   openBlobStore,
   useS3Files,
   type BlobStore,
+  type RememberedBackup,
 } from "@quorate/backup";
-import type { AgentStatus } from "@quorate/backup-agent";
 import { asError } from "@quorate/base";
 import type { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
@@ -19,6 +18,7 @@ import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { NoAgentError } from "./broker-connection";
 import { findTarget } from "./find-target";
+import { rememberedIn } from "./remembered-backups";
 
 export interface StoreFlags extends OutputFlags {
   readonly from?: string;
@@ -34,9 +34,16 @@ export function storeCommand(name: string): Command {
     );
 }
 
+/** What the cluster knows of a target. */
+export interface TargetKnowledge {
+  readonly remembered: readonly RememberedBackup[];
+  /** The history of the running cluster, if its agent has answered. */
+  readonly history: string | undefined;
+}
+
 export async function withRepository<T>(
   flags: StoreFlags,
-  work: (repository: BackupRepository) => Promise<T>,
+  work: (repository: BackupRepository, knowledge: TargetKnowledge) => Promise<T>,
 ): Promise<T> {
   const found = flags.from === undefined ? await targetOf(flags) : undefined;
   const { from = found!.target, encryptionKeyFile = found?.encryptionKeyFile } = flags;
@@ -49,20 +56,8 @@ export async function withRepository<T>(
   await using store = await openBlobStore(from, { warn: printWarning });
   const cluster = found?.cluster ?? (await clusterOf(store, flags));
   const repository = new BackupRepository({ cluster, key }, { store });
-  if (found?.status !== undefined && isAbsolute(from)) await warnIfStale(repository, found.status);
-  return await work(repository);
-}
-
-/** Each machine may have a directory of the agent's path, with the backups from when its own agent was active. */
-async function warnIfStale(
-  repository: BackupRepository,
-  { active, last, target }: AgentStatus,
-): Promise<void> {
-  const { manifests, problems } = await repository.list();
-  if (last === undefined || problems.length > 0 || highestRevisionIn(manifests) >= last.revision) return;
-  printWarning(
-    `${target} on this machine lacks the newest backups, up to revision ${last.revision}. Run the command on the machine of the agent ${active.name}`,
-  );
+  const remembered = await rememberedIn(from, flags.dataDir, found?.status);
+  return await work(repository, { remembered, history: found?.status?.histories?.own });
 }
 
 /**
@@ -106,6 +101,9 @@ const EXPECTED: readonly unknown[] = [
   "blob-store",
   "backup-aborted",
   "backup-source",
+  "hash-mismatch",
+  "replay-mismatch",
+  "restore",
 ];
 
 export function isExpected(error: unknown): error is Error {

@@ -4,6 +4,7 @@ import {
   linksOf,
   listedIdOf,
   NoSuchBackupError,
+  PointUnavailableError,
   readEnd,
   type History,
   type Manifest,
@@ -13,10 +14,11 @@ import { BACKUP, type ClusterIdentity } from "@quorate/lifecycle";
 import { anchorOf, dataPlaceAt } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
 import { CommandError } from "../../terminal/command-error";
+import { addressOf, rememberedOf } from "../backup/remembered-backups";
 import { membershipIn, termIn } from "../restore/former-members";
 import type { BackupChoice } from "../restore/restore-flags";
 import { NoReadableBackupError, openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
-import { addressOf, knownTargets, type KnownTarget } from "./known-backups";
+import { knownTargets, type KnownTarget } from "./known-backups";
 import { named, type SurveyAnswer } from "./survey-answer";
 
 export type BackupFlags = Partial<
@@ -40,22 +42,21 @@ export async function findBackups(
     const known = targets.find(({ target }) => target === address);
     const [furthest] = targets.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
     const keyFile = (known ?? furthest)?.encryptionKeyFile;
+    const lastBackup = rememberedOf(furthest ?? {})[0];
     const read = (encryptionKeyFile?: string): Promise<FoundBackup[]> =>
-      backupsIn({ ...known, target: from, encryptionKeyFile }, folders, flags, stack);
+      backupsIn({ ...known, ...lastBackup, target: from, encryptionKeyFile }, folders, flags, stack);
     // The place may have a copy of the known backups, or others that are not encrypted.
     const hasKey = flags.encryptionKeyFile === undefined && keyFile !== undefined && existsSync(keyFile);
-    const answers = await (hasKey ? read(keyFile).catch(() => read()) : read()).catch((error: unknown) => {
+    return await (hasKey ? read(keyFile).catch(() => read()) : read()).catch((error: unknown) => {
       throw new CommandError(`Cannot read the backups: ${messageOf(error)}`);
     });
-    const isNamed = (flags.backup ?? flags.history) !== undefined;
-    return [...answers, ...(isNamed ? [] : lacking({ ...furthest, target: from }, answers[0]!))];
   }
   const found: FoundBackup[] = gaps.map((gap) => ({ gap }));
   for (const known of targets) {
     const answers = await backupsIn(known, folders, flags, stack).catch((error: unknown) => [
       unread(known, error),
     ]);
-    pushAll(found, [...answers, ...lacking(known, answers[0]!)]);
+    pushAll(found, answers);
   }
   return found.length > 0
     ? found
@@ -72,14 +73,6 @@ function unread({ target, revision }: KnownTarget, error: unknown): FoundBackup 
     `The backups in ${shown}${reach} can't be read, and may have more. ` +
     "Make that target readable, give another one with --from, or give their key with --encryption-key-file.";
   return { gap: { name: BACKUP, why, need } };
-}
-
-/** Each machine may have a directory of that path, and only the agent's has the newest backups. */
-function lacking({ target, revision = 0, agent }: KnownTarget, { point }: FoundBackup): FoundBackup[] {
-  if (point === undefined || point.highestRevision >= revision) return [];
-  const why = `the agent ${agent} has backed up revision ${revision}, but ${target} ends at ${point.highestRevision} here`;
-  const need = `The newest backups are missing. Copy them from the machine of ${agent}, and give that directory with --from.`;
-  return [{ gap: { name: `newer-${BACKUP}`, why, need } }];
 }
 
 /**
@@ -100,22 +93,33 @@ async function backupsIn(
     encryptionKeyFile = known.encryptionKeyFile,
   } = flags;
   const choice = {
-    ...{ from: known.target, s3Files: known.s3Files },
+    ...{ from: known.target, s3Files: known.s3Files, remembered: rememberedOf(known) },
     ...(clusterOf && { clusterOf }),
     ...(history && { history }),
     ...(backup && { backup }),
     ...(encryptionKeyFile && { encryptionKeyFile }),
   };
-  const newest = await openBackup(BACKUP, choice, stack, stored);
+  const gaps: FoundBackup[] = [];
+  const newest = await openBackup(BACKUP, choice, stack, stored).catch((error: unknown) => {
+    const refusal = error instanceof CommandError ? error.cause : undefined;
+    const offer = refusal instanceof PointUnavailableError ? refusal.offers.at(-1) : undefined;
+    if (offer === undefined || backup !== undefined) throw error;
+    const { message: why, doubt } = refusal as PointUnavailableError;
+    const need =
+      `${why}. Give complete backups with --from, or their key with --encryption-key-file. ` +
+      `To take revision ${offer.point.revision} of these, give --backup ${offer.point.id}.`;
+    gaps.push({ gap: { name: `newer-${BACKUP}`, why, need, reach: doubt?.reach } });
+    return openBackup(BACKUP, { ...choice, backup: offer.point.id }, stack);
+  });
   const ownHistory = stored && historyOfCluster(newest.point.histories, stored);
-  if ((backup ?? history) !== undefined || ownHistory === newest.point.history) return [newest];
+  if ((backup ?? history) !== undefined || ownHistory === newest.point.history) return [newest, ...gaps];
   const own = [...linksOf(ownHistory?.made ?? []).values()].at(-1)?.backup;
-  if (own === undefined) return [newest];
+  if (own === undefined) return [newest, ...gaps];
   const name = `older-${BACKUP}`;
   const older = await openBackup(name, { ...choice, backup: own.id }, stack).catch((error: unknown) => ({
     gap: { name, why: messageOf(error) },
   }));
-  return [newest, older];
+  return [newest, older, ...gaps];
 }
 
 /** The record of a separate raft-node may lack its cluster's name. */
@@ -126,12 +130,13 @@ function clusterIn(folder: string): (ClusterIdentity & { readonly name: string |
   return clusterId === undefined ? undefined : { clusterId, mark: lineage?.mark, name: identity?.cluster };
 }
 
-/** Among clusters that ran at the same time, only the folders' own one or its successor is meant. */
-function ownAmongRivals(
+/** The recovery ranks the newest history against the disks. Among clusters that ran at the same time, only the folders' own one or its successor is meant. */
+function historyFor(
   histories: readonly History<Manifest>[],
   cluster: ClusterIdentity | undefined,
 ): History<Manifest> | undefined {
-  const own = cluster && histories.at(-1)?.rivals.length ? historyOfCluster(histories, cluster) : undefined;
+  const [newest, own] = [histories.at(-1), cluster && historyOfCluster(histories, cluster)];
+  if (cluster === undefined || newest?.rivals.length === 0) return cluster && newest;
   return own?.isReplaced === true ? histories.findLast(({ predecessors }) => predecessors.has(own)) : own;
 }
 
@@ -141,7 +146,7 @@ async function openBackup(
   stack: AsyncDisposableStack,
   cluster?: ClusterIdentity,
 ): Promise<Required<Pick<FoundBackup, "copy" | "members" | "point">>> {
-  const point = stack.use(await openRestorePoint(choice, (histories) => ownAmongRivals(histories, cluster)));
+  const point = stack.use(await openRestorePoint(choice, (histories) => historyFor(histories, cluster)));
   const manifest = point.point.chain.at(-1)!;
   const { revision, index, createdAt: madeAt } = point.point;
   // A merged backup names only the term of its last piece.

@@ -1,5 +1,4 @@
 import { existsSync } from "node:fs";
-import { locateBlobStore } from "@quorate/backup";
 import { messageOf } from "@quorate/base";
 import { BACKUP, type Gap } from "@quorate/lifecycle";
 import { memberLogin } from "@quorate/member";
@@ -7,6 +6,7 @@ import { readSources, type KnownBackups } from "@quorate/raft-node";
 import { readableMember, type BackupAccess } from "../../connection/installation";
 import { BrokerConnection } from "../backup/broker-connection";
 import { accessOfAgent } from "../backup/find-target";
+import { addressOf } from "../backup/remembered-backups";
 
 /** A store that has backups of the cluster, or should have. */
 export type KnownTarget = BackupAccess & Partial<Pick<KnownBackups, "agent" | "cluster" | "revision">>;
@@ -48,14 +48,6 @@ export async function knownTargets(
     };
   });
   return { targets, gaps };
-}
-
-/** Returns the one spelling of a store that agents report. */
-export function addressOf(target: string): Promise<string> {
-  return locateBlobStore(target).then(
-    ({ address }) => address,
-    () => target,
-  );
 }
 
 async function agentTarget(

@@ -491,7 +491,9 @@ export function choose(
         `--key (for raft-nodes: --nats-url and --broker-credentials). To go on without it, give --use ${shellWord(chosen.name)}.`,
     );
   if (chosen.folder === undefined && chosen.madeAt === undefined) throw new CopyElsewhereError(chosen.name);
-  const needs = gaps.flatMap(({ need }) => need ?? []);
+  const needs = gaps.flatMap(({ need = [], reach = Infinity }) =>
+    chosen.madeAt === undefined && reach <= chosen.revision ? [] : need,
+  );
   if (needs.length > 0 && use === undefined && keep !== true) throw unlessNamed(needs.join(" "), chosen);
   return chosen;
 }

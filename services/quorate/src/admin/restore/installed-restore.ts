@@ -1,19 +1,21 @@
 /** `quorate restore` without `--from`, on a machine that `quorate init` has set up. */
 import { existsSync, lchownSync, mkdirSync } from "node:fs";
-import { dirname } from "node:path";
+import { dirname, resolve } from "node:path";
 import { listedIdOf, NoSuchBackupError, type RestorePoint } from "@quorate/backup";
 import { printable } from "@quorate/base";
 import { becomeOwnerOf } from "@quorate/member";
 import { namesIn } from "@quorate/service";
-import type { InstalledMember } from "../../connection/installation";
+import { readableMember, type InstalledMember } from "../../connection/installation";
+import { LOCAL_BACKUPS } from "../../installation/layout";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { commandName, shellWord } from "../../terminal/command-name";
-import { mayBeEmptied } from "./history-notes";
+import { rememberedIn } from "../backup/remembered-backups";
 import type { Layout } from "./layouts";
 import type { GivenRestoreFlags } from "./missing-flags";
 import { wordsOf } from "./other-members";
 import { timeText } from "./point-notes";
-import { selectionOf, type RestoreFlags } from "./restore-flags";
+import { choiceOf, refusal, withPointFlags } from "./refusal";
+import type { RestoreFlags } from "./restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "./restore-point";
 
 /** Completes the flags by the machine's settings. @throws {CommandError} They lack something. */
@@ -45,22 +47,30 @@ export function expectRoom({ dataDir, unit, name }: InstalledMember): void {
     throw new CommandError(`Only root can create ${dirname(dataDir)}. Run the command as root.`);
 }
 
-/** Opens the restore point, but takes no cluster unasked that seems to have begun on the empty disks. @throws {CommandError} */
-export async function openInstalledPoint(flags: RestoreFlags): Promise<OpenRestorePoint> {
-  const opened = await openRestorePoint(flags).catch((cause: unknown) => {
-    if (!(cause instanceof NoSuchBackupError)) throw cause;
+/** Opens the restore point, with what this machine knows of the backups. @throws {CommandError} */
+export async function openKnownPoint(flags: RestoreFlags, isInstalled: boolean): Promise<OpenRestorePoint> {
+  const remembered = await rememberedIn(flags.from, undefined);
+  const opened = await openRestorePoint({ ...flags, remembered }).catch((cause: unknown) => {
+    if (!(cause instanceof NoSuchBackupError) || !isInstalled) throw cause;
     throw new CommandError(
       `${cause.message.replace(/\.$/, "")}. The target in this machine's settings is ${flags.from}.`,
       1,
       { cause },
     );
   });
-  const isChosen = flags.history !== undefined || selectionOf(flags) !== "newest";
-  if (isChosen || !mayBeEmptied(opened.history, opened.histories)) return opened;
+  if (opened.wish.target !== "newest" || !isOneOfSeveral(flags.from)) return opened;
   await opened[Symbol.asyncDispose]();
-  throw new CommandError(
-    `Nothing was changed. Choose one of the histories above: ${commandName()} restore --history ID`,
+  throw refusal(
+    `Each machine has a ${LOCAL_BACKUPS} of its own, with the backups from when its agent was active. Another one may have later backups: ` +
+      `compare \`${commandName()} backup list --from ${LOCAL_BACKUPS}\` on all, and restore where the revision is highest`,
+    [choiceOf(opened, withPointFlags)],
   );
+}
+
+/** Whether `quorate init` has given several machines a directory of this path, each on its own disk. */
+function isOneOfSeveral(from: string): boolean {
+  const member = resolve(from) === LOCAL_BACKUPS ? readableMember() : undefined;
+  return member?.backups?.target === LOCAL_BACKUPS && (member.members?.includes(",") ?? true);
 }
 
 /** Gives the data directory to the units' user, as systemd would at their start, and goes on as that user. */

@@ -2,7 +2,7 @@ import { bumpAbove, listedIdOf, originOf, readEnd, REVISION_JUMP } from "@quorat
 import { resolve } from "node:path";
 import { printable, asError } from "@quorate/base";
 import { restoreMembers } from "@quorate/raft-node";
-import { Command } from "commander";
+import { Command, Option } from "commander";
 import { checkTarget, fillDirectory, unfinishedRestores } from "@quorate/member-folder";
 import { CommandError } from "../../terminal/command-error";
 import { systemReason } from "@quorate/service";
@@ -14,7 +14,7 @@ import {
   becomeInstalledUser,
   expectRoom,
   nextSteps,
-  openInstalledPoint,
+  openKnownPoint,
   planText,
   withInstalled,
 } from "./installed-restore";
@@ -23,8 +23,10 @@ import { commandsForOthers } from "./other-members";
 import { timeText } from "./point-notes";
 import { layoutOf, placesIn, type Layout } from "./layouts";
 import { bumpOf, HISTORY_HELP, selectionOf, type RestoreFlags } from "./restore-flags";
-import { openRestorePoint, type OpenRestorePoint } from "./restore-point";
+import type { OpenRestorePoint } from "./restore-point";
 import { restoredId } from "./restored-id";
+import { restoredAccess } from "./restored-access";
+import { timeOf } from "./time-flag";
 import { RowProgress } from "./row-progress";
 
 /** `quorate restore`: creates the data directory of a new cluster's member from a backup. */
@@ -47,7 +49,13 @@ export function restoreCommand(): Command {
     .option("--to-revision <revision>", "restore the state at this revision")
     .option(
       "--to-time <time>",
-      "point-in-time recovery: restore the state at this time, such as 2026-01-31T12:00:00Z",
+      "point-in-time recovery: restore the state at this time, such as 10m (ago) or 2026-01-31T12:00:00Z",
+    )
+    .addOption(
+      new Option(
+        "--users-from <side>",
+        "if users, roles or quotas have changed between the backups around the restore point: whose to take",
+      ).choices(["earlier", "later"]),
     )
     .option("--encryption-key-file <file>", "file with the key of the backups")
     .option(
@@ -81,7 +89,12 @@ export function restoreCommand(): Command {
       "raise the revision by this number, so that no revision is used again that clients have seen",
     )
     .option("--mark-compacted", "with --bump-revision: cancel watches that start at earlier revisions")
-    .action(async (given: GivenRestoreFlags) => {
+    .action(async (typed: GivenRestoreFlags) => {
+      // An age must mean the same time on the other machines.
+      const given = {
+        ...typed,
+        ...(typed.toTime && { toTime: timeText(timeOf("--to-time", typed.toTime).time) }),
+      };
       const member = given.from === undefined && given.layout === "member" ? installedMember() : undefined;
       const flags = completed(member === undefined ? given : withInstalled(given, member));
       const dataDir = resolve(flags.dataDir);
@@ -107,13 +120,14 @@ async function restore(given: RestoreFlags, installed: Installed | undefined): P
   const member = installed?.member.dataDir === given.dataDir ? installed.member : undefined;
   if (member !== undefined) expectRoom(member);
   checkTarget(given.dataDir);
-  await using opened = await (installed === undefined ? openRestorePoint : openInstalledPoint)(given);
+  await using opened = await openKnownPoint(given, installed !== undefined);
   expectBulkData();
   if (member !== undefined) await becomeInstalledUser(member);
   const { repository, clusterOf, histories, highestRevision } = opened;
   const clusterIds = new Set(histories.map(({ lineage }) => lineage.clusterId));
   await opened.read(async (plan, state) => {
     const { point } = plan;
+    const access = await restoredAccess(opened, plan, given.usersFrom);
     const bumpRevision = wantedBump && bumpAbove(point.revision, wantedBump, highestRevision);
     const flags = {
       ...(given.sameMembers === true
@@ -139,12 +153,13 @@ async function restore(given: RestoreFlags, installed: Installed | undefined): P
           clusterId: layout.clusterId,
           members: layout.members,
           bumpRevision,
-          source: point.id,
+          source: access === undefined ? point.id : `${point.id} ${given.usersFrom!}`,
           formerIds: [plan.history.lineage.clusterId],
         },
         origin: originOf(plan),
         places: placesIn(layout, directory),
         ...state,
+        access,
         progress: rows.progress,
       });
       await layout.finish(directory);

@@ -23,7 +23,9 @@ describe("selectionOf", () => {
     "1769860800000",
     "",
   ])('refuses the time "%s"', (toTime) => {
-    expect(() => selectionOf({ ...FLAGS, toTime })).toThrow("--to-time needs a time with its zone");
+    expect(() => selectionOf({ ...FLAGS, toTime })).toThrow(
+      "--to-time needs an age such as 10m, or a time with its zone",
+    );
   });
 
   it("selects one state, and the newest by default", () => {

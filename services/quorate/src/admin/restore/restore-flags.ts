@@ -1,16 +1,17 @@
-import type { RestoreWish, S3Files } from "@quorate/backup";
+import type { RememberedBackup, RestoreWish, S3Files } from "@quorate/backup";
 import { RESTORED_REVISION_MAX } from "@quorate/restore";
 import { usageError } from "../../terminal/command-error";
+import { timeOf } from "./time-flag";
 
 export const HISTORY_HELP =
-  "history to read, if several clusters had that name; `quorate backup list` shows them (the newest)";
+  "history to read, if several clusters had that name; `quorate backup list` shows them";
 
 /** The flags that choose a state in a store of backups. */
 export interface BackupChoice {
   readonly from: string;
   /** `undefined`: the only cluster in the store. */
   readonly clusterOf?: string;
-  /** `undefined`: the newest history of that name. */
+  /** `undefined`: the history that has replaced all others of that name. */
   readonly history?: string;
   readonly backup?: string;
   readonly toRevision?: string;
@@ -20,6 +21,10 @@ export interface BackupChoice {
   readonly s3Files?: S3Files | undefined;
   /** Set if `--as-of` has chosen the point, so that advice names this flag. */
   readonly asOf?: string;
+  /** Not a flag: the revision that the running cluster knows for `toTime`. */
+  readonly revisionAtTime?: number | undefined;
+  /** Not a flag: what agents and members know of these backups. */
+  readonly remembered?: readonly RememberedBackup[];
 }
 
 /** The flags of `quorate restore`. */
@@ -36,37 +41,23 @@ export interface RestoreFlags extends BackupChoice {
   readonly initialClusterToken?: string;
   readonly initialAdvertisePeerUrls?: string;
   readonly members?: string;
+  /** Whose users, roles and quotas to take, if they have changed between the backups around the restore point. */
+  readonly usersFrom?: "earlier" | "later";
   readonly bumpRevision?: string;
   readonly markCompacted?: boolean;
 }
 
 /** @throws {CommandError} A flag is invalid, or two flags contradict each other. */
-export function selectionOf({ backup, toRevision, toTime }: BackupChoice): RestoreWish["target"] {
+export function selectionOf({
+  backup,
+  toRevision,
+  toTime,
+}: Omit<BackupChoice, "from">): RestoreWish["target"] {
   if ([backup, toRevision, toTime].filter((given) => given !== undefined).length > 1)
     throw usageError("--backup, --to-revision and --to-time exclude each other");
   if (backup !== undefined) return { backup };
   if (toRevision !== undefined) return { revision: countOf("--to-revision", toRevision) };
-  return toTime === undefined ? "newest" : { time: timeOf("--to-time", toTime) };
-}
-
-/** Returns milliseconds since 1970. @param orElse What else the flag takes, for the message. @throws {CommandError} */
-export function timeOf(flag: string, text: string, orElse = ""): number {
-  const time = Date.parse(text);
-  if (
-    Number.isNaN(time) ||
-    !/^\d{4}-\d\d-\d\dT.*(?:Z|[+-]\d\d:\d\d)$/.test(text) ||
-    !isDay(text.slice(0, 10))
-  )
-    throw usageError(
-      `${flag} needs ${orElse}a time with its zone, such as 2026-01-31T12:00:00Z, not "${text}"`,
-    );
-  return time;
-}
-
-/** Returns whether the day exists. `Date` would read the 31st of February as the 3rd of March. */
-function isDay(day: string): boolean {
-  const date = new Date(`${day}T00:00:00Z`);
-  return !Number.isNaN(date.getTime()) && date.toISOString().startsWith(day);
+  return toTime === undefined ? "newest" : { time: timeOf("--to-time", toTime).time };
 }
 
 /** Returns the value of --bump-revision, or 0. @throws {CommandError} --bump-revision or --mark-compacted is missing or invalid. */

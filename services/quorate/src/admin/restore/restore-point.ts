@@ -4,44 +4,47 @@ import {
   BackupRepository,
   BackupUnreadableError,
   clustersIn,
-  HistoryChoiceError,
   highestRevisionIn,
+  judgeTarget,
   NoSuchBackupError,
   openBlobStore,
   planRestore,
-  PointUnavailableError,
   readChain,
   useS3Files,
   type BlobStore,
   type History,
+  type ListedTarget,
   type Manifest,
   type RestorePlan,
   type RestoreWish,
 } from "@quorate/backup";
 import type { RestoreRequest } from "@quorate/restore";
 import { CommandError, usageError } from "../../terminal/command-error";
-import { historyTable } from "./history-table";
-import { historyNotes } from "./history-notes";
-import { notesOn, timeText } from "./point-notes";
+import { laterRevisionsNote } from "./point-notes";
+import { explainedRefusal, withAsOf, withPointFlags, type CommandFor } from "./refusal";
 import { selectionOf, type BackupChoice } from "./restore-flags";
 import { textLine } from "../../output/output-format";
 import { printWarning } from "../../output/print-warning";
 
 /** What `restoreState` needs. Its chunks can be read once. */
 type State = Pick<RestoreRequest, "backups" | "revision" | "expected">;
-type Contents = Awaited<ReturnType<BackupRepository["list"]>>;
+
+/** Chooses a history if the flags don't. */
+type Prefer = (histories: ListedTarget["histories"]) => History<Manifest> | undefined;
 
 /** The store has backups of the cluster, but all are corrupt, closed to this user, or need another key. */
 export class NoReadableBackupError extends NoSuchBackupError {}
 
-export interface OpenRestorePoint extends RestorePlan, AsyncDisposable {
-  readonly clusterOf: string;
+export interface JudgedPoint extends RestorePlan {
   readonly repository: BackupRepository;
-  /** All that have backups under the name `clusterOf`. */
+  readonly wish: RestoreWish;
+  /** All that have backups under the cluster's name. */
   readonly histories: readonly History<Manifest>[];
   /** Of all those. */
   readonly highestRevision: number;
   readonly state: State;
+  /** The backups that can't be used, with those that `read` has found. */
+  problems(): ListedTarget["problems"];
   /**
    * Calls `work`, and again if it finds a backup corrupt or unreadable while other backups lead to the same state.
    *
@@ -50,50 +53,72 @@ export interface OpenRestorePoint extends RestorePlan, AsyncDisposable {
   read<T>(work: (plan: RestorePlan, state: State) => Promise<T>): Promise<T>;
 }
 
-/**
- * Opens the store of the backups, and finds those that the flags choose.
- *
- * @param prefer Chooses a history if the flags don't.
- */
-export async function openRestorePoint(
-  given: BackupChoice,
-  prefer: (histories: Contents["histories"]) => History<Manifest> | undefined = () => undefined,
-): Promise<OpenRestorePoint> {
-  const [{ encryptionKeyFile }, target] = [given, selectionOf(given)];
+export interface OpenRestorePoint extends JudgedPoint, AsyncDisposable {
+  readonly clusterOf: string;
+}
+
+/** Opens the store of the backups, and finds those that the flags choose. @throws As {@link findPoint}. */
+export async function openRestorePoint(given: BackupChoice, prefer?: Prefer): Promise<OpenRestorePoint> {
+  const { encryptionKeyFile } = given;
+  selectionOf(given);
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
   await using stack = new AsyncDisposableStack();
   using _files = await useS3Files(given.s3Files);
   const store = stack.use(await openBlobStore(given.from, { warn: printWarning }));
   const clusterOf = given.clusterOf ?? (await onlyClusterIn(store, given.from));
   const repository = new BackupRepository({ cluster: clusterOf, key }, { store });
-  const contents = await repository.list();
-  const { histories, problems } = contents;
-  const isUndo = given.asOf !== undefined;
+  const found = await findPoint(
+    repository,
+    given,
+    given.asOf === undefined ? withPointFlags : withAsOf,
+    prefer,
+  );
+  const owned = stack.move();
+  return { ...found, clusterOf, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+}
+
+/** @throws {CommandError} The backups give no exact answer. It has the judge's error as its cause, and names the choices. */
+export async function findPoint(
+  repository: BackupRepository,
+  given: Omit<BackupChoice, "from">,
+  commandFor: CommandFor,
+  prefer: Prefer = () => undefined,
+): Promise<JudgedPoint> {
+  const { remembered, revisionAtTime } = given;
+  const target = selectionOf(given);
   const isNamed = typeof target === "object" && "backup" in target;
-  // An undo treats a state from before its time as inexact, and overwrites nothing unseen.
-  const isTime = typeof target === "object" && "time" in target;
-  const wish = {
-    target: isTime ? { ...target, orEarlier: isUndo } : target,
-    history: given.history ?? (isNamed ? undefined : prefer(histories)?.id),
+  const told = new Set<string>();
+  const wishFor = ({ histories, problems }: ListedTarget): RestoreWish => {
+    for (const { error } of problems.filter(({ id }) => !told.has(id)))
+      process.stderr.write(textLine(error.message));
+    for (const { id } of problems) told.add(id);
+    if (histories.length === 0 && problems.length > 0 && !isNamed)
+      throw new NoReadableBackupError("There are no backups that can be read");
+    return {
+      target,
+      revisionAtTime,
+      history: given.history ?? (isNamed ? undefined : prefer(histories)?.id),
+    };
   };
-  for (const { error } of problems) process.stderr.write(textLine(error.message));
-  if (histories.length === 0 && problems.length > 0 && !isNamed)
-    throw new NoReadableBackupError("There are no backups that can be read");
-  const plan = explainedPlan(contents, wish, isUndo);
-  if (!isNamed) {
-    const notes = [
-      ...historyNotes(histories, plan.history, wish.history === undefined),
-      ...notesOn(contents, target, plan, isUndo),
-    ];
-    for (const note of notes) process.stderr.write(`${note}\n`);
-  }
+  const refuse = (error: unknown): never => {
+    throw explainedRefusal(error, commandFor);
+  };
+  const { contents, wish, plan } = await judgeTarget(repository, wishFor, remembered).catch(refuse);
+  const { histories } = contents;
+  if (histories.length > 1 && !isNamed)
+    process.stderr.write(
+      `The target has ${histories.length} histories of this name. Reading ${plan.history.id}.\n`,
+    );
+  for (const note of laterRevisionsNote(plan.point, given.asOf === undefined ? "--to-revision" : "--as-of"))
+    process.stderr.write(`${note}\n`);
   const stateOf = ({ point }: RestorePlan): State => ({
     backups: readChain(repository, point),
     revision: point.revision,
     expected: point.chain.at(-1)!.hashKv,
   });
-  const read: OpenRestorePoint["read"] = async (work) => {
-    for (let [current, known] = [plan, problems]; ;) {
+  let { problems } = contents;
+  const read: JudgedPoint["read"] = async (work) => {
+    for (let current = plan; ;) {
       try {
         return await work(current, stateOf(current));
       } catch (error) {
@@ -101,40 +126,23 @@ export async function openRestorePoint(
         const manifest = current.point.chain.find(({ id }) => id === error.backup);
         if (manifest === undefined) throw error;
         process.stderr.write(textLine(error.message));
-        known = [...known, { id: manifest.id, error, manifest }];
-        current = explainedPlan({ ...contents, problems: known }, wish, isUndo);
+        problems = [...problems, { id: manifest.id, error, manifest }];
+        current = await Promise.try(planRestore, { ...contents, problems }, wish, remembered).catch(refuse);
         process.stderr.write(textLine("Other backups lead to the same state, so the restore begins again."));
       }
     }
   };
-  const owned = stack.move();
+  const highestRevision = highestRevisionIn(contents.manifests);
   return {
-    ...{ ...plan, clusterOf, repository, histories, read },
-    highestRevision: highestRevisionIn(contents.manifests),
+    ...plan,
+    repository,
+    wish,
+    histories,
+    highestRevision,
     state: stateOf(plan),
-    [Symbol.asyncDispose]: () => owned.disposeAsync(),
+    problems: () => problems,
+    read,
   };
-}
-
-/** @throws {CommandError} It says how to go on. */
-function explainedPlan(contents: Contents, wish: RestoreWish, isUndo: boolean): RestorePlan {
-  try {
-    return planRestore(contents, wish);
-  } catch (error) {
-    if (error instanceof HistoryChoiceError) {
-      process.stderr.write(`${historyTable(error.histories)}\n`);
-      throw usageError(`${error.message}. Choose one of the histories above with --history.`);
-    }
-    if (!(error instanceof PointUnavailableError)) throw error;
-    if (error.offer === undefined)
-      throw new CommandError(`${error.message}. No other state can be restored.`);
-    const { point, history } = error.offer;
-    const whose = contents.histories.length > 1 ? ` of the history ${history.id}` : "";
-    const flag = isUndo ? `--as-of ${point.revision}` : `--backup ${point.id}`;
-    throw new CommandError(
-      `${error.message}. The nearest state that is left is revision ${point.revision}${whose}, from ${timeText(point.time)}. To take it, give ${flag}.`,
-    );
-  }
 }
 
 /** @throws {CommandError} The store has backups of no cluster, or of several. */

@@ -78,7 +78,10 @@ async function openOwn(
 ): Promise<OpenRestorePoint> {
   const open = (wanted: BackupChoice) => openRestorePoint(wanted, (all) => pastIn(all)[0]?.history);
   const opened = await open(choice).catch((error: unknown) => {
-    if (!(error instanceof NoSuchBackupError) || !mayHaveSource) throw error;
+    const refusal = error instanceof CommandError ? error.cause : error;
+    // The own history may begin after the wanted state. One that has a doubt about its newest state has no substitute.
+    if (!(refusal instanceof NoSuchBackupError) || !mayHaveSource || selectionOf(choice) === "newest")
+      throw error;
     return openRestorePoint(choice).catch(() => Promise.reject(error));
   });
   // The newest state of a cluster without backups of its own is the one from which it was made.

@@ -86,7 +86,11 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
       ? `The history doesn't reach back to ${"time" in moment ? timeText(moment.time) : "that revision"}`
       : `Revision ${found.revision} is compacted`,
   );
-  const point = "time" in moment ? { toTime: timeText(moment.time) } : { toRevision: `${moment.revision}` };
+  const revisionAtTime = isRough ? undefined : found?.revision;
+  const point =
+    "time" in moment
+      ? { toTime: timeText(moment.time), revisionAtTime }
+      : { toRevision: `${moment.revision}` };
   const pages = limited(chosenPages({ ...store, ...point }, selection, client));
   return { source: "backups", pages, notes: [], pagesAt };
 }

@@ -23,7 +23,7 @@ import { deletionWarning, objectKeyOf } from "./kubernetes-objects";
 import { isEncrypted } from "./kubernetes-values";
 import { missingKeys } from "./missing-keys";
 import { checkResult } from "./result-check";
-import { undo, type UndoFlags } from "./undo";
+import { backupsOf, undo, type UndoFlags } from "./undo";
 import { HISTORY_READ_MS, UNDO_LIMITS } from "./undo-plan";
 import { orderWarnings } from "./undo-output";
 import { isWrite, type UndoStep } from "./undo-step";
@@ -65,7 +65,10 @@ export function undeleteCommand(): Command {
     )
     .option("--backup <id>", "with --from: this backup")
     .option("--to-revision <revision>", "with --from: the state at this revision")
-    .option("--to-time <time>", "with --from: the state at this time, such as 2026-01-31T12:00:00Z")
+    .option(
+      "--to-time <time>",
+      "with --from: the state at this time, such as 10m (ago) or 2026-01-31T12:00:00Z",
+    )
     .option("--cluster-of <name>", "with --from: the cluster that was backed up (the only one in the store)")
     .option(
       "--history <id>",
@@ -94,10 +97,10 @@ async function undelete(key: Uint8Array, flags: UndeleteFlags): Promise<void> {
   const after = flags.rev === undefined ? undefined : wholeNumber("--rev", flags.rev);
   const { from } = flags;
   checkSource(flags);
-  await withClient(flags, async (client) => {
+  await withClient(flags, async (client, { cluster }) => {
     const { keys: found, advice } = await (from === undefined
       ? inHistory(range, after, client)
-      : inBackup(range, { ...flags, from }, client));
+      : inBackup(range, { ...flags, ...(await backupsOf(flags, cluster, "")) }, client));
     const lastValues = found.map(({ previous }) => previous);
     const ended = await endedLeases(lastValues, client);
     const keys = found.filter(({ previous }) => !ended.has(previous.lease) || !needsLease(previous));

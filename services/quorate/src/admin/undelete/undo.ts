@@ -11,6 +11,7 @@ import { ProgressLine } from "../../terminal/progress-line";
 import { givenWords } from "../../terminal/word-bytes";
 import { adminDirectory } from "../../connection/installation";
 import { findTarget } from "../backup/find-target";
+import { rememberedIn } from "../backup/remembered-backups";
 import { timeText } from "../restore/point-notes";
 import type { BackupChoice } from "../restore/restore-flags";
 import { momentOf } from "./as-of";
@@ -163,11 +164,16 @@ function keysOf(namespace: Namespace): KeySelection {
   };
 }
 
-/** Without `--from`, the running agent tells where the backups are. */
-async function backupsOf(flags: UndoFlags, cluster: string | undefined, why: string): Promise<BackupChoice> {
+/** The running agent tells how far the backups reach, and without `--from` where they are. */
+export async function backupsOf(
+  flags: Omit<UndoFlags, "asOf"> & { readonly asOf?: string },
+  cluster: string | undefined,
+  why: string,
+): Promise<BackupChoice> {
   // A client address leads to an agent only through admin/env.sh. A broker on this machine may be another cluster's.
   const isReached = cluster !== undefined || adminDirectory(process.env, flags.endpoints) !== undefined;
-  const found = flags.from === undefined && isReached ? await agentTarget(flags) : undefined;
+  const known = isReached ? await agentTarget(flags) : undefined;
+  const found = flags.from === undefined ? known : undefined;
   const { history, from = found?.target, clusterOf = found?.cluster } = flags;
   const { encryptionKeyFile = found?.encryptionKeyFile } = flags;
   const reach = flags.dataDir === undefined ? "Give a member's --data-dir to reach one, or name" : "Name";
@@ -178,7 +184,8 @@ async function backupsOf(flags: UndoFlags, cluster: string | undefined, why: str
   process.stderr.write(textLine(`Reading the backups in ${from} ...`));
   return {
     from,
-    asOf: flags.asOf,
+    ...(flags.asOf && { asOf: flags.asOf }),
+    remembered: await rememberedIn(from, flags.dataDir, known?.status),
     s3Files: found?.s3Files,
     ...(clusterOf && { clusterOf }),
     ...(history && { history }),

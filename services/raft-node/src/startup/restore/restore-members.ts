@@ -31,7 +31,7 @@ export interface RestoredCluster {
 
 export interface RestoreMembersRequest extends Pick<
   RestoreRequest,
-  "backups" | "revision" | "expected" | "progress"
+  "backups" | "revision" | "expected" | "access" | "progress"
 > {
   readonly cluster: RestoredCluster;
   readonly origin?: Origin;
@@ -51,7 +51,7 @@ export interface RestoreMembersRequest extends Pick<
 export async function restoreMembers(
   request: RestoreMembersRequest,
 ): Promise<{ readonly position: AppliedPosition; readonly hash: number }> {
-  const { cluster, places, backups, revision, expected, progress, origin } = request;
+  const { cluster, places, backups, revision, expected, access, progress, origin } = request;
   refuseFormerIds(cluster);
   const [first, ...others] = places;
   if (first === undefined) throw new RestoreTargetError("Cannot restore: no member is given");
@@ -72,6 +72,7 @@ export async function restoreMembers(
     backups,
     revision,
     expected,
+    access,
     founding: { clusterId, members, seed, bumpRevision },
     ...(progress && { progress }),
   });

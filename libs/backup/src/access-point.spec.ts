@@ -1,0 +1,48 @@
+import { backupsOf, minutes, targetOf } from "../testing/sample-histories";
+import { accessSidesOf } from "./access-point";
+import type { Manifest } from "./manifest";
+import { planRestore, type RestoreWish } from "./restore-plan";
+
+/** The log indexes of the two sides. */
+function sides(backups: readonly Manifest[], target: RestoreWish["target"]) {
+  const found = accessSidesOf(planRestore(targetOf(backups), { target }), { target });
+  return found && [found.earlier?.index, found.later.index];
+}
+
+const ofA = backupsOf({ clusterId: 0xan });
+const full = { ...ofA(20, 0), compactRevision: 5 };
+const next = ofA(30, 5, full);
+/** Something has changed without a new revision. */
+const sameRevision = { ...ofA(30, 10, next), appliedIndex: 31 };
+
+describe("the backups that tell the users of a restore point", () => {
+  it("are not needed at the end of a backup", () => {
+    for (const target of [
+      "newest",
+      { backup: next.id },
+      { revision: 20 },
+      { time: minutes(5) + 1000 },
+    ] as const)
+      expect(sides([full, next, sameRevision], target)).toBeUndefined();
+  });
+
+  it("lie around a revision or a time between two backups", () => {
+    expect(sides([full, next], { revision: 25 })).toEqual([20, 30]);
+    expect(sides([full, next, sameRevision], { time: minutes(7) })).toEqual([30, 31]);
+  });
+
+  it("have no earlier side within the first backup", () => {
+    expect(sides([full, next], { revision: 10 })).toEqual([undefined, 20]);
+  });
+
+  it("are not needed for a time at which a continuous backup had nothing to store", () => {
+    const stream = (sinceIndex: number) => ({
+      parent: undefined,
+      stream: { id: "s", sinceIndex, pieces: 1 },
+    });
+    const watched = { ...sameRevision, ...stream(30), marks: [{ time: minutes(8), revision: 30 }] };
+    const backups = [{ ...full, ...stream(0) }, { ...next, ...stream(20) }, watched];
+    expect(sides(backups, { time: minutes(7) })).toBeUndefined();
+    expect(sides(backups, { time: minutes(9) })).toEqual([30, 31]);
+  });
+});

@@ -1,0 +1,38 @@
+/**
+ * Finds the backups that tell the users, roles and quotas of a restore point. These have no history: each backup has those of its own end. If
+ * the backups before and after the point agree, those are the point's too.
+ */
+import { chainToEnd, endsOf, type BackupChain } from "./chain";
+import { TIME_PRECISION_MS } from "./restore-doubts";
+import type { RestorePlan, RestoreWish } from "./restore-plan";
+
+export interface AccessSides {
+  /** `undefined` if no backup is older than the point. */
+  readonly earlier: BackupChain | undefined;
+  readonly later: BackupChain;
+}
+
+/** @returns `undefined` if the backup with which the restore ends has the users, roles and quotas of the point. */
+export function accessSidesOf(
+  { history, point }: RestorePlan,
+  { target }: RestoreWish,
+): AccessSides | undefined {
+  const { revision, index, next } = point;
+  const time = typeof target === "object" && "time" in target ? target.time : undefined;
+  // The point may lie in what the history has inherited, or have been compacted away in its own backups.
+  const backups = [...new Set([...history.backups, ...point.chain])];
+  const ends = endsOf(backups);
+  const own = ends.findLast((end) => end.index === index && end.revision >= revision)!;
+  const isAtEnd = own.revision === revision && own.time <= (time ?? Infinity);
+  if (isAtEnd && (time === undefined || time - own.time <= TIME_PRECISION_MS)) return undefined;
+  const earlier = isAtEnd ? own : ends.findLast((end) => end.index < index && end.revision <= revision);
+  const later = isAtEnd ? ends.find((end) => end.index > index) : own;
+  if (later === undefined) return undefined;
+  // A continuous backup stores each change at once, and notes no time at which one was waiting.
+  const wasWatched = next?.revision === revision && next.time < later.time;
+  if (isAtEnd && wasWatched && later.link.backup.stream !== undefined) return undefined;
+  return {
+    earlier: earlier && chainToEnd(backups, earlier, earlier.revision),
+    later: chainToEnd(backups, later, later.revision),
+  };
+}
