@@ -69,3 +69,5 @@ export { s3AddressProblem } from "./blobs/s3-address";
 export type { Failure as S3Failure, S3Bucket } from "./blobs/s3-bucket";
 export { S3_FILES, s3FilesIn, useS3Files, type S3Files } from "./blobs/s3-files";
 export { s3Expiries } from "./blobs/s3-expiries";
+export * from "./continuity";
+export * from "./known-targets";

@@ -2,6 +2,7 @@ import { hexId, parseHexId } from "@quorate/base";
 import type { Lineage } from "@quorate/lifecycle";
 import * as z from "zod";
 import type { BackupKey } from "./backup-key";
+import { MEMBER_START, type MemberStart } from "./continuity";
 import { isSealed, sealed } from "./seal";
 
 /*
@@ -35,8 +36,10 @@ export interface BackupLineage {
   readonly endDigest?: string | undefined;
   /** The number of keys at its end, for people who must choose a history. The manifest has it only in a full backup. */
   readonly keyCount?: number | undefined;
-  /** No member that answered had a leader. So the cluster may have had later revisions at the time of the backup. */
+  /** No quorum has confirmed its state. So the cluster may have had later revisions at the time of the backup. */
   readonly isLeaderless?: boolean | undefined;
+  /** The voters that were running when it was made: see `continuity.ts`. */
+  readonly starts?: readonly MemberStart[] | undefined;
 }
 
 const FORMAT = 1;
@@ -67,12 +70,13 @@ const schema = z.object({
   endDigest: z.string().optional(),
   keyCount: count.optional(),
   isLeaderless: z.boolean().optional(),
+  starts: z.array(MEMBER_START).optional(),
 });
 
 /** The manifest has the cluster id. @returns `undefined` if there is nothing else to say. */
 export function encodeLineage(
   backup: string,
-  { lineage, branch, endDigest, keyCount, isLeaderless }: BackupLineage,
+  { lineage, branch, endDigest, keyCount, isLeaderless, starts }: BackupLineage,
   key: BackupKey | undefined,
 ): Uint8Array | undefined {
   if (lineage === undefined) return undefined;
@@ -88,6 +92,7 @@ export function encodeLineage(
     endDigest,
     keyCount,
     isLeaderless,
+    starts,
   };
   return sealed(
     JSON.stringify(fields, (_, value: unknown) => (typeof value === "bigint" ? hexId(value) : value)),
@@ -110,9 +115,9 @@ export function decodeLineage(
   if ((of.encryption === undefined || key !== undefined) && !isSealed(body, seal, key)) return {};
   const found = schema.safeParse(jsonIn(body)).data;
   if (found?.backup !== of.id) return {};
-  const { mark, ancestors, outlived, origin, branch, endDigest, keyCount, isLeaderless } = found;
+  const { mark, ancestors, outlived, origin, branch, endDigest, keyCount, isLeaderless, starts } = found;
   const lineage = { clusterId: of.clusterId, mark, ancestors, outlived, origin };
-  return { lineage, branch, endDigest, keyCount, isLeaderless };
+  return { lineage, branch, endDigest, keyCount, isLeaderless, starts };
 }
 
 function jsonIn(text: string): unknown {

@@ -25,7 +25,7 @@ export interface StreamPlace {
 }
 
 /** The facts known before the first row of a backup. */
-export interface BackupHead extends Pick<BackupLineage, "lineage" | "branch" | "isLeaderless"> {
+export interface BackupHead extends Pick<BackupLineage, "lineage" | "branch" | "isLeaderless" | "starts"> {
   readonly formatVersion: BackupFormat;
   readonly id: string;
   readonly kind: BackupKind;
@@ -167,13 +167,14 @@ export function isBackupId(text: string): boolean {
  * @param key The key of the backup; `undefined` if it isn't encrypted.
  */
 export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): Uint8Array {
-  // The blob `lineage` has the first five.
+  // The blob `lineage` has the first six.
   const {
     lineage: _lineage,
     branch: _branch,
     endDigest: _digest,
     keyCount: _keyCount,
     isLeaderless: _isLeaderless,
+    starts: _starts,
     label,
     clusterId,
     memberId,
