@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import type { ResponseHeader } from "@quorate/client";
 import { renderAddition } from "./admin/members/member-output";
-import { commandsForOthers } from "./admin/restore/other-members";
+import { nextSteps } from "./admin/restore/next-steps";
 import { commandFor } from "./connection/hints";
 
 /** Returns the words that a shell makes of a command, from `first` on. */
@@ -13,21 +13,16 @@ function pasted(command: string, first: string): string[] {
 describe("a command in a hint keeps the user's values when it is pasted", () => {
   it("for the other members of a restore", () => {
     const members = ["m1", "m 2"].map((name, at) => ({ name, id: BigInt(at + 1), peerUrls: [] }));
-    const [from, dataDir] = ["s3://bucket/prefix?endpoint=e&region=r", "/my data"];
-    const [command] = commandsForOthers(
-      { from, layout: "member", name: "m1", dataDir, backup: "id" },
-      { members },
-    );
-    expect(pasted(command!, "--from")).toEqual([
-      "--from",
-      from,
-      "--backup",
-      "id",
-      "--name",
-      "m 2",
-      "--data-dir",
-      dataDir,
-    ]);
+    const layout = {
+      cluster: "c",
+      clusterId: 1n,
+      members,
+      places: [{ memberId: 1n, directory: "" }],
+      next: "",
+    };
+    const initialCluster = "m1=http://[::1]:2380,m 2=http://m2:2380";
+    const steps = nextSteps({ layout: "member", initialCluster }, layout, undefined);
+    expect(pasted(steps, "--initial-cluster ").slice(0, 2)).toEqual(["--initial-cluster", initialCluster]);
   });
 
   it("for a development cluster", () => {

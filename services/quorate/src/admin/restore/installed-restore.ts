@@ -8,11 +8,10 @@ import { namesIn } from "@quorate/service";
 import { readableMember, type InstalledMember } from "../../connection/installation";
 import { LOCAL_BACKUPS } from "../../installation/layout";
 import { CommandError, usageError } from "../../terminal/command-error";
-import { commandName, shellWord } from "../../terminal/command-name";
+import { commandName } from "../../terminal/command-name";
 import { rememberedIn } from "../backup/remembered-backups";
 import type { Layout } from "./layouts";
 import type { GivenRestoreFlags } from "./missing-flags";
-import { wordsOf } from "./other-members";
 import { timeText } from "./point-notes";
 import { choiceOf, refusal, withPointFlags } from "./refusal";
 import type { RestoreFlags } from "./restore-flags";
@@ -81,36 +80,6 @@ export async function becomeInstalledUser({ dataDir, owner }: InstalledMember): 
     lchownSync(path, owner.uid, owner.gid);
   // That user could replace the inner directory by a link.
   await becomeOwnerOf(dirname(dataDir));
-}
-
-/**
- * Says how to go on. The line for the other machines repeats all that the members must have in common, because the backups or the
- * settings may differ there.
- *
- * @param given The flags on the command line.
- * @param flags Those that were used, with the backup and the jump of the revision.
- */
-export function nextSteps(
-  given: GivenRestoreFlags,
-  { backup, bumpRevision, initialCluster, name, unit }: RestoreFlags & Pick<InstalledMember, "unit">,
-  { members }: Layout,
-): string {
-  const others = members.flatMap((member) => (member.name === name ? [] : member.name));
-  const start = `  systemctl enable --now ${unit} backup-agent@${others.length === 0 ? name : "NAME"}\n`;
-  if (others.length === 0) return `Start it:\n${start}`;
-  const {
-    layout: _layout,
-    name: _name,
-    initialAdvertisePeerUrls: _urls,
-    sameMembers: _same,
-    ...shared
-  } = given;
-  const words = wordsOf({ ...shared, backup, bumpRevision, markCompacted: true, initialCluster });
-  return (
-    `Run this on ${others.join(", ")}, so that all members begin with the same state:\n` +
-    `  ${commandName()} restore ${printable(words.map(shellWord).join(" "))}\n` +
-    `Once all are restored, start each one, with its name for NAME:\n${start}`
-  );
 }
 
 export function planText(

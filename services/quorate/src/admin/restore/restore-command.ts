@@ -13,13 +13,12 @@ import { formerMembers } from "./former-members";
 import {
   becomeInstalledUser,
   expectRoom,
-  nextSteps,
   openKnownPoint,
   planText,
   withInstalled,
 } from "./installed-restore";
 import { completed, withMembers, type GivenRestoreFlags } from "./missing-flags";
-import { commandsForOthers } from "./other-members";
+import { nextSteps } from "./next-steps";
 import { timeText } from "./point-notes";
 import { layoutOf, placesIn, type Layout } from "./layouts";
 import { bumpOf, HISTORY_HELP, selectionOf, type RestoreFlags } from "./restore-flags";
@@ -98,17 +97,12 @@ export function restoreCommand(): Command {
       const member = given.from === undefined && given.layout === "member" ? installedMember() : undefined;
       const flags = completed(member === undefined ? given : withInstalled(given, member));
       const dataDir = resolve(flags.dataDir);
-      await expected(dataDir, () => restore({ ...flags, dataDir }, member && { member, given }));
+      await expected(dataDir, () => restore({ ...flags, dataDir }, member));
     });
 }
 
-/** Set if the flags come from this machine's settings. `given` are those on the command line. */
-interface Installed {
-  readonly member: InstalledMember;
-  readonly given: GivenRestoreFlags;
-}
-
-async function restore(given: RestoreFlags, installed: Installed | undefined): Promise<void> {
+/** @param installed Set if the flags come from this machine's settings. */
+async function restore(given: RestoreFlags, installed: InstalledMember | undefined): Promise<void> {
   // Wrong flags are refused before the store is read, unless their meaning depends on it.
   selectionOf(given);
   const wantedBump = bumpOf(given) || (installed === undefined ? 0 : REVISION_JUMP);
@@ -117,7 +111,7 @@ async function restore(given: RestoreFlags, installed: Installed | undefined): P
     printWarning(
       `${directory} holds an unfinished restore. Unless that still runs, delete it to free the disk space`,
     );
-  const member = installed?.member.dataDir === given.dataDir ? installed.member : undefined;
+  const member = installed?.dataDir === given.dataDir ? installed : undefined;
   if (member !== undefined) expectRoom(member);
   checkTarget(given.dataDir);
   await using opened = await openKnownPoint(given, installed !== undefined);
@@ -134,8 +128,6 @@ async function restore(given: RestoreFlags, installed: Installed | undefined): P
         ? withMembers(given, await formerMembers(readEnd(repository, point)))
         : given),
       ...(bumpRevision > 0 && { bumpRevision: `${bumpRevision}` }),
-      // A newer backup may come before the other members are restored.
-      ...((given.toRevision ?? given.toTime) === undefined && { backup: listedIdOf(point) }),
     };
     const layout = layoutOf(flags, (cluster, id) =>
       cluster === clusterOf ? restoredId(id, point.id, clusterIds, printWarning) : id,
@@ -166,11 +158,8 @@ async function restore(given: RestoreFlags, installed: Installed | undefined): P
       return members;
     });
     rows.end();
-    const next =
-      member === undefined
-        ? stepsWithFlags(flags, layout)
-        : `\n${nextSteps(installed!.given, { ...flags, unit: member.unit }, layout)}`;
-    process.stdout.write(`${report({ ...opened, ...plan }, flags, restored)}${next}`);
+    const next = nextSteps(flags, layout, member?.unit);
+    process.stdout.write(`${report({ ...opened, ...plan }, flags, restored)}\n${next}`);
   });
 }
 
@@ -195,15 +184,6 @@ function report(
     `It had been written by ${timeText(time)}.\n` +
     `${bumped}HashKV at revision ${revision}: ${hash}.`
   );
-}
-
-function stepsWithFlags(flags: RestoreFlags, layout: Layout): string {
-  const commands = commandsForOthers(flags, layout);
-  const others =
-    layout.places.length === layout.members.length
-      ? ""
-      : ` Every other member must be restored from the same backup, with the same flags${commands.map((line, at) => `${at === 0 ? ":" : ""}\n  ${printable(line)}`).join("") || "."}`;
-  return `${others}\nStart it:\n  ${printable(layout.next)}\n`;
 }
 
 /** Shows an error with a code in one line. Any other error is unexpected, and its stack is shown. */
