@@ -98,7 +98,7 @@ describe("a target through the accidents of one member", () => {
     const newest = (await listed()).at(-1)!;
     corrupt(newest);
     const offer = await restore();
-    expect([offer.exitCode, offer.stderr]).toEqual([1, expect.stringContaining(`give --backup ${again.id}`)]);
+    expect([offer.exitCode, offer.stderr]).toEqual([1, expect.stringContaining(`--backup ${again.id}\n`)]);
     rmSync(pathOf("target", members.name, newest.id), { recursive: true });
 
     corrupt(full);
@@ -112,10 +112,7 @@ describe("a target through the accidents of one member", () => {
     await members.wipe("m1");
     await work([]);
     const empty = await restore();
-    expect([empty.exitCode, empty.stderr]).toEqual([
-      0,
-      expect.stringContaining("may have started on an empty disk"),
-    ]);
+    expect([empty.exitCode, empty.stderr]).toEqual([1, expect.stringContaining(`--history ${history}\n`)]);
     expect(empty.stderr).toMatch(new RegExp(`${history} .*│ 7 +│ 1 +│`));
 
     rmSync(dataDir, { recursive: true });

@@ -171,7 +171,7 @@ describe("quorate recover", () => {
         expect(await recover("--dry-run", "--use", "m1")).toMatchObject({ exitCode: 0 });
         renameSync(`${path}.away`, path);
       }
-      expect((await recover("--yes", "--from", stale)).stderr).toContain("The newest backups are missing");
+      expect((await recover("--yes", "--from", stale)).stderr).toContain("this target lacks that backup");
       expect(await recover("--yes")).toMatchObject({ exitCode: 0 });
       cluster.start("m1");
       const { header } = await eventually("the backed-up key", WITHIN, async () => {

@@ -62,10 +62,7 @@ export function choiceOf(plan: RestorePlan, commandFor: CommandFor): Choice {
 }
 
 export function refusal(why: string, choices: readonly Choice[], cause?: unknown): CommandError {
-  const lines = choices.map(({ what, command }) => `\nTo take ${what}:\n  ${command}`);
-  return new CommandError(
-    `${why}. Nothing was changed.${lines.join("") || " No state can be restored."}`,
-    1,
-    { cause },
-  );
+  const lines = choices.flatMap(({ what, command }) => [`To take ${what}:`, `  ${command}`]);
+  const first = `${why}. Nothing was changed.${choices.length > 0 ? "" : " No state can be restored."}`;
+  return new CommandError([first, ...lines], 1, { cause });
 }
