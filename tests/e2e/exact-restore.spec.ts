@@ -3,6 +3,7 @@ import { cpSync, existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { run, type Finished } from "../harness/child-process";
+import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
@@ -80,9 +81,10 @@ describe("backups of a member whose users, quotas and key have changed", () => {
     expect(choices.map((words) => words.at(-1))).toEqual(["earlier", "later"]);
     expect(await quorate(...choices[0]!)).toMatchObject({ exitCode: 0 });
     members.start("m1");
-    await members.leader();
+    await eventually("the key", { withinMs: 60_000 }, async () =>
+      (await atMember("get", "app/secret", "--user", "root:pw")).stdout.includes("hidden"),
+    );
     expect(await atMember("get", "app/secret")).toMatchObject({ exitCode: 1, stdout: "" });
-    expect((await atMember("get", "app/secret", "--user", "root:pw")).stdout).toContain("hidden");
     expect((await atMember("quota", "list", "--user", "root:pw")).stdout).toMatch(/\b1 (?:of|\/) 7\b/);
     await members.stop("m1");
   });

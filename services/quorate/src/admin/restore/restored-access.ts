@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import {
   accessSidesOf,
+  BackupDamagedError,
+  BackupUnreadableError,
   readEnd,
   type BackupChain,
   type BackupRepository,
@@ -25,9 +27,15 @@ export async function restoredAccess(
 ): Promise<Access | undefined> {
   const sides = accessSidesOf(plan, wish);
   if (sides === undefined) return undefined;
-  const read = (side: BackupChain): Promise<Access> => readAccess(readEnd(repository, side));
+  const read = (side: BackupChain): Promise<Access | undefined> =>
+    readAccess(readEnd(repository, side)).catch((error: unknown) => {
+      const isLost = error instanceof BackupDamagedError || error instanceof BackupUnreadableError;
+      // For a backup of the chain, the caller looks for another way.
+      if (isLost && !plan.point.chain.includes(side.chain.at(-1)!)) return undefined;
+      throw error;
+    });
   const found = { earlier: sides.earlier && (await read(sides.earlier)), later: await read(sides.later) };
-  // Users can't go back to none without a trace, because each change is counted.
+  // A cluster that has no users has never had any, because each change of them is counted.
   if (isDeepStrictEqual(found.earlier ?? NO_ACCESS, found.later)) return undefined;
   const chosen = usersFrom && found[usersFrom];
   if (chosen !== undefined) return chosen;
@@ -39,8 +47,8 @@ export async function restoredAccess(
     return { what, command: repeatedCommand(["--users-from"], ["--users-from", name]) };
   });
   const why =
-    sides.earlier === undefined
-      ? "No backup is older than the restore point"
+    choices.length < 2
+      ? "Only one side of the restore point has a usable backup"
       : "Users, roles or quotas have changed between the backups before and after the restore point";
   throw refusal(`${why}, so the backups can't tell which users, roles and quotas it had`, choices);
 }
