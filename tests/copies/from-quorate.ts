@@ -169,7 +169,14 @@ export class QuorateSource implements AsyncDisposable {
     return this.stage.withSpare(async ({ dataDir, peerUrl }, start) => {
       const token = ["--initial-cluster-token", "again"];
       const member = ["--name", "m1", "--initial-cluster", `m1=${peerUrl}`, "--data-dir", dataDir, ...token];
-      const printed = await quorate("restore", "--from", this.stage.path(store), ...member, ...point);
+      const printed = await quorate(
+        "restore",
+        "--from",
+        this.stage.path(store),
+        ...member,
+        ...point,
+        "--keep-revisions",
+      );
       const [made] = /^Restored revision \d+ .* from .*/.exec(printed)!;
       if (!this.#restored.has(made)) {
         const copy = await start(...token);

@@ -86,7 +86,7 @@ export class Stage implements AsyncDisposable {
     return this.withSpare(async ({ dataDir, peerUrl }, start) => {
       const cluster = ["--initial-cluster", `m1=${peerUrl}`, "--initial-advertise-peer-urls", peerUrl];
       await etcdctl("snapshot", "restore", snapshot, "--data-dir", dataDir, "--name", "m1", ...cluster);
-      if (server === "quorate") return await contentsOf(await start());
+      if (server === "quorate") return await contentsOf(await start("--keep-revisions"));
       await using etcd = new EtcdMembers(this.spare);
       etcd.start("m1");
       return await contentsOf(await serverOf(this.spare, "m1"));

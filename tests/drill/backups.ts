@@ -66,8 +66,6 @@ export async function checkNewestBackup(
   stack.adopt(new KeptProcess({ command, logPath: `${disk}.log` }), (member) => member.kill()).start();
   const tls = clientTls(profile.certificateOf("client"));
   const client = stack.adopt(new EtcdClient({ address: RESTORED_ADDRESS, tls }), (open) => open.close());
-  const restored = await eventually("the restored member to serve", WAIT, () =>
-    readContents(client, revision),
-  );
+  const restored = await eventually("the restored member to serve", WAIT, () => readContents(client));
   checkEqual("the newest backup", restored, held);
 }

@@ -154,7 +154,8 @@ describe("a target through the accidents of one member", () => {
     expect(await inTarget("backup", "prune", "--yes", ...keep)).toMatchObject({ exitCode: 0 });
     const left = await listed();
     // The source of a restore may live on, so its backups stay for a day.
-    expect(left.map(({ revision }) => revision)).toEqual([2, 6, 7, 7, 8]);
+    expect(left.map(({ revision }) => revision)).toEqual([2, 6, 7, 7, expect.any(Number)]);
+    expect(left.at(-1)!.revision).toBeGreaterThan(1e9);
     const all = left.flatMap(({ history }) => ["--remove-history", history]);
     expect((await inTarget("backup", "prune", "--yes", ...all)).stderr).toContain(
       "No backup that can be restored",

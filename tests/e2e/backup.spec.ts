@@ -267,7 +267,15 @@ describe("backups of a cluster under load", () => {
     await expectRestoredTo(backups.at(-1)!.marks.at(-1)!.time, load.acknowledged);
 
     const target = await temporaryFolder("restored");
-    const flags = ["--cluster-of", FORMER, "--layout", "dev", "--to-revision", `${revision}`];
+    const flags = [
+      "--cluster-of",
+      FORMER,
+      "--layout",
+      "dev",
+      "--to-revision",
+      `${revision}`,
+      "--keep-revisions",
+    ];
     const { exitCode, stderr } = await quorate(
       ...["restore", ...ofStore(), ...flags, "--data-dir", join(target.path, "data")],
     );

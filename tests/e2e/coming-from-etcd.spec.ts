@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { cp, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
 import { createHash } from "node:crypto";
 import { join } from "node:path";
+import { DatabaseReader, readAtOf } from "@quorate/etcd-data";
 import type { etcdserverpb } from "@quorate/protocol";
 
 import { ControlPlane, missingPrograms } from "../clients/kubernetes/control-plane";
@@ -94,11 +95,15 @@ async function leasesOf(client: EtcdClient) {
   return { ttls, isWhole: attached.sort().join() === expected.sort().join() };
 }
 
+/** Covers all that etcd reads. The mark of a takeover lies behind the last page of the database. */
 async function digestOf(folder: string): Promise<string> {
   const hash = createHash("sha256");
-  for (const name of (await readdir(folder, { recursive: true })).sort())
-    if (/\.(?:snap|wal)$|(?:^|[./])db$/.test(name))
-      hash.update(name).update(await readFile(join(folder, name)));
+  for (const name of (await readdir(folder, { recursive: true })).sort()) {
+    if (!/\.(?:snap|wal)$|(?:^|[./])db$/.test(name)) continue;
+    const bytes = await readFile(join(folder, name));
+    const meta = name.endsWith("db") ? new DatabaseReader({ readAt: readAtOf(bytes) }).meta : undefined;
+    hash.update(name).update(bytes.subarray(0, meta && meta.highWater * meta.pageBytes));
+  }
   return hash.digest("hex");
 }
 
@@ -290,7 +295,7 @@ whereEtcdIsInstalled("a folder of a single etcd", () => {
     await serving();
     const { kvs, header } = await client.range({ key: Buffer.from("key") });
     expect(kvs.map(keyValueText)).toEqual([`key 2 4 3 ${ID} three`]);
-    expect(`${header?.revision}`).toBe("4");
+    expect(Number(header?.revision)).toBeGreaterThan(1e9);
     const { grantedTTL, keys } = await client.call(etcdMethods.leaseTimeToLive, { ID: ID ?? 0, keys: true });
     expect([`${grantedTTL}`, keys.map(textOf)]).toEqual(["5000", ["key"]]);
   }, 120_000);

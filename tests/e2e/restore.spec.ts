@@ -178,7 +178,14 @@ describe("a cluster that was destroyed", () => {
     expect(middle).toBeGreaterThan(full.revision);
     expect(middle).toBeLessThan(last.revision);
     const place = await temporaryFolder("restored");
-    const made = await restore(join(place.path, "data"), "--layout", "dev", "--to-revision", `${middle}`);
+    const made = await restore(
+      join(place.path, "data"),
+      "--layout",
+      "dev",
+      "--to-revision",
+      `${middle}`,
+      "--keep-revisions",
+    );
     expect(made).toMatchObject({
       exitCode: 0,
       stdout: expect.stringContaining(`HashKV at revision ${middle}: ${expected.hash}`),
@@ -243,7 +250,14 @@ describe("a cluster that was destroyed", () => {
     for (const name of members.founders) {
       const { peerUrl, dataDir } = members.planOf(name);
       const flags = ["--name", name, "--initial-cluster", initial, "--initial-advertise-peer-urls", peerUrl];
-      const made = await restore(dataDir, ...flags, ...token, "--to-revision", `${middle}`);
+      const made = await restore(
+        dataDir,
+        ...flags,
+        ...token,
+        "--to-revision",
+        `${middle}`,
+        "--keep-revisions",
+      );
       expect(made).toMatchObject({ exitCode: 0 });
     }
     for (const name of members.founders) members.start(name, ...token);
@@ -264,7 +278,16 @@ describe("a cluster that was destroyed", () => {
         [Symbol.asyncDispose]: () => volume[Symbol.asyncDispose](),
       };
       mkdirSync(join(volume.path, "lost+found"));
-      const made = await restore(volume.path, "--layout", "dev", "--members", "1", "--backup", full.id);
+      const made = await restore(
+        volume.path,
+        "--layout",
+        "dev",
+        "--members",
+        "1",
+        "--backup",
+        full.id,
+        "--keep-revisions",
+      );
       expect(made).toMatchObject({ exitCode: 0, stderr: "" });
       await using cluster = await QuorateCluster.start({ members: 1, folder: place, keepData: true });
       const { hash } = await hashAt(cluster.address(), full.revision);

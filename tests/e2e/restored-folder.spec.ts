@@ -11,7 +11,7 @@ const WITHIN = { withinMs: 60_000 };
 const TWO_HOURS_MS = 7_200_000;
 
 describe("a folder that a snapshot was restored into", () => {
-  it("answers probes during its first start, starts again whatever its times are, and warns of its old database", async () => {
+  it("answers probes during its first start, starts again whatever its times are, and refuses its old database", async () => {
     await using cluster = await MemberCluster.plan({ members: 2 });
     const { address, dataDir } = cluster.planOf("m1");
     const [snapshot, database] = [`${dataDir}.db`, join(dataDir, "member/snap/db")];
@@ -70,9 +70,10 @@ describe("a folder that a snapshot was restored into", () => {
       "--data-dir",
       `${dataDir}.stale`,
     ];
-    expect((await run(nodeExecutable, [link, ...words], { timeoutMs: 60_000 })).stderr).toContain(
-      "is out of date",
-    );
+    expect(await run(nodeExecutable, [link, ...words], { timeoutMs: 60_000 })).toMatchObject({
+      exitCode: 1,
+      stderr: expect.stringContaining("is out of date") as string,
+    });
 
     await restore("m1", `${dataDir}.again`);
     cpSync(join(`${dataDir}.again`, "member"), join(dataDir, "member"), { recursive: true });

@@ -137,6 +137,8 @@ function identityOf(target: MemberCluster): string[] {
   return [
     ...["--name", "m1", "--data-dir", dataDir, "--initial-advertise-peer-urls", peerUrl],
     ...["--initial-cluster", `m1=${peerUrl}`, "--initial-cluster-token", target.name],
+    // The hash covers the history.
+    "--keep-revisions",
   ];
 }
 

@@ -132,7 +132,7 @@ describe("a standby site", () => {
       for (const name of ["m2", "m3"]) members.signal(name, "SIGSTOP");
       await untilLeaderMissed(operator, "m1");
       await succeed(operator, "m1", "site", "failover", "--yes");
-      expect((await operator.write("m1")).revision).toBeGreaterThan(first.revision + 1e9);
+      expect((await operator.write("m1")).revision).toBeGreaterThan(first.revision + 1e5);
       for (const name of ["m2", "m3"]) members.signal(name, "SIGCONT");
       await untilSwitchable(operator, "m1", "east", ["m2", "m3"]);
       await succeed(operator, "m1", "site", "switch", "east");

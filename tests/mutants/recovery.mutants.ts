@@ -67,7 +67,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
     name: "recovery-repeats-revisions",
     breaks: "a recovered cluster begins above all revisions that clients have seen",
     file: "libs/state-machine/src/run-command.ts",
-    find: "Math.max(change.revision, session.revision + 1)",
+    find: "Math.max(revision, session.revision + 1)",
     replace: "session.revision + 1",
     ...SEEDS,
   },

@@ -194,6 +194,7 @@ describe("a release on other processors", () => {
         "snapshot",
         "restore",
         backups[at]!,
+        "--keep-revisions",
         ...flags,
       ]);
       restored.installArchive(name, archive.folder);

@@ -70,7 +70,11 @@ describe("a new cluster from the leader of a lost one", () => {
 
       expect(leader.forceNewCluster(NEW.id, NEW.name)).toMatchObject({ kind: "due" });
       for (const member of members) member.start();
-      time.advance(8000);
+      // Nothing is served at the revisions of the former cluster.
+      for (let ms = 0; ms < 8000; ms += 5) {
+        if (leader.node?.isServing === true) expect(leader.node.status().revision).toBeGreaterThan(1e9);
+        time.advance(5);
+      }
       const others = members.filter((member) => member !== leader);
       // The old cluster works again without its former leader, and the new one has a single member.
       for (const { node } of others) expect(others.map(({ id }) => id)).toContain(node!.status().leader);

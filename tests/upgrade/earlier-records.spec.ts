@@ -54,7 +54,7 @@ describe.each(readdirSync(packed).filter((name) => name.includes("-records.")))(
       await using archive = await unpacked(name);
       const folder = await temporaryFolder("restored");
       await succeed(nodeExecutable, [
-        ...[serviceMain("quorate"), "restore", "--from", join(archive.path, "backups")],
+        ...[serviceMain("quorate"), "restore", "--keep-revisions", "--from", join(archive.path, "backups")],
         ...["--layout", "dev", "--members", "1", "--data-dir", join(folder.path, "data")],
       ]);
       await using cluster = await QuorateCluster.start({ members: 1, folder, keepData: true });
@@ -129,7 +129,7 @@ describe.each(readdirSync(packed).filter((name) => name.includes("-recovered."))
       const expected = observationIn(archive);
       await using members = await started(({ dataDir, peerUrl }) =>
         succeed(nodeExecutable, [
-          ...[serviceMain("quorate"), "restore", "--from", join(archive.path, "backups")],
+          ...[serviceMain("quorate"), "restore", "--keep-revisions", "--from", join(archive.path, "backups")],
           ...["--data-dir", dataDir, "--name", "m1", "--initial-cluster", `m1=${peerUrl}`],
           ...["--initial-advertise-peer-urls", peerUrl],
         ]),

@@ -22,6 +22,7 @@ raft-node:
   - initial-backup
   - initial-backup-from
   - initial-backup-key-file
+  - keep-revisions
   - initial-cluster-without
   - quota-backend-bytes
   - alarm-clear

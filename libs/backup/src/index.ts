@@ -2,7 +2,7 @@ export { accessSidesOf } from "./access-point";
 export { BackupCatalog } from "./backup-catalog";
 export { BackupKey } from "./backup-key";
 export { clustersIn } from "./backup-listing";
-export { bumpAbove, highestRevisionIn, REVISION_JUMP } from "./revision-jump";
+export { highestRevisionIn } from "./revision-jump";
 export { clockJumps } from "./backup-order";
 export { BackupRepository, type RepositoryProblem, type RepositoryProgress } from "./backup-repository";
 export {

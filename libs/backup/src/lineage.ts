@@ -65,7 +65,14 @@ const schema = z.object({
     }),
   ),
   outlived: z.array(z.object({ clusterId: id, orderedAt: count })).optional(),
-  origin: fork.extend({ clusterId: id, mark: count.optional(), rollbacks: count.optional() }).optional(),
+  origin: fork
+    .extend({
+      clusterId: id,
+      mark: count.optional(),
+      rollbacks: count.optional(),
+      hasJumped: z.boolean().optional(),
+    })
+    .optional(),
   branch: z.object({ rollbacks: count, since: count, forks: z.array(fork) }).optional(),
   endDigest: z.string().optional(),
   keyCount: count.optional(),

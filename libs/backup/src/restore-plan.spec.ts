@@ -86,6 +86,16 @@ describe("the plan of a restore", () => {
     expect(outcome(target, { ...wish, history: "a" })).toBe("a 25");
   });
 
+  it("takes a revision from the source of a restore only if the restored cluster has jumped over it", () => {
+    const restored = (hasJumped: boolean) => {
+      const origin = { clusterId: A.clusterId, index: 10, revision: 10, hasJumped };
+      return targetOf([...all, backupsOf({ clusterId: 0xbn, ancestors: [], origin })(5000, 15)]);
+    };
+    const wish = { target: { revision: 25 } };
+    expect(outcome(restored(true), wish)).toBe("a 25");
+    expect(outcome(restored(false), wish)).toMatch(/^offer/);
+  });
+
   it("isn't held up by a backup of which only the lineage can't be read", () => {
     const later = ofA(15, 60);
     const { problems } = targetOf([], [], [later]);

@@ -276,6 +276,7 @@ function hasReused(head: History<Manifest>, other: History<Manifest>, revision: 
   let at = head;
   for (; at.source !== undefined && revision <= at.source.revision; at = at.source.history)
     if (at.source.history === other) return false;
+  if (at.lineage.origin?.hasJumped === true && !isSameCluster(at.lineage, other.lineage)) return false;
   // A recovery skips the revisions that it has lost. Without `nextRevision`, it isn't known to have used any of them.
   const replaced = ancestorIn(at.lineage, other.lineage);
   return replaced === undefined || revision >= (replaced.nextRevision ?? Infinity);

@@ -16,7 +16,12 @@ export const LINEAGE = CLUSTER_IDENTITY.extend({
   ancestors: z.array(ANCESTOR),
   outlived: z.array(RECOVERY_ID).optional(),
   restoredIndex: COUNT,
-  origin: CLUSTER_IDENTITY.extend({ index: z.int(), revision: z.int(), rollbacks: COUNT }).optional(),
+  origin: CLUSTER_IDENTITY.extend({
+    index: z.int(),
+    revision: z.int(),
+    rollbacks: COUNT,
+    hasJumped: FLAG,
+  }).optional(),
 });
 export const SUCCESSION = z.object({
   ...{ lineage: LINEAGE, isSource: z.boolean(), mayBeUnlisted: FLAG },

@@ -44,3 +44,4 @@ export { LoadedState, type SharedRow } from "./restoring/loaded-state";
 export { hashOfVersion } from "./restoring/loading-hash";
 export * from "./types";
 export { isClientWrite } from "./client-write";
+export { owesJump } from "./membership/membership";

@@ -44,11 +44,11 @@ export class MembershipSession {
     this.#asked = this.#changed = this.#changedInEntry = true;
   }
 
-  /** The membership after the entry if the entry changed it, for the effect hash. */
+  /** The membership after the entry if the entry changed it, for the effect hash. It lacks the one field in which members may differ. */
   takeEffects(): Uint8Array {
     const changed = this.#changedInEntry;
     this.#changedInEntry = false;
-    return changed ? encodeMembership(this.#membership) : EMPTY_BYTES;
+    return changed ? encodeMembership({ ...this.#membership, jumpAbove: undefined }) : EMPTY_BYTES;
   }
 
   flush(batch: StateBatch): void {

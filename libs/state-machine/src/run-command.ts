@@ -22,15 +22,14 @@ import { ANSWER_LIMITS } from "./answer-limits";
 import type { Auth } from "./auth-row";
 import { isClientWrite } from "./client-write";
 import { refusalOfCommand, type CallerAccess } from "./command-access";
-import { revisionAfterFailover } from "./failover-revision";
 import { LAST_REVISION, lastRevisionRefusal } from "./last-revision";
 import { checkpointLeases, expireLease, grantLease, revokeLease, type LeaseStore } from "./lease-commands";
 import type { MembershipSession } from "./membership-session";
-import type { MembershipRequest } from "./membership/membership";
+import { owesJump, type MembershipRequest } from "./membership/membership";
 import type { QuotaCommand } from "./quotas/quota";
 import { refusalOfPut, refusalOfTxn } from "./quotas/write-check";
 import type { Command, CommandCost, CommandOutcome, CommittedEntry, StateError } from "./types";
-import { rulesAt } from "./migrations/old-rules";
+import { revisionAfterOldFailover, rulesAt } from "./migrations/old-rules";
 
 /** The store on which a command runs, inside one revision of `session`. */
 export interface CommandStore extends LeaseStore {
@@ -188,12 +187,15 @@ function runMembership(
   { membership, session, alarms }: CommandStore,
   request: MembershipRequest,
 ): CommandOutcome {
+  const owedJump = owesJump(membership.membership);
   const outcome = membership.run(request);
   const { change } = request;
-  if (outcome.ok && change.kind === "failover")
-    session.jumpTo(revisionAfterFailover(session.revision, change.at));
+  const jumpTo = (revision: number): void =>
+    session.jumpTo(Math.min(Math.max(revision, session.revision + 1), LAST_REVISION) as Revision);
+  if (outcome.ok && change.kind === "failover") jumpTo(revisionAfterOldFailover(session.revision, change));
+  if (outcome.ok && change.kind === "jump" && owedJump) jumpTo(change.revision);
   if (outcome.ok && change.kind === "recover") {
-    session.jumpTo(Math.min(Math.max(change.revision, session.revision + 1), LAST_REVISION) as Revision);
+    jumpTo(change.revision);
     // An alarm about a lost member would stop writes for ever. Those that still hold are raised again.
     for (const alarm of alarms.active) alarms.change({ action: "deactivate", ...alarm });
   }

@@ -30,3 +30,5 @@ export {
 } from "./recovery/recovery-order";
 export { decodeRetiredCopy, RETIRED_COPY } from "./recovery/retired-copy";
 export { isSeenRestore } from "./takeover/seen-restore";
+export { KEEP_REVISIONS_FILE } from "./takeover/restored-folder";
+export { isEtcdFencedOff } from "./folder/etcd-fence";

@@ -33,6 +33,7 @@ import type { MemberOptions } from "./options/member-options";
 import { applicationUrls, natsWeaknesses } from "./options/nats-access";
 import type { ServiceNotices } from "./status/service-notices";
 import { markRestore } from "./takeover/seen-restore";
+import { markStaleDatabase } from "./takeover/stale-database";
 import { publishedCheck, voteCheck } from "./status/ready-checks";
 
 /** Dependencies of all services in this process. */
@@ -93,6 +94,7 @@ export class MemberProcess {
     };
     attempt("keep etcd from starting in the data directory", () => fenceOffEtcd(folder));
     attempt("note which restore the data directory has", () => markRestore(folder, this.options.walDir));
+    attempt("mark the database of etcd as out of date", () => markStaleDatabase(folder));
   }
 
   #createNode(run: Run): NodeProcess {

@@ -2,7 +2,7 @@ import { hexId, type ActorRef } from "@quorate/base";
 import { lossIndexOf, precedesRecovery, type LogEnd } from "@quorate/lifecycle";
 import type { Revision } from "@quorate/mvcc";
 import type { EntryId, LogIndex, MemberId, RaftStatus } from "@quorate/raft";
-import type { Membership } from "@quorate/state-machine";
+import { owesJump, type Membership } from "@quorate/state-machine";
 import type { Transport } from "@quorate/transport";
 import type { NodeStatus, Note } from "@quorate/wire";
 import { LargeAnswers } from "./answers/large-answers";
@@ -181,7 +181,7 @@ export class RaftNode {
   readonly #slowTicker: Ticker;
   readonly #parts: NodeParts;
   #serving = false;
-  /** False for a member without data until it has the members from the log or a snapshot. Its empty state is not the cluster's. */
+  /** False until the state is the cluster's: it has the members from the log or a snapshot, and is past a jump of the revision. */
   #hasCluster = false;
   #isLeaving = false;
   #statusOpen = false;
@@ -360,7 +360,7 @@ export class RaftNode {
     this.#parts = new NodeParts(this.#listParts(raft, view));
 
     const configuration = initialConfiguration(dependencies);
-    this.#hasCluster = configuration.incoming.length > 0 && !this.#precedesRecovery(membership);
+    this.#hasCluster = configuration.incoming.length > 0 && !this.#precedesJump(membership);
     this.#removalHandshake.configurationApplied(configuration, membership.removed.includes(memberId));
     if (membership.founded) this.#showMembership(membership);
   }
@@ -568,9 +568,10 @@ export class RaftNode {
         serve: () => this.#server.open(),
         stopServing: () => this.#server.close(),
         // If the source of a recovery stays away, the operator must be able to log in here and fail over again. Watches still wait.
+        // A restored member without a leader allows logins too, for `quorate doctor`.
         tick: () => {
-          this.#ticksWithoutSource =
-            this.#awaitsRecovery && !view().raft.leader ? this.#ticksWithoutSource + 1 : 0;
+          const isWaiting = this.#awaitsRecovery || owesJump(this.#membership);
+          this.#ticksWithoutSource = isWaiting && !view().raft.leader ? this.#ticksWithoutSource + 1 : 0;
           if (this.#ticksWithoutSource === SOURCE_WAIT_TICKS && !this.#isLeaving) this.#server.open();
         },
       },
@@ -749,7 +750,7 @@ export class RaftNode {
         this.dependencies.timeline?.membershipApplied(membership);
         const isRemoved = membership.removed.includes(this.options.raft.memberId);
         this.#removalHandshake.configurationApplied(membership.configuration, isRemoved);
-        if (this.#hasCluster || this.#precedesRecovery(membership)) return;
+        if (this.#hasCluster || this.#precedesJump(membership)) return;
         this.#hasCluster = true;
         this.#serve();
         // The source of a recovery is the only voter now, and need not wait for an election timeout.
@@ -801,6 +802,7 @@ export class RaftNode {
         directPeers: () => this.#consensus.peers.directPeers,
         expiredLeases: this.#expiredLeases,
         clusterVersion: () => this.#membership.clusterVersion,
+        owesJump: () => owesJump(this.#membership),
         answerPart: (request, send) => this.#largeAnswers.ask(request, send),
         partsTransport: feedTransport,
       },
@@ -808,6 +810,14 @@ export class RaftNode {
   }
 
   /** Such a state still has the old revisions. A watcher that began on it would pass the jump, and never learn of the lost writes. */
+  #precedesJump(membership: Membership): boolean {
+    const { clusterId, refoundedFrom } = this.dependencies.start.identity;
+    // The log of a forced cluster begins with the entries of the former one, also for a member that joins later.
+    const isFormer =
+      membership.clusterId !== clusterId && (membership.founded || refoundedFrom !== undefined);
+    return isFormer || owesJump(membership) || this.#precedesRecovery(membership);
+  }
+
   #precedesRecovery(membership: Membership): boolean {
     const { clusterId } = this.dependencies.start.identity;
     return precedesRecovery({ ancestors: [], ...this.options.lineage, clusterId }, membership);

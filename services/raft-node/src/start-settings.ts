@@ -43,6 +43,12 @@ export const START_SETTINGS = {
     schema: text().optional(),
     description: "File with the encryption key of --initial-backup",
   },
+  keepRevisions: {
+    schema: onOrOff(),
+    description:
+      "For looking at old history: the revision doesn't jump with --force-new-cluster, --initial-backup, or a directory that etcdutl has restored. Revisions that clients have seen are then used again",
+    default: false,
+  },
   initialClusterWithout: {
     schema: listOf(text()).optional(),
     description:

@@ -20,7 +20,7 @@ export class Services extends Installation {
     for (const machine of this.machines)
       await this.commandOn(
         machine,
-        ...["restore", "--layout=raft-node", ...source, "--bump-revision=1000000000", "--mark-compacted"],
+        ...["restore", "--layout=raft-node", ...source],
         ...[`--name=${machine.name}`, `--cluster=${this.cluster}`, ...this.#identityFlags(machine)],
       );
     this.boot(this.machines);

@@ -54,6 +54,8 @@ export interface Origin extends ClusterIdentity {
   readonly revision: number;
   /** The branch of the backup: see `Branch` in libs/backup. `undefined`: the cluster's last one. */
   readonly rollbacks?: number | undefined;
+  /** The new cluster's revision has jumped by the clock, so it has used none of the later revisions of this one. */
+  readonly hasJumped?: boolean | undefined;
 }
 
 /** A cluster with those that it replaces. */

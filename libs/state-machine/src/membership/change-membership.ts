@@ -12,6 +12,7 @@ import {
 import { assertApplicable, CLUSTER_VERSION_MAX } from "../cluster-version";
 import {
   becomesStandby,
+  owesJump,
   votesWithItsSite,
   standbysOf,
   type ClusterMember,
@@ -57,7 +58,7 @@ export function changeMembership(
 
 function changed(membership: Membership, change: MembershipChange): MembershipResult {
   if (change.kind === "found") return found(membership, change.clusterId, change.members);
-  if (change.kind === "refound") return refound(membership, change.clusterId, change.member);
+  if (change.kind === "refound") return refound(membership, change);
   if (change.kind === "recover") return { ok: true, membership: recovered(membership, change) };
   if (!membership.founded) return failed("membership-unsettled");
   switch (change.kind) {
@@ -101,6 +102,9 @@ function changed(membership: Membership, change: MembershipChange): MembershipRe
     case "raise-version":
       if (change.version <= membership.clusterVersion) return { ok: true, membership };
       return { ok: true, membership: { ...membership, clusterVersion: change.version } };
+    case "jump":
+      if (!owesJump(membership)) return { ok: true, membership };
+      return { ok: true, membership: { ...membership, jumpAbove: undefined } };
     case "leave-joint":
       // Two leaders may both add this entry. The second one has no effect.
       if (!isJoint(membership.configuration)) return { ok: true, membership };
@@ -129,7 +133,10 @@ function found(
 }
 
 /** The survivor becomes the only voter. All unfinished changes are dropped. */
-function refound(membership: Membership, clusterId: bigint, member: ClusterMember): MembershipResult {
+function refound(
+  membership: Membership,
+  { clusterId, member, jumps }: Extract<MembershipChange, { kind: "refound" }>,
+): MembershipResult {
   const survivor = find(membership, member.id) ?? member;
   const others = membership.members.filter(({ id }) => id !== survivor.id).map(({ id }) => id);
   const replacing = withoutWitness(membership);
@@ -141,6 +148,7 @@ function refound(membership: Membership, clusterId: bigint, member: ClusterMembe
     membership: {
       ...replacing,
       ...(mayBeCopy && replacing.witness && { witness: { formerObjects: [] } }),
+      ...(jumps && { jumpAbove: membership.jumpAbove ?? 0 }),
       isUnused: undefined,
       interimVoter: undefined,
       founded: true,

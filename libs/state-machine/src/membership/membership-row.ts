@@ -4,6 +4,7 @@ import type { Configuration, MemberId } from "@quorate/raft";
 import type { StateBatch, StateView } from "../columns";
 import { assertApplicable, assertKnownFormat } from "../cluster-version";
 import {
+  owesJump,
   UNFOUNDED,
   type ClusterMember,
   type Departure,
@@ -16,11 +17,13 @@ import { CLUSTER_VERSION_FIRST, rulesAt } from "../migrations/old-rules";
  * The row "membership" of `meta` is JSON, so that an operator can read it with any tool. Ids are in hex, because JSON numbers would
  * lose digits. The effect hash covers these bytes, so every member must write the same.
  *
- * Format 1 belongs to cluster version 1, under which every cluster is founded. It holds no versions.
+ * Format 1 belongs to cluster version 1, under which every cluster is founded. It holds no versions. Format 3 stands only while a jump
+ * of the revision is owed, so that a build which would serve without the jump refuses the store.
  */
 const MEMBERSHIP = utf8("membership");
 const FORMAT_WITHOUT_VERSION = 1;
 const FORMAT = 2;
+const FORMAT_WITH_JUMP = 3;
 
 interface Row {
   readonly format: number;
@@ -39,6 +42,7 @@ interface Row {
   readonly witness?: WitnessSetting & Pick<Configuration, "incomingObject" | "outgoingObject">;
   readonly isUnused?: true | undefined;
   readonly interimVoter?: string | undefined;
+  readonly jumpAbove?: number | undefined;
 }
 
 /**
@@ -64,7 +68,7 @@ export function encodeMembership(membership: Membership): Uint8Array {
     membership;
   const { storesVersions } = rulesAt(clusterVersion);
   const row: Row = {
-    format: storesVersions ? FORMAT : FORMAT_WITHOUT_VERSION,
+    format: owesJump(membership) ? FORMAT_WITH_JUMP : storesVersions ? FORMAT : FORMAT_WITHOUT_VERSION,
     cluster: hexId(clusterId),
     ...(storesVersions && { clusterVersion }),
     members: members.map(
@@ -90,13 +94,14 @@ export function encodeMembership(membership: Membership): Uint8Array {
     ...(witness && { witness: { ...settingOf(witness), ...objectsOf(configuration) } }),
     isUnused: membership.isUnused,
     interimVoter: membership.interimVoter === undefined ? undefined : hexId(membership.interimVoter),
+    jumpAbove: membership.jumpAbove,
   };
   return utf8(JSON.stringify(row));
 }
 
 export function decodeMembership(bytes: Uint8Array): Membership {
   const row = JSON.parse(textOf(bytes)) as Row;
-  assertKnownFormat("the membership", row.format, FORMAT);
+  assertKnownFormat("the membership", row.format, FORMAT_WITH_JUMP);
   return {
     founded: true,
     clusterId: parseHexId(row.cluster),
@@ -118,6 +123,7 @@ export function decodeMembership(bytes: Uint8Array): Membership {
     ...(row.witness && { witness: settingOf(row.witness) }),
     ...(row.isUnused && { isUnused: true }),
     ...(row.interimVoter !== undefined && { interimVoter: memberId(row.interimVoter) }),
+    ...(row.jumpAbove !== undefined && { jumpAbove: row.jumpAbove }),
   };
 }
 

@@ -55,6 +55,16 @@ export interface Membership {
   readonly isUnused?: true | undefined;
   /** The source of a failover, if it is at a site that shall not vote. It becomes a standby once the others vote. */
   readonly interimVoter?: MemberId | undefined;
+  /**
+   * Set from a restore or `--force-new-cluster` until the entry "jump". The jump must land above this revision, and above the store's.
+   * Members that were restored minutes apart may have seen different backups. So they may differ in the number, and only the leader's counts.
+   */
+  readonly jumpAbove?: number | undefined;
+}
+
+/** Whether clients may know the next revisions from writes that were given up. Such a state must not be served. */
+export function owesJump({ jumpAbove }: Membership): boolean {
+  return jumpAbove !== undefined;
 }
 
 /** What the membership holds about the witness, beside the objects in its configuration. */
@@ -118,7 +128,15 @@ export type MembershipChange =
    * A majority is lost for ever, so the cluster starts again as cluster `clusterId` with this one member. It is never proposed:
    * `--force-new-cluster` writes it into the log of the survivor, where it counts as committed.
    */
-  | { readonly kind: "refound"; readonly clusterId: bigint; readonly member: ClusterMember }
+  | {
+      readonly kind: "refound";
+      readonly clusterId: bigint;
+      readonly member: ClusterMember;
+      /** The new cluster owes a jump of its revision. */
+      readonly jumps?: true;
+    }
+  /** Added by the leader of a cluster that owes a jump. It goes on at `revision`, and all before it is compacted. Otherwise it has no effect. */
+  | { readonly kind: "jump"; readonly revision: number }
   /**
    * The cluster goes on as `clusterId` at `revision`, with `member` as its only voter at first. Like "refound", it is written into that
    * member's log, and never proposed. The members at `sites` get their votes as they follow. Without sites, the former voters do.

@@ -56,6 +56,14 @@ export interface OldFailover {
   readonly at: number;
 }
 
+/** Returns the revision after such an entry. `revisionAfterFailover` may change, and this must not. */
+export function revisionAfterOldFailover(revision: number, { at }: OldFailover): number {
+  const least = revision + 1e9;
+  const microseconds = (at - 1_767_225_600_000) * 1000;
+  if (microseconds >= least && microseconds <= 2 ** 51) return microseconds;
+  return Math.min(least + ((((microseconds - least) % 1e9) + 1e9) % 1e9), Number.MAX_SAFE_INTEGER);
+}
+
 /**
  * Returns the membership after such an entry, or `undefined` if its member isn't listed.
  *

@@ -12,10 +12,15 @@ export interface Founding {
   readonly seed: number;
   /** Added to the revision. Everything before the new revision is compacted. 0: no change. */
   readonly bumpRevision: number;
+  /** If set, the first leader raises the revision by the clock, and above this one. See `Membership`. */
+  readonly jumpAbove?: number | undefined;
 }
 
 /** All members vote. Former members never come back under their ids, and unfinished changes are dropped. */
-export function foundedMembership(former: Membership, { clusterId, members }: Founding): Membership {
+export function foundedMembership(
+  former: Membership,
+  { clusterId, members, jumpAbove }: Founding,
+): Membership {
   const inOrder = members.toSorted((one, other) => (one.id < other.id ? -1 : 1));
   const ids = new Set(members.map(({ id }) => id));
   const gone = new Set<MemberId>([...former.removed, ...former.members.map(({ id }) => id)]);
@@ -27,5 +32,6 @@ export function foundedMembership(former: Membership, { clusterId, members }: Fo
     removed: [...gone].filter((id) => !ids.has(id)).sort((one, other) => (one < other ? -1 : 1)),
     configuration: { incoming: inOrder.map(({ id }) => id), outgoing: [], learners: [] },
     changes: [],
+    ...(jumpAbove !== undefined && { jumpAbove }),
   };
 }

@@ -97,9 +97,16 @@ function wireOrigin({
   clusterId,
   mark = 0,
   rollbacks,
+  hasJumped,
   ...state
 }: Origin): quorate.internal.v1.Origin.$Properties {
-  return { ...state, clusterId: wireId(clusterId), mark, rollbacks: rollbacks ?? null };
+  return {
+    ...state,
+    clusterId: wireId(clusterId),
+    mark,
+    rollbacks: rollbacks ?? null,
+    hasJumped: hasJumped || null,
+  };
 }
 
 function originOf({
@@ -108,6 +115,7 @@ function originOf({
   index,
   revision,
   rollbacks,
+  hasJumped,
 }: quorate.internal.v1.Origin.$Properties): Origin {
   return {
     clusterId: unsignedId(clusterId ?? 0),
@@ -115,6 +123,7 @@ function originOf({
     index: counterOf(index ?? 0, "index"),
     revision: revisionOf(revision ?? 0),
     ...(rollbacks != null && { rollbacks }),
+    ...(hasJumped === true && { hasJumped }),
   };
 }
 

@@ -44,7 +44,11 @@ const change: fc.Arbitrary<Exclude<MembershipChange, { kind: "leave-joint" }>> =
     { requiredKeys: ["kind", "address"] },
   ),
   fc.record({ kind: kind("update"), id, peerUrls: urls }),
-  fc.record({ kind: kind("refound"), clusterId: identity, member }),
+  fc.record(
+    { kind: kind("refound"), clusterId: identity, member, jumps: fc.constant(true as const) },
+    { requiredKeys: ["kind", "clusterId", "member"] },
+  ),
+  fc.record({ kind: kind("jump"), revision: at }),
   fc.record({ kind: kind("publish"), id, name: fc.string(), clientUrls: urls, clusterVersionMax: fc.nat() }),
   fc.record({ kind: kind("raise-version"), version: fc.nat() }),
   fc.record(

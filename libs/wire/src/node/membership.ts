@@ -170,8 +170,14 @@ function wireChange(change: MembershipChange): Omit<WireEntry, "changeId"> {
       };
     case "refound":
       return {
-        refound: { clusterId: wireId(change.clusterId), member: wireClusterMember(change.member, "voter") },
+        refound: {
+          clusterId: wireId(change.clusterId),
+          member: wireClusterMember(change.member, "voter"),
+          jumps: change.jumps ?? null,
+        },
       };
+    case "jump":
+      return { jump: change.revision };
     case "recover": {
       const { clusterId, member, revision, sites } = change;
       return {
@@ -246,8 +252,14 @@ function changeOf(entry: WireEntry): MembershipChange {
   }
   if (refound) {
     const clusterId = unsignedId(refound.clusterId ?? 0);
-    return { kind: "refound", clusterId, member: clusterMemberOf(refound.member) };
+    return {
+      kind: "refound",
+      clusterId,
+      member: clusterMemberOf(refound.member),
+      ...(refound.jumps === true && { jumps: true }),
+    };
   }
+  if (entry.jump != null) return { kind: "jump", revision: counterOf(entry.jump, "jump") };
   if (entry.recover) {
     const { clusterId, member, revision, sites } = entry.recover;
     return {

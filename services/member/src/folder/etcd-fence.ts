@@ -24,3 +24,8 @@ export function fenceOffEtcd(folder: string): void {
   writeFileSync(path, TEXT, { mode: 0o600 });
   syncDirectory(folder);
 }
+
+/** False after the way back to etcd, whose database is then current again. */
+export function isEtcdFencedOff(folder: string): boolean {
+  return existsSync(join(folder, FENCE_FILE));
+}

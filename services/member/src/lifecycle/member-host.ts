@@ -282,9 +282,9 @@ export class MemberHost extends NodeHost implements WatchedHost {
       { cluster, clusterId, peerUrls, gaveUpPreferredName },
       { greetings: new Greetings(this.given, peerUrls), clock: systemClock },
     );
-    const electionTimeoutMs = this.given.electionTimeout;
+    const { electionTimeout: electionTimeoutMs, keepRevisions } = this.given;
     const takeover = new Takeover(
-      { name, cluster, folder: this.#etcd!, dataDir, nodeDir, electionTimeoutMs, isAlone },
+      { name, cluster, folder: this.#etcd!, dataDir, nodeDir, electionTimeoutMs, isAlone, keepRevisions },
       {
         ...{ clock: systemClock, logger, checkName: () => sharedName.check() },
         connect: async () => ({

@@ -29,6 +29,7 @@ import {
   whyUnusable,
   writePrepared,
 } from "./prepared-record";
+import { needsJump } from "./restored-folder";
 
 /**
  * The cluster version of a converted state, until the first leader raises it. All members of a takeover must begin with the same one, and
@@ -42,6 +43,8 @@ export interface ConversionOptions extends LoggedCommandsOptions {
   readonly dataDir: string;
   /** The raft-node's directory in it. */
   readonly nodeDir: string;
+  /** The revision of a restored directory doesn't jump. Only the choice of the source counts. */
+  readonly keepRevisions?: boolean | undefined;
 }
 
 /** A state in the raft-node's directory. It is on disk, and has no log yet. */
@@ -237,7 +240,7 @@ export class Conversion implements AsyncDisposable {
       const { copy, directory } = this.#open!;
       // From here on the copy has entries that etcd may never commit.
       if (this.#isPrepared) rmSync(join(directory, RECORD_FILE));
-      const state = copy.loader.finish(positionOf(this.options.folder));
+      const state = copy.loader.finish(positionOf(this.options));
       await this.#apply(state, entries());
       const hash = state.hash();
       const rows = end(state, hash);
@@ -305,7 +308,8 @@ export class Conversion implements AsyncDisposable {
 }
 
 /** What etcd's database holds besides the history. All of it is small, and so never prepared. */
-function positionOf(folder: EtcdFolder): LoadedPosition {
+function positionOf({ folder, keepRevisions }: ConversionOptions): LoadedPosition {
+  const jumps = keepRevisions !== true && needsJump(folder);
   return folder.withStore((store) => ({
     position: {
       index: store.consistentIndex,
@@ -314,7 +318,7 @@ function positionOf(folder: EtcdFolder): LoadedPosition {
       compactRevision: store.compactRevision,
       effectHash: 0,
     } as AppliedPosition,
-    membership: membershipOf(folder),
+    membership: { ...membershipOf(folder), ...(jumps && { jumpAbove: 0 }) },
     leases: store.leases.map(({ id, ttlSeconds, remainingSeconds }) => ({
       id: id as LoadedPosition["leases"][number]["id"],
       ttlSeconds: Number(ttlSeconds),

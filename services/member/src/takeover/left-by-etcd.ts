@@ -5,6 +5,8 @@ import { StorageLockedError } from "@quorate/storage";
 import { lockHolder } from "../folder/lock-holder";
 import { etcdPlaces, EtcdFolder } from "./etcd-folder";
 import { preparedBookmark } from "./prepared-record";
+import { isUnusedRestore } from "./restored-folder";
+import { stalenessAt } from "./stale-database";
 
 const START_ETCD = "Nothing was changed. Start etcd again";
 /** More keys of etcd 2 are named by their directories. */
@@ -58,6 +60,12 @@ export function refusalsOf(folder: EtcdFolder): string[] {
   const { members, memberId, behindDatabase } = folder;
   if (members.removed.includes(memberId))
     refuse("etcd's cluster has removed this member. Add it again, and start it with an empty directory.");
+  if (isUnusedRestore(folder) && stalenessAt(folder.databasePath) === "same-keys")
+    refuse(
+      "it was restored from the file member/snap/db of a directory that Quorate had taken over, so it lacks every write since that takeover. " +
+        "Restore a backup with `quorate restore`, or a file of `etcdctl snapshot save`. If that file is all that is left, restore it with " +
+        "Quorate's `etcdutl snapshot restore --skip-hash-check --accept-stale`.",
+    );
   const alarms = folder.withStore((store) => store.alarms);
   for (const { index, content } of behindDatabase) {
     if (content.kind !== "other") continue;

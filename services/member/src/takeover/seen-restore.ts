@@ -1,4 +1,3 @@
-/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 /**
  * Tells a restored database of etcd that a member has seen from one that was copied over it later.
  *
@@ -6,22 +5,22 @@
  * a wrong clock or a backup that is put back falsifies them. So the member writes a few words into the database, where they go with it.
  * They lie in the unused rest of its first page, which etcd neither reads nor includes in a checksum.
  *
- * The files of an etcd that has served until its takeover are not marked, because an operator may go back to them.
+ * The files of an etcd that has served until its takeover don't get these words: they are no restore.
  */
-import { closeSync, fstatSync, fsyncSync, futimesSync, openSync, readSync, writeSync } from "node:fs";
 import { join } from "node:path";
+import { InputFile } from "@quorate/etcd-data";
 import { RESTORED_TERM } from "@quorate/lifecycle";
 import { changeRecord, hasTakenOver, isEtcdFolder, ownDirectoryIn, readRecord } from "@quorate/member-folder";
 import { etcdPlaces, lastLogFile } from "./etcd-folder";
+import { writeInto } from "./stale-database";
 
 const MARK = Buffer.from("A member of Quorate has gone on from this database. It lacks all writes since.");
 /** The first page has at least 4096 bytes, of which etcd uses 80. */
 const OFFSET = 1024;
 
 export function isSeenRestore(databasePath: string): boolean {
-  const found = Buffer.alloc(MARK.length);
-  withFile(databasePath, "r", (file) => readSync(file, found, 0, found.length, OFFSET));
-  return found.equals(MARK);
+  using file = new InputFile(databasePath);
+  return MARK.equals(file.readAt(OFFSET, MARK.length));
 }
 
 /** Marks the restored database in a data folder, if it has one, and notes that no other is left. @throws A file can't be written. */
@@ -32,27 +31,11 @@ export function markRestore(folder: string, walDir: string | undefined): void {
   const log = isEtcdFolder(folder) ? lastLogFile(places) : undefined;
   const entries = hasTakenOver(folder) ? [log?.last] : (log?.snapshots ?? []);
   const isRestored = entries.some((entry) => entry?.term === RESTORED_TERM);
-  const writtenAt = isRestored ? withFile(join(places.snapshots, "db"), "r+", mark) : undefined;
+  const writtenAt = isRestored
+    ? writeInto(join(places.snapshots, "db"), { offset: OFFSET, bytes: MARK })
+    : undefined;
   changeRecord(nodeDir, (record) => ({
     ...record,
     etcdRestore: { ...record.etcdRestore, isMarked: true, writtenAt },
   }));
-}
-
-/** @returns The time of the file, which stays. A later time would look like a new restore. */
-function mark(file: number): number {
-  const { atimeMs, mtimeMs } = fstatSync(file);
-  writeSync(file, MARK, 0, MARK.length, OFFSET);
-  futimesSync(file, atimeMs / 1000, mtimeMs / 1000);
-  fsyncSync(file);
-  return mtimeMs;
-}
-
-function withFile<T>(path: string, flags: string, use: (file: number) => T): T {
-  const file = openSync(path, flags);
-  try {
-    return use(file);
-  } finally {
-    closeSync(file);
-  }
 }

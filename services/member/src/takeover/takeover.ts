@@ -34,6 +34,8 @@ export interface TakeoverOptions {
   readonly electionTimeoutMs: number;
   /** `--force-new-cluster`: this member's data count, whatever the others have. */
   readonly isAlone?: boolean;
+  /** See `ConversionOptions`. */
+  readonly keepRevisions?: boolean | undefined;
 }
 
 export interface TakeoverDependencies {

@@ -8,6 +8,7 @@ import {
   type RestoreRequest,
 } from "@quorate/etcd-data";
 import { syncDirectory } from "@quorate/files";
+import { KEEP_REVISIONS_FILE } from "@quorate/member";
 import { CommandError } from "../terminal/command-error";
 
 /**
@@ -17,7 +18,11 @@ import { CommandError } from "../terminal/command-error";
  * @throws {DamagedDatabaseError}
  */
 export async function writeRestoredFolder(
-  { dataDir, walDir }: { readonly dataDir: string; readonly walDir: string | undefined },
+  {
+    dataDir,
+    walDir,
+    keepRevisions,
+  }: { readonly dataDir: string; readonly walDir?: string; readonly keepRevisions?: boolean },
   reader: DatabaseReader,
   request: RestoreRequest,
 ): Promise<void> {
@@ -33,6 +38,10 @@ export async function writeRestoredFolder(
       const topmost = mkdirSync(folder, { recursive: true, mode: 0o700 }) ?? folder;
       made.push(topmost);
       for (let one = folder; one !== dirname(topmost); one = dirname(one)) syncDirectory(dirname(one));
+    }
+    if (keepRevisions === true) {
+      writeFileSync(join(member, KEEP_REVISIONS_FILE), "", { mode: 0o600 });
+      syncDirectory(member);
     }
     await fill(join(member, "snap"), wal, reader, request);
   } catch (error) {

@@ -10,7 +10,7 @@ import { checkFounders, isUsableUrl } from "@quorate/member";
 import { Command, Option } from "commander";
 import { foundedClusterId, foundersOf, parseInitialCluster } from "@quorate/member-folder";
 import { checkSnapshotDigest } from "../admin/import/file-contents";
-import { warnOfDatabase } from "../admin/import/stale-database";
+import { acceptStaleOption, refuseStaleDatabase, type StaleFlags } from "../admin/import/stale-database";
 import type { OutputFlags } from "../connection/cluster-command";
 import { parseOutputFormat } from "../output/output-format";
 import { CommandError, usageError } from "../terminal/command-error";
@@ -18,7 +18,7 @@ import { renderFileHash, renderSnapshotStatus } from "./etcdctl-output";
 import { writeRestoredFolder } from "./restored-folder";
 import { wholeNumber } from "../terminal/whole-number";
 
-interface RestoreFlags {
+interface RestoreFlags extends StaleFlags {
   readonly dataDir?: string;
   readonly walDir?: string;
   readonly name: string;
@@ -28,6 +28,7 @@ interface RestoreFlags {
   readonly skipHashCheck?: boolean;
   readonly bumpRevision: string;
   readonly markCompacted?: boolean;
+  readonly keepRevisions?: boolean;
 }
 
 const PEER_URL = "http://localhost:2380";
@@ -36,10 +37,11 @@ export function snapshotStatusCommand(): Command {
   return new Command("status")
     .description("show hash, revision, total keys and size of a snapshot")
     .argument("<file>")
-    .action(async (path: string, flags: OutputFlags) => {
+    .addOption(acceptStaleOption())
+    .action(async (path: string, flags: OutputFlags & StaleFlags) => {
       const format = parseOutputFormat(flags.writeOut);
       using file = new InputFile(path);
-      process.stdout.write(renderSnapshotStatus(await withDatabase(file, snapshotStatus), format));
+      process.stdout.write(renderSnapshotStatus(await withDatabase(file, flags, snapshotStatus), format));
     });
 }
 
@@ -47,12 +49,13 @@ export function hashKvCommand(): Command {
   return new Command("hashkv")
     .description("show the hash of the keys in a snapshot, its revision and the compact revision")
     .argument("<file>")
+    .addOption(acceptStaleOption())
     .option("--rev <revision>", "hash up to this revision (the newest)")
-    .action(async (path: string, flags: OutputFlags & { readonly rev?: string }) => {
+    .action(async (path: string, flags: OutputFlags & StaleFlags & { readonly rev?: string }) => {
       const format = parseOutputFormat(flags.writeOut);
       const revision = wholeNumber("--rev", flags.rev);
       using file = new InputFile(path);
-      const found = await withDatabase(file, (reader) => fileHash(reader, revision));
+      const found = await withDatabase(file, flags, (reader) => fileHash(reader, revision));
       if (found === "compacted") throw new CommandError("mvcc: required revision has been compacted");
       if (found === "future") throw new CommandError("mvcc: required revision is a future revision");
       process.stdout.write(renderFileHash(found, format));
@@ -63,6 +66,7 @@ export function snapshotRestoreCommand(): Command {
   return new Command("restore")
     .description("make the data directory for a member of a new cluster from a snapshot")
     .argument("<file>")
+    .addOption(acceptStaleOption())
     .option("--data-dir <dir>", "the new directory; it must be empty or missing (NAME.etcd)")
     .option(
       "--wal-dir <dir>",
@@ -73,16 +77,24 @@ export function snapshotRestoreCommand(): Command {
     .option("--initial-advertise-peer-urls <urls>", "peer URLs of this member", PEER_URL)
     .option("--initial-cluster-token <token>", "gives the cluster and its members other ids", "etcd-cluster")
     .option("--skip-hash-check", "accept a database that was copied from a data directory of etcd")
-    .option("--bump-revision <count>", "add this to the revision; needs --mark-compacted", "0")
+    .option(
+      "--bump-revision <count>",
+      "add exactly this to the revision, in place of its jump by the clock; needs --mark-compacted",
+      "0",
+    )
     .option("--mark-compacted", "compact at the new revision, so that watchers read everything again")
+    .option(
+      "--keep-revisions",
+      "keep the revision and the history, to look at old data; revisions that clients have seen are used again",
+    )
     .addOption(new Option("--initial-memory-map-size <bytes>").hideHelp())
     .action(async (path: string, flags: RestoreFlags) => {
       const request = requestOf(flags);
       using file = new InputFile(path);
       if (flags.skipHashCheck !== true) checkSnapshotDigest(file);
       const dataDir = flags.dataDir || `${flags.name}.etcd`;
-      await withDatabase(file, (reader) =>
-        writeRestoredFolder({ dataDir, walDir: flags.walDir }, reader, request),
+      await withDatabase(file, flags, (reader) =>
+        writeRestoredFolder({ ...flags, dataDir }, reader, request),
       );
     });
 }
@@ -93,6 +105,8 @@ function requestOf(flags: RestoreFlags): RestoreRequest {
   const revisionBump = wholeNumber("--bump-revision", flags.bumpRevision);
   if (revisionBump > 0 !== markCompacted)
     throw usageError("--bump-revision and --mark-compacted need each other.");
+  if (markCompacted && flags.keepRevisions === true)
+    throw usageError("--keep-revisions and --bump-revision exclude each other.");
   const founders = foundersOf(parseInitialCluster(initialCluster), flags.initialClusterToken);
   const listenPeerUrls = flags.initialAdvertisePeerUrls.split(",");
   const [problem] = [
@@ -114,11 +128,15 @@ function requestOf(flags: RestoreFlags): RestoreRequest {
   };
 }
 
-/** @throws {CommandError} The file is damaged. */
-async function withDatabase<T>(file: InputFile, use: (reader: DatabaseReader) => T | Promise<T>): Promise<T> {
+/** @throws {CommandError} The file is damaged or out of date. */
+async function withDatabase<T>(
+  file: InputFile,
+  flags: StaleFlags,
+  use: (reader: DatabaseReader) => T | Promise<T>,
+): Promise<T> {
   try {
     const reader = new DatabaseReader(file);
-    warnOfDatabase(file);
+    refuseStaleDatabase(file, reader, flags);
     return await use(reader);
   } catch (cause) {
     if (!(cause instanceof DamagedDatabaseError)) throw cause;

@@ -71,6 +71,7 @@ export interface ConsensusDependencies
       | "position"
       | "membership"
       | "condition"
+      | "wallClock"
     > {
   readonly transport: Transport;
   readonly subjects: Subjects;

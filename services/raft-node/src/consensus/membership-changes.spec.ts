@@ -1,5 +1,8 @@
-import type { LogIndex, MemberId, PeerStatus } from "@quorate/raft";
-import { transferTarget } from "./membership-changes";
+import type { LogIndex, MemberId, PeerStatus, Raft, Term } from "@quorate/raft";
+import { UNFOUNDED, type MembershipChange } from "@quorate/state-machine";
+import { decodeMembershipEntry } from "@quorate/wire";
+import { MembershipChanges, transferTarget } from "./membership-changes";
+import { Proposals } from "./proposals";
 
 const idOf = (id: number): MemberId => BigInt(id) as MemberId;
 const index = (value: number): LogIndex => value as LogIndex;
@@ -37,5 +40,42 @@ describe("transferTarget", () => {
 
   it("picks nobody on a member that does not lead", () => {
     expect(targetOf([peer(2, 7)], 0, "follower")).toBeUndefined();
+  });
+});
+
+describe("the leader of a cluster that owes a jump", () => {
+  const restored = { ...UNFOUNDED, founded: true, clusterVersion: 5 };
+
+  function leaderWith(jumpAbove: number, now: number) {
+    const proposed: MembershipChange[] = [];
+    const step = ({ data }: { data: Uint8Array }): void =>
+      void proposed.push(decodeMembershipEntry(data).change);
+    const changes = new MembershipChanges(
+      { clusterId: 1n, founders: [] },
+      {
+        ...{ raft: { step } as unknown as Raft, proposals: new Proposals() },
+        ...{ membership: { ...restored, jumpAbove }, revision: () => 40, wallClock: () => now },
+      },
+    );
+    const turn = (): void => changes.prepareIfDue({ term: 2 as Term, established: true });
+    return { proposed, changes, turn };
+  }
+
+  it("proposes the clock's revision once, and then raises the version", () => {
+    const { proposed, changes, turn } = leaderWith(0, Date.UTC(2027, 0));
+    turn();
+    turn();
+    changes.applied(restored);
+    turn();
+    expect(proposed).toEqual([
+      { kind: "jump", revision: 31_536e9 },
+      { kind: "raise-version", version: 12 },
+    ]);
+  });
+
+  it("lands a billion above the highest revision in the backups if its clock is behind", () => {
+    const { proposed, turn } = leaderWith(31_536e9, 0);
+    turn();
+    expect(proposed).toEqual([{ kind: "jump", revision: 31_536e9 + 1e9 + 400e6 }]);
   });
 });

@@ -4,8 +4,11 @@ import {
   CLUSTER_VERSION_MIN,
   isOldVersion,
   isPublished,
+  owesJump,
+  revisionAfterFailover,
   type ClusterMember,
   type Membership,
+  type MembershipChange,
   type MembershipRequest,
 } from "@quorate/state-machine";
 import {
@@ -39,7 +42,7 @@ export class MembershipChanges {
   #membership: Membership;
   #nextTransfer = 1;
   /** What {@link prepareIfDue} has proposed last, unless that has failed. */
-  #preparing: { readonly term: Term; readonly founded: boolean } | undefined;
+  #preparing: { readonly term: Term; readonly kind: MembershipChange["kind"] } | undefined;
 
   constructor(
     private readonly options: MembershipChangesOptions,
@@ -48,6 +51,8 @@ export class MembershipChanges {
       readonly proposals: Proposals;
       /** As of the applied state. */
       readonly membership: Membership;
+      readonly revision: () => number;
+      readonly wallClock: () => number;
     },
   ) {
     this.#membership = dependencies.membership;
@@ -58,21 +63,17 @@ export class MembershipChanges {
   }
 
   /**
-   * Writes the entries that a leader needs before it takes writes: the initial members of a new cluster, and then the raise of an old cluster
-   * version. Members that join later read the initial members there, and apply all changes from there on.
+   * Writes the entries that a leader needs before it takes writes: the initial members of a new cluster, the jump of a restored or forced
+   * one, and the raise of an old cluster version. Members that join later read the initial members there, and apply all changes from there on.
    *
-   * A second entry of either kind has no effect. The next turn repeats a proposal that has failed: Raft refuses it while another change is
+   * A second entry of any kind has no effect. The next turn repeats a proposal that has failed: Raft refuses it while another change is
    * not applied yet, and an entry that no member can apply is voided.
    */
   prepareIfDue({ term, established }: { readonly term: Term; readonly established: boolean }): void {
-    const { founded, clusterVersion } = this.#membership;
-    if (!isOldVersion(clusterVersion) || !established) return;
-    if (this.#preparing?.term === term && this.#preparing.founded === founded) return;
-    this.#preparing = { term, founded };
-    const { clusterId, founders } = this.options;
-    const change: MembershipRequest["change"] = founded
-      ? { kind: "raise-version", version: CLUSTER_VERSION_MIN }
-      : { kind: "found", clusterId, members: founders };
+    const change = established ? this.#dueChange() : undefined;
+    if (change === undefined) return;
+    if (this.#preparing?.term === term && this.#preparing.kind === change.kind) return;
+    this.#preparing = { term, kind: change.kind };
     this.#propose({ changeId: 0n, change }, term, {
       ...NOBODY,
       answer: (bytes) => {
@@ -80,6 +81,15 @@ export class MembershipChanges {
         if (answer.kind === "refused" || answer.results.some(({ ok }) => !ok)) this.#preparing = undefined;
       },
     });
+  }
+
+  #dueChange(): MembershipChange | undefined {
+    const { founded, clusterVersion, jumpAbove } = this.#membership;
+    const { revision, wallClock } = this.dependencies;
+    if (!founded) return { kind: "found", clusterId: this.options.clusterId, members: this.options.founders };
+    if (jumpAbove !== undefined)
+      return { kind: "jump", revision: revisionAfterFailover(Math.max(revision(), jumpAbove), wallClock()) };
+    return isOldVersion(clusterVersion) ? { kind: "raise-version", version: CLUSTER_VERSION_MIN } : undefined;
   }
 
   /** Called on the leader, once every member can apply `version`. A second call does no harm. */
@@ -101,6 +111,7 @@ export class MembershipChanges {
     // Only the leader itself proposes these. "refound", "recover" and "failover" are written into the log of a stopped member.
     if (
       change.kind === "found" ||
+      change.kind === "jump" ||
       change.kind === "leave-joint" ||
       change.kind === "raise-version" ||
       change.kind === "refound" ||
@@ -110,7 +121,7 @@ export class MembershipChanges {
       return requester.answer(refusal("malformed", view));
     const status = this.dependencies.raft.status();
     if (status.role === "leader") {
-      if (isOldVersion(this.#membership.clusterVersion))
+      if (isOldVersion(this.#membership.clusterVersion) || owesJump(this.#membership))
         return requester.answer(refusal("configuration-pending", view));
       // A member that lags behind repeats this request. One more entry each time could keep it behind for ever.
       if (change.kind === "publish" && isPublished(change, this.#membership)) return requester.answer(DONE);

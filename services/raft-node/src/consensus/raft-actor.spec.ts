@@ -75,6 +75,7 @@ class Bench {
           { prng: seededPrng(1), chainHash: crcChainHash },
         ),
         clock,
+        wallClock: () => 0,
         peers: { send: () => undefined },
         snapshots: { fetch: () => undefined, discard: () => undefined },
         askWitness: () => undefined,

@@ -69,6 +69,8 @@ export interface RaftActorDependencies {
   readonly membership: Membership;
   readonly condition: StoreCondition;
   readonly clock: Clock;
+  /** Milliseconds since 1970, for a jump of the revision. */
+  readonly wallClock: () => number;
   readonly traces?: EntryTraces | undefined;
 }
 
@@ -98,10 +100,12 @@ export class RaftActor implements Actor<RaftMessage> {
     private readonly dependencies: RaftActorDependencies,
   ) {
     this.#reads = new Reads(dependencies);
-    const { raft, membership } = dependencies;
+    const { raft, membership, wallClock } = dependencies;
     this.#membershipChanges = new MembershipChanges(options, {
       raft,
       membership,
+      wallClock,
+      revision: () => this.#position.revision,
       proposals: this.#proposals,
     });
     this.#diskStall = new DiskStall({ stallTicks: options.diskStallTicks });

@@ -11,6 +11,7 @@ import {
   decodeNodeAnswer,
   encodeCommandBatch,
   encodeProposeRequest,
+  encodeReadRequest,
   Subjects,
   type NodeAnswer,
   type NodeStatus,
@@ -27,7 +28,7 @@ const PUT = encodeCommandBatch([
 /** A command of kind 15, which no build knows. */
 const UNKNOWN = Uint8Array.of(0x0a, 4, 0x7a, 2, 1, 2);
 
-function build(startedIn = 2, clusterVersion = 12) {
+function build(startedIn = 2, clusterVersion = 12, owesJump = false) {
   const time = new VirtualTime();
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const subjects = new Subjects(parseClusterName("c"));
@@ -50,6 +51,7 @@ function build(startedIn = 2, clusterVersion = 12) {
       metrics: () => "",
       expiredLeases: new ExpiredLeases(),
       clusterVersion: () => clusterVersion,
+      owesJump: () => owesJump,
       answerPart: () => undefined,
       partsTransport: network.connect("parts"),
     },
@@ -87,7 +89,12 @@ function build(startedIn = 2, clusterVersion = 12) {
     time.advance(1);
     return limit;
   };
-  return { told, propose, limitAfter };
+  const read = (kind: "range" | "auth"): void => {
+    const payload = encodeReadRequest({ reads: [{ kind, bytes: Uint8Array.of() }], serializable: true });
+    gateway.request(subjects.node(MEMBER, "read"), payload, { timeoutMs: 100 }, () => undefined);
+    time.advance(200);
+  };
+  return { told, propose, read, limitAfter };
 }
 
 describe("NodeServer", () => {
@@ -101,6 +108,15 @@ describe("NodeServer", () => {
     const { told, propose } = build(2, 11);
     expect(propose(PUT)).toMatchObject({ kind: "refused", refusal: { reason: "configuration-pending" } });
     expect(told).toEqual([]);
+  });
+
+  it("serves only logins while a jump of the revision is owed", () => {
+    const { told, propose, read } = build(2, 12, true);
+    expect(propose(PUT)).toMatchObject({ kind: "refused", refusal: { reason: "configuration-pending" } });
+    read("range");
+    expect(told).toEqual([]);
+    read("auth");
+    expect(told).toMatchObject([{ kind: "read" }]);
   });
 
   it("gives Raft entries that keep little other memory alive", () => {

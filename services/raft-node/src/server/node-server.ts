@@ -72,6 +72,8 @@ export interface NodeServerDependencies {
   readonly partsTransport: Transport;
   /** The applied cluster version. New entries are applied under this version or a later one. */
   readonly clusterVersion: () => number;
+  /** Whether the applied state still has the revisions from before a restore. It then serves only logins. */
+  readonly owesJump: () => boolean;
 }
 
 export interface NodeServerOptions {
@@ -150,8 +152,9 @@ export class NodeServer {
     // unknown.
     if (request.expectedTerm <= this.options.startedIn) return this.#refuse(requester, "restarted");
     const clusterVersion = this.dependencies.clusterVersion();
-    // A leader raises the version first. The gateway repeats the batch.
-    if (isOldVersion(clusterVersion)) return this.#refuse(requester, "configuration-pending");
+    // A leader raises the version and the revision first. The gateway repeats the batch.
+    if (isOldVersion(clusterVersion) || this.dependencies.owesJump())
+      return this.#refuse(requester, "configuration-pending");
     // Usually the gateway runs a newer build than some member. That member could not apply the entry.
     if (!isApplicable(request.batch, clusterVersion)) return requester.answer(malformed());
     const { batch, traces } = request;
@@ -183,6 +186,8 @@ export class NodeServer {
     if (request === undefined) return requester.answer(malformed());
     const { serializable, minRevision = 0, part } = request;
     if (part !== undefined) return this.#answerPart(part, message.reply);
+    if (this.dependencies.owesJump() && request.reads.some(({ kind }) => kind !== "auth"))
+      return this.#refuse(requester, "configuration-pending");
     this.reads += request.reads.length;
     this.dependencies.raft.tell({
       kind: "read",
@@ -203,6 +208,7 @@ export class NodeServer {
     const requester = this.#requester(message, "lease");
     const request = tryDecode(decodeLeaseRequest, message.payload);
     if (request === undefined) return requester.answer(malformed());
+    if (this.dependencies.owesJump()) return this.#refuse(requester, "configuration-pending");
     const { queries, answerAs } = request;
     if (queries.length === 0) return requester.answer(answerWith([]));
     this.dependencies.lessor.handle({

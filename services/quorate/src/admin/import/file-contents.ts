@@ -14,11 +14,14 @@ import { EtcdContents } from "./etcd-contents";
 import { ExportedContents } from "./exported-contents";
 import { linesOf } from "./file-lines";
 import type { ImportSource } from "./import-source";
-import { warnOfDatabase } from "./stale-database";
+import { refuseStaleDatabase, type StaleFlags } from "./stale-database";
 import { TypedContents } from "./typed-contents";
 
 /** Finds out what a file is, and checks it. @throws {CommandError} It is damaged, or of a kind that can't be imported. */
-export function contentsOf(file: InputFile, options: { readonly checkHash: boolean }): ImportSource {
+export function contentsOf(
+  file: InputFile,
+  options: StaleFlags & { readonly checkHash: boolean },
+): ImportSource {
   // A pipe has no size, and can't be read twice.
   if (file.size === 0) throw otherKind(file, "empty, or a pipe");
   const head = file.readAt(0, FILE_HEAD_BYTES);
@@ -28,8 +31,11 @@ export function contentsOf(file: InputFile, options: { readonly checkHash: boole
   // A tar archive may have a database at the place of the second meta page.
   if (kind?.endsWith("archive") !== true && isDatabase(file.readAt)) {
     if (options.checkHash) checkSnapshotDigest(file);
-    warnOfDatabase(file);
-    return readable(file.path, () => new EtcdContents(new DatabaseReader(file)));
+    return readable(file.path, () => {
+      const reader = new DatabaseReader(file);
+      refuseStaleDatabase(file, reader, options);
+      return new EtcdContents(reader);
+    });
   }
   if (kind !== undefined) throw otherKind(file, kind);
   if (/[^\P{Cc}\s]/u.test(text)) throw otherKind(file, "binary data of an unknown kind");

@@ -12,13 +12,14 @@ import { InputFile } from "@quorate/etcd-data";
 import { LeaseRenewer } from "./lease-renewer";
 import { ProgressLine } from "../../terminal/progress-line";
 import { requireQuorum, forEachConcurrently } from "../../connection/retries";
+import { acceptStaleOption, type StaleFlags } from "./stale-database";
 import { writeQuotas } from "./write-quotas";
 import { writeUsers } from "./write-users";
 import { lacksPasswords } from "../export/export-format";
 import { printWarning } from "../../output/print-warning";
 import { ExportedContents } from "./exported-contents";
 
-interface ImportFlags extends OutputFlags {
+interface ImportFlags extends OutputFlags, StaleFlags {
   readonly skipHashCheck?: boolean;
   readonly intoNonEmpty?: boolean;
 }
@@ -42,6 +43,7 @@ export function importCommand(): Command {
       "--skip-hash-check",
       "don't check the file's hash; for the database file of a stopped etcd, which has none, and for an export that was edited",
     )
+    .addOption(acceptStaleOption())
     .option(
       "--into-non-empty",
       "import into a cluster that has keys; existing keys with the same name are overwritten",
@@ -49,7 +51,7 @@ export function importCommand(): Command {
     .action(async (path: string, flags: ImportFlags) => {
       const format = parseOutputFormat(flags.writeOut);
       using file = openInput(path);
-      const contents = contentsOf(file, { checkHash: flags.skipHashCheck !== true });
+      const contents = contentsOf(file, { ...flags, checkHash: flags.skipHashCheck !== true });
       await withClient(flags, (client) => importContents(contents, client, flags));
       const { keyCount: keys, revision } = contents;
       const leases = contents.leases.length;

@@ -60,19 +60,14 @@ export function memberOf({ place, chosen, found: { members }, name: given }: Cho
   return { ...member, id: memberId, name: name ?? member.name };
 }
 
-export function revisionOf(
-  { found: { copies, members }, chosen, bump, otherSide }: Choice,
-  now: number,
-): number {
+export function revisionOf({ found: { copies, members }, bump, otherSide }: Choice, now: number): number {
   // A copy may lack the entry of its last recovery, whose revisions clients have seen.
   const known = copies.flatMap(({ revision, lineage }) => [
     revision,
     lineage.ancestors[0]?.nextRevision ?? 0,
   ]);
   const newest = maxOf([otherSide?.nextRevision ?? 0, ...known]);
-  // Another cluster may have gone on since these copies were made, and clients may know its revisions.
-  const isLast = members.length === 1 && otherSide === undefined && chosen.folder !== undefined;
-  const byClock = revisionAfterFailover(newest, now, isLast);
+  const byClock = revisionAfterFailover(newest, now);
   if (bump === undefined) return byClock;
   return Math.max(newest + bump, otherSide !== undefined || members.some(isStandby) ? byClock : 0);
 }

@@ -1,4 +1,4 @@
-import { bumpAbove, listedIdOf, originOf, readEnd, REVISION_JUMP } from "@quorate/backup";
+import { listedIdOf, originOf, readEnd } from "@quorate/backup";
 import { resolve } from "node:path";
 import { printable, asError } from "@quorate/base";
 import { restoreMembers } from "@quorate/raft-node";
@@ -21,7 +21,7 @@ import { completed, withMembers, type GivenRestoreFlags } from "./missing-flags"
 import { nextSteps } from "./next-steps";
 import { timeText } from "./point-notes";
 import { layoutOf, placesIn, type Layout } from "./layouts";
-import { bumpOf, HISTORY_HELP, selectionOf, type RestoreFlags } from "./restore-flags";
+import { bumpOf, HISTORY_HELP, jumpsByClock, selectionOf, type RestoreFlags } from "./restore-flags";
 import type { OpenRestorePoint } from "./restore-point";
 import { restoredId } from "./restored-id";
 import { restoredAccess } from "./restored-access";
@@ -85,9 +85,13 @@ export function restoreCommand(): Command {
     .option("--members <count>", "number of members (dev)")
     .option(
       "--bump-revision <count>",
-      "raise the revision by this number, so that no revision is used again that clients have seen",
+      "raise the revision by exactly this number, in place of its jump by the clock",
     )
     .option("--mark-compacted", "with --bump-revision: cancel watches that start at earlier revisions")
+    .option(
+      "--keep-revisions",
+      "keep the revision and the history, to look at old data; revisions that clients have seen are used again",
+    )
     .action(async (typed: GivenRestoreFlags) => {
       // An age must mean the same time on the other machines.
       const given = {
@@ -105,7 +109,7 @@ export function restoreCommand(): Command {
 async function restore(given: RestoreFlags, installed: InstalledMember | undefined): Promise<void> {
   // Wrong flags are refused before the store is read, unless their meaning depends on it.
   selectionOf(given);
-  const wantedBump = bumpOf(given) || (installed === undefined ? 0 : REVISION_JUMP);
+  const bumpRevision = bumpOf(given);
   if (given.sameMembers !== true) layoutOf(given);
   for (const directory of unfinishedRestores(given.dataDir))
     printWarning(
@@ -122,19 +126,17 @@ async function restore(given: RestoreFlags, installed: InstalledMember | undefin
   await opened.read(async (plan, state) => {
     const { point } = plan;
     const access = await restoredAccess(opened, plan, given.usersFrom);
-    const bumpRevision = wantedBump && bumpAbove(point.revision, wantedBump, highestRevision);
     const flags = {
       ...(given.sameMembers === true
         ? withMembers(given, await formerMembers(readEnd(repository, point)))
         : given),
-      ...(bumpRevision > 0 && { bumpRevision: `${bumpRevision}` }),
     };
     const layout = layoutOf(flags, (cluster, id) =>
       cluster === clusterOf ? restoredId(id, point.id, clusterIds, printWarning) : id,
     );
-    if (bumpRevision > wantedBump)
-      process.stderr.write(
-        `The backups reach revision ${highestRevision}, so the revision rises by ${bumpRevision}.\n`,
+    if (bumpRevision > 0 && point.revision + bumpRevision <= highestRevision)
+      printWarning(
+        `the backups reach revision ${highestRevision}, so revisions may be used again. Without --bump-revision, the revision jumps above them`,
       );
     if (installed !== undefined) process.stdout.write(planText(point, flags, layout));
     using rows = new RowProgress(point);
@@ -145,6 +147,7 @@ async function restore(given: RestoreFlags, installed: InstalledMember | undefin
           clusterId: layout.clusterId,
           members: layout.members,
           bumpRevision,
+          jumpAbove: jumpsByClock(given) ? highestRevision : undefined,
           source: access === undefined ? point.id : `${point.id} ${given.usersFrom!}`,
           formerIds: [plan.history.lineage.clusterId],
         },
@@ -165,13 +168,14 @@ async function restore(given: RestoreFlags, installed: InstalledMember | undefin
 
 function report(
   { clusterOf, point }: OpenRestorePoint,
-  { dataDir }: RestoreFlags,
+  flags: RestoreFlags,
   { position, hash }: Awaited<ReturnType<typeof restoreMembers>>,
 ): string {
   const newest = position.revision;
   const { chain, revision, time } = point;
-  const bumped =
-    newest === revision
+  const bumped = jumpsByClock(flags)
+    ? "At the first start the revision jumps, and all earlier ones are compacted. To read the old history, restore with --keep-revisions.\n"
+    : newest === revision
       ? ""
       : `The cluster continues at revision ${newest}. All earlier ones are compacted.\n`;
   const [base] = chain;
@@ -180,7 +184,7 @@ function report(
     ? `${base.id} and the changes up to ${listedIdOf(point)}`
     : chain.map(({ id }) => id).join(", ");
   return (
-    `Restored revision ${revision} of ${printable(clusterOf)} into ${dataDir}, from ${sources}.\n` +
+    `Restored revision ${revision} of ${printable(clusterOf)} into ${flags.dataDir}, from ${sources}.\n` +
     `It had been written by ${timeText(time)}.\n` +
     `${bumped}HashKV at revision ${revision}: ${hash}.`
   );

@@ -43,6 +43,11 @@ describe("selectionOf", () => {
 });
 
 describe("bumpOf", () => {
+  it("refuses to raise revisions that shall be kept", () => {
+    const both = { ...FLAGS, bumpRevision: "1000", markCompacted: true, keepRevisions: true };
+    expect(() => bumpOf(both)).toThrow("exclude each other");
+  });
+
   it("raises revisions only together with --mark-compacted", () => {
     expect(bumpOf(FLAGS)).toBe(0);
     expect(bumpOf({ ...FLAGS, bumpRevision: "1000", markCompacted: true })).toBe(1000);

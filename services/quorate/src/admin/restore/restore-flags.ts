@@ -45,6 +45,7 @@ export interface RestoreFlags extends BackupChoice {
   readonly usersFrom?: "earlier" | "later";
   readonly bumpRevision?: string;
   readonly markCompacted?: boolean;
+  readonly keepRevisions?: boolean;
 }
 
 /** @throws {CommandError} A flag is invalid, or two flags contradict each other. */
@@ -61,13 +62,19 @@ export function selectionOf({
 }
 
 /** Returns the value of --bump-revision, or 0. @throws {CommandError} --bump-revision or --mark-compacted is missing or invalid. */
-export function bumpOf({ bumpRevision, markCompacted }: RestoreFlags): number {
+export function bumpOf({ bumpRevision, markCompacted, keepRevisions }: RestoreFlags): number {
+  if (keepRevisions === true && bumpRevision !== undefined)
+    throw usageError("--keep-revisions and --bump-revision exclude each other");
   if ((bumpRevision === undefined) !== (markCompacted !== true))
     throw usageError(
       "--bump-revision and --mark-compacted belong together. Otherwise watchers and caches could mistake new revisions for those that they saw " +
         "before the restore",
     );
   return bumpRevision === undefined ? 0 : countOf("--bump-revision", bumpRevision, RESTORED_REVISION_MAX);
+}
+
+export function jumpsByClock({ bumpRevision, keepRevisions }: RestoreFlags): boolean {
+  return bumpRevision === undefined && keepRevisions !== true;
 }
 
 export function countOf(flag: string, text: string, max?: number): number {

@@ -26,7 +26,7 @@ import { rewriteAnchor, planNewCluster } from "./plan-new-cluster";
 export async function forceNewCluster(
   options: Pick<
     NodeOptions,
-    "name" | "memberId" | "cluster" | "clusterId" | "dataDir" | "isInMember" | "lineage"
+    "name" | "memberId" | "cluster" | "clusterId" | "dataDir" | "isInMember" | "lineage" | "keepRevisions"
   >,
   self: NodeMember,
   { logger }: { readonly logger: Logger },
@@ -50,6 +50,7 @@ export async function forceNewCluster(
       clusterId,
       clusterName: cluster,
       member: self,
+      keepRevisions: options.keepRevisions,
       isRelisted: options.isInMember === true && isRelistedByForce(self, membership.members, isRenamed),
       tokenKey: auth.isEnabled ? drawTokenKey() : undefined,
     },
@@ -73,7 +74,12 @@ export async function forceNewCluster(
       const former = { clusterId: identity.clusterId, mark: options.lineage?.mark };
       const made = {
         restoredIndex: isWhole ? 0 : index,
-        origin: { ...former, index, revision: position.revision },
+        origin: {
+          ...former,
+          index,
+          revision: position.revision,
+          ...(options.keepRevisions !== true && { hasJumped: true }),
+        },
       };
       const lineage = { ancestors: [], ...options.lineage, clusterId, ...made };
       changeRecord(dataDir, (record) => ({ ...record, lineage }));

@@ -50,6 +50,7 @@ describe("a new cluster from a surviving member", () => {
       kind: "refound",
       clusterId: 0xdn,
       member: survivor,
+      jumps: true,
     });
     expect(plan.identity).toEqual({
       ...identity,
@@ -57,6 +58,12 @@ describe("a new cluster from a surviving member", () => {
       clusterName: "north-2",
       refoundedFrom: 0xcn,
     });
+  });
+
+  it("owes no jump with --keep-revisions", () => {
+    const { plan } = planOn(survivorDisk(9, 5), 5, { ...request, keepRevisions: true });
+    if (plan.kind !== "due") throw new Error(plan.kind);
+    expect(decodeMembershipEntry(plan.write.entries[0]!.data).change).not.toHaveProperty("jumps");
   });
 
   it("can list the member at its new address", () => {

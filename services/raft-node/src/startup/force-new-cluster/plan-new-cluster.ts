@@ -16,6 +16,8 @@ export interface NewClusterRequest {
   readonly isRelisted?: boolean | undefined;
   /** Replaces the key of tokens, which the old members have too. */
   readonly tokenKey?: string | undefined;
+  /** The revision doesn't jump. By default it does, also for an only voter, whose directory may be an old copy. */
+  readonly keepRevisions?: boolean | undefined;
 }
 
 /** The data of the surviving member while it does not run. */
@@ -73,7 +75,12 @@ export function planNewCluster(
       kind: "refused",
       why: `the log of this member is corrupt: it ends at ${last.index}, and its state ends at ${position.index}`,
     };
-  const change = { kind: "refound", clusterId, member } as const;
+  const change = {
+    kind: "refound",
+    clusterId,
+    member,
+    ...(request.keepRevisions !== true && { jumps: true }),
+  } satisfies MembershipChange;
   const entry = {
     index: (last.index + 1) as LogIndex,
     term: (hardState.term + 1) as Term,

@@ -1,5 +1,5 @@
 import { rm } from "node:fs/promises";
-import { bumpAbove, highestRevisionIn, REVISION_JUMP } from "@quorate/backup";
+import { highestRevisionIn } from "@quorate/backup";
 import { lineageMarkOf, type Flags, type Identity, type MemberRecord } from "@quorate/lifecycle";
 import { foundedClusterId } from "@quorate/member-folder";
 import type { Logger } from "@quorate/service";
@@ -31,11 +31,9 @@ export async function stageInitialBackup(
   logger.warn("the new cluster begins with a backup, which this member restores now", { backup: id });
   await using backup = await openBackup({ id, from, keyFile }, (text) => logger.warn(text));
   await rm(directory, { recursive: true, force: true });
-  // Clients may have seen revisions after the backup. The founders that were faster may have made backups already, which don't count.
-  const earlier = backup.manifests.filter((manifest) => manifest.clusterId !== clusterId);
-  const bumpRevision = bumpAbove(backup.revision, REVISION_JUMP, highestRevisionIn(earlier));
+  const jumpAbove = options.keepRevisions === true ? undefined : highestRevisionIn(backup.manifests);
   const { hash } = await restoreMembers({
-    cluster: { cluster, clusterId, members, source, formerIds: [], bumpRevision },
+    cluster: { cluster, clusterId, members, source, formerIds: [], bumpRevision: 0, jumpAbove },
     places: [{ memberId, directory }],
     record: { directoryId, agreement, identity },
     ...backup,

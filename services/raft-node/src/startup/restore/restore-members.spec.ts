@@ -89,6 +89,16 @@ describe("members that are restored from a backup", () => {
     expect(position).toMatchObject({ revision: revision + 500, compactRevision: revision + 500 });
   });
 
+  it("owe a jump together, although they have seen different backups, and differ from one that owes none", async () => {
+    const [early] = await restore("early", [1n], { jumpAbove: 10 });
+    const [late] = await restore("late", [2n], { jumpAbove: 20 });
+    const [kept] = await restore("kept-revisions", [3n]);
+    const [first, second, third] = [await start(early!), await start(late!), await start(kept!)];
+    expect([first, second, third].map(({ membership }) => membership.jumpAbove)).toEqual([10, 20, undefined]);
+    expect(first.position).toEqual(second.position);
+    expect(first.position.effectHash).not.toBe(third.position.effectHash);
+  });
+
   it("are not raised so high that their cluster could run out of revisions", async () => {
     const most = 2 ** 52 - revision;
     const tooHigh = restore("too-high", [1n], { bumpRevision: most + 1 });

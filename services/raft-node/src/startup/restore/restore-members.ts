@@ -23,6 +23,8 @@ export interface RestoredCluster {
   readonly members: readonly RestoredMember[];
   /** The revision rises by this number, and everything before it counts as compacted. 0: it does not change. */
   readonly bumpRevision: number;
+  /** If set, the first leader raises the revision by the clock, and above this one. Members may differ in the number. */
+  readonly jumpAbove?: number | undefined;
   /** Identifies the backup. Members of different backups must not form a cluster. */
   readonly source: string;
   /** Cluster ids that the new cluster must not have. Members may keep their ids, because each message names its cluster. */
@@ -56,7 +58,7 @@ export async function restoreMembers(
   const [first, ...others] = places;
   if (first === undefined) throw new RestoreTargetError("Cannot restore: no member is given");
   const seed = seedOf(cluster, revision);
-  const { clusterId, bumpRevision } = cluster;
+  const { clusterId, bumpRevision, jumpAbove } = cluster;
   const members = cluster.members.map(({ id, name, peerUrls }) => ({
     id: id as MemberId,
     name,
@@ -73,7 +75,7 @@ export async function restoreMembers(
     revision,
     expected,
     access,
-    founding: { clusterId, members, seed, bumpRevision },
+    founding: { clusterId, members, seed, bumpRevision, jumpAbove },
     ...(progress && { progress }),
   });
   for (const { directory } of others) await copyState(first.directory, directory);
@@ -85,7 +87,7 @@ export async function restoreMembers(
       mark: seed || 1,
       ancestors: [],
       restoredIndex: restored.position.index,
-      origin,
+      origin: origin && { ...origin, ...(jumpAbove !== undefined && { hasJumped: true }) },
     };
     writeRecord(directory, { ...ACTIVE_RECORD, lineage, ...request.record });
     markRestored(directory);
@@ -134,9 +136,13 @@ async function foundLog(
 }
 
 /** A hash of everything that all members of the new cluster must have in common. */
-function seedOf({ clusterId, members, source, bumpRevision }: RestoredCluster, revision: number): number {
+function seedOf(
+  { clusterId, members, source, bumpRevision, jumpAbove }: RestoredCluster,
+  revision: number,
+): number {
   const ids = members.map(({ id }) => hexId(id)).sort();
-  return crc32(utf8(JSON.stringify([hexId(clusterId), ids, source, revision, bumpRevision])));
+  const rise = jumpAbove === undefined ? bumpRevision : "by the clock";
+  return crc32(utf8(JSON.stringify([hexId(clusterId), ids, source, revision, rise])));
 }
 
 /** A backup or a cluster without a mark is told from others by its id alone. */

@@ -1,0 +1,50 @@
+import { cpSync, mkdtempSync, rmSync, writeFileSync, writeSync, openSync, closeSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { DatabaseReader, InputFile, writeRestoredDatabase } from "@quorate/etcd-data";
+import type { EtcdFolder } from "./etcd-folder";
+import { readEtcdFolder } from "./left-by-etcd";
+import { KEEP_REVISIONS_FILE, needsJump } from "./restored-folder";
+
+describe("the revision of a directory of etcd", () => {
+  let folder: string;
+  beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), "quorate-restored-"))));
+  afterEach(() => rmSync(folder, { recursive: true }));
+
+  function folderWith(data: "restored" | "ran"): EtcdFolder {
+    cpSync(join(__dirname, "testdata", data), join(folder, "member"), { recursive: true });
+    return readEtcdFolder({ folder });
+  }
+
+  function bumped(): EtcdFolder {
+    const { databasePath, clusterId, memberId, members } = folderWith("restored");
+    using source = new InputFile(join(__dirname, "testdata", "restored", "snap", "db"));
+    const file = openSync(databasePath, "w");
+    const request = { clusterId, memberId, members: members.all, revisionBump: 1000 };
+    writeRestoredDatabase(new DatabaseReader(source), request, {
+      write: (offset, bytes) => void writeSync(file, bytes, 0, bytes.length, offset),
+    });
+    closeSync(file);
+    return readEtcdFolder({ folder });
+  }
+
+  it("jumps after a restore, unless that had --keep-revisions", () => {
+    const restored = folderWith("restored");
+    expect(needsJump(restored)).toBe(true);
+    writeFileSync(join(folder, "member", KEEP_REVISIONS_FILE), "");
+    expect(needsJump(restored)).toBe(false);
+  });
+
+  it("stays once etcd has served from it", () => {
+    expect(needsJump(folderWith("ran"))).toBe(false);
+  });
+
+  it("stays after --bump-revision, but not if the snapshot is of a cluster that was bumped earlier", () => {
+    const restored = bumped();
+    expect(needsJump(restored)).toBe(false);
+    const withStore = restored.withStore.bind(restored);
+    restored.withStore = (use) =>
+      withStore((store) => use(Object.assign(store, { finishedCompaction: store.revision })));
+    expect(needsJump(restored)).toBe(true);
+  });
+});

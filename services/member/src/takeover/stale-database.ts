@@ -1,0 +1,36 @@
+/* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
+import { closeSync, fstatSync, fsyncSync, futimesSync, openSync, writeSync } from "node:fs";
+import { join } from "node:path";
+import { DatabaseReader, InputFile, staleMarkFor, stalenessOf, type Staleness } from "@quorate/etcd-data";
+import { hasTakenOver, isEtcdFolder } from "@quorate/member-folder";
+import { etcdPlaces } from "./etcd-folder";
+
+/** Marks the database that etcd has left in a folder that was taken over. See `stale-mark.ts`. @throws The file can't be read or written. */
+export function markStaleDatabase(folder: string): void {
+  if (!hasTakenOver(folder) || !isEtcdFolder(folder)) return;
+  using file = new InputFile(join(etcdPlaces(folder).snapshots, "db"));
+  const reader = new DatabaseReader(file);
+  if (stalenessOf(reader, file.readAt) !== "left-behind") writeInto(file.path, staleMarkFor(reader));
+}
+
+export function stalenessAt(databasePath: string): Staleness | undefined {
+  using file = new InputFile(databasePath);
+  return stalenessOf(new DatabaseReader(file), file.readAt);
+}
+
+/** @returns The time of the file, which stays. A later time would look like a new restore. */
+export function writeInto(
+  databasePath: string,
+  { offset, bytes }: { readonly offset: number; readonly bytes: Uint8Array },
+): number {
+  const file = openSync(databasePath, "r+");
+  try {
+    const { atimeMs, mtimeMs } = fstatSync(file);
+    writeSync(file, bytes, 0, bytes.length, offset);
+    futimesSync(file, atimeMs / 1000, mtimeMs / 1000);
+    fsyncSync(file);
+    return mtimeMs;
+  } finally {
+    closeSync(file);
+  }
+}
