@@ -218,7 +218,8 @@ describe("a continuous backup", () => {
     await backedUp((await client.put("checked", "before")).revision, "scheduled");
     await backedUp((await client.put("checked", "the-first-value")).revision, "scheduled");
     await agent.kill();
-    expect((await listed("scheduled")).at(-1)).toMatchObject({ formatVersion: 2, hashKv: undefined });
+    const newest = (await listed("scheduled")).at(-1)!;
+    expect([newest.stream, newest.hashKv]).toEqual([undefined, undefined]);
     await alter("scheduled", "the-first-value", "the-other-value");
     for (const copy of ["scheduled-newest", "scheduled-earlier"])
       cpSync(path("scheduled"), path(copy), { recursive: true });

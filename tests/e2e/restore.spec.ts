@@ -63,7 +63,7 @@ async function backUp(
       members: ["n1", "n2", "n3"].map((name) => ({
         ...{ id: BigInt(`0x${cluster.process(name).memberId}`), name, learner: false },
       })),
-      ...{ formatVersion: 2, version: "spec", sinceRevision: parent?.revision ?? 0 },
+      ...{ version: "spec", sinceRevision: parent?.revision ?? 0 },
     };
     const encoded = async function* (): AsyncGenerator<Uint8Array> {
       for await (const chunk of source.chunks()) yield chunk.encoded;

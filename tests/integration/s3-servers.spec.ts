@@ -3,16 +3,26 @@ import { randomBytes } from "node:crypto";
 import {
   CreateBucketCommand,
   CreateMultipartUploadCommand,
+  PutBucketVersioningCommand,
   PutObjectCommand,
   PutObjectLockConfigurationCommand,
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
-import { BackupRepository, openBlobStore, type BlobStore } from "@quorate/backup";
+import {
+  BackupRepository,
+  chainTo,
+  clustersIn,
+  mergeBackups,
+  openBlobStore,
+  planMerge,
+  type BlobStore,
+} from "@quorate/backup";
 
 import { contentOf, describeBlobStore, pieces } from "../../libs/backup/testing/blob-store.contract";
 import { useAwsEnvironment } from "../../libs/backup/testing/aws-environment";
 import { PART_BYTES, S3BlobStore } from "../../libs/backup/src/blobs/s3-blob-store";
 import { endOf, headOf } from "../../libs/backup/testing/sample-backups";
+import { SampleStream } from "../../libs/backup/testing/sample-stream";
 import { startTroubledProxy } from "../../libs/backup/testing/troubled-proxy";
 import { findProgram } from "../harness/etcd-server";
 import {
@@ -60,7 +70,7 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
   it("keeps a whole backup although requests hang, break off and are refused", async () => {
     await using proxy = await startTroubledProxy(storage.endpoint);
     const address = new URL(`s3://backups/trouble?endpoint=${proxy.url}`);
-    const limits = { idleMs: 3000, combineIdleMs: 3000, firstPauseMs: 1 };
+    const limits = { idleMs: 3000, slowIdleMs: 3000, firstPauseMs: 1 };
     await using store = await S3BlobStore.open(address, limits);
     const repository = new BackupRepository({ cluster: "north", key: undefined }, { store });
     const chunk = Buffer.alloc(1_000_000, "abcdefghijk");
@@ -73,6 +83,33 @@ describe.each([MINIO, SEAWEEDFS])("object storage of $program", (server) => {
     expect(read).toBe(chunks.length);
     expect(proxy.seen.size).toBeGreaterThan(4);
   });
+
+  it("finds its cluster and the pieces after the merged ones, in MinIO with versioning", async () => {
+    const Bucket = server === MINIO ? "versioned" : "backups";
+    if (server === MINIO) {
+      await storage.client.send(new CreateBucketCommand({ Bucket }));
+      const VersioningConfiguration = { Status: "Enabled" } as const;
+      await storage.client.send(new PutBucketVersioningCommand({ Bucket, VersioningConfiguration }));
+    }
+    await using store = await openBlobStore(addressOf("stream", Bucket).href);
+    const stream = new SampleStream(store);
+    const { repository } = stream;
+    await stream.write(undefined);
+    for (let count = 0; count < 63; count += 1) await stream.piece();
+    const parts = planMerge((await repository.list()).manifests);
+    await mergeBackups(repository, parts, stream.drawName());
+    for (const part of parts) await repository.remove(part);
+    await repository.tidy();
+
+    const list = jest.spyOn(store, "list");
+    const { manifests } = await new BackupRepository({ cluster: "north", key: undefined }, { store }).list();
+    expect(list.mock.calls.map(([, , hints]) => hints?.startAfter)).toContainEqual(
+      expect.stringMatching(/0060$/),
+    );
+    expect(manifests.map((one) => one.stream!.pieces)).toEqual([1, 60, 1, 1, 1]);
+    expect(await stream.restore(chainTo(manifests, "newest"))).toBe(stream.state.index);
+    expect(await clustersIn(store)).toEqual(["north"]);
+  }, 120_000);
 
   // Only MinIO is tried with Object Lock.
   if (server === MINIO)

@@ -13,7 +13,7 @@ export interface BucketRequest {
   succeededAt?: number;
 }
 
-const OBJECT = /\/(?<id>\w+z-(?<revision>\d+)-(?:full|incr)-\w+)\/(?<part>\w+)/;
+const OBJECT = /\/(?:\d{4}-)?(?<id>\w+z-(?<revision>\d+)-(?:full|incr)-\w+)\/(?<part>\w+)/;
 
 /** Stands before an S3 server, records the requests, and may delay them. */
 export class BucketProxy implements AsyncDisposable {

@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
 import {
+  BACKUP_FORMAT,
   backupId,
   BackupRepository,
   mergeBackups,
-  STREAM_FORMAT,
   type BackupEnd,
   type BackupHead,
   type BackupRecord,
@@ -38,7 +38,7 @@ const KEY_STEP = 7919;
 class PiecesInMemory extends BackupRepository {
   readonly held = new Map<string, { readonly manifest: Manifest; readonly chunks: readonly Uint8Array[] }>();
 
-  override async find(id: string): Promise<Manifest> {
+  override async find({ id }: BackupRecord): Promise<Manifest> {
     return this.held.get(id)!.manifest;
   }
 
@@ -117,14 +117,20 @@ export class DayOfPieces {
     const rows = { count: 0, bytes: 0 };
     const chunks: Uint8Array[] = [];
     for await (const chunk of this.#chunks({ columns: ["meta", "event"], from }, rows)) chunks.push(chunk);
-    const manifest = { ...head, ...this.#ended(rows), data: { bytes: 0, sha256: "" }, encryption: undefined };
+    const manifest = {
+      ...head,
+      ...this.#ended(rows),
+      formatVersion: BACKUP_FORMAT,
+      data: { bytes: 0, sha256: "" },
+      encryption: undefined,
+    };
     this.repository.held.set(head.id, { manifest, chunks });
   }
 
   #head(kind: BackupHead["kind"]): BackupHead {
     const { revision, index } = this.#end;
     return {
-      ...{ ...CLUSTER, kind, formatVersion: STREAM_FORMAT, version: "0.0.0", parent: undefined },
+      ...{ ...CLUSTER, kind, version: "0.0.0", parent: undefined },
       id: backupId(kind, this.#time, this.#machine.position.revision, drawName()),
       createdAt: this.#time,
       members: [{ id: CLUSTER.memberId, name: "m1", learner: false }],

@@ -13,7 +13,7 @@ import { QuorateCluster } from "../harness/quorate-cluster";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 import { SecuredMembers } from "../harness/secured-members";
 import { start, type ReleasedBuild } from "./released-build";
-import { succeed } from "../harness/child-process";
+import { run, succeed } from "../harness/child-process";
 import { diskFaultsEnvironment, stallSyncs } from "../harness/disk-faults";
 import { MemberCluster } from "../harness/member-cluster";
 import { temporaryFolder } from "../harness/temporary-folder";
@@ -128,9 +128,10 @@ export function declareRollingUpgrades(release: ReleasedBuild): void {
     await expectEqualHashes(cluster, ALL);
   });
 
-  release.scenario("refuses the upgraded data, and goes on from a backup of this build", async () => {
+  release.scenario("refuses the upgraded data and its backups, and goes on from a snapshot", async () => {
     await using members = await MemberCluster.plan({ members: 1, program: release.program });
     await using folder = await temporaryFolder("backups");
+    const [target, snapshot] = [join(folder.path, "backups"), join(folder.path, "snapshot.db")];
     const { address, dataDir, peerUrl } = members.planOf("m1");
     using cleanUp = new DisposableStack();
     const client = cleanUp.adopt(new EtcdClient({ address }), (one) => one.close());
@@ -139,13 +140,30 @@ export function declareRollingUpgrades(release: ReleasedBuild): void {
       members.start("m1");
       await untilWritable(address, WITHIN_MS);
     };
+    const toolOf = (program: string, name: string): string => join(dirname(program), `../bin/${name}.js`);
+    const backUp = (program: string): Promise<unknown> =>
+      succeed(nodeExecutable, [program, "backup", "now", "--target", target, "--data-dir", dataDir]);
     await runWith(release.program);
+    await backUp(release.program);
     await members.stop("m1");
     await runWith(present);
     await addUsers(address);
     await playScene(client);
     const expected = await observe(client, address);
-    await succeed(nodeExecutable, [present, "backup", "now", "--target", folder.path, "--data-dir", dataDir]);
+    await backUp(present);
+    await succeed(nodeExecutable, [present, "backup", "verify", "--all", "--from", target]);
+    const listed = await run(nodeExecutable, [release.program, "backup", "list", "--from", target], {
+      timeoutMs: WITHIN_MS,
+    });
+    expect(listed.stderr).toContain("it has format 4");
+    await succeed(nodeExecutable, [
+      toolOf(present, "etcdctl"),
+      "--endpoints",
+      address,
+      "snapshot",
+      "save",
+      snapshot,
+    ]);
     await members.stop("m1");
 
     members.install("m1", release.program);
@@ -153,7 +171,16 @@ export function declareRollingUpgrades(release: ReleasedBuild): void {
     expect(await members.ended("m1")).toBe(78);
     await members.wipe("m1");
     await succeed(nodeExecutable, [
-      ...[release.program, "restore", "--from", folder.path, "--data-dir", dataDir, "--name", "m1"],
+      ...[
+        toolOf(release.program, "etcdutl"),
+        "snapshot",
+        "restore",
+        snapshot,
+        "--data-dir",
+        dataDir,
+        "--name",
+        "m1",
+      ],
       ...["--initial-cluster", `m1=${peerUrl}`, "--initial-advertise-peer-urls", peerUrl],
     ]);
     await runWith(release.program);

@@ -151,7 +151,7 @@ export class BackupCatalog {
         entry.signature = signatureOf(listed);
       return entry.signature === signatureOf(listed);
     };
-    const { listing, manifests, problems } = await this.dependencies.repository.loadAll(isKnown);
+    const { listing, manifests, problems } = await this.dependencies.repository.loadAll(() => false, isKnown);
     const fresh = problems.filter(({ id }) => this.#entries.get(id)?.problem === undefined);
     for (const id of before) if (!listing.has(id)) this.#set(id, undefined);
     const read = new Map<string, Entry>(manifests.map((one) => [one.id, { record: recordOf(one) }]));
@@ -205,11 +205,6 @@ function sorted(entries: readonly Entry[], running: RunningCluster | undefined):
   };
 }
 
-function recordOf({
-  marks: _marks,
-  members: _members,
-  lineageText: _text,
-  ...record
-}: Manifest): BackupRecord {
+function recordOf({ marks: _marks, members: _members, ...record }: Manifest): BackupRecord {
   return record;
 }

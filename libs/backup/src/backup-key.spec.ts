@@ -48,11 +48,25 @@ describe("a key file", () => {
     expect(key.id).toBe(new BackupKey(Buffer.alloc(32, 0xab)).id);
   });
 
+  it.each([
+    ["lines", "NEW\nOLD\n"],
+    ["CRLF and a byte order mark", "\ufeffNEW\r\nOLD"],
+    ["blank lines and comments", "# since May\n\n  NEW \n\nOLD\t# until May\n#" + "ef".repeat(32)],
+  ])("may have former keys after the first, with %s", async (name, text) => {
+    const content = text.replace("NEW", "ab".repeat(32)).replace("OLD", "CD".repeat(32));
+    const key = await BackupKey.fromFile(file(name, content));
+    const [first, former] = [0xab, 0xcd].map((fill) => new BackupKey(Buffer.alloc(32, fill)));
+    expect([key.id, key.ids]).toEqual([first!.id, [first!.id, former!.id]]);
+    expect(key.withId(former!.id)!.derive("a")).toEqual(former!.derive("a"));
+  });
+
   it.each<[string, string, number, RegExp]>([
+    ["mistyped", `# new\n${"ab".repeat(31)}\n${"cd".repeat(32)}\n`, 0o600, /its line 2 is neither a key/],
+    ["only a comment", "# nothing\n", 0o600, /neither 32 bytes nor/],
     ["open", "ab".repeat(32), 0o644, /others may read it \(mode 644\)/],
     ["short", "abab", 0o600, /neither 32 bytes nor/],
     ["PEM", "-----BEGIN PRIVATE KEY-----", 0o600, /is a certificate or key in PEM/],
-    ["large", "ab".repeat(2000), 0o600, /too large/],
+    ["large", "ab".repeat(40_000), 0o600, /too large/],
   ])("is refused if it is %s", async (name, content, mode, why) => {
     await expect(BackupKey.fromFile(file(name, content, mode))).rejects.toThrow(why);
   });

@@ -4,27 +4,31 @@ import { editedText, fileKindOf, messageOf } from "@quorate/base";
 import { KeyFileError } from "./errors";
 
 const KEY_BYTES = 32;
-/** The maximum size of a key file. A key in hexadecimal needs less. */
-const FILE_BYTES_MAX = 1024;
+/** The maximum size of a key file: that of a thousand keys. */
+const FILE_BYTES_MAX = 64 * 1024;
+const HEX_KEY = /^[0-9a-f]{64}$/i;
 const OTHERS = 0o077;
 /** For files of root, whose group may read them: Kubernetes mounts secrets like this for other users. */
 const OTHERS_OF_ROOTS = 0o037;
 
-/** The encryption key of backups: 32 bytes in a file that isn't stored with the backups. */
+/** The encryption key of backups: 32 bytes in a file that isn't stored with the backups. It knows the keys that it has replaced. */
 export class BackupKey {
   readonly #bytes: Uint8Array;
   /** Identifies the key without revealing it: the beginning of a hash. */
   readonly id: string;
 
-  /** @param bytes 32. */
-  constructor(bytes: Uint8Array) {
+  /** @param bytes 32. @param former They only decrypt. */
+  constructor(
+    bytes: Uint8Array,
+    private readonly former: readonly BackupKey[] = [],
+  ) {
     if (bytes.length !== KEY_BYTES) throw new RangeError(`a key has ${KEY_BYTES} bytes`);
     this.#bytes = bytes;
     this.id = createHash("sha256").update("quorate backup key").update(bytes).digest("hex").slice(0, 16);
   }
 
   /**
-   * Reads 32 bytes, raw or as 64 hexadecimal digits.
+   * Reads 32 raw bytes, or lines of 64 hexadecimal digits: first the key for new backups, then former keys. `#` begins a comment.
    *
    * @throws {KeyFileError} The file is missing, holds something else, or can be read by other users.
    */
@@ -49,14 +53,41 @@ export class BackupKey {
   /** @param path For messages. @throws {KeyFileError} The content is no key. */
   static fromContent(content: Buffer, path: string): BackupKey {
     if (content.length === KEY_BYTES) return new BackupKey(content);
-    const text = editedText(content).trim();
-    if (/^[0-9a-fA-F]{64}$/.test(text)) return new BackupKey(Buffer.from(text, "hex"));
-    const kind = fileKindOf(content);
-    const what = kind === undefined ? "holds" : `is ${kind}, and holds`;
-    throw new KeyFileError(
-      path,
-      `it ${what} neither 32 bytes nor 64 hexadecimal digits: openssl rand -hex 32 makes one`,
+    const lines = editedText(content)
+      .split("\n")
+      .map((line) => line.replace(/#.*/, "").trim());
+    const [first, ...former] = lines
+      .filter((line) => HEX_KEY.test(line))
+      .map((line) => Buffer.from(line, "hex"));
+    if (first === undefined) {
+      const kind = fileKindOf(content);
+      const what = kind === undefined ? "holds" : `is ${kind}, and holds`;
+      throw new KeyFileError(
+        path,
+        `it ${what} neither 32 bytes nor a line of 64 hexadecimal digits: openssl rand -hex 32 makes one`,
+      );
+    }
+    // If a mistyped first line were skipped, new backups would get the key that it is to replace.
+    const bad = lines.findIndex((line) => line !== "" && !HEX_KEY.test(line));
+    if (bad >= 0)
+      throw new KeyFileError(
+        path,
+        `its line ${bad + 1} is neither a key of 64 hexadecimal digits nor a comment that begins with #`,
+      );
+    return new BackupKey(
+      first,
+      former.map((bytes) => new BackupKey(bytes)),
     );
+  }
+
+  /** Its own id, and then those of the former keys. */
+  get ids(): string[] {
+    return [this, ...this.former].map(({ id }) => id);
+  }
+
+  /** Returns this key or a former one. */
+  withId(id: string): BackupKey | undefined {
+    return [this, ...this.former].find((key) => key.id === id);
   }
 
   /** Derives a key for one purpose. This key can't be computed from it. */

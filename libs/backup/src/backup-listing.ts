@@ -1,41 +1,97 @@
-/** The names of a backup's blobs, and what a listing of the store tells about each backup without reading it. */
+/** What listings of the store tell about each backup, without reading it. */
+import {
+  FLOOR,
+  folderPath,
+  ID_PREFIXES,
+  numberText,
+  OPEN,
+  PARTS,
+  partsOfName,
+  PIECES,
+  type BackupName,
+  type Part,
+} from "./backup-names";
 import type { BlobInfo, BlobStore } from "./blobs/blob-store";
 import type { BlobUnreadableError } from "./blobs/errors";
-import { isBackupId } from "./manifest";
-
-const PARTS = ["data", "lineage", "manifest"] as const;
-export type Part = (typeof PARTS)[number];
+import { inParallel } from "./in-parallel";
+import { CLUSTER_NAME } from "./manifest";
 
 /** In bytes; `undefined`: the backup has no such blob. */
-export type PartSizes = Readonly<Record<Part, number | undefined>>;
+export type PartSizes = Readonly<Partial<Record<Part, number>>>;
 
-/** The blobs in the folder of one backup. */
-export interface ListedBackup extends Partial<Record<Part, BlobInfo>> {
-  /** Set if the folder can't be listed. */
+/** The blobs in the directory of one backup. */
+export interface ListedBackup
+  extends Partial<Record<Part, BlobInfo>>, Pick<BackupName, "id" | "path" | "number"> {
+  /** Set if the directory can't be listed. */
   refusal?: BlobUnreadableError;
 }
 
-/** Splits the name of a backup's blob or folder; `undefined` for any other name. */
-export function partsOfName(name: string): { cluster: string; id: string; part?: Part } | undefined {
-  const [cluster = "", id = "", last, ...rest] = name.split("/");
-  if (rest.length > 0 || !isBackupId(id)) return undefined;
-  if (last === undefined) return { cluster, id };
-  const part = PARTS.find((known) => known === last);
-  return part && { cluster, id, part };
+export interface ListedFolder {
+  readonly name: string;
+  /** The blobs that say that it is open, and then its floors. */
+  readonly notes: readonly BlobInfo[];
+  readonly floor: number;
+  readonly backups: readonly ListedBackup[];
 }
 
-/** Finds the backups and the unfinished data below a prefix, by id. @throws {BlobStoreError} */
-export async function listBackups(store: BlobStore, prefix: string): Promise<Map<string, ListedBackup>> {
+export interface ClusterListing {
+  /** All backups and unfinished data, by id. */
+  readonly backups: Map<string, ListedBackup>;
+  readonly folders: readonly ListedFolder[];
+}
+
+/** Pieces come last, because they are the first to be merged and removed. @throws {BlobStoreError} */
+export async function listCluster(store: BlobStore, cluster: string): Promise<ClusterListing> {
+  const lasting = await inParallel(ID_PREFIXES, (prefix) => listBackups(store, `${cluster}/${prefix}`));
+  const open = new Map<string, BlobInfo[]>();
+  const notesOf = (name: string): BlobInfo[] => open.getOrInsert(name.split("/")[2]!, []);
+  for await (const blob of store.list(`${cluster}/${OPEN}/`, (refusal) => notesOf(refusal.blob)))
+    notesOf(blob.name).push(blob);
+  // Where it costs nothing, a folder is found even if its notes are lost.
+  if (store.hasNoMarkers === true)
+    for await (const { name } of store.list(`${cluster}/${PIECES}/`, (refusal) => notesOf(refusal.blob)))
+      if (partsOfName(name) !== undefined) notesOf(name);
+  const folders = await inParallel([...open], ([name, notes]) => listFolder(store, cluster, name, notes));
+  const backups = new Map<string, ListedBackup>();
+  // A person may have copied a piece out of its folder.
+  for (const backup of [...lasting.flat(), ...folders.flatMap((folder) => folder.backups)])
+    if (backups.get(backup.id)?.manifest === undefined) backups.set(backup.id, backup);
+  return { backups, folders };
+}
+
+/** @throws {BlobStoreError} */
+export async function listFolder(
+  store: BlobStore,
+  cluster: string,
+  name: string,
+  openNotes: readonly BlobInfo[] = [],
+): Promise<ListedFolder> {
+  const prefix = `${cluster}/${folderPath(name)}`;
+  const floors: BlobInfo[] = [];
+  for await (const blob of store.list(`${prefix}${FLOOR}`, () => undefined)) floors.push(blob);
+  const floor = Number(floors.at(-1)?.name.slice(prefix.length + FLOOR.length)) || 0;
+  const backups = await listBackups(store, prefix, `${prefix}${numberText(floor)}`);
+  return { name, notes: [...openNotes, ...floors], floor, backups };
+}
+
+/** Finds the backups and the unfinished data below a prefix. @throws {BlobStoreError} */
+export async function listBackups(
+  store: BlobStore,
+  prefix: string,
+  startAfter?: string,
+): Promise<ListedBackup[]> {
   const listed = new Map<string, ListedBackup>();
+  const backupOf = ({ id, path, number }: BackupName): ListedBackup =>
+    listed.getOrInsert(path, { id, path, number });
   const skipped = (refusal: BlobUnreadableError): void => {
-    const id = partsOfName(refusal.blob)?.id;
-    if (id !== undefined) listed.set(id, { refusal });
+    const name = partsOfName(refusal.blob);
+    if (name !== undefined) backupOf(name).refusal = refusal;
   };
-  for await (const blob of store.list(prefix, skipped)) {
-    const { id, part } = partsOfName(blob.name) ?? {};
-    if (id !== undefined && part !== undefined) listed.set(id, { ...listed.get(id), [part]: blob });
+  for await (const blob of store.list(prefix, skipped, { startAfter })) {
+    const name = partsOfName(blob.name);
+    if (name?.part !== undefined) backupOf(name)[name.part] = blob;
   }
-  return listed;
+  return [...listed.values()];
 }
 
 /** Whether all blobs of a backup are there with their sizes, and nothing suggests that one can't be read. */
@@ -60,7 +116,7 @@ export async function clustersIn(
   store: BlobStore,
   skipped: (reason: string) => void = () => undefined,
 ): Promise<readonly string[]> {
-  const clusters = new Set<string>();
+  const [clusters, unopened] = [new Set<string>(), new Set<string>()];
   const closed: BlobUnreadableError[] = [];
   const refused = (error: BlobUnreadableError): void => {
     const { blob } = error;
@@ -68,10 +124,17 @@ export async function clustersIn(
     if (cluster !== undefined) clusters.add(cluster);
     else if (!blob.includes("/")) closed.push(error);
   };
-  for await (const { name } of store.list("", refused)) {
+  for await (const { name } of store.list("", refused, { foundFolder: (folder) => unopened.add(folder) })) {
     const parts = partsOfName(name);
     if (parts?.part === "manifest") clusters.add(parts.cluster);
   }
+  await inParallel(
+    [...unopened].filter((folder) => CLUSTER_NAME.test(folder)),
+    async (folder) => {
+      const { backups } = await listCluster(store, folder);
+      if (backups.values().some(({ manifest }) => manifest !== undefined)) clusters.add(folder);
+    },
+  );
   if (clusters.size === 0 && closed.length > 0) throw closed[0]!;
   for (const { message } of closed) skipped(message);
   return [...clusters].toSorted();

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { listed } from "../testing/blob-store.contract";
 import { MemoryBlobStore } from "../testing/memory-blob-store";
 import { BackupKey } from "./backup-key";
 import { BackupRepository } from "./backup-repository";
@@ -48,19 +49,7 @@ describe.each([
     expect(await repository.find(manifest.id)).toEqual(manifest);
   });
 
-  it("knows the history of a backup whose lineage is lost", async () => {
-    const { store, repository, manifest: plain } = await build(key, []);
-    await repository.remove(plain);
-    const lineage = { clusterId: plain.clusterId, mark: 7, ancestors: [] };
-    const head = { ...headOf(), lineage, branch: { rollbacks: 2, since: NOON, forks: [] } };
-    await repository.write(head, chunksOf([]), () => endOf());
-    await store.delete(`north/${head.id}/lineage`);
-    expect((await repository.list()).histories).toMatchObject([
-      { id: "c1-7-r2", made: [{ version: "0.1.0" }] },
-    ]);
-  });
-
-  it("keeps the lineage of a cluster beside its backup, and removes it with the backup", async () => {
+  it("stores the history of a backup in its manifest", async () => {
     const { store, repository, manifest: plain } = await build(key);
     const ancestors = [
       { clusterId: 0xb0n, mark: 7, fork: { term: 2, index: 9, revision: 4 }, replacedAt: NOON },
@@ -73,17 +62,21 @@ describe.each([
       () => endOf(),
     );
     const marked = await repository.write(
-      { ...headOf({ random: "00000003" }), lineage: { clusterId, mark: 5, ancestors: [] } },
+      {
+        ...headOf({ random: "00000003", isLeaderless: true }),
+        lineage: { clusterId, mark: 5, ancestors: [] },
+        branch: { rollbacks: 2, since: NOON, forks: [] },
+      },
       chunksOf([]),
-      () => endOf(),
+      () => endOf({ endDigest: "ab", keyCount: 3 }),
     );
     const lineageOf = async ({ id }: Manifest) =>
       (await repository.list()).manifests.find((one) => one.id === id)!.lineage;
     expect(await lineageOf(manifest)).toEqual({ clusterId, ancestors });
     expect(await lineageOf(marked)).toEqual({ clusterId, mark: 5, ancestors: [] });
     expect(await lineageOf(plain)).toBeUndefined();
-    await store.write(`north/${plain.id}/lineage`, store.read(`north/${manifest.id}/lineage`));
-    expect(await lineageOf(plain)).toBeUndefined();
+    expect(await repository.find(marked.id)).toEqual(marked);
+    expect(await listed(store, `north/${marked.id}`)).toHaveLength(2);
 
     for (const one of [plain, manifest, marked]) await repository.remove(one);
     const left = [];
@@ -218,6 +211,16 @@ describe("BackupRepository and keys", () => {
     await expect(readAll(wrong, manifest)).rejects.toThrow(BackupKeyError);
   });
 
+  it("reads the backups of former keys, and encrypts new ones with the first key", async () => {
+    const { store, manifest: old } = await build(KEY, [Buffer.from("old")]);
+    const key = new BackupKey(Buffer.alloc(32, 2), [KEY]);
+    const repository = new BackupRepository({ cluster: "north", key }, { store });
+    const made = await repository.write(headOf({ random: "00000002" }), chunksOf([]), endOf);
+    expect(await repository.list()).toMatchObject({ manifests: [old, made], problems: [] });
+    expect(String(await readAll(repository, old))).toBe("old");
+    await new BackupRepository({ cluster: "north", key: OTHER_KEY }, { store }).verify(made);
+  });
+
   it("accepts only backups made with its key", async () => {
     const { store, manifest } = await build();
     const repository = new BackupRepository({ cluster: "north", key: KEY }, { store });
@@ -266,6 +269,20 @@ describe("BackupRepository", () => {
     await expect(repository.find(manifest.id)).rejects.toThrow(NoSuchBackupError);
   });
 
+  it("keeps only a few marks of the backups whose marks are not wanted", async () => {
+    const { repository } = await build(undefined, []);
+    const marks = Array.from({ length: 100 }, (_, at) => ({
+      time: at,
+      revision: at,
+      ...(at % 10 === 5 && { index: at }),
+    }));
+    const made = await repository.write(headOf({ random: "00000002" }), chunksOf([]), () => endOf({ marks }));
+    const marksOf = async (isWanted: boolean) =>
+      (await repository.list(() => isWanted)).manifests.find(({ id }) => id === made.id)!.marks;
+    expect(await marksOf(true)).toEqual(marks);
+    expect(await marksOf(false)).toEqual([0, 5, 95, 99].map((at) => marks[at]));
+  });
+
   it("holds the backups of one cluster", async () => {
     const { store, manifest } = await build();
     const other = new BackupRepository({ cluster: "south", key: undefined }, { store });
@@ -288,7 +305,7 @@ describe("BackupRepository", () => {
     });
     await expect(readAll(repository, manifest)).rejects.toThrow(BackupFormatError);
     store.tamper(`north/${manifest.id}/manifest`, (whole) =>
-      Buffer.from(Buffer.from(whole).toString().replace('"formatVersion":2', '"formatVersion":4')),
+      Buffer.from(Buffer.from(whole).toString().replace('"formatVersion":4', '"formatVersion":5')),
     );
     expect((await repository.list()).problems).toMatchObject([{ error: { code: "backup-format" } }]);
   });

@@ -1,9 +1,10 @@
 import { createHash } from "node:crypto";
-import { maxOf, pushAll, textOf, utf8 } from "@quorate/base";
+import { maxOf, pushAll } from "@quorate/base";
 import type { BlobStore } from "./blobs/blob-store";
 import { BlobMissingError, BlobStoreError, BlobUnreadableError } from "./blobs/errors";
 import type { BackupKey } from "./backup-key";
-import { listBackups, partsOfName, type ListedBackup, type Part, type PartSizes } from "./backup-listing";
+import { listBackups, type ListedBackup, type PartSizes } from "./backup-listing";
+import { ID_PREFIXES, partsOfName, type Part } from "./backup-names";
 import { decodeData, encodeData } from "./data-file";
 import {
   BackupDamagedError,
@@ -15,11 +16,13 @@ import {
 } from "./errors";
 import { historiesOf, type History } from "./histories";
 import { inParallel, REQUESTS_AT_ONCE } from "./in-parallel";
-import { decodeLineage, encodeLineage, type BackupLineage } from "./lineage";
+import type { BackupLineage } from "./lineage";
 import {
+  BACKUP_FORMAT,
   decodeManifest,
   encodeManifest,
   isBackupId,
+  keyOf,
   MANIFEST_BYTES_MAX,
   notEncrypted,
   type BackupEnd,
@@ -27,6 +30,9 @@ import {
   type BackupRecord,
   type Manifest,
 } from "./manifest";
+import { decodeLineageBlob } from "./migrations/lineage-blob";
+import { coarseMarks } from "./packed-marks";
+import { PieceFolders } from "./piece-folders";
 import { spoiledIn } from "./removal-plan";
 import { coveredIn } from "./stream";
 
@@ -64,6 +70,22 @@ export interface RepositoryContents {
   readonly unfinished: readonly string[];
 }
 
+/** How a backup is stored. */
+export interface Storing {
+  /** A small backup is not read back, so it takes only two requests. The caller must read it later. It implies `awaitsMerge`. */
+  readonly isUrgent?: boolean;
+  /** It will soon be merged and removed, so it goes into a folder of pieces. */
+  readonly awaitsMerge?: boolean;
+  /** Names the key for it. Default: the first one. */
+  readonly encryption?: Manifest["encryption"];
+}
+
+/** Is called with each manifest that is read. If it returns false, only {@link coarseMarks} are kept. */
+export type WantsMarks = (manifest: Manifest) => boolean;
+
+/** Enough to find a backup's blobs. */
+type Located = Pick<Manifest, "id" | "path">;
+
 /** Nothing is set for a backup that was removed meanwhile. */
 interface Loaded {
   readonly manifest?: Manifest;
@@ -84,12 +106,16 @@ const ORPHAN_MS = 24 * 60 * 60 * 1000;
 export class BackupRepository {
   /** May be replaced while no call is running. */
   key: BackupKey | undefined;
+  readonly #folders: PieceFolders;
+  /** The last backup that could not be written into a folder. Its writer knows no path with which to remove it. */
+  #failed: Located | undefined;
 
   constructor(
     private readonly options: BackupRepositoryOptions,
     private readonly dependencies: { readonly store: BlobStore },
   ) {
     this.key = options.key;
+    this.#folders = new PieceFolders(options.cluster, dependencies.store);
   }
 
   /**
@@ -97,30 +123,44 @@ export class BackupRepository {
    *
    * @param chunks Encoded rows. They are stored unchanged.
    * @param end Called after the last chunk.
-   * @param head With `isUrgent` a small backup is not read back, so it takes only two requests. The caller must read it later.
    * @throws The errors of `chunks`, `end` and the store.
    * @throws {BackupDamagedError} The data that was read back differs.
    */
   async write(
-    { isUrgent = false, ...head }: BackupHead & { readonly isUrgent?: boolean },
+    { awaitsMerge, ...head }: BackupHead & Storing,
     chunks: AsyncIterable<Uint8Array>,
     end: () => Promise<BackupEnd> | BackupEnd,
     progress: (progress: RepositoryProgress) => void = () => undefined,
   ): Promise<Manifest> {
-    const { store } = this.dependencies;
-    const { key } = this;
     const { id } = head;
+    if (!ID_PREFIXES.includes(id[0]!)) throw new BackupDamagedError(id, "the clock is past the year 2999");
+    if (!(awaitsMerge ?? head.isUrgent))
+      return await this.#write({ ...head, path: undefined }, chunks, end, progress);
+    return await this.#folders.add(head, (path) =>
+      this.#write({ ...head, path }, chunks, end, progress).catch((error: unknown) => {
+        this.#failed = { id, path };
+        throw error;
+      }),
+    );
+  }
+
+  async #write(
+    { isUrgent = false, encryption, ...head }: BackupHead & Storing & Located,
+    chunks: AsyncIterable<Uint8Array>,
+    end: () => Promise<BackupEnd> | BackupEnd,
+    progress: (progress: RepositoryProgress) => void,
+  ): Promise<Manifest> {
+    const { store } = this.dependencies;
+    const { id, path } = head;
+    const key = keyOf({ id, encryption }, this.key);
     const wrote = (): void => progress({ phase: "write", bytes: counted.bytes });
     // At a low rate, minutes pass until the first frames are stored. Watchdogs must not take that for a standstill.
     const counted: CountedBytes = new CountedBytes(encodeData({ id, key }, noticed(chunks, wrote)), wrote);
-    await store.write(this.#name(id, "data"), counted, { isUrgent });
-    const facts = { ...head, ...(await end()) };
-    const lineageBlob = encodeLineage(id, facts, key);
-    const { lineage, branch, stream } = head;
+    await store.write(this.#name(head, "data"), counted, { isUrgent });
     const manifest: Manifest = {
-      ...facts,
-      ...(lineage && branch && !stream && { label: { mark: lineage.mark, rollbacks: branch.rollbacks } }),
-      ...(head.stream && { lineageText: lineageBlob && textOf(lineageBlob) }),
+      ...head,
+      ...(await end()),
+      ...{ formatVersion: BACKUP_FORMAT, path },
       data: { bytes: counted.bytes, sha256: counted.sha256 },
       encryption: key && { algorithm: "aes-256-gcm", keyId: key.id },
     };
@@ -130,19 +170,15 @@ export class BackupRepository {
     decodeManifest(id, encoded, key);
     if (!isUrgent || counted.bytes > URGENT_BYTES_MAX)
       await this.verify(manifest, (bytes) => progress({ phase: "verify", bytes }));
-    if (lineageBlob && !head.stream) await store.write(this.#name(id, "lineage"), each([lineageBlob]));
-    await store.write(this.#name(id, "manifest"), each([encoded]), { isUrgent });
+    await store.write(this.#name(head, "manifest"), each([encoded]), { isUrgent });
     return manifest;
   }
 
   /** The sizes of the blobs that `write` has stored for a backup. */
   sizesOf(manifest: Manifest): PartSizes {
-    const { id, data, stream } = manifest;
-    const lineage = stream ? undefined : encodeLineage(id, manifest, this.key);
     return {
-      data: data.bytes,
-      lineage: lineage?.length,
-      manifest: encodeManifest(manifest, this.key).length,
+      data: manifest.data.bytes,
+      manifest: encodeManifest(manifest, keyOf(manifest, this.key)).length,
     };
   }
 
@@ -150,15 +186,16 @@ export class BackupRepository {
    * All backups in the order of their histories. `covered` has the pieces that were merged and wait for their removal, which the other
    * fields leave out.
    *
+   * @param wantsMarks The marks of a month of continuous backup take hundreds of MiB. Default: all are kept.
    * @throws {BlobStoreError}
    */
-  async list(): Promise<
+  async list(wantsMarks: WantsMarks = () => true): Promise<
     RepositoryContents & {
       readonly histories: readonly History<Manifest>[];
       readonly covered: readonly Manifest[];
     }
   > {
-    const all = await this.loadAll();
+    const all = await this.loadAll(wantsMarks);
     const covered = coveredIn(all.manifests, spoiledIn(all));
     const histories = historiesOf(all.manifests.filter((manifest) => !covered.has(manifest)));
     const problems = all.problems.filter(({ manifest }) => manifest === undefined || !covered.has(manifest));
@@ -179,11 +216,12 @@ export class BackupRepository {
    * @throws {BlobStoreError}
    */
   async loadAll(
+    wantsMarks: WantsMarks,
     isKnown: (id: string, listed: ListedBackup) => boolean = () => false,
   ): Promise<RepositoryContents & { readonly listing: ReadonlyMap<string, ListedBackup> }> {
     const [loaded, tried] = [new Array<Loaded>(), new Set<string>()];
     for (;;) {
-      const listing = await this.#listed();
+      const { backups: listing } = await this.#folders.list();
       const unfinished = [...listing].flatMap(([id, { manifest, refusal }]) =>
         manifest || refusal ? [] : id,
       );
@@ -192,7 +230,7 @@ export class BackupRepository {
       for (const [id] of wanted) tried.add(id);
       let failures = 0;
       const round = await inParallel(wanted, ([id, listed]) =>
-        this.#load(id, listed).catch((error: unknown): Loaded => {
+        this.#load(listed, wantsMarks).catch((error: unknown): Loaded => {
           // A server may fail for a single object. The next listing shows whether it works otherwise.
           if (!(error instanceof BlobStoreError) || (failures += 1) >= REQUESTS_AT_ONCE) throw error;
           return { problem: { id, error: new BackupUnreadableError(id, error.message, error) } };
@@ -207,9 +245,9 @@ export class BackupRepository {
   }
 
   /** Whether a backup has a manifest that can be used. @throws {BlobStoreError} */
-  async has(id: string): Promise<boolean> {
+  async has(backup: Located): Promise<boolean> {
     try {
-      await this.#manifest(id);
+      await this.#manifest(backup);
       return true;
     } catch (error) {
       if (error instanceof BlobMissingError || isAboutBackup(error)) return false;
@@ -217,11 +255,18 @@ export class BackupRepository {
     }
   }
 
-  /** @throws {NoSuchBackupError} Also throws the errors of a damaged or unreadable manifest. */
-  async find(id: string): Promise<Manifest> {
+  /**
+   * Reads a manifest with all its marks.
+   *
+   * @param backup An id alone takes a listing.
+   * @throws {NoSuchBackupError} Also throws the errors of a damaged or unreadable manifest.
+   */
+  async find(backup: Located | string): Promise<Manifest> {
+    const id = typeof backup === "string" ? backup : backup.id;
     if (!isBackupId(id)) throw new NoSuchBackupError(`"${id}" is not the name of a backup`);
     try {
-      return await this.#manifest(id);
+      const located = typeof backup === "string" ? (await this.#folders.list()).backups.get(id) : backup;
+      return await this.#manifest(located ?? { id });
     } catch (error) {
       if (!(error instanceof BlobMissingError)) throw error;
       const { cluster } = this.options;
@@ -247,7 +292,7 @@ export class BackupRepository {
     fetched?: Promise<readonly Uint8Array[]>,
   ): AsyncGenerator<Uint8Array> {
     const { id, data, encryption } = manifest;
-    const { key } = this;
+    const key = keyOf(manifest, this.key);
     if (encryption === undefined && key !== undefined) throw notEncrypted(id);
     if (encryption !== undefined && key === undefined)
       throw new BackupKeyError(id, "it is encrypted: name the file that holds its key");
@@ -280,14 +325,18 @@ export class BackupRepository {
   }
 
   /** Deletes the manifest first, so the backup stops existing at once. */
-  async remove({ id, stream }: Pick<Manifest, "id" | "stream">): Promise<void> {
+  async remove(backup: Located & Partial<Pick<Manifest, "formatVersion">>): Promise<void> {
     const { store } = this.dependencies;
-    await store.delete(this.#name(id, "manifest"));
-    await store.delete(this.#name(id, "data"));
-    if (stream !== undefined) return;
-    // On a store with versions, each deletion would leave a marker, and not every backup has this blob.
-    const blob = (await this.#listed(id)).get(id)?.lineage;
-    if (blob !== undefined) await store.delete(blob.name);
+    const located = backup.id === this.#failed?.id ? this.#failed : backup;
+    await store.delete(this.#name(located, "manifest"));
+    await store.delete(this.#name(located, "data"));
+    if ((backup.formatVersion ?? BACKUP_FORMAT) <= 2) await store.delete(this.#name(located, "lineage"));
+    if (located.path !== undefined) this.#folders.removed(located.path);
+  }
+
+  /** Lets listings skip the backups that were removed since the last listing. @throws {BlobStoreError} */
+  tidy(): Promise<void> {
+    return this.#folders.tidy();
   }
 
   /**
@@ -299,7 +348,7 @@ export class BackupRepository {
   async sweep(now: number): Promise<number> {
     const { store } = this.dependencies;
     const { cluster } = this.options;
-    const listing = [...(await this.#listed()).values()];
+    const listing = [...(await this.#folders.list()).backups.values()];
     const blobsOf = ({ data, lineage, manifest }: ListedBackup) =>
       [data ?? [], lineage ?? [], manifest ?? []].flat();
     // The clocks of the store and this process may differ. Data is old only if both say so.
@@ -310,22 +359,22 @@ export class BackupRepository {
       await store.delete(name);
       swept += 1;
     }
+    await this.#folders.tidy(today);
     return swept;
   }
 
-  /** @param id Lists only this backup. */
-  #listed(id = ""): Promise<Map<string, ListedBackup>> {
-    return listBackups(this.dependencies.store, `${this.options.cluster}/${id}`);
-  }
-
-  async #load(id: string, listed: ListedBackup): Promise<Loaded> {
-    const { refusal } = listed;
+  async #load(listed: ListedBackup, wantsMarks: WantsMarks): Promise<Loaded> {
+    const { id, path, refusal } = listed;
     if (refusal) return { problem: { id, error: new BackupUnreadableError(id, refusal.why, refusal) } };
     let manifest: Manifest | undefined;
     try {
-      manifest = await this.#manifest(id);
+      manifest = await this.#manifest(listed);
+      if (!wantsMarks(manifest)) manifest = { ...manifest, marks: coarseMarks(manifest.marks) };
       // A listing is no snapshot, so it may have missed the blobs that were written just before the manifest.
-      const sure = listed.data?.bytes === manifest.data.bytes ? listed : (await this.#listed(id)).get(id);
+      const [sure] =
+        listed.data?.bytes === manifest.data.bytes
+          ? [listed]
+          : await listBackups(this.dependencies.store, `${this.options.cluster}/${path}`);
       if (sure?.manifest === undefined) return {};
       const lineage = await this.#lineageBeside(manifest, sure);
       manifest = { ...manifest, ...lineage.found };
@@ -336,21 +385,27 @@ export class BackupRepository {
       if (!isAboutBackup(error)) throw error;
       if (error instanceof BackupKeyError && this.key !== undefined) {
         const keyless = new BackupRepository({ ...this.options, key: undefined }, this.dependencies);
-        return { problem: { id, error, unverified: (await keyless.#load(id, listed)).manifest } };
+        return { problem: { id, error, unverified: (await keyless.#load(listed, () => false)).manifest } };
       }
       return { ...(manifest && { manifest }), problem: { id, error, manifest } };
     }
   }
 
-  /** A backup can be restored without this blob. */
+  /** Only format 2 has this blob, and a backup can be restored without it. */
   async #lineageBeside(
     manifest: Manifest,
     listed: ListedBackup,
   ): Promise<{ readonly found?: BackupLineage; readonly problem?: RepositoryProblem }> {
     const { id } = manifest;
     try {
-      return listed.lineage
-        ? { found: decodeLineage(manifest, await this.#small(id, "lineage"), this.key) }
+      return listed.lineage && manifest.formatVersion <= 2
+        ? {
+            found: decodeLineageBlob(
+              manifest,
+              await this.#small(manifest, "lineage"),
+              keyOf(manifest, this.key),
+            ),
+          }
         : {};
     } catch (error) {
       if (error instanceof BackupUnreadableError) return { problem: { id, error } };
@@ -368,44 +423,46 @@ export class BackupRepository {
     if (data.mayBeUnreadable === true) for await (const _bytes of this.#stored(manifest)) return;
   }
 
-  #name(id: string, part: Part): string {
-    return `${this.options.cluster}/${id}/${part}`;
+  #name({ id, path = id }: Located, part: Part): string {
+    return `${this.options.cluster}/${path}/${part}`;
   }
 
-  async #small(id: string, part: Exclude<Part, "data">): Promise<Uint8Array> {
+  async #small(backup: Located, part: Exclude<Part, "data">): Promise<Uint8Array> {
     const pieces: Uint8Array[] = [];
     let bytes = 0;
-    for await (const piece of this.#blob(id, part)) {
+    for await (const piece of this.#blob(backup, part)) {
       bytes += piece.length;
-      if (bytes > MANIFEST_BYTES_MAX) throw new BackupDamagedError(id, `its ${part} is too large`);
+      if (bytes > MANIFEST_BYTES_MAX) throw new BackupDamagedError(backup.id, `its ${part} is too large`);
       pieces.push(piece);
     }
     return Buffer.concat(pieces);
   }
 
-  async #manifest(id: string): Promise<Manifest> {
-    const manifest = decodeManifest(id, await this.#small(id, "manifest"), this.key);
+  async #manifest(backup: Located): Promise<Manifest> {
+    const { id, path = id } = backup;
+    const manifest = decodeManifest(id, await this.#small(backup, "manifest"), this.key);
     if (manifest.cluster !== this.options.cluster)
       throw new BackupDamagedError(id, `it is of the cluster "${manifest.cluster}"`);
-    const { lineageText } = manifest;
-    return lineageText ? { ...manifest, ...decodeLineage(manifest, utf8(lineageText), this.key) } : manifest;
+    return { ...manifest, path: path === id ? undefined : path };
   }
 
-  async *#stored({ id, stream }: BackupRecord): AsyncGenerator<Uint8Array> {
+  async *#stored(backup: BackupRecord): AsyncGenerator<Uint8Array> {
     try {
-      yield* this.#blob(id, "data");
+      yield* this.#blob(backup, "data");
     } catch (error) {
       if (!(error instanceof BlobMissingError)) throw error;
-      if (stream && !(await this.has(id))) throw new BackupRemovedError(id);
-      throw new BackupDamagedError(id, "its data are missing", error);
+      if (backup.stream && !(await this.has(backup))) throw new BackupRemovedError(backup.id);
+      throw new BackupDamagedError(backup.id, "its data are missing", error);
     }
   }
 
-  async *#blob(id: string, part: Part): AsyncGenerator<Uint8Array> {
+  async *#blob(backup: Located, part: Part): AsyncGenerator<Uint8Array> {
     try {
-      yield* this.dependencies.store.read(this.#name(id, part));
+      yield* this.dependencies.store.read(this.#name(backup, part));
     } catch (error) {
-      throw error instanceof BlobUnreadableError ? new BackupUnreadableError(id, error.why, error) : error;
+      throw error instanceof BlobUnreadableError
+        ? new BackupUnreadableError(backup.id, error.why, error)
+        : error;
     }
   }
 }

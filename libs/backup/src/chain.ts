@@ -52,7 +52,7 @@ export interface RestorableEnd<B extends BackupRecord> extends PieceEnd {
 }
 
 /** A backup that was made by hand may be covered by the agent's next piece. Its id then chooses a piece that is at most so far from its time. */
-const PIECE_NEAR_MS = 60_000;
+export const PIECE_NEAR_MS = 60_000;
 
 /** Only the newest ranges are in the error text. */
 const SPANS_SHOWN_MAX = 8;

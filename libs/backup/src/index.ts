@@ -2,6 +2,7 @@ export { accessSidesOf } from "./access-point";
 export { BackupCatalog } from "./backup-catalog";
 export { BackupKey } from "./backup-key";
 export { clustersIn } from "./backup-listing";
+export { partsOfName } from "./backup-names";
 export { highestRevisionIn } from "./revision-jump";
 export { clockJumps } from "./backup-order";
 export { BackupRepository, type RepositoryProblem, type RepositoryProgress } from "./backup-repository";
@@ -30,12 +31,11 @@ export { inParallel } from "./in-parallel";
 export { judgeTarget, type ListedTarget } from "./judge-target";
 export type { Branch } from "./lineage";
 export {
+  BACKUP_FORMAT,
   backupId,
   decodeManifest,
-  CHAIN_FORMAT,
   isBackupId,
   partsOfId,
-  STREAM_FORMAT,
   type BackupEnd,
   type BackupHead,
   type BackupKind,
@@ -60,7 +60,7 @@ export {
   type RestoreWish,
 } from "./restore-plan";
 export type { RetentionPolicy } from "./retention";
-export type { BlobInfo, BlobStore } from "./blobs/blob-store";
+export type { BlobInfo, BlobStore, ListHints } from "./blobs/blob-store";
 export { DeferredBlobStore } from "./blobs/deferred-blob-store";
 export { DirectoryBlobStore } from "./blobs/directory-blob-store";
 export * from "./blobs/errors";
@@ -68,6 +68,7 @@ export { loadS3Bucket, locateBlobStore, openBlobStore } from "./blobs/open-blob-
 export { s3AddressProblem } from "./blobs/s3-address";
 export type { Failure as S3Failure, S3Bucket } from "./blobs/s3-bucket";
 export { S3_FILES, s3FilesIn, useS3Files, type S3Files } from "./blobs/s3-files";
+export { readProfile as readS3Profile } from "./blobs/s3-profile";
 export { s3Expiries } from "./blobs/s3-expiries";
 export * from "./continuity";
 export * from "./known-targets";

@@ -2,18 +2,15 @@ import { hexId, parseHexId } from "@quorate/base";
 import * as z from "zod";
 import type { BackupKey } from "./backup-key";
 import { BackupDamagedError, BackupFormatError, BackupKeyError } from "./errors";
-import type { BackupLineage } from "./lineage";
-import { upgradeManifest } from "./migrations/upgrade-manifest";
+import { HISTORY_FIELDS, type BackupLineage } from "./lineage";
+import { upgradeManifest, type HistoryLabel } from "./migrations/upgrade-manifest";
 import { PACKED_MARK_LENGTH, packMarks, unpackMarks, type RevisionMark } from "./packed-marks";
 import { isSealed, sealed } from "./seal";
 
 export type BackupKind = "full" | "incremental";
 
-/** The format of a backup that names its parent, or that begins such a chain. */
-export const CHAIN_FORMAT = 2;
-/** The format of a backup in a stream. */
-export const STREAM_FORMAT = 3;
-export type BackupFormat = typeof CHAIN_FORMAT | typeof STREAM_FORMAT;
+/** The format of new backups. */
+export const BACKUP_FORMAT = 4;
 
 /** The place of a backup in a continuous backup. `stream.ts` explains it. */
 export interface StreamPlace {
@@ -26,7 +23,6 @@ export interface StreamPlace {
 
 /** The facts known before the first row of a backup. */
 export interface BackupHead extends Pick<BackupLineage, "lineage" | "branch" | "isLeaderless" | "starts"> {
-  readonly formatVersion: BackupFormat;
   readonly id: string;
   readonly kind: BackupKind;
   /** The backup on which an incremental one is based, and the hash of its data. A backup in a stream has none. */
@@ -68,27 +64,19 @@ export type { RevisionMark };
 
 /** The description of a backup, stored beside its data. A backup without a manifest doesn't exist. */
 export interface Manifest extends BackupHead, BackupEnd {
+  readonly formatVersion: number;
   readonly data: { readonly bytes: number; readonly sha256: string };
   readonly encryption: { readonly algorithm: "aes-256-gcm"; readonly keyId: string } | undefined;
-  /** In a stream, the contents of the blob `lineage` stand here. That saves a request. */
-  readonly lineageText?: string | undefined;
-  /** Outside of a stream, this names its history even if the blob `lineage` is lost. */
+  /** Only in format 2. */
   readonly label?: HistoryLabel | undefined;
+  /** Its directory below that of the cluster, if that isn't named by its id. This is not stored, so a backup may be moved. */
+  readonly path?: string | undefined;
 }
-
-/** Tells apart the histories of one cluster id. */
-export interface HistoryLabel {
-  readonly mark: number | undefined;
-  readonly rollbacks: number;
-}
-
-/** 0.4.0 refuses an unknown field, but takes any version. So the label is stored behind that, as SemVer's build metadata. */
-const LABEL = /\+history\.(\d{1,10})\.(\d{1,10})$/;
 
 /** The part of a manifest that an agent keeps in memory for all backups. The many marks stay in the store. */
 export type BackupRecord = Omit<Manifest, "marks" | "members">;
 
-const FORMAT_VERSION = STREAM_FORMAT;
+export const CLUSTER_NAME = /^[A-Za-z0-9_-]{1,64}$/;
 /** Far more than the marks of a day at one per second need. */
 export const MANIFEST_BYTES_MAX = 8 * 1024 * 1024;
 const MEMBERS_MAX = 1000;
@@ -100,13 +88,17 @@ const sha256 = z.string().regex(/^[0-9a-f]{64}$/);
 const count = z.number().int().nonnegative();
 const signed = z.number().int().min(-1);
 
-const chainedSchema = z.strictObject({
-  formatVersion: z.literal(CHAIN_FORMAT),
+const schema = z.strictObject({
+  formatVersion: z.int().min(1),
   id,
   kind: z.enum(["full", "incremental"]),
   parent: z.strictObject({ id, sha256 }).optional(),
-  cluster: z.string().regex(/^[A-Za-z0-9_-]{1,64}$/),
+  stream: z
+    .strictObject({ id: z.string().regex(/^[0-9a-f]{16}$/), sinceIndex: count, pieces: count.min(1) })
+    .optional(),
+  cluster: z.string().regex(CLUSTER_NAME),
   clusterId: hex,
+  ...HISTORY_FIELDS,
   memberId: hex,
   members: z
     .array(z.strictObject({ id: hex, name: z.string().max(1024), learner: z.boolean() }))
@@ -122,20 +114,13 @@ const chainedSchema = z.strictObject({
   rowBytes: count,
   keys: count,
   hashKv: z.strictObject({ hash: count, revision: count, compactRevision: signed }).optional(),
-  marks: z.array(z.strictObject({ time: count, revision: count })).max(MARKS_MAX),
-  data: z.strictObject({ bytes: count, sha256 }),
-  encryption: z.strictObject({ algorithm: z.literal("aes-256-gcm"), keyId: z.string().max(64) }).optional(),
-});
-const streamSchema = chainedSchema.omit({ parent: true }).extend({
-  formatVersion: z.literal(STREAM_FORMAT),
-  stream: z.strictObject({ id: z.string().regex(/^[0-9a-f]{16}$/), sinceIndex: count, pieces: count.min(1) }),
-  lineageText: z.string().optional(),
   marks: z
     .array(z.int())
     .max(PACKED_MARK_LENGTH * MARKS_MAX)
     .transform(unpackMarks),
+  data: z.strictObject({ bytes: count, sha256 }),
+  encryption: z.strictObject({ algorithm: z.literal("aes-256-gcm"), keyId: z.string().max(64) }).optional(),
 });
-const manifestSchema = z.discriminatedUnion("formatVersion", [chainedSchema, streamSchema]);
 
 /** Makes the id of a new backup. Ids sort by time and contain the kind. @param random 8 hexadecimal digits. */
 export function backupId(kind: BackupKind, createdAt: number, revision: number, random: string): string {
@@ -167,28 +152,12 @@ export function isBackupId(text: string): boolean {
  * @param key The key of the backup; `undefined` if it isn't encrypted.
  */
 export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): Uint8Array {
-  // The blob `lineage` has the first six.
-  const {
-    lineage: _lineage,
-    branch: _branch,
-    endDigest: _digest,
-    keyCount: _keyCount,
-    isLeaderless: _isLeaderless,
-    starts: _starts,
-    label,
-    clusterId,
-    memberId,
-    members,
-    ...rest
-  } = manifest;
-  const body = JSON.stringify({
-    ...rest,
-    ...(label && { version: `${rest.version}+history.${label.mark ?? 0}.${label.rollbacks}` }),
-    ...(rest.stream && { marks: packMarks(rest.marks) }),
-    clusterId: hexId(clusterId),
-    memberId: hexId(memberId),
-    members: members.map((member) => ({ ...member, id: hexId(member.id) })),
-  });
+  const { label: _label, path: _path, lineage, marks, ...rest } = manifest;
+  const { mark, ancestors, outlived, origin } = lineage ?? {};
+  const body = JSON.stringify(
+    { ...rest, lineage: lineage && { mark, ancestors, outlived, origin }, marks: packMarks(marks) },
+    (_, value: unknown) => (typeof value === "bigint" ? hexId(value) : value),
+  );
   return sealed(body, key);
 }
 
@@ -208,19 +177,28 @@ export function decodeManifest(name: string, bytes: Uint8Array, key: BackupKey |
   const { encryption } = manifest;
   // Otherwise somebody without the key could replace an encrypted backup by an unencrypted one.
   if (encryption === undefined && key !== undefined) throw notEncrypted(name);
-  if (encryption !== undefined && key !== undefined && key.id !== encryption.keyId)
-    throw new BackupKeyError(
-      name,
-      `it is encrypted with another key (${encryption.keyId}, and this one is ${key.id})`,
-    );
   const isVouched = encryption === undefined || key !== undefined;
-  if (isVouched && !isSealed(body, text.slice(at + 1, -1), key))
+  if (isVouched && !isSealed(body, text.slice(at + 1, -1), keyOf(manifest, key)))
     throw new BackupDamagedError(name, "its manifest was changed");
   if (manifest.id !== name) throw new BackupDamagedError(name, `its manifest is that of ${manifest.id}`);
   return manifest;
 }
 
-/** With a key, only backups made with that key are accepted. */
+/** Returns the one of `keys` with which a backup was encrypted. @throws {BackupKeyError} It is none of them. */
+export function keyOf(
+  { id, encryption }: Pick<Manifest, "id" | "encryption">,
+  keys: BackupKey | undefined,
+): BackupKey | undefined {
+  if (encryption === undefined || keys === undefined) return keys;
+  const key = keys.withId(encryption.keyId);
+  if (key !== undefined) return key;
+  throw new BackupKeyError(
+    id,
+    `it is encrypted with another key (${encryption.keyId}, and the key file has ${keys.ids.join(", ")}). Add that key as a line of the file`,
+  );
+}
+
+/** With a key, only encrypted backups are accepted. */
 export function notEncrypted(name: string): BackupKeyError {
   return new BackupKeyError(name, "it is not encrypted, so the key does not vouch for it: leave the key out");
 }
@@ -233,8 +211,9 @@ function parse(name: string, body: string): Manifest {
     throw new BackupDamagedError(name, "its manifest is no JSON");
   }
   const version = (json as { formatVersion?: unknown } | null)?.formatVersion;
-  if (typeof version === "number" && version > FORMAT_VERSION) throw new BackupFormatError(name, version);
-  const parsed = manifestSchema.safeParse(upgradeManifest(json));
+  if (typeof version === "number" && version > BACKUP_FORMAT) throw new BackupFormatError(name, version);
+  const { json: upgraded, label } = upgradeManifest(json);
+  const parsed = schema.safeParse(upgraded);
   if (!parsed.success) {
     const [issue] = parsed.error.issues;
     throw new BackupDamagedError(
@@ -242,18 +221,15 @@ function parse(name: string, body: string): Manifest {
       `its manifest is invalid at ${issue?.path.join(".")}: ${issue?.message}`,
     );
   }
-  const { clusterId, memberId, members, hashKv, encryption, ...rest } = parsed.data;
-  const parent = "parent" in rest ? rest.parent : undefined;
-  const continues = "stream" in rest ? rest.sinceRevision > 0 : parent !== undefined;
+  const { clusterId, memberId, members, parent, lineage, hashKv, encryption, ...rest } = parsed.data;
+  const continues = rest.stream ? rest.sinceRevision > 0 : parent !== undefined;
+  if (rest.stream && parent) throw new BackupDamagedError(name, "its manifest names a parent in a stream");
   if ((rest.kind === "incremental") !== continues || (!continues && rest.sinceRevision > 0))
     throw new BackupDamagedError(name, "its manifest has no parent");
-  const label = LABEL.exec(rest.version);
   return {
     ...rest,
-    ...(label && {
-      version: rest.version.slice(0, label.index),
-      label: { mark: Number(label[1]) || undefined, rollbacks: Number(label[2]) },
-    }),
+    ...(label && { label }),
+    ...(lineage && { lineage: { ...lineage, clusterId: parseHexId(clusterId) } }),
     parent,
     hashKv,
     encryption,

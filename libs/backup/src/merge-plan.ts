@@ -21,6 +21,14 @@ export function planMerge<B extends BackupRecord>(backups: readonly B[]): readon
   return [];
 }
 
+/** False if a backup is so large that no merge takes it. */
+export function isMergedAgain({
+  stream,
+  rowBytes,
+}: Pick<InStream<BackupRecord>, "stream" | "rowBytes">): boolean {
+  return stream.pieces < PIECES_OF_LEVELS.at(-1)! && rowBytes < MERGED_BYTES;
+}
+
 /** Finds backups with fewer than `piecesMin` pieces that together have enough, or after which no such backup can come. */
 function firstRun<B extends InStream<BackupRecord>>(
   changes: readonly B[],

@@ -7,7 +7,7 @@ export interface RevisionMark {
 }
 
 /*
- * A continuous backup has a mark for each second, and a restore reads those of days. So its manifests hold each mark as three short numbers:
+ * A continuous backup has a mark for each second, and a restore reads those of days. So manifests hold each mark as three short numbers:
  * how far the time, the revision and the index are from the last ones. The third is 0 for a mark without an index.
  */
 
@@ -32,4 +32,14 @@ export function unpackMarks(steps: readonly number[]): RevisionMark[] {
     marks.push(steps[at + 2] === 0 ? { time, revision } : { time, revision, index });
   }
   return marks;
+}
+
+export const COARSE_MARKS_MAX = 6;
+
+/** Keeps the first and the last of all marks, of the ends of pieces, and by the clock. */
+export function coarseMarks(marks: readonly RevisionMark[]): RevisionMark[] {
+  const ends = marks.filter(({ index }) => index !== undefined);
+  const byTime = marks.toSorted((one, other) => one.time - other.time);
+  const kept = new Set([marks, ends, byTime].flatMap((list) => [list[0], list.at(-1)]));
+  return marks.filter((mark) => kept.has(mark));
 }

@@ -15,6 +15,7 @@ import {
   type Manifest,
   type RevisionMark,
 } from "./manifest";
+import { isMergedAgain } from "./merge-plan";
 import { Prefetcher } from "./prefetcher";
 import { changesIn, endOf, isSameStream, type InStream } from "./stream";
 
@@ -43,7 +44,7 @@ export async function mergeBackups(
   random: string,
   reading: Reading = (chunks) => chunks,
 ): Promise<Manifest> {
-  const manifests = await inParallel(parts, ({ id }) => repository.find(id));
+  const manifests = await inParallel(parts, (part) => repository.find(part));
   const [first, last] = [parts[0]!, manifests.at(-1)!];
   const marks = marksOf(manifests);
   const pieces = marks.filter(({ index }) => index !== undefined).length;
@@ -55,7 +56,9 @@ export async function mergeBackups(
     stream: { ...first.stream, pieces },
     ...{ marks, rows: sum("rows"), rowBytes: sum("rowBytes") },
   };
-  return await repository.write(merged, reading(framed(repository, parts)), () => merged);
+  // It keeps the key of its parts, so that one key restores a whole chain.
+  const storing = { encryption: last.encryption, awaitsMerge: isMergedAgain(merged) };
+  return await repository.write({ ...merged, ...storing }, reading(framed(repository, parts)), () => merged);
 }
 
 function marksOf(manifests: readonly Manifest[]): RevisionMark[] {
@@ -159,7 +162,9 @@ async function* readPieces(
     } catch (error) {
       if (!(error instanceof BackupRemovedError) || current > reached) throw error;
       removed.set(next.id, error);
-      known = changesIn((await repository.list()).manifests).filter((backup) => isSameStream(backup, next));
+      known = changesIn((await repository.list(() => false)).manifests).filter((backup) =>
+        isSameStream(backup, next),
+      );
       prefetcher = new Prefetcher(repository, known);
     }
   }

@@ -49,7 +49,7 @@ describe("the backups of a chain", () => {
     ["missing", (store, name) => store.delete(name)],
   ])("fail only in their turn if their data are %s", async (_what, spoil) => {
     const { store, stream, chain } = await build(3);
-    await spoil(store, `north/${chain[2]!.id}/data`);
+    await spoil(store, `north/${chain[2]!.path}/data`);
     const prefetcher = new Prefetcher(stream.repository, chain);
     for (const backup of chain.slice(0, 2)) await readAll(prefetcher, backup);
     await expect(readAll(prefetcher, chain[2]!)).rejects.toThrow(BackupDamagedError);

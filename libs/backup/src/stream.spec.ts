@@ -2,6 +2,7 @@ import { MemoryBlobStore } from "../testing/memory-blob-store";
 import { manifestOf, NOON } from "../testing/sample-backups";
 import { SampleStream } from "../testing/sample-stream";
 import { BackupCatalog } from "./backup-catalog";
+import { BackupKey } from "./backup-key";
 import { chainOf, chainTo } from "./chain";
 import type { Manifest } from "./manifest";
 import { planMerge } from "./merge-plan";
@@ -25,6 +26,16 @@ async function build(pieces: number) {
     return merged;
   };
   return { store, stream, repository, full, written, listed, merge };
+}
+
+function afterPiecesAreListed(store: MemoryBlobStore, act: () => Promise<unknown>): void {
+  const list = store.list.bind(store);
+  store.list = async function* (prefix) {
+    yield* list(prefix);
+    if (!/pieces\/.*\/$/.test(prefix)) return;
+    store.list = list;
+    await act();
+  };
 }
 
 /** A manifest of the entries after `since`, up to `index`, which are also its revisions and its seconds after noon. */
@@ -82,6 +93,16 @@ describe("a stream of backups", () => {
     await expect(async () => chainOf(await listed(), yesterday)).rejects.toThrow("There is no backup");
   });
 
+  it("keeps its key when it is merged after a rotation", async () => {
+    const { stream, repository, listed, merge } = await build(0);
+    const old = (repository.key = new BackupKey(Buffer.alloc(32, 1)));
+    const parts = [await stream.piece(), await stream.piece()];
+    repository.key = new BackupKey(Buffer.alloc(32, 2), [old]);
+    await merge(parts);
+    repository.key = old;
+    expect(await listed()).toMatchObject([{ stream: { pieces: 2 } }]);
+  });
+
   it("is restored although its pieces are merged and removed meanwhile", async () => {
     const { stream, written, listed, merge } = await build(6);
     const point = chainTo(await listed(), { revision: written[4]!.revision });
@@ -98,29 +119,21 @@ describe("a stream of backups", () => {
     await repository.remove(written[2]!);
     await expect(stream.restore(newest)).rejects.toThrow(`${written[2]!.id} was removed`);
     expect(chainTo(await listed(), "newest").revision).toBe(written[1]!.revision);
-    const { id } = await merge(written.slice(0, 2));
-    store.tamper(`north/${id}/data`, (bytes) => bytes.subarray(0, -1));
+    const { path } = await merge(written.slice(0, 2));
+    store.tamper(`north/${path}/data`, (bytes) => bytes.subarray(0, -1));
     await expect(stream.restore(first)).rejects.toThrow("cut short");
   });
 
   it("is listed again if a piece vanishes between the listing and the reading", async () => {
     const { store, written, listed, merge } = await build(3);
-    const list = store.list.bind(store);
-    jest.spyOn(store, "list").mockImplementationOnce(async function* (prefix) {
-      yield* list(prefix);
-      await merge();
-    });
+    afterPiecesAreListed(store, merge);
     expect(chainTo(await listed(), "newest").revision).toBe(written[2]!.revision);
   });
 
   it("stays whole in a catalog that is refreshed while a piece is added", async () => {
     const { store, stream, repository } = await build(1);
     const catalog = new BackupCatalog({ repository });
-    const list = store.list.bind(store);
-    jest.spyOn(store, "list").mockImplementationOnce(async function* (prefix) {
-      yield* list(prefix);
-      catalog.add(await stream.piece());
-    });
+    afterPiecesAreListed(store, async () => catalog.add(await stream.piece()));
     await catalog.refresh();
     expect(catalog.newestRestorable?.revision).toBe(stream.state.revision);
   });

@@ -1,4 +1,11 @@
-import { type BackupEnd, type BackupHead, backupId, encodeManifest, type Manifest } from "../src/manifest";
+import {
+  BACKUP_FORMAT,
+  type BackupEnd,
+  type BackupHead,
+  backupId,
+  encodeManifest,
+  type Manifest,
+} from "../src/manifest";
 
 /** 2026-11-23, a Monday, at noon. */
 export const NOON = Date.UTC(2026, 10, 23, 12);
@@ -10,7 +17,6 @@ export function headOf(
   const kind = head.kind ?? "full";
   const createdAt = head.createdAt ?? NOON;
   return {
-    formatVersion: 2,
     id: backupId(kind, createdAt, revision, random),
     kind,
     parent: undefined,
@@ -57,6 +63,7 @@ export function manifestOf(
     ...(rest.clusterId === undefined ? {} : { clusterId: rest.clusterId }),
   });
   return {
+    formatVersion: BACKUP_FORMAT,
     ...head,
     ...endOf({ ...rest, revision }),
     data: { bytes: 100, sha256: Buffer.from(head.id).toString("hex").padEnd(64, "0").slice(-64) },

@@ -41,7 +41,6 @@ export class SampleStream {
     const sinceIndex = since?.index ?? 0;
     const head = headOf({
       ...{
-        formatVersion: 3,
         kind: since ? "incremental" : "full",
         createdAt: time,
         revision,
@@ -60,7 +59,7 @@ export class SampleStream {
       compactRevision: since?.revision ?? revision,
       hashKv: undefined,
     });
-    return this.repository.write(head, chunks(), () => end);
+    return this.repository.write({ ...head, awaitsMerge: since !== undefined }, chunks(), () => end);
   }
 
   async piece(revisions = 2, ms = 1000): Promise<Manifest> {

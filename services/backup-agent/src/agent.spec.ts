@@ -233,9 +233,7 @@ describe("BackupAgent", () => {
         await bed.pass(5 * SECOND);
       }
       expect(bed.events).not.toContain("failed");
-      return (await bed.manifests()).map(
-        ({ kind, appliedIndex, formatVersion }) => `${kind} at ${appliedIndex} in ${formatVersion}`,
-      );
+      return (await bed.manifests()).map(({ kind, appliedIndex }) => `${kind} at ${appliedIndex}`);
     }
 
     it.each<[string, ScriptedCluster["rows"]]>([
@@ -243,7 +241,7 @@ describe("BackupAgent", () => {
       ["the checkpoint of a lease", [lease(200, 140)]],
       ["a step of a compaction", [row("meta", utf8("compaction"), new Uint8Array(20)), lease(200, 0)]],
     ])("makes no backup after %s", async (_, rows) => {
-      expect(await after(({ cluster }) => (cluster.rows = rows))).toEqual(["full at 10 in 2"]);
+      expect(await after(({ cluster }) => (cluster.rows = rows))).toEqual(["full at 10"]);
     });
 
     it("makes a backup of a change that only the leader has applied", async () => {
@@ -251,30 +249,12 @@ describe("BackupAgent", () => {
         for (const member of [2n, 3n]) cluster.lagging.set(member, { appliedIndex: 10, rows: cluster.rows });
         cluster.rows = [lease(100, 0)];
       });
-      expect(backups).toEqual(["full at 10 in 2", "incremental at 11 in 2"]);
-    });
-
-    it("keeps format 2 up to the next full backup", async () => {
-      const backups = await after(async (bed) => {
-        bed.cluster.rows = [];
-        for (const isFull of [false, false, true]) {
-          bed.requestBackup(isFull);
-          await bed.pass(5 * SECOND);
-          bed.cluster.revision += 1;
-          bed.cluster.appliedIndex += 1;
-        }
-      });
-      expect(backups.slice(1)).toEqual([
-        "incremental at 11 in 2",
-        "incremental at 12 in 2",
-        "full at 13 in 2",
-        "incremental at 14 in 2",
-      ]);
+      expect(backups).toEqual(["full at 10", "incremental at 11"]);
     });
 
     it("makes one full backup of a cluster that has lost entries", async () => {
       const backups = await after(({ cluster }) => Object.assign(cluster, { appliedIndex: 9, rows: [] }));
-      expect(backups).toEqual(["full at 10 in 2", "full at 9 in 2"]);
+      expect(backups).toEqual(["full at 10", "full at 9"]);
     });
 
     it("makes a full backup if the last one is damaged", async () => {
@@ -282,7 +262,7 @@ describe("BackupAgent", () => {
         const [last] = await bed.manifests();
         bed.store.tamper(`${CLUSTER}/${last!.id}/data`, (whole) => whole.subarray(0, 100));
       });
-      expect(backups).toEqual(["full at 10 in 2", "full at 11 in 2"]);
+      expect(backups).toEqual(["full at 10", "full at 11"]);
     });
   });
 
@@ -442,8 +422,8 @@ describe("BackupAgent", () => {
 
   it("needs as many store requests for a backup beside 10,000 others as beside three", async () => {
     const [few, year] = [await requestsOfBackup(3), await requestsOfBackup(10_000)];
-    expect(few.filter((request) => request !== "list")).toEqual(["read", "write", "read", "write", "write"]);
-    expect(few.filter((request) => request === "list")).toHaveLength(5);
+    expect(few.filter((request) => request !== "list")).toEqual(["read", "write", "read", "write"]);
+    expect(few.filter((request) => request === "list")).toHaveLength(5 * 3);
     expect(year).toEqual(few);
   }, 120_000);
 
@@ -542,4 +522,25 @@ it("an agent with a replaced key makes a full backup, and keeps those of the old
     const { manifests } = await new BackupRepository({ cluster: CLUSTER, key }, bed).list();
     expect(manifests).toMatchObject([{ kind: "full", encryption: { keyId: key.id } }]);
   }
+});
+
+it("an agent whose key file gets the former key back removes the backups of that key by its retention", async () => {
+  const bed = new TestBed();
+  const old = new BackupKey(Buffer.alloc(32, 1));
+  const key = new BackupKey(Buffer.alloc(32, 2), [old]);
+  const agent = bed.start("a", {
+    key: old,
+    retention: { last: 1, hourly: 0, daily: 0, weekly: 0, monthly: 0 },
+  });
+  for (const next of [new BackupKey(Buffer.alloc(32, 2)), key]) {
+    await bed.pass(MINUTE);
+    agent.useKey(next);
+  }
+  bed.cluster.revision += 1;
+  await bed.pass(6 * MINUTE);
+  const { manifests, problems } = await new BackupRepository({ cluster: CLUSTER, key }, bed).list();
+  expect(problems).toEqual([]);
+  expect(manifests).toMatchObject(
+    ["full", "incremental"].map((kind) => ({ kind, encryption: { keyId: key.id } })),
+  );
 });

@@ -3,6 +3,7 @@ import { BackupKey, BackupRepository, BlobStoreError, chainTo, type BlobStore } 
 import type { TimelineQuery } from "@quorate/inspection";
 import type { MemberId } from "@quorate/raft";
 import { decodeNodeQuestion } from "@quorate/wire";
+import { listed } from "../../../libs/backup/testing/blob-store.contract";
 import { CLUSTER, SUBJECTS } from "../testing/scripted-cluster";
 import { MINUTE, SECOND, TestBed } from "../testing/test-bed";
 import type { AgentOptions } from "./agent";
@@ -92,6 +93,9 @@ describe("a continuous backup", () => {
       [],
     );
     expect(bed.timeline).toEqual([expect.stringMatching(/^full backup/)]);
+    expect((await listed(bed.store, `${CLUSTER}/pieces/`)).map(({ name }) => name)).toContainEqual(
+      expect.stringMatching(/floor-0180$/),
+    );
     expect(bed.events).toEqual(["started", "finished"]);
     expect(await bed.status()).toMatchObject({ continuous: true, lagMs: 0, late: false });
   });
@@ -99,6 +103,8 @@ describe("a continuous backup", () => {
   it("needs two writes for a piece, and asks no member for a hash", async () => {
     const bed = new ContinuousBed();
     await bed.begin();
+    await bed.write(1); // opens the folder
+    await bed.pass(2 * SECOND);
     const counts = bed.countRequests();
     await bed.write(10);
     await bed.pass(2 * SECOND);
@@ -233,14 +239,14 @@ describe("a continuous backup", () => {
     expect(chainTo(manifests, "newest").revision).toBeGreaterThanOrEqual(19);
   });
 
-  it.each<[string, (bed: ContinuousBed, id: string) => unknown]>([
-    ["damaged", ({ store }, id) => store.tamper(`${CLUSTER}/${id}/data`, (bytes) => bytes.subarray(1))],
-    ["missing", ({ store }, id) => store.delete(`${CLUSTER}/${id}/manifest`)],
+  it.each<[string, (bed: ContinuousBed, path: string) => unknown]>([
+    ["damaged", ({ store }, path) => store.tamper(`${CLUSTER}/${path}/data`, (bytes) => bytes.subarray(1))],
+    ["missing", ({ store }, path) => store.delete(`${CLUSTER}/${path}/manifest`)],
   ])("makes a full backup when it finds that a piece is %s", async (_, harm) => {
     const bed = new ContinuousBed();
     await bed.begin();
     await bed.write(10);
-    await harm(bed, (await bed.manifests())[4]!.id);
+    await harm(bed, (await bed.manifests())[4]!.path!);
     await bed.write(130);
     expect(chainTo(await bed.manifests(), "newest").chain[0]!.revision).toBeGreaterThanOrEqual(60);
     expect((await bed.fulls()).length).toBe(2);
@@ -252,7 +258,8 @@ describe("a continuous backup", () => {
     await bed.begin();
     await bed.write(3);
     await bed.pass(2 * SECOND);
-    for (const { id } of await bed.manifests()) await bed.store.delete(`${CLUSTER}/${id}/manifest`);
+    for (const { id, path = id } of await bed.manifests())
+      await bed.store.delete(`${CLUSTER}/${path}/manifest`);
     await bed.pass(65 * SECOND);
     expect([await bed.restorable(), bed.timeline[1]]).toEqual([
       8,
@@ -355,6 +362,8 @@ describe("a continuous backup", () => {
   it("stops in seconds although a piece hangs", async () => {
     const bed = new ContinuousBed();
     const agent = await bed.begin();
+    await bed.write(1); // opens the folder
+    await bed.pass(2 * SECOND);
     jest.spyOn(bed.store, "write").mockImplementation(() => pause(1e9, bed.time) as Promise<never>);
     await bed.write(30);
     expect(bed.store.write).toHaveBeenCalledTimes(1);

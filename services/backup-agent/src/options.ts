@@ -89,7 +89,7 @@ export const parseAgentOptions = defineOptions({
     encryptionKeyFile: {
       schema: text().optional(),
       description:
-        "File with the encryption key: 32 bytes or 64 hexadecimal digits, not readable by other users. Without it, backups are not encrypted",
+        "File with the encryption key: 32 bytes or 64 hexadecimal digits, not readable by other users. Further lines hold former keys. Without it, backups are not encrypted",
     },
     scratchDirectory: {
       schema: text().optional(),

@@ -20,8 +20,7 @@ import { TIMELINE_FORMAT } from "./timeline/timeline-file";
  * version instead.
  *
  * A raft-node reads no backups and no exports. Their formats are in `manifest.ts` of libs/backup and `export-format.ts` of
- * the command line. The blob `lineage` beside a backup has format 1, in `lineage.ts`. Small JSON files that only their own reader needs
- * have format 1, beside their schema.
+ * the command line. Small JSON files that only their own reader needs have format 1, beside their schema.
  */
 export const FORMATS = {
   /** Rows of `raft/`. The row "identity" holds the format. */

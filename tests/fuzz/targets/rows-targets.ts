@@ -130,7 +130,7 @@ function decodeSealedManifest(input: Uint8Array): unknown {
 function manifestBody(): Uint8Array {
   const whole = encodeManifest(
     {
-      ...{ formatVersion: 2, id: backup, kind: "incremental", cluster: "dev", clusterId: 5n, memberId: 7n },
+      ...{ formatVersion: 4, id: backup, kind: "incremental", cluster: "dev", clusterId: 5n, memberId: 7n },
       parent: { id: backupId("full", 1_769_860_000_000, 9, "0badcafe"), sha256: "0".repeat(64) },
       members: [{ id: 7n, name: "n1", learner: false }],
       ...{

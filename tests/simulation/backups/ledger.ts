@@ -1,13 +1,13 @@
 /** Knows what each backup really holds, and which can be restored. It shares no code with the product's search for chains. */
-import { decodeManifest, type Manifest } from "@quorate/backup";
-import { textOf } from "@quorate/base";
+import { decodeManifest, partsOfName, type Manifest } from "@quorate/backup";
 import type { AgentFacts } from "./participants";
-import { CLUSTER } from "./members";
-import type { Target } from "./target";
+import { folderOf, type Target } from "./target";
 import type { Life, State } from "./truth";
 
 export interface TrueBackup {
   readonly id: string;
+  /** Has its blobs. */
+  readonly folder: string;
   readonly manifest: Manifest;
   /** The state with which it ends. */
   readonly state: State;
@@ -39,25 +39,25 @@ export class Ledger {
   /** Is told of each blob that an agent has written. @returns The backup that is complete with it. */
   note({ site, name: maker }: AgentFacts, name: string, at: number): TrueBackup | undefined {
     this.#written.set(name, this.target.blobs.get(name)!.bytes);
-    const [, id = "", part] = name.split("/");
+    const { id = "", part } = partsOfName(name) ?? {};
     if (part !== "manifest") return undefined;
     const manifest = decodeManifest(id, this.#written.get(name)!, undefined);
-    const { stream, revision, appliedIndex, lineageText } = manifest;
+    const { stream, revision, appliedIndex, branch } = manifest;
     const end = `${stream?.id} ${appliedIndex}`;
     const state =
       (stream?.pieces ?? 1) > 1
         ? this.#pieceEnds.get(end)!
         : site.sentStates.get(`${revision} ${appliedIndex}`)!;
     if (manifest.kind === "incremental") this.#pieceEnds.set(end, state);
-    const [label = ""] = (lineageText ?? textOf(this.#written.get(blobOf(id, "lineage"))!)).split("\n");
-    const { rollbacks } = (JSON.parse(label) as { branch: { rollbacks: number } }).branch;
+    const { rollbacks } = branch!;
     const sizes = new Map<string, number>();
-    for (const blob of ["data", "lineage", "manifest"].map((one) => blobOf(id, one))) {
+    for (const blob of ["data", "manifest"].map((one) => `${folderOf(name)}/${one}`)) {
       if (this.#written.has(blob)) sizes.set(blob, this.#written.get(blob)!.length);
       this.#written.delete(blob);
     }
     const backup = {
       id,
+      folder: folderOf(name),
       manifest,
       state,
       rollbacks,
@@ -74,7 +74,7 @@ export class Ledger {
 
   /** The backups that have a manifest, whole or not. */
   get stored(): TrueBackup[] {
-    return [...this.backups.values()].filter(({ id }) => this.target.blobs.has(blobOf(id, "manifest")));
+    return [...this.backups.values()].filter((backup) => this.target.blobs.has(blobOf(backup, "manifest")));
   }
 
   /** The backups whose manifests and data can be read. */
@@ -85,19 +85,19 @@ export class Ledger {
   /** True if all blobs of all stored backups can be read. */
   get isSound(): boolean {
     if ([...this.target.blobs.keys()].some((name) => this.target.isRefused(name))) return false;
-    return this.stored.every((backup) =>
-      ["manifest", "data", "lineage"].every((part) => this.isWhole(backup, part)),
-    );
+    return this.stored.every((backup) => ["manifest", "data"].every((part) => this.isWhole(backup, part)));
   }
 
-  isWhole({ id, sizes }: TrueBackup, part: string): boolean {
-    const name = blobOf(id, part);
-    return this.target.blobs.get(name)?.bytes.length === sizes.get(name) && !this.target.isRefused(name);
+  isWhole(backup: TrueBackup, part: string): boolean {
+    const name = blobOf(backup, part);
+    return (
+      this.target.blobs.get(name)?.bytes.length === backup.sizes.get(name) && !this.target.isRefused(name)
+    );
   }
 }
 
-export function blobOf(id: string, part: string): string {
-  return `${CLUSTER}/${id}/${part}`;
+export function blobOf({ folder }: TrueBackup, part: string): string {
+  return `${folder}/${part}`;
 }
 
 /** Returns those of `backups` that the others lead to. */

@@ -1,3 +1,4 @@
+import { partsOfName } from "@quorate/backup";
 import type { AgentFacts, AgentObserver } from "./participants";
 import { checkBranch, checkFullBackup, checkRollbackWarning } from "./history-checks";
 import { checkDeletion } from "./removal-checks";
@@ -45,7 +46,7 @@ export class Observer implements AgentObserver {
   }
 
   deleting(agent: AgentFacts, name: string): void {
-    const [, id = "", part] = name.split("/");
+    const { id = "", part } = partsOfName(name) ?? {};
     if (part === "manifest") {
       this.world.trace(`  ${agent.name} deletes ${id}`);
       this.#ownersOf(name).add(agent);
@@ -64,7 +65,7 @@ export class Observer implements AgentObserver {
   }
 
   #ownersOf(name: string): Set<AgentFacts> {
-    const [, id = ""] = name.split("/");
+    const { id = "" } = partsOfName(name) ?? {};
     if (!this.#owners.has(id)) this.#owners.set(id, new Set());
     return this.#owners.get(id)!;
   }

@@ -1,7 +1,9 @@
 /** An agent removes only backups of its own history, breaks no chain, and never removes the last one. */
+import { partsOfName } from "@quorate/backup";
 import { supersedes } from "@quorate/lifecycle";
 import type { AgentFacts } from "./participants";
 import { blobOf, isMerged, isOwnTo, newestRevisionOf, restorableOf, type TrueBackup } from "./ledger";
+import { folderOf } from "./target";
 import type { Life } from "./truth";
 import { DAY, NOTICE_MS, SECOND } from "./times";
 import type { World } from "./world";
@@ -13,9 +15,11 @@ const MERGED_MS = 30 * SECOND;
 /** @param isOwner The agent has written this blob, or has deleted its manifest. */
 export function checkDeletion(world: World, agent: AgentFacts, name: string, isOwner: boolean): void {
   const { target, ledger } = world;
-  const [, id = "", part] = name.split("/");
+  const { id, part } = partsOfName(name) ?? {};
+  // The notes of a folder of pieces hold no data. If they go too early, a restore shows it.
+  if (id === undefined) return;
   if (part === "manifest") return checkRemoval(world, agent, ledger.backups.get(id)!);
-  if (target.blobs.has(blobOf(id, "manifest")))
+  if (target.blobs.has(`${folderOf(name)}/manifest`))
     return world.report(`${agent.name} deletes ${name} before its manifest`);
   if (isOwner) return;
   // Two agents of a cluster may remove one backup at the same time.
@@ -63,8 +67,7 @@ function checkRemoval(world: World, agent: AgentFacts, backup: TrueBackup): void
     if (other.state.index !== backup.state.index) return world.report(breach);
     // Backups of one state are removed in any order, so this one may be next.
     world.time.setTimer(NEXT_REMOVAL_MS, () => {
-      if (world.disturbedAt < now && world.target.blobs.has(blobOf(other.id, "manifest")))
-        world.report(breach);
+      if (world.disturbedAt < now && world.target.blobs.has(blobOf(other, "manifest"))) world.report(breach);
     });
   }
   const loses = (counts: (other: TrueBackup) => boolean): boolean =>

@@ -45,7 +45,10 @@ export class RetentionChecks {
       if (agent.site.partition !== undefined) return;
       world.count(promise);
       const still = this.#expired(agent) ?? [];
-      const left = expired.find((id) => still.includes(id) && target.blobs.has(blobOf(id, "manifest")));
+      const left = expired.find(
+        (id) =>
+          still.includes(id) && target.blobs.has(blobOf(this.world.ledger.backups.get(id)!, "manifest")),
+      );
       if (left !== undefined)
         world.report(`${agent.name} leaves the expired backup ${left}, though ${promise}`);
     });

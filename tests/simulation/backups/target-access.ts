@@ -1,4 +1,4 @@
-import { BlobStoreError, type BlobInfo, type BlobStore, type BlobUnreadableError } from "@quorate/backup";
+import { BlobStoreError, type BlobInfo, type BlobStore } from "@quorate/backup";
 import { pause, type Clock } from "@quorate/base";
 import { CLUSTER } from "./members";
 import { joined, type Target } from "./target";
@@ -17,6 +17,7 @@ export interface TargetAccessDependencies {
 
 const RETRIES_MS = 60_000;
 const PAGE = 50;
+const OPEN = `${CLUSTER}/open/`;
 const NEVER = new Promise<never>(() => undefined);
 
 /** One agent's way to the target: requests take time, fail in an outage, and end with the process. */
@@ -26,6 +27,9 @@ export class TargetAccess implements BlobStore {
   listedAt = -Infinity;
   /** When each request that is being retried began. */
   readonly retried = new Set<{ readonly at: number }>();
+
+  /** A listing of the cluster takes several requests. `waiting` has the prefixes of those that are still to come. */
+  #listing = { at: -Infinity, waiting: new Set<string>() };
 
   constructor(private readonly dependencies: TargetAccessDependencies) {
     this.place = dependencies.target.place;
@@ -54,15 +58,18 @@ export class TargetAccess implements BlobStore {
     yield* await this.#request(() => this.dependencies.target.read(name));
   }
 
-  async *list(prefix: string, skipped?: (folder: BlobUnreadableError) => void): AsyncGenerator<BlobInfo> {
+  async *list(...[prefix, skipped, hints]: Parameters<BlobStore["list"]>): AsyncGenerator<BlobInfo> {
     const { target, clock } = this.dependencies;
     const at = await this.#request(() => clock.now());
+    if (prefix === `${CLUSTER}/1`) this.#listing = { at, waiting: new Set([OPEN]) };
+    const listing = this.#listing;
     let count = 0;
-    for (const blob of target.listNow(prefix, skipped)) {
+    for (const blob of target.listNow(prefix, skipped, hints)) {
+      if (prefix === OPEN) listing.waiting.add(`${CLUSTER}/pieces/${blob.name.split("/")[2]}/`);
       yield blob;
       if ((count += 1) % PAGE === 0) await this.#request(() => undefined);
     }
-    if (prefix === `${CLUSTER}/`) this.listedAt = at;
+    if (listing.waiting.delete(prefix) && listing.waiting.size === 0) this.listedAt = listing.at;
   }
 
   delete(name: string): Promise<void> {

@@ -1,5 +1,5 @@
 /** What happens to the target. */
-import { planDiscard } from "@quorate/backup";
+import { partsOfName, planDiscard } from "@quorate/backup";
 import { randomChance, randomPick } from "@quorate/base";
 import { restartAgents, type Accident } from "./agent-accidents";
 import { isMerged, restorableOf } from "./ledger";
@@ -42,6 +42,7 @@ function refuse(world: World, name: string): void {
 export const TARGET_ACCIDENTS = {
   "a blob is lost": damage(({ target }, name) => target.blobs.delete(name)),
   "a backup is lost": damage(({ target }, name) => {
+    if (partsOfName(name) === undefined) return void target.blobs.delete(name);
     for (const other of target.blobs.keys())
       if (folderOf(other) === folderOf(name)) target.blobs.delete(other);
   }),

@@ -5,6 +5,7 @@ import {
   BlobUnreadableError,
   type BlobInfo,
   type BlobStore,
+  type ListHints,
 } from "@quorate/backup";
 
 export interface Blob {
@@ -54,13 +55,23 @@ export class Target implements BlobStore {
     yield Uint8Array.from(blob.bytes);
   }
 
-  async *list(prefix: string, skipped?: (folder: BlobUnreadableError) => void): AsyncGenerator<BlobInfo> {
-    yield* this.listNow(prefix, skipped);
+  async *list(
+    prefix: string,
+    skipped?: (folder: BlobUnreadableError) => void,
+    hints?: ListHints,
+  ): AsyncGenerator<BlobInfo> {
+    yield* this.listNow(prefix, skipped, hints);
   }
 
   /** Looks at each blob only when its turn comes, because a listing is no snapshot. */
-  *listNow(prefix: string, skipped?: (folder: BlobUnreadableError) => void): Generator<BlobInfo> {
-    for (const name of [...this.blobs.keys()].filter((one) => one.startsWith(prefix)).sort()) {
+  *listNow(
+    prefix: string,
+    skipped?: (folder: BlobUnreadableError) => void,
+    { startAfter = "" }: ListHints = {},
+  ): Generator<BlobInfo> {
+    for (const name of [...this.blobs.keys()]
+      .filter((one) => one.startsWith(prefix) && one > startAfter)
+      .sort()) {
       const blob = this.blobs.get(name);
       if (blob === undefined) continue;
       if (this.refused.size > 0 && this.refused.has(folderOf(name))) {

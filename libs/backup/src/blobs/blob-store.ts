@@ -18,6 +18,14 @@ export interface WriteOptions {
   readonly isUrgent?: boolean;
 }
 
+/** Ways to spare a remote store work. A store may ignore them, and list more. */
+export interface ListHints {
+  /** Only the blobs with later names are needed. */
+  readonly startAfter?: string | undefined;
+  /** May be told of a folder right below the prefix, in place of the blobs in it. */
+  readonly foundFolder?: (folder: string) => void;
+}
+
 /**
  * Stores the files of backups as blobs with names. A name has 1 to 8 segments with `/` between them, and at most 512 characters. A
  * segment has letters, digits, `-`, `_` and `.` (not as the first character). Every method refuses other names with a
@@ -29,6 +37,9 @@ export interface BlobStore extends AsyncDisposable {
 
   /** Why a request has failed that the store is still retrying; `undefined` if there is none. */
   readonly trouble?: string | undefined;
+
+  /** Removed blobs leave nothing that a listing must pass. */
+  readonly hasNoMarkers?: boolean | undefined;
 
   /**
    * Writes a new blob. It exists only after all its content is safe. If the writer dies or `content` throws, `list` and `read` show
@@ -54,7 +65,11 @@ export interface BlobStore extends AsyncDisposable {
    * @param skipped Is told of each folder below the prefix that can't be listed. Without it, such a folder fails the listing.
    * @throws {BlobStoreError} The listing would be incomplete.
    */
-  list(prefix: string, skipped?: (folder: BlobUnreadableError) => void): AsyncIterable<BlobInfo>;
+  list(
+    prefix: string,
+    skipped?: (folder: BlobUnreadableError) => void,
+    hints?: ListHints,
+  ): AsyncIterable<BlobInfo>;
 
   /** Succeeds also if there is no such blob. */
   delete(name: string): Promise<void>;

@@ -1,5 +1,5 @@
 import type { BlobInfo, BlobStore, BlobStoreLocation, WriteOptions } from "./blob-store";
-import { BlobStoreError, type BlobUnreadableError } from "./errors";
+import { BlobStoreError } from "./errors";
 
 /** A store that may be unusable at first. Each use tries to open it, until that succeeds. */
 export class DeferredBlobStore implements BlobStore {
@@ -14,6 +14,10 @@ export class DeferredBlobStore implements BlobStore {
 
   get trouble(): string | undefined {
     return (this.#store ?? this.location).trouble;
+  }
+
+  get hasNoMarkers(): boolean | undefined {
+    return this.#store?.hasNoMarkers;
   }
 
   /** @throws {BlobStoreError} */
@@ -36,8 +40,8 @@ export class DeferredBlobStore implements BlobStore {
     yield* (await this.open()).read(name);
   }
 
-  async *list(prefix: string, skipped?: (folder: BlobUnreadableError) => void): AsyncGenerator<BlobInfo> {
-    yield* (await this.open()).list(prefix, skipped);
+  async *list(...request: Parameters<BlobStore["list"]>): AsyncGenerator<BlobInfo> {
+    yield* (await this.open()).list(...request);
   }
 
   async delete(name: string): Promise<void> {

@@ -48,6 +48,8 @@ const CREATE_ATTEMPTS = 10;
 
 /** Stores blobs as files of a directory. It doesn't follow symbolic links. */
 export class DirectoryBlobStore implements BlobStore {
+  readonly hasNoMarkers = true;
+
   private constructor(
     readonly place: string,
     private readonly hardLink: typeof link,
@@ -136,7 +138,10 @@ export class DirectoryBlobStore implements BlobStore {
     await this.#withStoreError(async () => {
       await unlink(path).catch(absent);
       await syncDirectories(dirname(path), dirname(path)).catch(unlessDiskFull).catch(absent);
-      await removeIfEmpty(this.place, dirname(path));
+      // Above the blob's own folder, the top folder stays: new blobs get its owner.
+      let folder = dirname(name);
+      while ((await removeIfEmpty(this.place, join(this.place, folder))) && dirname(folder).includes("/"))
+        folder = dirname(folder);
     });
   }
 

@@ -15,7 +15,7 @@ import { startTroubledProxy, TROUBLES, type TroubledProxy } from "../../testing/
 
 const directory = mkdtempSync(join(tmpdir(), "quorate-s3-"));
 const CREDENTIALS = { AWS_ACCESS_KEY_ID: "S3RVER", AWS_SECRET_ACCESS_KEY: "S3RVER" };
-const QUICK: Partial<S3Limits> = { idleMs: 3000, combineIdleMs: 3000, firstPauseMs: 1 };
+const QUICK: Partial<S3Limits> = { idleMs: 3000, slowIdleMs: 3000, firstPauseMs: 1 };
 const server = new S3rver({
   address: "127.0.0.1",
   port: 0,

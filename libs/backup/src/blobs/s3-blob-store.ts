@@ -20,6 +20,7 @@ import {
   type BlobInfo,
   type BlobStore,
   type BlobStoreLocation,
+  type ListHints,
   type WriteOptions,
 } from "./blob-store";
 import { BlobExistsError, BlobMissingError, BlobStoreError, BlobUnreadableError } from "./errors";
@@ -131,14 +132,25 @@ export class S3BlobStore implements BlobStore {
     }
   }
 
-  async *list(prefix: string): AsyncGenerator<BlobInfo> {
+  async *list(
+    prefix: string,
+    _skipped?: unknown,
+    { startAfter, foundFolder }: ListHints = {},
+  ): AsyncGenerator<BlobInfo> {
     checkBlobPrefix(prefix);
     const { Bucket, Key: Prefix } = this.bucket.object(prefix);
+    const range = {
+      ...(startAfter !== undefined && { StartAfter: this.bucket.object(startAfter).Key }),
+      ...(foundFolder && { Delimiter: "/" }),
+    };
     const usedTokens = new Set<string>();
     for (let token: string | undefined; ;) {
       const page = await this.bucket.send(
-        new ListObjectsV2Command({ Bucket, Prefix, ContinuationToken: token }),
+        new ListObjectsV2Command({ Bucket, Prefix, ...range, ContinuationToken: token }),
       );
+      for (const folder of page.CommonPrefixes ?? [])
+        if (folder.Prefix?.startsWith(Prefix) === true)
+          foundFolder?.(this.#nameOf(folder.Prefix).slice(0, -1));
       for (const { Key, Size = 0, LastModified, StorageClass } of page.Contents ?? []) {
         if (Key?.startsWith(Prefix) !== true || LastModified === undefined) continue;
         const blob = { name: this.#nameOf(Key), bytes: Size, modifiedAt: LastModified.getTime() };

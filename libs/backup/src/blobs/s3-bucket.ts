@@ -23,15 +23,15 @@ import { S3Troubles, type RequestTrouble } from "./s3-troubles";
 export interface S3Limits {
   /** A request is aborted if nothing moves for this time, in milliseconds. A slow transfer may take as long as it wants. */
   readonly idleMs: number;
-  /** The same while a server combines the parts of a blob, which may take minutes without any traffic. */
-  readonly combineIdleMs: number;
+  /** The same while a server combines the parts of a blob, or passes delete markers for a listing. Either may take minutes without any traffic. */
+  readonly slowIdleMs: number;
   /** The pause after the first failure, in milliseconds. Each further one is up to twice as long. */
   readonly firstPauseMs: number;
   /** A small urgent request is sent a second time if it has no answer after this time, in milliseconds. */
   readonly hedgeMs: number;
 }
 
-const LIMITS: S3Limits = { idleMs: 30_000, combineIdleMs: 300_000, firstPauseMs: 250, hedgeMs: 1500 };
+const LIMITS: S3Limits = { idleMs: 30_000, slowIdleMs: 600_000, firstPauseMs: 250, hedgeMs: 1500 };
 /** A body gets the time that it needs at 500 KB/s. A second copy would only slow down a link that is busy with the first. */
 const HEDGE_MS_PER_BYTE = 0.002;
 /** With so many attempts, requests survive a server that is away for about a minute. */
@@ -83,7 +83,7 @@ export class S3Bucket implements AsyncDisposable {
   readonly #keys: S3Keys;
   readonly #clients: Clients;
   /** Has the longer idle limit. The SDK can't set one for a single request. */
-  readonly #combiningClients: Clients;
+  readonly #patientClients: Clients;
   readonly #closed = new AbortController();
 
   private constructor(
@@ -96,8 +96,8 @@ export class S3Bucket implements AsyncDisposable {
     this.#bucket = place.bucket;
     this.#prefix = place.prefix;
     this.#keys = new S3Keys(place);
-    this.#clients = new Clients(place, limits.idleMs);
-    this.#combiningClients = new Clients(place, limits.combineIdleMs);
+    this.#clients = new Clients(place, limits.idleMs, limits.idleMs);
+    this.#patientClients = new Clients(place, limits.slowIdleMs, limits.idleMs);
   }
 
   /** @throws {BlobStoreError} The address is wrong. */
@@ -163,7 +163,7 @@ export class S3Bucket implements AsyncDisposable {
     this.#closed.abort(new Error("the store was closed"));
     OPEN_BUCKETS.delete(this.#keys);
     this.#clients.destroy();
-    this.#combiningClients.destroy();
+    this.#patientClients.destroy();
   }
 
   /** For a missing object S3 answers 403, not 404, if the user may not list the whole bucket. A list of its name tells which it is. */
@@ -187,9 +187,9 @@ export class S3Bucket implements AsyncDisposable {
     attemptsMax = ATTEMPTS_MAX,
     signal?: AbortSignal,
   ): Promise<Out> {
-    const isCombining = (command as unknown) instanceof CompleteMultipartUploadCommand;
-    const clients = isCombining ? this.#combiningClients : this.#clients;
-    const idleMs = isCombining ? this.limits.combineIdleMs : this.limits.idleMs;
+    const isSlow = mayBeSlow(command);
+    const clients = isSlow ? this.#patientClients : this.#clients;
+    const idleMs = isSlow ? this.limits.slowIdleMs : this.limits.idleMs;
     using trouble = this.troubles.ofNewRequest();
     const attempt = (): Promise<Out> => this.#attempt(clients, command, signal ?? this.#closed.signal);
     return await this.#repeat(attempt, { trouble, attemptsMax, idleMs });
@@ -283,6 +283,12 @@ export class S3Bucket implements AsyncDisposable {
   }
 }
 
+/** A listing of one name or one key passes few delete markers, and a witness must not wait long for it. */
+function mayBeSlow(command: unknown): boolean {
+  if (command instanceof ListObjectsV2Command) return command.input.MaxKeys === undefined;
+  return command instanceof CompleteMultipartUploadCommand;
+}
+
 function textOf({ bucket, prefix, endpoint }: S3Place): string {
   return `s3://${bucket}/${prefix} at ${endpoint === undefined ? "s3.amazonaws.com" : new URL(endpoint).hostname}`;
 }
@@ -330,14 +336,16 @@ class Clients {
   constructor(
     private readonly place: S3Place,
     private readonly idleMs: number,
+    private readonly connectMs: number,
   ) {
-    this.#first = clientOf(place, idleMs);
+    this.#first = clientOf(place, idleMs, connectMs);
     this.#byProvider.set(place.credentials, this.#first);
   }
 
   with(credentials: KeyProvider): S3Client {
     const client =
-      this.#byProvider.get(credentials) ?? clientOf({ ...this.place, credentials }, this.idleMs, this.#first);
+      this.#byProvider.get(credentials) ??
+      clientOf({ ...this.place, credentials }, this.idleMs, this.connectMs, this.#first);
     this.#byProvider.set(credentials, client);
     return client;
   }
@@ -350,6 +358,7 @@ class Clients {
 function clientOf(
   { endpoint, region, credentials, connections }: S3Place,
   idleMs: number,
+  connectMs: number,
   sharesWith?: S3Client,
 ): S3Client {
   return new S3Client({
@@ -364,7 +373,7 @@ function clientOf(
       useFipsEndpoint: false,
     }),
     requestHandler: sharesWith?.config.requestHandler ?? {
-      connectionTimeout: idleMs,
+      connectionTimeout: connectMs,
       socketTimeout: idleMs,
       httpAgent: connections.httpAgent,
       // Only the agent can close a connection on which a proxy never opens the tunnel.
@@ -417,11 +426,13 @@ export async function hasObjects(open: () => Promise<S3Bucket>): Promise<boolean
   try {
     await using bucket = await open();
     const { Bucket, Key: Prefix } = bucket.object("");
-    const { Contents = [], IsTruncated = false } = await bucket.send(
-      new ListObjectsV2Command({ Bucket, Prefix }),
-    );
+    const {
+      Contents = [],
+      CommonPrefixes = [],
+      IsTruncated = false,
+    } = await bucket.send(new ListObjectsV2Command({ Bucket, Prefix, Delimiter: "/" }));
     // Consoles mark a folder by an empty object.
-    return IsTruncated || Contents.some(({ Key = "" }) => !Key.endsWith("/"));
+    return IsTruncated || CommonPrefixes.length > 0 || Contents.some(({ Key = "" }) => !Key.endsWith("/"));
   } catch (error) {
     // A user may have rights for only one of the two prefixes.
     if (isForbidden(error)) return false;

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { useS3Files } from "./s3-files";
+import { s3FilesIn, useS3Files } from "./s3-files";
 
 describe("a service's files for S3", () => {
   let folder: string;
@@ -26,6 +26,45 @@ describe("a service's files for S3", () => {
       expect(env).toEqual({ AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" });
     }
     expect(env).toEqual({});
+  });
+
+  it("lend the endpoint, the region and the CA of their profile, also to an operator with other settings", async () => {
+    const configFile = join(folder, "config");
+    writeFileSync(
+      configFile,
+      `\ufeff[profile agent] # backups\r\nregion=north\r\nca_bundle = ${configFile}\r\nservices = own\r\n[services own]\r\ns3 =\r\n  endpoint_url = https://s3.test\r\n`,
+    );
+    const own = { AWS_ACCESS_KEY_ID: "own", AWS_REGION: "south" };
+    const env = { ...own };
+    {
+      const service = {
+        AWS_SHARED_CREDENTIALS_FILE: credentialsFile,
+        AWS_CONFIG_FILE: configFile,
+        AWS_PROFILE: "agent",
+      };
+      using _files = await useS3Files(s3FilesIn(service), env);
+      expect(env).toEqual({
+        ...own,
+        AWS_REGION: "north",
+        AWS_CA_BUNDLE: configFile,
+        AWS_ENDPOINT_URL_S3: "https://s3.test",
+      });
+    }
+    expect(env).toEqual(own);
+  });
+
+  it("hold no secret, so keys and proxies come only from the variables of a service on this machine", async () => {
+    const keys = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret" };
+    const variables = {
+      ...keys,
+      AWS_ENDPOINT_URL: "https://me:secret@s3.test",
+      https_proxy: "http://me:secret@proxy.test",
+      HTTP_PROXY: "proxy.test",
+    };
+    expect(s3FilesIn(variables)).toEqual({ endpoint: "https://s3.test/" });
+    const env = { http_proxy: "" };
+    using _files = await useS3Files({ variables }, env);
+    expect(env).toEqual({ ...keys, http_proxy: "", HTTPS_PROXY: variables.https_proxy });
   });
 
   it.each([

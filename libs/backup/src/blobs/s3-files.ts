@@ -1,16 +1,26 @@
-/** Lets a command open a bucket with the files that a service uses for it, so that nobody has to look them up during a disaster. */
+/** Lets a command open a bucket with the settings that a service uses for it, so that nobody has to look them up during a disaster. */
 import { access } from "node:fs/promises";
+import { devNull } from "node:os";
 import { resolve } from "node:path";
 import * as z from "zod";
+import { readProfile, type Profile } from "./s3-profile";
 
-/** Paths and a name, never a secret. */
+/** Paths and names, never a secret. Agents report them, and members store them. */
 export const S3_FILES = z.object({
   credentialsFile: z.string().optional(),
+  configFile: z.string().optional(),
   profile: z.string().optional(),
   caBundle: z.string().optional(),
+  endpoint: z.string().optional(),
+  region: z.string().optional(),
 });
 
-export type S3Files = Readonly<z.infer<typeof S3_FILES>>;
+type Variables = Readonly<Record<string, string | undefined>>;
+
+export interface S3Files extends Readonly<z.infer<typeof S3_FILES>> {
+  /** All variables of a service on this machine, from its settings. They add its proxies and keys, which may be secret. */
+  readonly variables?: Variables | undefined;
+}
 
 /** With one of these, the operator has chosen the credentials. */
 const OWN_CREDENTIALS = [
@@ -19,42 +29,65 @@ const OWN_CREDENTIALS = [
   "AWS_SHARED_CREDENTIALS_FILE",
   "AWS_WEB_IDENTITY_TOKEN_FILE",
 ];
+const PROXY_VARIABLES = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"];
 
-/** Returns the files that these variables name, or `undefined` if there are none. */
-export function s3FilesIn(env: NodeJS.ProcessEnv): S3Files | undefined {
-  const { AWS_SHARED_CREDENTIALS_FILE: credentials, AWS_PROFILE: profile, AWS_CA_BUNDLE: bundle } = env;
-  if (!credentials && !bundle) return undefined;
-  return {
-    ...(credentials && { credentialsFile: resolve(credentials), ...(profile && { profile }) }),
+/** Returns the settings in these variables that are no secret, or `undefined` if there are none. */
+export function s3FilesIn(env: Variables): S3Files | undefined {
+  const { AWS_SHARED_CREDENTIALS_FILE: credentials, AWS_CONFIG_FILE: config, AWS_PROFILE: profile } = env;
+  const bundle = env["AWS_CA_BUNDLE"];
+  const endpoint = URL.parse(env["AWS_ENDPOINT_URL_S3"] || env["AWS_ENDPOINT_URL"] || "");
+  const region = env["AWS_REGION"] || env["AWS_DEFAULT_REGION"];
+  const files = {
+    ...(credentials && { credentialsFile: resolve(credentials) }),
+    ...(config && { configFile: resolve(config) }),
+    ...((credentials || config) && profile && { profile }),
     ...(bundle && { caBundle: resolve(bundle) }),
+    ...(endpoint && { endpoint: `${endpoint.origin}${endpoint.pathname}` }),
+    ...(region && { region }),
   };
+  return Object.keys(files).length === 0 ? undefined : files;
 }
 
-/** Sets the variables of the AWS tools until the result is disposed of. The operator's own variables stay, and missing files are left out. */
+/**
+ * Sets the variables of the AWS tools until the result is disposed of. The service's endpoint and region always count, because they say
+ * which bucket is meant. The operator's own credentials, CA and proxies stay, and missing files are left out.
+ */
 export async function useS3Files(files: S3Files | undefined, env = process.env): Promise<Disposable> {
-  const { caBundle } = files ?? {};
-  const added = {
-    ...(!OWN_CREDENTIALS.some((name) => env[name]) && (await keysIn(files ?? {}))),
-    ...(caBundle && !env["AWS_CA_BUNDLE"] && (await isReadable(caBundle)) && { AWS_CA_BUNDLE: caBundle }),
+  const added = Object.entries(files === undefined ? {} : await variablesFor(files, env)).filter(
+    ([, value]) => value,
+  );
+  const before = added.map(([name]) => [name, env[name]] as const);
+  Object.assign(env, Object.fromEntries(added));
+  return {
+    [Symbol.dispose]: () => {
+      for (const [name, value] of before)
+        if (value === undefined) delete env[name];
+        else env[name] = value;
+    },
   };
-  Object.assign(env, added);
-  return { [Symbol.dispose]: () => Object.keys(added).forEach((name) => delete env[name]) };
 }
 
-/** Takes only the keys. Such a file can also name a program to run, and root must not run what the service's user has written. */
-async function keysIn({ credentialsFile, profile = "default" }: S3Files): Promise<NodeJS.ProcessEnv> {
-  if (credentialsFile === undefined) return {};
-  const { loadSharedConfigFiles } = await import("@smithy/core/config");
-  const paths = { filepath: credentialsFile, configFilepath: credentialsFile };
-  const profiles = await loadSharedConfigFiles({ ...paths, ignoreCache: true });
-  const { aws_access_key_id, aws_secret_access_key, aws_session_token } =
-    profiles.credentialsFile[profile] ?? {};
-  if (!aws_access_key_id || !aws_secret_access_key) return {};
+/** Takes single values, and not the files. Those can also name a program to run, and root must not run what the service's user has written. */
+async function variablesFor(files: S3Files, own: Variables): Promise<Variables> {
+  const { credentialsFile: filepath = devNull, configFile: configFilepath = devNull, variables = {} } = files;
+  const profile = (await readProfile({ filepath, configFilepath }, files.profile ?? "default")) ?? {};
+  const bundle = files.caBundle ?? profile["ca_bundle"] ?? variables["NODE_EXTRA_CA_CERTS"];
+  const valueIn = (all: Variables, name: string): string | undefined => all[name.toLowerCase()] ?? all[name];
+  const proxies = PROXY_VARIABLES.filter((name) => valueIn(own, name) === undefined);
   return {
-    AWS_ACCESS_KEY_ID: aws_access_key_id,
-    AWS_SECRET_ACCESS_KEY: aws_secret_access_key,
-    ...(aws_session_token && { AWS_SESSION_TOKEN: aws_session_token }),
+    AWS_ENDPOINT_URL_S3: files.endpoint ?? profile["endpoint_url"],
+    AWS_REGION: files.region ?? profile["region"],
+    ...(bundle && !own["AWS_CA_BUNDLE"] && (await isReadable(bundle)) && { AWS_CA_BUNDLE: bundle }),
+    ...Object.fromEntries(proxies.map((name) => [name, valueIn(variables, name)])),
+    ...(!OWN_CREDENTIALS.some((name) => own[name]) && keysIn(variables, profile)),
   };
+}
+
+function keysIn(variables: Variables, profile: Profile): Variables | undefined {
+  const names = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
+  return [(name: string) => variables[name], (name: string) => profile[name.toLowerCase()]]
+    .map((valueOf) => Object.fromEntries(names.map((name) => [name, valueOf(name)])))
+    .find((keys) => keys["AWS_ACCESS_KEY_ID"] && keys["AWS_SECRET_ACCESS_KEY"]);
 }
 
 function isReadable(path: string): Promise<boolean> {

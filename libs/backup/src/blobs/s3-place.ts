@@ -9,6 +9,7 @@ import { loadSharedConfigFiles } from "@smithy/core/config";
 import { BlobStoreError } from "./errors";
 import { NO_ENDPOINT, parseEndpoint, s3AddressProblem } from "./s3-address";
 import { connectionsOf, trustWith, type Connections } from "./s3-connections";
+import { readProfile, type Profile, type ProfileFiles } from "./s3-profile";
 
 /** Returns the current keys. It renews them only if they have an expiry. */
 export type KeyProvider = ReturnType<typeof fromIni>;
@@ -48,7 +49,7 @@ export async function s3Place(url: URL, warn: (text: string) => void = () => und
   const shown = `s3://${url.host}${url.pathname}`;
   const problem = s3AddressProblem(url);
   if (problem !== undefined) throw new BlobStoreError(shown, problem);
-  const profile = await readProfile(shown, warn);
+  const profile = await ownProfile(shown, warn);
   // The SDK would not read AWS_DEFAULT_REGION, and has no default.
   const region = env["AWS_REGION"] || env["AWS_DEFAULT_REGION"] || profile["region"] || "us-east-1";
   const address =
@@ -90,7 +91,7 @@ function pathOf(endpoint: URL, bucket: string, warn: (text: string) => void): st
   return "";
 }
 
-function profileFiles(): { readonly filepath: string; readonly configFilepath: string } {
+function profileFiles(): ProfileFiles {
   const { env } = process;
   const folder = join(env["HOME"] ?? homedir(), ".aws");
   return {
@@ -100,28 +101,15 @@ function profileFiles(): { readonly filepath: string; readonly configFilepath: s
 }
 
 /** @throws {BlobStoreError} `AWS_PROFILE` names no profile. The SDK would go on to other credentials, such as those of the machine. */
-async function readProfile(
-  shown: string,
-  warn: (text: string) => void,
-): Promise<Readonly<Record<string, string | undefined>>> {
-  const { env } = process;
-  const { filepath, configFilepath } = profileFiles();
-  const { configFile, credentialsFile } = await loadSharedConfigFiles({
-    filepath,
-    configFilepath,
-    ignoreCache: true,
-  });
-  const name = env["AWS_PROFILE"] || "default";
-  if (env["AWS_PROFILE"] && !(name in configFile) && !(name in credentialsFile))
+async function ownProfile(shown: string, warn: (text: string) => void): Promise<Profile> {
+  const [files, name] = [profileFiles(), process.env["AWS_PROFILE"]];
+  const profile = await readProfile(files, name || "default", warn);
+  if (name && profile === undefined)
     throw new BlobStoreError(
       shown,
-      `there is no profile "${name}" (AWS_PROFILE) in ${filepath} and ${configFilepath}`,
+      `there is no profile "${name}" (AWS_PROFILE) in ${files.filepath} and ${files.configFilepath}`,
     );
-  const profile = { ...credentialsFile[name], ...configFile[name] };
-  const services = profile["services"] && configFile[`services.${profile["services"]}`];
-  if (profile["services"] && !services)
-    warn(`${configFilepath} has no section [services ${profile["services"]}], so it is ignored`);
-  return { ...profile, endpoint_url: (services && services["s3.endpoint_url"]) || profile["endpoint_url"] };
+  return profile ?? {};
 }
 
 /**

@@ -289,3 +289,30 @@ describe("the trouble of a store", () => {
     expect(store.trouble).toBeUndefined();
   });
 });
+
+describe("a listing", () => {
+  it("outlasts a request for an object that the server leaves unanswered for as long", async () => {
+    const [listing, read] = [held(), held()];
+    const store = await open([listing.handler, read.handler], { idleMs: 500 });
+    const blobs = listed(store, "");
+    const response = await listing.arrived;
+    await contentOf(store, "a");
+    page(["a"])(response, response.req);
+    expect(await blobs).toMatchObject([{ name: "a" }]);
+    expect(requests).toEqual(["GET /b/", "GET /b/a", "GET /b/a"]);
+  });
+
+  it("lets the server skip names and folders", async () => {
+    const [asked, folders] = [held(), new Array<string>()];
+    const store = await open([asked.handler]);
+    const blobs = listed(store, "", undefined, {
+      startAfter: "a/1",
+      foundFolder: (one) => folders.push(one),
+    });
+    const response = await asked.arrived;
+    page(["b"], "<CommonPrefixes><Prefix>c/</Prefix></CommonPrefixes>")(response, response.req);
+    expect([await blobs, folders]).toMatchObject([[{ name: "b" }], ["c"]]);
+    const query = Object.fromEntries(new URL(response.req.url!, "http://s3").searchParams);
+    expect(query).toMatchObject({ "start-after": "a/1", delimiter: "/" });
+  });
+});

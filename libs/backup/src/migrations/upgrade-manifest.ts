@@ -1,8 +1,41 @@
 /**
- * Returns the JSON of a manifest in today's form. Format 1 has the fields and the data of format 2. The higher number only kept out builds
- * that took two backups of one revision for equal.
+ * Reads the manifests of formats 1 to 3. Format 2 is that of a chain, and format 3 that of a stream. Format 1 has the fields and the data of
+ * format 2: the higher number only kept out builds that took two backups of one revision for equal.
  */
-export function upgradeManifest(json: unknown): unknown {
-  const isFormat1 = (json as { formatVersion?: unknown } | null)?.formatVersion === 1;
-  return isFormat1 ? { ...(json as object), formatVersion: 2 } : json;
+import * as z from "zod";
+import { packMarks } from "../packed-marks";
+import { historyFieldsIn } from "./lineage-blob";
+
+/** Tells apart the histories of one cluster id, even if the blob `lineage` is lost. */
+export interface HistoryLabel {
+  readonly mark: number | undefined;
+  readonly rollbacks: number;
+}
+
+/** Format 2 has the label at the end of its field `version`, as SemVer's build metadata. */
+const LABEL = /\+history\.(\d{1,10})\.(\d{1,10})$/;
+
+const count = z.int().nonnegative();
+const chained = z.looseObject({
+  formatVersion: z.literal([1, 2]),
+  version: z.string(),
+  marks: z.array(z.strictObject({ time: count, revision: count })),
+});
+const streamed = z.looseObject({ formatVersion: z.literal(3), id: z.string(), lineageText: z.string() });
+
+/** Returns the JSON of a manifest with today's fields. What is invalid stays as it is, and today's schema refuses it. */
+export function upgradeManifest(json: unknown): { readonly json: unknown; readonly label?: HistoryLabel } {
+  const format = (json as { formatVersion?: unknown } | null)?.formatVersion;
+  const piece = format === 3 ? streamed.safeParse(json).data : undefined;
+  if (piece !== undefined) {
+    const { lineageText, ...fields } = piece;
+    return { json: { ...fields, ...historyFieldsIn(lineageText, piece.id) } };
+  }
+  const fields = format === 1 || format === 2 ? chained.safeParse(json).data : undefined;
+  if (fields === undefined) return { json };
+  const [, mark, rollbacks] = LABEL.exec(fields.version) ?? [];
+  return {
+    json: { ...fields, version: fields.version.replace(LABEL, ""), marks: packMarks(fields.marks) },
+    ...(mark && { label: { mark: Number(mark) || undefined, rollbacks: Number(rollbacks) } }),
+  };
 }

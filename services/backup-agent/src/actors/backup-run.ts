@@ -153,7 +153,7 @@ export class BackupRun {
     const { catalog } = this.dependencies;
     // A piece that was written meanwhile would make the cluster seem older than its backups.
     let parent = catalog.backups.findLast((backup) => backup.stream === undefined || known.has(backup));
-    if (parent !== undefined && !(await this.dependencies.repository.has(parent.id))) {
+    if (parent !== undefined && !(await this.dependencies.repository.has(parent))) {
       // Another program has removed or damaged it.
       catalog.forget(parent);
       await catalog.refresh();

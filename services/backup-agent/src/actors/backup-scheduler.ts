@@ -214,11 +214,13 @@ export class BackupScheduler {
   }
 
   get #hasNewKey(): boolean {
-    return this.nextKey !== undefined && this.nextKey.id !== this.dependencies.repository.key?.id;
+    return (
+      this.nextKey !== undefined && this.nextKey.ids.join() !== this.dependencies.repository.key?.ids.join()
+    );
   }
 
   /**
-   * Lists the store anew, as a start with this key would. So the backups of the old key are neither continued nor removed.
+   * Lists the store anew, as a start with this key file would. The backups of a former key are not continued, and are removed only if the file has it.
    *
    * @returns False while a piece or a merge still uses the old key.
    */
@@ -226,10 +228,14 @@ export class BackupScheduler {
     const { repository, catalog, continuous, merger, watch, logger } = this.dependencies;
     if (this.nextKey === undefined || !this.#hasNewKey) return true;
     if ((continuous?.work ?? merger.work ?? watch.work) !== undefined) return false;
-    logger.warn("the encryption key was replaced: keep the old key, because earlier backups need it", {
-      oldKeyId: repository.key?.id,
-      keyId: this.nextKey.id,
-    });
+    const lost = repository.key?.ids.filter((id) => this.nextKey?.withId(id) === undefined) ?? [];
+    const facts = { oldKeyId: repository.key?.id, keyId: this.nextKey.id };
+    if (lost.length === 0) logger.info("the key file has changed", facts);
+    else
+      logger.warn(
+        "the encryption key was replaced, and the key file lacks a former key. Add it as a further line: earlier backups need it",
+        { ...facts, lost },
+      );
     repository.key = this.nextKey;
     catalog.forgetAll();
     this.dependencies.evidence.reset();

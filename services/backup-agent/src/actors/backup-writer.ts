@@ -1,7 +1,5 @@
 import {
   backupId,
-  CHAIN_FORMAT,
-  STREAM_FORMAT,
   type BackupHead,
   type BackupRecord,
   type BackupRepository,
@@ -152,15 +150,8 @@ export class BackupWriter {
       id: backupId(kind, createdAt, reading.revision, drawName()),
       ...{ kind, cluster: this.cluster, version: QUORATE_VERSION, createdAt },
       ...(stream === undefined
-        ? {
-            formatVersion: CHAIN_FORMAT,
-            parent: parent && { id: parent.id, sha256: parent.data.sha256 },
-          }
-        : {
-            formatVersion: STREAM_FORMAT,
-            parent: undefined,
-            stream: { id: stream, sinceIndex: since?.appliedIndex ?? 0, pieces: 1 },
-          }),
+        ? { parent: parent && { id: parent.id, sha256: parent.data.sha256 } }
+        : { parent: undefined, stream: { id: stream, sinceIndex: since?.appliedIndex ?? 0, pieces: 1 } }),
       clusterId: view.clusterId,
       lineage: view.lineage,
       ...(!view.hasLeader && { isLeaderless: true }),

@@ -78,9 +78,10 @@ export class PieceMerger {
   }
 
   async #removeCovered(): Promise<void> {
-    const { catalog, signal } = this.dependencies;
+    const { repository, catalog, signal } = this.dependencies;
     const due = [...catalog.covered].filter(({ id }) => this.#covered.ids.has(id));
     await inParallel(due, async (backup) => (signal.aborted ? undefined : await catalog.remove(backup)));
+    if (!signal.aborted) await repository.tidy();
   }
 
   async #merge(parts: ReturnType<typeof planMerge<BackupRecord>>): Promise<void> {

@@ -1,7 +1,7 @@
 /** Reads what `quorate init` has set up on this machine: a member's settings, or the administrator's directory. */
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { s3FilesIn } from "@quorate/backup";
+import { s3FilesIn, type S3Files } from "@quorate/backup";
 import { hasErrorCode, messageOf } from "@quorate/base";
 import type { KnownBackups } from "@quorate/raft-node";
 import { AdminFiles } from "../installation/admin-files";
@@ -19,7 +19,9 @@ import { CommandError } from "../terminal/command-error";
 import type { ConnectionFlags } from "./cluster-address";
 
 /** Where backups are, and the files that open them. */
-export type BackupAccess = Pick<KnownBackups, "target" | "encryptionKeyFile" | "s3Files">;
+export interface BackupAccess extends Pick<KnownBackups, "target" | "encryptionKeyFile"> {
+  readonly s3Files?: S3Files | undefined;
+}
 
 export interface InstalledMember {
   /** The directory of its settings. */
@@ -34,6 +36,8 @@ export interface InstalledMember {
   /** All machines in the form of `--initial-cluster`. `undefined` if its settings name none. */
   readonly members: string | undefined;
   readonly backups: BackupAccess | undefined;
+  /** The settings with which it opens a witness in S3. */
+  readonly witnessFiles: S3Files;
 }
 
 export interface AdminDirectory {
@@ -61,7 +65,10 @@ export function installedMember(root = "/"): InstalledMember | undefined {
   return {
     ...{ home, unit, cluster, name, owner: { uid, gid }, dataDir: join(root, DATA_DIRECTORY) },
     members: settingsIn([join(home, RESTORE_SETTINGS)])["MEMBERS"] ?? membersWithoutList(member),
-    backups: target ? { target, encryptionKeyFile: key || undefined, s3Files: s3FilesIn(agent) } : undefined,
+    backups: target
+      ? { target, encryptionKeyFile: key || undefined, s3Files: s3SettingsIn(agent) }
+      : undefined,
+    witnessFiles: s3SettingsIn(member),
   };
 }
 
@@ -110,6 +117,10 @@ export function adminDirectory(
       s3Files: existsSync(files.s3Credentials) ? { credentialsFile: files.s3Credentials } : undefined,
     },
   };
+}
+
+function s3SettingsIn(variables: Readonly<Record<string, string>>): S3Files {
+  return { ...s3FilesIn(variables), variables };
 }
 
 /** Returns the files of variables that a unit's drop-in lists. Later ones override earlier ones. */

@@ -35,7 +35,7 @@ function listCommand(): Command {
         const isJson = wantsJson(flags);
         const { contents, remembered } = await withRepository(flags, async (repository, knowledge) => ({
           ...knowledge,
-          contents: await repository.list(),
+          contents: await repository.list(() => false),
         }));
         const lacking = lackingIn(contents, remembered);
         if (lacking !== undefined) process.stderr.write(textLine(`${lacking.why}.`));

@@ -13,6 +13,7 @@ import { expectBulkData } from "../bulk-data";
 import { summaryText } from "./backup-output";
 import { BrokerConnection, type WantedBackup } from "./broker-connection";
 import { explained } from "./target-access";
+import { useS3Settings } from "./s3-settings";
 
 /** Time for a backup that was stopped to remove its data, in milliseconds. */
 const STOP_MS = 3000;
@@ -100,6 +101,7 @@ async function backUpHere(
   progress: (notice: BackupNotice) => void,
 ): Promise<BackupNotice> {
   const key = keyFile === undefined ? undefined : await BackupKey.fromFile(keyFile);
+  using _settings = await useS3Settings(target);
   await using store = await openBlobStore(target, { create: true, warn: printWarning });
   expectBulkData();
   const abort = new AbortController();

@@ -69,7 +69,7 @@ async function prune(
   flags: PruneFlags,
 ): Promise<void> {
   const isJson = wantsJson(flags);
-  const contents = await repository.list();
+  const contents = await repository.list(() => false);
   const { histories, problems } = contents;
   for (const { error } of problems) process.stderr.write(textLine(error.message));
   if (histories.length === 0)
@@ -86,7 +86,9 @@ async function prune(
   if (planned.length === 0 || flags.dryRun === true) return;
   if (flags.yes !== true) await confirm("Remove these backups for good? [y/N] ");
   // While the question was open, an agent may have built on one of them, or one that stays may have got lost.
-  const stillPlanned = planOf(await repository.list(), policy, flags).filter(({ id }) => ids.includes(id));
+  const stillPlanned = planOf(await repository.list(() => false), policy, flags).filter(({ id }) =>
+    ids.includes(id),
+  );
   const progress = new ProgressLine(process.stderr, "backups");
   for (const backup of stillPlanned.toReversed()) {
     await repository.remove(backup);

@@ -1,8 +1,9 @@
 /** What agents and members know of the backups. It shows the judge a target that lacks the newest ones. */
-import { locateBlobStore, type RememberedBackup } from "@quorate/backup";
+import type { RememberedBackup } from "@quorate/backup";
 import type { AgentStatus } from "@quorate/backup-agent";
 import { readSources, type KnownBackups } from "@quorate/raft-node";
-import { readableMember } from "../../connection/installation";
+import { readableMember, type BackupAccess } from "../../connection/installation";
+import { addressOf } from "./s3-settings";
 
 /**
  * Returns the last backups in a target that the active agent and the member on this machine know of.
@@ -10,11 +11,11 @@ import { readableMember } from "../../connection/installation";
  * @param dataDir Default: that of the member which `quorate init` has set up here.
  */
 export async function rememberedIn(
-  target: string,
+  { target, s3Files }: Pick<BackupAccess, "target" | "s3Files">,
   dataDir: string | undefined,
   status?: AgentStatus,
 ): Promise<RememberedBackup[]> {
-  const address = await addressOf(target);
+  const address = await addressOf(target, s3Files);
   const last = status?.targetAddress === address ? status.last : undefined;
   const ofAgent = last && {
     agent: status!.active.name,
@@ -28,14 +29,6 @@ export async function rememberedIn(
 
 export function rememberedOf({ agent, revision }: Partial<KnownBackups>): RememberedBackup[] {
   return agent === undefined || revision === undefined ? [] : [{ agent, revision }];
-}
-
-/** Returns the one spelling of a store that agents report. */
-export function addressOf(target: string): Promise<string> {
-  return locateBlobStore(target).then(
-    ({ address }) => address,
-    () => target,
-  );
 }
 
 function knownAt(dataDir: string | undefined): readonly KnownBackups[] {

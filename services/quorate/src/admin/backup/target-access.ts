@@ -6,7 +6,6 @@ import {
   BackupRepository,
   clustersIn,
   openBlobStore,
-  useS3Files,
   type BlobStore,
   type RememberedBackup,
 } from "@quorate/backup";
@@ -19,6 +18,7 @@ import { CommandError, usageError } from "../../terminal/command-error";
 import { NoAgentError } from "./broker-connection";
 import { findTarget } from "./find-target";
 import { rememberedIn } from "./remembered-backups";
+import { useS3Settings } from "./s3-settings";
 
 export interface StoreFlags extends OutputFlags {
   readonly from?: string;
@@ -48,7 +48,7 @@ export async function withRepository<T>(
   const found = flags.from === undefined ? await targetOf(flags) : undefined;
   const { from = found!.target, encryptionKeyFile = found?.encryptionKeyFile } = flags;
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
-  using _files = await useS3Files(found?.s3Files);
+  using _settings = await useS3Settings(from, found?.s3Files);
   if (found !== undefined && isAbsolute(from) && !existsSync(from))
     throw new CommandError(
       `The backups are in ${from} on the agent's machine, and this machine has no such directory. Run the command there, or give --from.`,
@@ -56,7 +56,11 @@ export async function withRepository<T>(
   await using store = await openBlobStore(from, { warn: printWarning });
   const cluster = found?.cluster ?? (await clusterOf(store, flags));
   const repository = new BackupRepository({ cluster, key }, { store });
-  const remembered = await rememberedIn(from, flags.dataDir, found?.status);
+  const remembered = await rememberedIn(
+    { target: from, s3Files: found?.s3Files },
+    flags.dataDir,
+    found?.status,
+  );
   return await work(repository, { remembered, history: found?.status?.histories?.own });
 }
 

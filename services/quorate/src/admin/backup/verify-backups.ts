@@ -59,7 +59,7 @@ export async function verify(
 
 /** Checks each backup against its checksums. @throws {CommandError} One can't be used. */
 async function readAll(repository: BackupRepository): Promise<void> {
-  const { manifests: listed, problems } = await repository.list();
+  const { manifests: listed, problems } = await repository.list(() => false);
   // A continuous backup writes its first pieces while its full backup still runs.
   const based = new Set(listed.flatMap(({ kind, stream }) => (kind === "full" && stream ? stream.id : [])));
   const manifests = listed.filter(({ stream }) => stream === undefined || based.has(stream.id));

@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { BackupKey } from "@quorate/backup";
 import { secretPathOf } from "@quorate/broker";
 import { replaceFile } from "@quorate/files";
 import { AdminFiles, ADMINISTRATOR, PLAN_FILE, type ClusterPlan } from "../../installation/admin-files";
@@ -127,7 +128,7 @@ export class ClusterDirectory {
       );
     const key = join(this.#admin, SECRETS.backupKey);
     // The agent also takes 32 raw bytes, but the copies are made as text.
-    if (!/^[\da-f]{64}$/i.test(readFileSync(key, "utf8").trim()))
+    if (!isKeyText(readFileSync(key, "utf8")))
       throw new CommandError(
         `${key} holds no key of 64 hexadecimal digits. Put back the original, or a machine's copy.`,
       );
@@ -180,4 +181,13 @@ function filesIn(directory: string, wanted?: readonly string[]): Record<string, 
 function writeFiles(directory: string, files: Readonly<Record<string, string>>): void {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   for (const [name, text] of Object.entries(files)) replaceFile(join(directory, name), text);
+}
+
+function isKeyText(text: string): boolean {
+  try {
+    BackupKey.fromContent(Buffer.from(text), "");
+    return /[\da-f]{64}/i.test(text);
+  } catch {
+    return false;
+  }
 }

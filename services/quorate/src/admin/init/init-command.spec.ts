@@ -1,4 +1,4 @@
-import { execFileSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import {
   existsSync,
   globSync,
@@ -14,6 +14,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { CertificateFolder } from "../certs/certificate-folder";
 import { writeCluster, type InitFlags } from "./init-command";
+import { s3CredentialsIn } from "./s3-credentials";
 
 const THREE = ["m1=10.0.0.1", "m2=10.0.0.2,m2.example", "m3=[fd00::3]"];
 
@@ -24,9 +25,9 @@ describe("quorate init", () => {
   beforeEach(() => (out = join((root = mkdtempSync(join(tmpdir(), "init-"))), "cluster")));
   afterEach(() => rmSync(root, { recursive: true }));
 
-  const init = (flags: Partial<InitFlags> = {}) => {
+  const init = (flags: Partial<InitFlags> = {}, s3Credentials?: string) => {
     warnings = [];
-    return writeCluster({ member: [], out, ...flags }, (line) => warnings.push(line));
+    return writeCluster({ member: [], out, ...flags }, (line) => warnings.push(line), s3Credentials);
   };
   const files = () =>
     Object.fromEntries(
@@ -196,28 +197,54 @@ describe("quorate init", () => {
     expect(files()["machines/m1/member.conf"]).toContain('ReadWritePaths="-/mnt/my share"');
   });
 
-  it("hands out credentials for S3, and replaces none", () => {
+  it("hands out credentials for S3, and replaces none", async () => {
     const s3Credentials = join(root, "credentials");
+    const copy = join(out, "admin/s3-credentials");
+    const initWithFile = async () => init({}, await s3CredentialsIn(s3Credentials, copy));
     init({ member: THREE, backupTarget: "s3://bucket/prod" });
+    await expect(initWithFile()).rejects.toThrow("Can't read");
     expect(warnings).toEqual([expect.stringContaining("no credentials for S3")]);
     writeFileSync(
       s3Credentials,
-      "[other]\r\nkey=private\r\n[default]\r\naws_access_key_id=one\r\naws_secret_access_key = s\r\n",
+      "[other]\r\nkey=private\r\n[default] ; ours\r\naws_access_key_id=one # old\r\naws_secret_access_key = s\r\nregion=north\r\n",
     );
-    init({ s3Credentials });
+    await initWithFile();
     expect(warnings).toEqual([]);
     expect(setting("m2/backup-agent.env", "AWS_SHARED_CREDENTIALS_FILE")).toBe(
       "/etc/quorate/prod/s3-credentials",
     );
     for (const line of ["aws_acess_key_id=two", "aws_access_key_id="]) {
       writeFileSync(s3Credentials, `[default]\n${line}\naws_secret_access_key = s\n`);
-      expect(() => init({ s3Credentials })).toThrow("followed by aws_access_key_id");
+      await expect(initWithFile()).rejects.toThrow("followed by aws_access_key_id");
     }
     writeFileSync(s3Credentials, "[default]\naws_access_key_id=two\naws_secret_access_key = s\n");
-    expect(() => init({ s3Credentials })).toThrow("has other credentials");
+    await expect(initWithFile()).rejects.toThrow("has other credentials");
     expect(files()["machines/m2/s3-credentials"]).toBe(
-      "[default]\naws_access_key_id=one\naws_secret_access_key = s\n",
+      "[default]\naws_access_key_id = one\naws_secret_access_key = s\nregion = north\n",
     );
+    writeFileSync(copy, "[default]\n# by hand\naws_secret_access_key=s\naws_access_key_id=two\n");
+    await initWithFile();
+  });
+
+  it("hands out a key file with former keys, and installs it only over a key that it has", () => {
+    init({ member: THREE });
+    const [installed, key] = [join(root, "installed.key"), join(out, "admin/backup.key")];
+    const former = readFileSync(key, "utf8");
+    writeFileSync(key, `# since May\r\n${"ab".repeat(32)}\r\n${former}`);
+    init();
+    const script = files()["machines/m1/install.sh"]!;
+    const check = script.slice(script.indexOf("keys_in()"), script.indexOf("\nif { [ -e"));
+    const accepts = (text: string): boolean => {
+      writeFileSync(installed, text);
+      const cwd = join(out, "machines/m1");
+      return spawnSync("sh", ["-euc", `${check}\nhas_key_of "$0"`, installed], { cwd }).status === 0;
+    };
+    expect([former, "AB".repeat(32), `${"cd".repeat(32)}\n${former}`, ""].map(accepts)).toEqual([
+      true,
+      true,
+      false,
+      false,
+    ]);
   });
 
   it("warns of two machines without a witness, and of backups on the members' disks", () => {
@@ -249,7 +276,6 @@ describe("quorate init", () => {
     [{ backupTarget: "s3://bucket?endpoint=minio:9000" }, "its endpoint is no address"],
     [{ backupTarget: "s3://" }, "names no bucket"],
     [{ witness: "s3://bucket?endpoint=minio:9000" }, "its endpoint is no address"],
-    [{ s3Credentials: "/nowhere" }, "Can't read"],
   ])("refuses %j, and writes nothing", (flags, why) => {
     expect(() => init({ member: THREE, ...flags })).toThrow(why);
     expect(existsSync(out)).toBe(false);

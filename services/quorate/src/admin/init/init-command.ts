@@ -1,16 +1,15 @@
-import { readFileSync } from "node:fs";
 import { join, normalize } from "node:path";
-import { messageOf } from "@quorate/base";
 import { Command } from "commander";
-import { ADMINISTRATOR, type ClusterPlan } from "../../installation/admin-files";
+import { AdminFiles, ADMINISTRATOR, type ClusterPlan } from "../../installation/admin-files";
 import { LOCAL_BACKUPS } from "../../installation/layout";
-import { CommandError, usageError } from "../../terminal/command-error";
+import { usageError } from "../../terminal/command-error";
 import { shellWord } from "../../terminal/command-name";
 import { repeatedList } from "../../terminal/repeated-list";
 import { plannedLogins } from "../broker/broker-config-command";
 import { plannedOwners } from "../certs/certs-command";
 import { ClusterDirectory } from "./cluster-directory";
 import { CLUSTER_DEFAULT, directoryOf, extendPlan } from "./cluster-plan";
+import { s3CredentialsIn } from "./s3-credentials";
 
 export interface InitFlags {
   readonly member: readonly string[];
@@ -24,7 +23,6 @@ export interface InitFlags {
 }
 
 const APPLICATION_DEFAULT = "app";
-const S3_KEYS = [/^\s*aws_access_key_id[ \t]*=[ \t]*\S/m, /^\s*aws_secret_access_key[ \t]*=[ \t]*\S/m];
 
 /** `quorate init`: writes the files of a production cluster. */
 export function initCommand(): Command {
@@ -58,13 +56,21 @@ export function initCommand(): Command {
     .option("--clients <names>", `applications: NAME,NAME (default: ${APPLICATION_DEFAULT})`, repeatedList)
     .option("--cluster <name>", `the cluster's name (default: ${CLUSTER_DEFAULT})`)
     .option("--out <dir>", "the directory to write", "cluster")
-    .action((flags: InitFlags) => {
-      process.stdout.write(writeCluster(flags, (line) => void process.stderr.write(`Warning: ${line}\n`)));
+    .action(async (flags: InitFlags) => {
+      const copy = new AdminFiles(join(flags.out, "admin")).s3Credentials;
+      const s3Credentials =
+        flags.s3Credentials === undefined ? undefined : await s3CredentialsIn(flags.s3Credentials, copy);
+      const warn = (line: string): void => void process.stderr.write(`Warning: ${line}\n`);
+      process.stdout.write(writeCluster(flags, warn, s3Credentials));
     });
 }
 
-/** @returns The text to print. @throws {CommandError} A flag is invalid. Nothing is written then. */
-export function writeCluster(flags: InitFlags, warn: (line: string) => void): string {
+/**
+ * @param s3Credentials The text of that file for the machines.
+ * @returns The text to print.
+ * @throws {CommandError} A flag is invalid. Nothing is written then.
+ */
+export function writeCluster(flags: InitFlags, warn: (line: string) => void, s3Credentials?: string): string {
   const directory = new ClusterDirectory(flags.out);
   const earlier = directory.readPlan();
   const clients = flags.clients ?? (directory.hasHandedOutSecrets ? undefined : APPLICATION_DEFAULT);
@@ -86,7 +92,6 @@ export function writeCluster(flags: InitFlags, warn: (line: string) => void): st
     );
   const forget = (flags.forget?.split(",") ?? []).filter((name) => !isKept(name));
   const plan = extendPlan(earlier, { ...flags, members, forget });
-  const s3Credentials = flags.s3Credentials === undefined ? undefined : readCredentials(flags.s3Credentials);
   const gone = forget.filter((name) => earlier?.members.some((member) => member.name === name));
   for (const name of directory.write(plan, { applications, forget: gone, s3Credentials }))
     warn(
@@ -112,25 +117,6 @@ export function writeCluster(flags: InitFlags, warn: (line: string) => void): st
     `To use the cluster from here: . ${pathOf("admin", "env.sh")} && quorate doctor`,
     "",
   ].join("\n");
-}
-
-function readCredentials(file: string): string {
-  let text: string;
-  try {
-    text = readFileSync(file, "utf8");
-  } catch (cause) {
-    throw new CommandError(`Can't read --s3-credentials: ${messageOf(cause)}.`, 1, { cause });
-  }
-  // The file may have other profiles, which are none of the machines' business.
-  const profile = text
-    .replaceAll("\r\n", "\n")
-    .split(/^\s*(?=\[)/m)
-    .find((section) => section.startsWith("[default]"));
-  if (profile === undefined || !S3_KEYS.every((line) => line.test(profile)))
-    throw usageError(
-      `${file} needs the line [default], followed by aws_access_key_id and aws_secret_access_key.`,
-    );
-  return profile;
 }
 
 function warningsOf(

@@ -130,8 +130,10 @@ if grep -qs '^ETCD_NAME=' ${home}/member.env && ! grep -qxF 'ETCD_NAME="${name}"
   exit 1
 fi
 drop_in=${dropInOf("$unit")}
-# Each cluster has a key of its own, and the installed one may be its last copy.
-if { [ -e "$drop_in" ] || [ -e ${home}/${SECRETS.backupKey} ]; } && ! cmp -s ${SECRETS.backupKey} ${home}/${SECRETS.backupKey}; then
+# Each cluster has a key of its own, and the installed one may be its last copy. After a rotation, the new file has it in a later line.
+keys_in() { sed 's/#.*//' "$1" 2>/dev/null | grep -aoiE '[0-9a-f]{64}'; }
+has_key_of() { cmp -s ${SECRETS.backupKey} "$1" || keys_in ${SECRETS.backupKey} | grep -qixF "$(keys_in "$1" | head -n 1)"; }
+if { [ -e "$drop_in" ] || [ -e ${home}/${SECRETS.backupKey} ]; } && ! has_key_of ${home}/${SECRETS.backupKey}; then
   echo "This machine belongs to a cluster with other secrets. Use the directory that quorate init wrote for that cluster." >&2
   echo "To give the machine to a new cluster, move $drop_in, the old cluster's directory in /etc/quorate, and ${DATA_DIRECTORY} away." >&2
   exit 1

@@ -6,7 +6,7 @@ import { readSources, type KnownBackups } from "@quorate/raft-node";
 import { readableMember, type BackupAccess } from "../../connection/installation";
 import { BrokerConnection } from "../backup/broker-connection";
 import { accessOfAgent } from "../backup/find-target";
-import { addressOf } from "../backup/remembered-backups";
+import { addressOf } from "../backup/s3-settings";
 
 /** A store that has backups of the cluster, or should have. */
 export type KnownTarget = BackupAccess & Partial<Pick<KnownBackups, "agent" | "cluster" | "revision">>;
@@ -27,7 +27,7 @@ export async function knownTargets(
   });
   const member = readableMember();
   const backups = member && folders.includes(member.dataDir) ? member.backups : undefined;
-  const installed = backups && { ...backups, target: await addressOf(backups.target) };
+  const installed = backups && { ...backups, target: await addressOf(backups.target, backups.s3Files) };
   // A member that has only just met its agent remembers nothing yet.
   const live = await agentTarget(folders, installed);
   // A directory that no agent has made yet has no backups.

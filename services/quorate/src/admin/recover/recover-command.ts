@@ -32,6 +32,7 @@ import { isStandby } from "@quorate/quorum";
 import { readSources } from "@quorate/raft-node";
 import { RESTORED_REVISION_MAX } from "@quorate/restore";
 import { Command } from "commander";
+import { readableMember } from "../../connection/installation";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { textLines } from "../../output/output-format";
 import { CommandError, usageError } from "../../terminal/command-error";
@@ -424,6 +425,8 @@ function expectReadable(folder: string): void {
 }
 
 function witnessFilesOf({ folder }: DataPlace): S3Files | undefined {
+  const installed = readableMember();
+  if (installed?.dataDir === folder) return installed.witnessFiles;
   try {
     return readSources(folder).witnessFiles;
   } catch {

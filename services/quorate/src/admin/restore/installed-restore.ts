@@ -48,7 +48,7 @@ export function expectRoom({ dataDir, unit, name }: InstalledMember): void {
 
 /** Opens the restore point, with what this machine knows of the backups. @throws {CommandError} */
 export async function openKnownPoint(flags: RestoreFlags, isInstalled: boolean): Promise<OpenRestorePoint> {
-  const remembered = await rememberedIn(flags.from, undefined);
+  const remembered = await rememberedIn({ target: flags.from, s3Files: flags.s3Files }, undefined);
   const opened = await openRestorePoint({ ...flags, remembered }).catch((cause: unknown) => {
     if (!(cause instanceof NoSuchBackupError) || !isInstalled) throw cause;
     throw new CommandError(

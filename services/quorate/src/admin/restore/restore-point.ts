@@ -10,7 +10,6 @@ import {
   openBlobStore,
   planRestore,
   readChain,
-  useS3Files,
   type BlobStore,
   type History,
   type ListedTarget,
@@ -20,6 +19,7 @@ import {
 } from "@quorate/backup";
 import type { RestoreRequest } from "@quorate/restore";
 import { CommandError, usageError } from "../../terminal/command-error";
+import { useS3Settings } from "../backup/s3-settings";
 import { laterRevisionsNote } from "./point-notes";
 import { explainedRefusal, withAsOf, withPointFlags, type CommandFor } from "./refusal";
 import { selectionOf, type BackupChoice } from "./restore-flags";
@@ -63,7 +63,7 @@ export async function openRestorePoint(given: BackupChoice, prefer?: Prefer): Pr
   selectionOf(given);
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
   await using stack = new AsyncDisposableStack();
-  using _files = await useS3Files(given.s3Files);
+  using _settings = await useS3Settings(given.from, given.s3Files);
   const store = stack.use(await openBlobStore(given.from, { warn: printWarning }));
   const clusterOf = given.clusterOf ?? (await onlyClusterIn(store, given.from));
   const repository = new BackupRepository({ cluster: clusterOf, key }, { store });

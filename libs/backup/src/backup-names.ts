@@ -1,0 +1,51 @@
+/**
+ * The names of a cluster's blobs. `piece-folders.ts` explains the folders.
+ *
+ *   CLUSTER/ID/PART                     a backup that stays until retention removes it
+ *   CLUSTER/pieces/FOLDER/NNNN-ID/PART  a backup that waits for a merge
+ *   CLUSTER/pieces/FOLDER/floor-NNNN    the folder has no backup with a lower number any more
+ *   CLUSTER/open/FOLDER/1 and 2         the folder may have backups
+ */
+import { isBackupId } from "./manifest";
+
+/** Only backups of format 2 have the part `lineage`. */
+export const PARTS = ["data", "lineage", "manifest"] as const;
+export type Part = (typeof PARTS)[number];
+
+/** Ids begin with the year. So these prefixes find all backups outside of `pieces`, and nothing in it. */
+export const ID_PREFIXES = ["1", "2"];
+export const OPEN = "open";
+export const PIECES = "pieces";
+export const FLOOR = "floor-";
+
+const NUMBER_DIGITS = 4;
+const NAME =
+  /^(?<cluster>[^/]+)\/(?<path>(?:pieces\/[^/]+\/(?<number>\d{4})-)?(?<id>[^/]+))(?:\/(?<last>[^/]+))?$/;
+
+export interface BackupName {
+  readonly cluster: string;
+  readonly id: string;
+  /** The backup's directory below that of the cluster. */
+  readonly path: string;
+  /** Its place in a folder of pieces. */
+  readonly number: number | undefined;
+  readonly part: Part | undefined;
+}
+
+/** Splits the name of a backup's blob or directory; `undefined` for any other name. */
+export function partsOfName(name: string): BackupName | undefined {
+  const { cluster = "", path = "", number, id = "", last } = NAME.exec(name)?.groups ?? {};
+  const part = PARTS.find((known) => known === last);
+  if (!isBackupId(id) || part !== last) return undefined;
+  return { cluster, id, path, number: number === undefined ? undefined : Number(number), part };
+}
+
+/** The path of a folder of pieces, with a slash at its end. */
+export function folderPath(folder: string): string {
+  return `${PIECES}/${folder}/`;
+}
+
+/** Numbers of one length sort like their names. */
+export function numberText(number: number): string {
+  return `${number}`.padStart(NUMBER_DIGITS, "0");
+}

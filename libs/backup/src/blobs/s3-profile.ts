@@ -1,0 +1,25 @@
+/** Reads the profiles of the AWS tools with the SDK's own loader. Only those who use S3 wait for it to load. */
+
+export interface ProfileFiles {
+  readonly filepath: string;
+  readonly configFilepath: string;
+}
+
+export type Profile = Readonly<Record<string, string | undefined>>;
+
+/** Its `endpoint_url` is that for S3. @returns `undefined` if neither file has the profile. */
+export async function readProfile(
+  files: ProfileFiles,
+  name: string,
+  warn: (text: string) => void = () => undefined,
+): Promise<Profile | undefined> {
+  const { loadSharedConfigFiles } = await import("@smithy/core/config");
+  const { configFile, credentialsFile } = await loadSharedConfigFiles({ ...files, ignoreCache: true });
+  if (!(name in configFile) && !(name in credentialsFile)) return undefined;
+  const profile = { ...credentialsFile[name], ...configFile[name] };
+  const services = profile["services"] && configFile[`services.${profile["services"]}`];
+  if (profile["services"] && !services)
+    warn(`${files.configFilepath} has no section [services ${profile["services"]}], so it is ignored`);
+  const endpoint = services && services["s3.endpoint_url"];
+  return { ...profile, ...(endpoint && { endpoint_url: endpoint }) };
+}

@@ -1,0 +1,29 @@
+import { readFile } from "node:fs/promises";
+import { devNull } from "node:os";
+import { isDeepStrictEqual } from "node:util";
+import { readS3Profile } from "@quorate/backup";
+import { messageOf } from "@quorate/base";
+import { CommandError, usageError } from "../../terminal/command-error";
+
+/**
+ * Returns a credentials file for the machines. It has only the profile `default`, because the others are none of their business.
+ *
+ * @param copy The file of an earlier run, whose text stays if it has the same settings.
+ * @throws {CommandError}
+ */
+export async function s3CredentialsIn(file: string, copy: string): Promise<string> {
+  // The loader takes a file that it can't read for an empty one.
+  await readFile(file).catch((cause: unknown) => {
+    throw new CommandError(`Can't read --s3-credentials: ${messageOf(cause)}.`, 1, { cause });
+  });
+  const [profile, earlier] = await Promise.all(
+    [file, copy].map((filepath) => readS3Profile({ filepath, configFilepath: devNull }, "default")),
+  );
+  if (!profile?.["aws_access_key_id"] || !profile["aws_secret_access_key"])
+    throw usageError(
+      `${file} needs the line [default], followed by aws_access_key_id and aws_secret_access_key.`,
+    );
+  if (isDeepStrictEqual(profile, earlier)) return await readFile(copy, "utf8");
+  const lines = Object.entries(profile).map(([name, value]) => `${name} = ${value}\n`);
+  return `[default]\n${lines.join("")}`;
+}
