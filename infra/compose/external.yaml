@@ -59,6 +59,8 @@ x-founding: &founding
   QUORATE_INITIAL_CLUSTER: n1,n2,n3,n4,n5
   # May stay `new`: a member that lost its volume learns from the others that the cluster exists.
   QUORATE_INITIAL_CLUSTER_STATE: ${QUORATE_INITIAL_CLUSTER_STATE:-new}
+  # The agent's target. Nodes that have all lost their volumes begin no empty cluster beside the backups there.
+  QUORATE_BACKUP_TARGET: /agent/backups
 
 services:
   b1:
@@ -104,7 +106,7 @@ services:
       - --data-dir=/data/n1
       - --advertise-client-urls=http://gateway1:2379
     environment: *founding
-    volumes: ["n1:/data"]
+    volumes: ["n1:/data", "backups1:/agent:ro"]
 
   n2:
     <<: *service
@@ -115,7 +117,7 @@ services:
       - --data-dir=/data/n2
       - --advertise-client-urls=http://gateway2:2379
     environment: *founding
-    volumes: ["n2:/data"]
+    volumes: ["n2:/data", "backups1:/agent:ro"]
 
   n3:
     <<: *service
@@ -125,7 +127,7 @@ services:
       - --name=n3
       - --data-dir=/data/n3
     environment: *founding
-    volumes: ["n3:/data"]
+    volumes: ["n3:/data", "backups1:/agent:ro"]
 
   n4:
     <<: *service
@@ -135,7 +137,7 @@ services:
       - --name=n4
       - --data-dir=/data/n4
     environment: *founding
-    volumes: ["n4:/data"]
+    volumes: ["n4:/data", "backups1:/agent:ro"]
 
   n5:
     <<: *service
@@ -145,7 +147,7 @@ services:
       - --name=n5
       - --data-dir=/data/n5
     environment: *founding
-    volumes: ["n5:/data"]
+    volumes: ["n5:/data", "backups1:/agent:ro"]
 
   fanout1:
     <<: *service
@@ -187,7 +189,7 @@ services:
     environment: *environment
     ports: ["${QUORATE_ADDRESS:-127.0.0.1}:${GATEWAY2_PORT:-22379}:2379"]
 
-  # A volume on the same host is only for trying it out. In production, --target names another host or S3.
+  # A volume on the same host is only for trying it out. In production, --target and QUORATE_BACKUP_TARGET above name a share or S3.
   backups1:
     <<: *service
     command:

@@ -129,6 +129,15 @@ describe("compose files", () => {
     }
   });
 
+  it("shows each raft-node the agent's target", () => {
+    const { command, volumes } = external.services["backups1"]!;
+    expect([command.includes("--target=/data/backups"), volumes]).toEqual([true, ["backups1:/data"]]);
+    for (const node of Object.values(external.services).filter((one) => one.command[1] === "raft-node")) {
+      expect(node.environment?.["QUORATE_BACKUP_TARGET"]).toBe("/agent/backups");
+      expect(node.volumes).toContain("backups1:/agent:ro");
+    }
+  });
+
   it("checks the health of all services at their ports", () => {
     for (const [, { command, environment }] of ours) {
       const asked = new URL(environment?.["QUORATE_HEALTH_URL"] ?? "http://127.0.0.1:2379/readyz");
@@ -152,9 +161,9 @@ describe("compose files", () => {
   it("keeps data in separate volumes, and mounts only existing files", () => {
     const named: string[] = [];
     for (const [, { volumes }] of everything) {
-      for (const [source = ""] of (volumes ?? []).map((volume) => volume.split(":"))) {
+      for (const [source = "", , mode] of (volumes ?? []).map((volume) => volume.split(":"))) {
         if (source.startsWith(".")) expect(existsSync(join(COMPOSE_FOLDER, source))).toBe(true);
-        else named.push(source);
+        else if (mode !== "ro") named.push(source);
       }
     }
     expect(new Set(named).size).toBe(named.length);

@@ -10,7 +10,7 @@ import { temporaryFolder } from "../harness/temporary-folder";
 
 const key = Buffer.from("key");
 
-it("a founder restores --initial-backup once, also after a wrong id, a forgotten flag and an interrupted attempt", async () => {
+it("a founder restores --initial-backup once, also after a wrong id, a forgotten flag and an interrupted attempt, and leaves out later backups only if it is told to", async () => {
   await using store = await temporaryFolder("backups");
   await using members = await MemberCluster.plan({ members: 1 });
   const { address, dataDir } = members.planOf("m1");
@@ -18,21 +18,32 @@ it("a founder restores --initial-backup once, also after a wrong id, a forgotten
   const client = stack.adopt(new EtcdClient({ address }), (one) => one.close());
   const read = () => eventually("a read", { withinMs: 60_000 }, () => client.range({ key }));
   const value = async () => Buffer.from((await read()).kvs[0]!.value!).toString();
-  const start = (id: string) =>
-    members.start("m1", "--initial-backup", id, "--initial-backup-from", store.path);
+  const start = (id: string, ...more: string[]) =>
+    members.start(
+      "m1",
+      "--initial-backup",
+      id,
+      "--initial-backup-from",
+      store.path,
+      "--backup-target",
+      store.path,
+      ...more,
+    );
+  const backUp = () =>
+    succeed(nodeExecutable, [
+      serviceMain("quorate"),
+      "backup",
+      "now",
+      "--target",
+      store.path,
+      "--data-dir",
+      dataDir,
+    ]);
 
   members.startFounders();
   await read();
   await client.put({ key, value: Buffer.from("backed up") });
-  await succeed(nodeExecutable, [
-    serviceMain("quorate"),
-    "backup",
-    "now",
-    "--target",
-    store.path,
-    "--data-dir",
-    dataDir,
-  ]);
+  await backUp();
   const lost = await client.put({ key, value: Buffer.from("lost") });
   await members.stop("m1");
   await members.wipe("m1");
@@ -63,4 +74,30 @@ it("a founder restores --initial-backup once, also after a wrong id, a forgotten
   await members.stop("m1");
   start(id);
   expect(await value()).toBe("later");
+
+  // The flags stay, and the disk is lost after a later backup.
+  const loseDisk = async (): Promise<void> => {
+    await backUp();
+    await members.stop("m1");
+    await members.wipe("m1");
+  };
+  const advised = async (flag: string, ...flags: string[]): Promise<string> => {
+    start(id, ...flags);
+    expect(await members.ended("m1")).toBe(73);
+    const advice = new RegExp(`Cannot begin a cluster with backup .* ${flag} ([\\w:-]+)`);
+    const [, given = ""] = await eventually("advice", { withinMs: 10_000 }, () => {
+      expect(members.logOf("m1")).toMatch(advice);
+      return advice.exec(members.logOf("m1"))!;
+    });
+    return given;
+  };
+  await loseDisk();
+  start(await advised("--initial-backup"));
+  expect(await value()).toBe("later");
+  await loseDisk();
+  const until = await advised("--ignore-backups-until");
+  start(id, "--ignore-backups-until", until);
+  expect(await value()).toBe("backed up");
+  await loseDisk();
+  expect(await advised("--ignore-backups-until", "--ignore-backups-until", until)).not.toBe(until);
 }, 240_000);

@@ -71,7 +71,9 @@ export class Release {
   }
 
   async restore(backup: string, flags = ""): Promise<void> {
-    await this.follow(`${CHART_MANUAL.quote("backups.restore=ID", { ID: backup })} ${flags}`);
+    // The agents have gone on after that backup.
+    const giveUp = `--set backups.ignoreUntil=${new Date().toISOString()}`;
+    await this.follow(`${CHART_MANUAL.quote("backups.restore=ID", { ID: backup })} ${giveUp} ${flags}`);
     await this.connect();
   }
 

@@ -67,7 +67,7 @@ describe("three control planes with etcd", () => {
 
   scene.step("go back to etcd, without the writes since the takeover", async () => {
     await giveUpWritesOfQuorate();
-    await onAll(cluster, command("back"));
+    await onAll(cluster, command("back --discard-writes"));
     await serveFromEtcd("on-etcd-again");
   });
 
@@ -84,10 +84,12 @@ describe("three control planes with etcd", () => {
     await giveUpWritesOfQuorate();
     const { first } = cluster;
     await first.shell("cd /var/lib/etcd; rm proxy; mkdir proxy");
-    await Promise.allSettled(cluster.machines.map((machine) => machine.shell(command("back"))));
+    await Promise.allSettled(
+      cluster.machines.map((machine) => machine.shell(command("back --discard-writes"))),
+    );
     await expect(first.shell(command("start"))).rejects.toThrow("has not finished");
     await first.shell("rmdir /var/lib/etcd/proxy");
-    await onAll(cluster, command("back"));
+    await onAll(cluster, command("back --discard-writes"));
     await serveFromEtcd("on-etcd-at-last");
   });
 });

@@ -126,7 +126,9 @@ async function site(stack: AsyncDisposableStack, count: number) {
       expect(await run("scp -r cluster/machines/m2 m1: && ssh m1 sh m2/install.sh || true")).toContain(
         "another member",
       );
-      await run("quorate init --member m1=10.0.0.1 --out other && scp -r other/machines/m1 m1:");
+      await run(
+        "quorate init --member m1=10.0.0.1 --local-backups --out other && scp -r other/machines/m1 m1:",
+      );
       expect(await run("ssh m1 sh m1/install.sh || true")).toContain("other secrets");
       // The key of the old backups is kept also if the user has removed only the drop-in.
       await run("ssh m1 rm /etc/systemd/system/quorate.service.d/10-quorate-init.conf");
@@ -207,14 +209,11 @@ async function site(stack: AsyncDisposableStack, count: number) {
       await follow(RESTORE);
       await healthy("backups", "security", "witness");
 
-      // The members start on empty disks, and their agent backs that up.
+      // Members that start on empty disks begin no cluster beside the backups.
       expect(await run("ssh m1 quorate restore || true")).toMatch(/not empty.*move that directory away/);
-      const emptyDisks = `for machine in $machines; do ssh $machine "systemctl stop backup-agent@$machine quorate && rm -r /var/lib/quorate/member"; done`;
-      await run(`${emptyDisks}
-        for machine in $machines; do ssh $machine systemctl start quorate backup-agent@$machine; done
-        until quorate backup now; do sleep 1; done
-        ${emptyDisks}`);
-      expect(await run("ssh m1 quorate restore || true")).toMatch(/Nothing was changed.*--history ID/);
+      await run(`for machine in $machines; do ssh $machine "systemctl stop backup-agent@$machine quorate && rm -r /var/lib/quorate/member"; done
+        for machine in $machines; do ssh $machine systemctl start quorate; done
+        until for machine in $machines; do ssh $machine journalctl -u quorate; done | grep 'Cannot begin an empty cluster'; do sleep 1; done`);
     },
     BUILD_MS,
   );

@@ -23,6 +23,8 @@ raft-node:
   - initial-backup-from
   - initial-backup-key-file
   - keep-revisions
+  - backup-target
+  - ignore-backups-until
   - initial-cluster-without
   - quota-backend-bytes
   - alarm-clear

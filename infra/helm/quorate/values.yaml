@@ -146,6 +146,8 @@ backups:
   encryptionSecret: ""
   # The id of a backup in the target or claim. A new cluster begins with it. It has no effect while any member has data.
   restore: ""
+  # A time such as 2026-01-31T12:00:00Z. A new cluster may leave out the backups up to it. Otherwise it must begin with the newest one.
+  ignoreUntil: ""
   # Flags of `backup-agent` by their names, such as continuous: true, or full-schedule: "0 3 * * *"
   settings: {}
   # More environment variables.

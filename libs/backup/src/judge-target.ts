@@ -26,7 +26,7 @@ const PIECE_MS = 2000;
  * @throws As `planRestore` and `BackupRepository.list` do.
  */
 export async function judgeTarget(
-  repository: BackupRepository,
+  repository: Pick<BackupRepository, "list" | "find">,
   wish: RestoreWish | ((contents: ListedTarget) => RestoreWish),
   remembered: readonly RememberedBackup[] = [],
   clock: Clock = systemClock,
@@ -76,7 +76,10 @@ async function verdictWithMarks(
 }
 
 /** Changes the manifests in place, because the histories refer to them. After a failure, a new listing tells what has become of the backup. */
-function addMarks(repository: BackupRepository, manifests: readonly Manifest[]): Promise<Added> {
+function addMarks(
+  repository: Pick<BackupRepository, "find">,
+  manifests: readonly Manifest[],
+): Promise<Added> {
   return inParallel(manifests, async (one) =>
     Object.assign(one, { marks: (await repository.find(one)).marks }),
   ).then(

@@ -68,6 +68,8 @@ export interface Situation {
   readonly hasLeader: boolean;
   /** `undefined`: no member tells, as in etcd. */
   readonly heals: boolean | undefined;
+  /** Set if a restore has made the cluster. */
+  readonly restoredRevision?: number | undefined;
 }
 
 const WITHOUT_PERSON = "With --auto-heal, a member that has lost its data replaces itself.";
@@ -104,8 +106,8 @@ const REMOVAL_AFTER_SECONDS = 600;
 
 /** For a member that the cluster itself doesn't hear. @param time The time of the overview. */
 export function silenceProblem(
-  { name, id, isUnstarted = false, role, silentSince }: MemberOverview,
-  { hasLeader, heals }: Situation,
+  { name, id, isUnstarted = false, role, silentSince, clientUrls }: MemberOverview,
+  { hasLeader, heals, restoredRevision }: Situation,
   time: number,
 ): Problem {
   const silence = `it doesn't answer ${hasLeader ? "the other members" : "here"}`;
@@ -115,6 +117,11 @@ export function silenceProblem(
     text: isUnstarted ? "it was added, and has never started" : silence,
     ...advised({ kind: "start", members: [name] }, ...more),
   });
+  // A member publishes its client URLs when it first takes part. Until then nobody knows what its disk has.
+  if (restoredRevision !== undefined && clientUrls.length === 0 && !isUnstarted)
+    return problem(
+      `This cluster was restored to revision ${restoredRevision}. Leave the data directory of ${name} as it is: if that has another restore point, the start shows it.`,
+    );
   if (!hasLeader)
     return problem(
       "Start it with its data: only a majority can replace a member.",
@@ -161,7 +168,10 @@ export function absenceProblem({ name, id, peerUrls, absence }: MemberOverview):
 /** @param members As far as they are known. They decide which command applies. */
 export function noLeaderProblem(members: readonly MemberOverview[] = []): Problem {
   const answering = members.filter(({ state }) => state !== undefined);
-  const held = answering.find(({ state }) => state!.machine?.otherCluster?.split === "held");
+  const held = answering.find(({ state }) => {
+    const other = state!.machine?.otherCluster;
+    return other?.split === "held" || other?.restorePoints !== undefined;
+  });
   if (held !== undefined) return twoClustersProblem(held);
   const endOf = ({ state }: MemberOverview): LogEnd => state!.machine?.lastEntry ?? { term: 0, index: 0 };
   const [newest] = answering.toSorted(
@@ -173,6 +183,15 @@ export function noLeaderProblem(members: readonly MemberOverview[] = []): Proble
     at: newest && { name: newest.name, dataDir: newest.state!.machine?.dataDir },
     standbySite: answering.find(isStandby)?.site,
   } as const;
+  const restoredRevision = newest?.state!.machine?.restoredRevision;
+  // A restored log has the term 1 until the first election.
+  if (restoredRevision !== undefined && endOf(newest!).term <= 1)
+    return {
+      subject: "leader",
+      state: "error",
+      text: `${newest!.name} was restored to revision ${restoredRevision}, and waits for a majority`,
+      ...advised({ kind: "start-after-restore", members: advice.silent }),
+    };
   return {
     subject: "leader",
     state: "error",
@@ -239,7 +258,9 @@ export function watchProblem(text: string): Problem {
 export function twoClustersProblem({ name, state: seen }: MemberOverview): Problem {
   const { otherCluster, dataDir } = seen!.machine!;
   const other = otherCluster!;
-  const state = other.mayBeIdle === true && other.split !== "serving" ? "warning" : "error";
+  const isHarmless =
+    other.mayBeIdle === true && other.split !== "serving" && other.restorePoints === undefined;
+  const state = isHarmless ? "warning" : "error";
   return {
     subject: "two clusters",
     state,

@@ -175,6 +175,8 @@ export interface MachineFacts {
   readonly lastEntry: LogEnd;
   /** The identity of its cluster and of those that it replaces, with the cluster ids in hexadecimal. */
   readonly histories: readonly (Omit<Ancestor, "clusterId"> & { readonly clusterId: string })[];
+  /** The revision of the backup or the copy from which a restore or `--force-new-cluster` has made its cluster. */
+  readonly restoredRevision?: number | undefined;
   /** Data that this member has quarantined, with writes that the cluster lacks. */
   readonly keptWrites?: readonly KeptWrites[] | undefined;
   /** At a recovered member: the former number of voters, while the cluster has fewer. */

@@ -92,6 +92,10 @@ export function problemsOf(overview: BasicOverview, situation = situationOf(over
   const witness = witnessProblem(members);
   // A claim of the other half is the cause of the missing leader, so its advice comes first.
   const claim = witness?.state === "error" ? witness : undefined;
+  // These members have their advice in the problem of the two clusters.
+  const restoredApart = members
+    .flatMap(({ state }) => state?.machine?.otherCluster?.restorePoints?.slice(1) ?? [])
+    .flatMap((side) => side.members);
   return [
     claim,
     blocked ??
@@ -101,6 +105,7 @@ export function problemsOf(overview: BasicOverview, situation = situationOf(over
     ...alarms.map(({ type, memberId }) => alarmProblem(type, memberId, situation)),
     ...members
       .filter(({ isUnstarted }) => !(blocked && isUnstarted))
+      .filter(({ name, state }) => state !== undefined || !restoredApart.includes(name))
       .map((member) => memberProblem(member, situation, overview.time)),
     // Without a leader, this gateway may be the one that is cut off.
     ...(situation.hasLeader ? standbySiteProblems(members) : []),
@@ -120,7 +125,7 @@ export function problemsOf(overview: BasicOverview, situation = situationOf(over
 
 /** It explains the members that are missing, and the advice to remove them would be wrong. */
 function isSplitBrain(problem: Problem | undefined): boolean {
-  return problem?.action?.kind === "keep-side";
+  return problem?.action?.kind === "keep-side" || problem?.action?.kind === "choose-restore";
 }
 
 function errorsFirst(a: Problem, b: Problem): number {
@@ -133,6 +138,7 @@ export function situationOf({ members }: BasicOverview): Situation {
   return {
     hasLeader: members.some(({ role }) => role === "leader") && hasMajority(members),
     heals: settings.length === 0 ? undefined : settings.every((setting) => setting === "on"),
+    restoredRevision: members.flatMap(({ state }) => state?.machine?.restoredRevision ?? [])[0],
   };
 }
 

@@ -1,11 +1,17 @@
 export { isRelistedByForce, membersToCall, urlsAfterRecovery, watchedUrls } from "./addresses";
 export * from "./advice";
-export { founderAnswer } from "./bootstrap";
+export { areBackupsGivenUp, founderAnswer } from "./bootstrap";
 export * from "./data-directory";
 export * from "./facts";
 export { reportForAwaitedVoter } from "./join";
 export * from "./lineage";
-export { advertisedPeerUrls, findLeader, hearsPredecessor, observeVoters } from "./observations";
+export {
+  advertisedPeerUrls,
+  findLeader,
+  hearsPredecessor,
+  isUnledRestore,
+  observeVoters,
+} from "./observations";
 export * from "./record";
 export * from "./recovery";
 export * from "./running";

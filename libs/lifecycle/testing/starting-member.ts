@@ -12,7 +12,7 @@ export const FLAGS: Flags = {
   ...{ whenEmpty: "found", founders: [{ id: 1n, name: "m1" }], without: [], givenPeers: [], mustJoin: false },
   ...{ requestedRole: "return", autoHeal: false, forceNewCluster: false },
   ...{ hasOwnBroker: true, isSeparateNode: false },
-  ...{ loneWaitMs: 0, joinWaitMs: 0, clusterIdOf: () => 8n, brokersOf: (cluster) => cluster },
+  ...{ callWaitMs: 0, joinWaitMs: 0, clusterIdOf: () => 8n, brokersOf: (cluster) => cluster },
 };
 export const RAFT_NODE = {
   givenIds: { memberId: 1n, clusterId: 8n },
@@ -131,7 +131,7 @@ export function factsOf(
     heard: { ...SILENCE, ...(heard as Partial<Answers>) },
     network: { cluster: "c", brokerCluster: "c", ancestors: [], peers: [] },
     drawn: { directoryId: "new", memberId: 77n, clusterId: { renamed: 20n, separated: 21n } },
-    ...{ met: [], takeover: undefined, elapsedMs: 0, ...more },
+    ...{ met: [], takeover: undefined, elapsedMs: 0, connectedMs: 0, ...more },
   };
 }
 

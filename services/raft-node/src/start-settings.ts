@@ -3,7 +3,7 @@ import type { RequestedRole } from "@quorate/lifecycle";
 import { founderId, foundersOf, parseInitialCluster } from "@quorate/member-folder";
 import { isMajority } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
-import { listOf, onOrOff, text, type OptionsOf } from "@quorate/service";
+import { listOf, matching, onOrOff, text, type OptionsOf } from "@quorate/service";
 
 export interface InitialMember {
   readonly name: string;
@@ -48,6 +48,19 @@ export const START_SETTINGS = {
     description:
       "For looking at old history: the revision doesn't jump with --force-new-cluster, --initial-backup, or a directory that etcdutl has restored. Revisions that clients have seen are then used again",
     default: false,
+  },
+  backupTarget: {
+    schema: text().optional(),
+    description:
+      "The --target of the backup agents. Empty initial members begin no cluster while it has backups of the same name. It is only listed, and only then",
+  },
+  ignoreBackupsUntil: {
+    schema: matching(
+      /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)$/,
+      "a time such as 2026-01-31T12:00:00Z",
+    ).optional(),
+    description:
+      "A new cluster may leave out the backups that were made up to this time, which must be in the past. Later backups still count, so the option may stay",
   },
   initialClusterWithout: {
     schema: listOf(text()).optional(),

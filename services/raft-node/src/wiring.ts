@@ -289,6 +289,7 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
       vacated: life.surroundings.vacated?.map(({ url }) => url),
       lastEntry: node.raftStatus.last,
       histories: identities,
+      restoredRevision: lineage.origin?.revision,
       silentMs: timeline.silentMs,
       unreached: roundTrips.unreached,
       roundTripsMs: roundTrips.timesMs,

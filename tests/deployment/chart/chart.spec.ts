@@ -301,6 +301,26 @@ describe("the members of the chart", () => {
     expect(pods[0]).toMatchObject({ initialBackupFrom: "/backups", initialBackupKeyFile: "/encryption/key" });
   });
 
+  it("know the agents' target, and the backups that were given up", async () => {
+    const ignoreUntil = "2026-01-31T12:00:00Z";
+    const backups = { enabled: true, target: "s3://bucket/prod", credentialsSecret: "s3", ignoreUntil };
+    const [first] = await optionsOfPods({ ...PLAIN, backups });
+    expect(first!.options).toMatchObject({ backupTarget: backups.target, ignoreBackupsUntil: ignoreUntil });
+    const memberOf = (values: Mapping): unknown =>
+      podsOf(renderChart(values)).find(({ name }) => name === "demo-quorate")!.containers[0];
+    expect(memberOf({ ...PLAIN, backups })).toMatchObject({
+      envFrom: [{ prefix: "BACKUP_", secretRef: { name: "s3" } }],
+    });
+    expect(
+      memberOf({ ...PLAIN, topology: "services", backups: { enabled: true, claimName: "b" } }),
+    ).toMatchObject({
+      env: expect.arrayContaining([{ name: "QUORATE_BACKUP_TARGET", value: "/backups" }]) as unknown,
+      volumeMounts: expect.arrayContaining([
+        { name: "backups", mountPath: "/backups", readOnly: true },
+      ]) as unknown,
+    });
+  });
+
   it("are not restarted or changed when others are added", () => {
     const templateOf = (values: Mapping): unknown =>
       podsOf(renderChart(values)).find(({ kind }) => kind === "StatefulSet")!.template;

@@ -8,7 +8,7 @@ export const FLAGS_CLUSTER_ID = 2n;
 
 /** Returns the flags in which a raft-node differs from `quorate member`. */
 export function onSharedBrokers(cluster: string): Partial<Flags> {
-  return { cluster, givenCluster: cluster, hasOwnBroker: false, loneWaitMs: 0, brokersOf: (name) => name };
+  return { cluster, givenCluster: cluster, hasOwnBroker: false, callWaitMs: 0, brokersOf: (name) => name };
 }
 
 /** Returns the flags of a raft-node that is given its ids. */

@@ -149,6 +149,8 @@ function follow({ machine, remedy }: Advice, world: World): Done | undefined {
     case "start-founders":
       return joinAt(machine, world.leaders[0]);
     case "await-cancel":
+    case "choose-restore":
+    case "start-after-restore":
     case "separate-copy":
     case "read-kept-writes":
       return undefined;

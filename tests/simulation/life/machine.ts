@@ -58,6 +58,8 @@ export class Machine {
   wait: WaitDescription | undefined;
   ending: Ending | undefined;
   lastReview: Review = {};
+  /** What a listing of its `--backup-target` gives. */
+  target: Answers["backups"] = { kind: "listed", last: undefined, listedAt: 0 };
   #idle: (failure?: unknown) => void = () => undefined;
   #metSince: number | undefined;
 
@@ -173,6 +175,7 @@ export class Machine {
         isUnused: node.isUnused,
         lacks: (entry) => node.lacks(entry),
       },
+      otherRestores: this.lastReview.otherRestores,
       metMs: world.now - (this.#metSince ?? world.now),
       heard: {
         notices: this.linkedNodes().map(({ notice }) => notice),
@@ -246,7 +249,7 @@ export class Machine {
   #founderAnswer(): AskedFounder["answer"] {
     const { record } = this.disk;
     return this.node === undefined
-      ? founderAnswer(record, this.flags)
+      ? founderAnswer(record, this.flags, this.host!.backups)
       : { kind: "begun", agreement: record.agreement, copy: copyStatusOf(this.node) };
   }
 

@@ -12,12 +12,7 @@ import type { Node, Place } from "./node";
 import { check } from "./violation";
 
 /** No empty cluster begins beside a known one. */
-export function checkFounding(
-  founder: Place,
-  { agreement }: MemberRecord,
-  met: readonly Place[],
-  connectedAt: number | undefined,
-): void {
+export function checkFounding(founder: Place, { agreement }: MemberRecord, met: readonly Place[]): void {
   const { world, flags, name } = founder;
   const isFollowing = world.machines.some(({ disk }) => disk.record.agreement === agreement);
   if (agreement === undefined || isFollowing) return;
@@ -26,8 +21,7 @@ export function checkFounding(
     one.disk.data !== undefined && !world.machines.some((other) => other !== one && other.name === one.name);
   const known =
     [
-      // Brokers call once a second. Only a lone founder waits for that.
-      ...(connectedAt === world.now && flags.founders.length > 1 ? [] : world.network.callersOf(founder)),
+      ...world.network.callersOf(founder),
       ...flags.givenPeers.flatMap((url) => world.network.reach(founder, url) ?? []),
     ].find(({ node, flags: { cluster } }) => node !== undefined && cluster === flags.cluster) ??
     met.find(isOnlyHolder);

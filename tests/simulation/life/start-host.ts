@@ -43,6 +43,7 @@ import { check } from "./violation";
 /** The machine of a starting member. */
 export interface HostMachine extends Place {
   wait: WaitDescription | undefined;
+  readonly target: Answers["backups"];
   greetings(urls: readonly string[]): Answers["greetings"];
   callers(): Answers["callers"];
   askFounders(founders: Flags["founders"]): Answers["founders"];
@@ -70,6 +71,8 @@ export class StartHost implements LifecycleHost {
   readonly met = new Set<Place>();
   /** The peer URLs that its broker has been told to call since its start, while the member was cautious. */
   readonly called = new Set<string>();
+  /** Its last look at the backup target. */
+  backups: Answers["backups"] | undefined;
   /** Goes on after a wait. */
   resume: (() => void) | undefined;
   /** The last leader that was asked for admission. */
@@ -85,8 +88,10 @@ export class StartHost implements LifecycleHost {
     this.#disk = machine.disk;
   }
 
-  flags() {
-    return this.machine.flags;
+  flags(): Flags {
+    const { flags, world } = this.machine;
+    // Nobody can call before the first cluster. Without that wait, more of the accidents meet a cluster that runs.
+    return world.origins.length === 0 && flags.founders.length > 1 ? { ...flags, callWaitMs: 0 } : flags;
   }
 
   folder(): Folder {
@@ -145,8 +150,7 @@ export class StartHost implements LifecycleHost {
     const isFollowing =
       storedOrderOf(record)?.isSource === false && disk.record.recovery.state !== "applying";
     if (isRetiring || isFollowing) checkGivingWay(this.machine, record);
-    if (record.agreement !== disk.record.agreement)
-      checkFounding(this.machine, record, [...this.met], this.connectedAt);
+    if (record.agreement !== disk.record.agreement) checkFounding(this.machine, record, [...this.met]);
     storeRecord(disk, record, formerId);
     await this.#changed("writes", record);
   }
@@ -321,6 +325,11 @@ export class StartHost implements LifecycleHost {
         const { members, configuration } = appliedOf(machine.disk.data!).membership;
         const voters = members.filter(({ id }) => configuration.incoming.includes(id));
         return { voters: voters.map(({ name, peerUrls }) => ({ name, peerUrls })) };
+      }
+      case "backups": {
+        const { target, world } = machine;
+        this.backups = target.kind === "listed" ? { ...target, listedAt: world.now } : target;
+        return { backups: this.backups };
       }
       case "room":
         return { room: { hindrance: undefined } };

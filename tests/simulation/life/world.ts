@@ -53,7 +53,12 @@ export class World extends Chronicle {
     const machine = new Machine(this, url, {
       ...{ name, cluster: CLUSTER, givenCluster: undefined, givenIds: undefined, founders, without: [] },
       ...{ whenEmpty: "found", mustJoin: false, requestedRole: "return", autoHeal, forceNewCluster: false },
-      ...{ hasInitialBackup, hasOwnBroker: true, loneWaitMs: 3500, joinWaitMs: 10_000 },
+      ...{
+        hasInitialBackup,
+        hasOwnBroker: true,
+        callWaitMs: founders.length === 1 ? 3500 : 1500,
+        joinWaitMs: 10_000,
+      },
       clusterIdOf: (directories) => 2n * BigInt(lineageMarkOf(directories)),
       brokersOf: (cluster, clusterId) => (clusterId % 2n === 1n ? `${cluster}~${hexId(clusterId)}` : cluster),
       isSeparateNode: this.isSeparateNode,

@@ -16,6 +16,9 @@ initial-backup-from: {{ ternary $values.backups.target "/backups" (not $values.b
 initial-backup-key-file: /encryption/key
 {{- end }}
 {{- end }}
+{{- with index $values.backups "ignoreUntil" }}
+ignore-backups-until: {{ quote . }}
+{{- end }}
 {{- else }}
 initial-cluster-state: existing
 initial-cluster: {{ include "quorate.initialCluster" (dict "root" .root "count" (add .ordinal 1)) }}

@@ -15,6 +15,9 @@ QUORATE_INITIAL_BACKUP_FROM={{ include "quorate.shellWord" (ternary $values.back
 QUORATE_INITIAL_BACKUP_KEY_FILE=/encryption/key
 {{- end }}
 {{- end }}
+{{- with and $isFounder (index $values.backups "ignoreUntil") }}
+QUORATE_IGNORE_BACKUPS_UNTIL={{ include "quorate.shellWord" . }}
+{{- end }}
 {{- end -}}
 
 {{- define "quorate.shellWord" -}}

@@ -13,7 +13,7 @@
 {{- $volumes = prepend $volumes (dict "name" "witness" "persistentVolumeClaim" (dict "claimName" .)) }}
 {{- $mounts = prepend $mounts (dict "name" "witness" "mountPath" "/witness") }}
 {{- end }}
-{{- $backupsClaim := and (or $hasAgent $restores) .Values.backups.claimName }}
+{{- $backupsClaim := and (or .Values.backups.enabled $restores) .Values.backups.claimName }}
 {{- $added := fromYaml (include "quorate.oncePerClaim" (dict "backups" $backupsClaim "volumes" $volumes "mounts" $mounts)) }}
 apiVersion: apps/v1
 kind: StatefulSet
@@ -100,6 +100,10 @@ spec:
             - name: QUORATE_WITNESS
               value: {{ ternary $witness.address "file:///witness" (not $witness.claimName) | quote }}
             {{- end }}
+            {{- if .Values.backups.enabled }}
+            - name: QUORATE_BACKUP_TARGET
+              value: {{ ternary .Values.backups.target "/backups" (not .Values.backups.claimName) | quote }}
+            {{- end }}
             {{- if index $members "siteFromZone" }}
             - name: QUORATE_SITE
               valueFrom:
@@ -138,7 +142,7 @@ spec:
             {{- with $members.env }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
-          {{- if or $witness.credentialsSecret (and $restores .Values.backups.credentialsSecret) }}
+          {{- if or $witness.credentialsSecret (and (or $restores .Values.backups.enabled) .Values.backups.credentialsSecret) }}
           envFrom:
             {{- with $witness.credentialsSecret }}
             - secretRef:
@@ -147,6 +151,12 @@ spec:
             {{- end }}
             {{- if and $restores .Values.backups.credentialsSecret }}
             - secretRef:
+                name: {{ .Values.backups.credentialsSecret | quote }}
+                optional: true
+            {{- else if and .Values.backups.enabled .Values.backups.credentialsSecret }}
+            # With this prefix they count only for the listing of the target, and not for the witness.
+            - prefix: BACKUP_
+              secretRef:
                 name: {{ .Values.backups.credentialsSecret | quote }}
                 optional: true
             {{- end }}
@@ -183,11 +193,16 @@ spec:
             {{- end }}
             {{- if $restores }}
             {{- include "quorate.backupMounts" . | nindent 12 }}
-            {{- else if $hasAgent }}
-            {{- /* quorate recover reads the backups. */}}
+            {{- else if .Values.backups.enabled }}
+            {{- /* An empty initial member lists the backups, and quorate recover reads them. */}}
             {{- if .Values.backups.claimName }}
             - name: backups
               mountPath: /backups
+              readOnly: true
+            {{- end }}
+            {{- if .Values.backups.credentialsSecret }}
+            - name: backup-credentials
+              mountPath: /credentials
               readOnly: true
             {{- end }}
             {{- if .Values.backups.encryptionSecret }}
@@ -222,7 +237,7 @@ spec:
         - name: scratch
           emptyDir: {}
         {{- end }}
-        {{- if or $hasAgent $restores }}
+        {{- if or .Values.backups.enabled $restores }}
         {{- include "quorate.backupVolumes" . | nindent 8 }}
         {{- end }}
         - name: settings

@@ -1,11 +1,13 @@
 import { hexId } from "@quorate/base";
-import type { Flags, FoundCopy, Verdict } from "../facts";
+import type { Flags, FoundCopy, ListedBackups, Verdict } from "../facts";
 import type { Retired } from "../record";
 import { remedyText, type Remedy } from "./remedy";
 import { retirementText, unfitnessText, type Unfitness } from "./unfit-data";
 import { copiesText, joinProblemsText, type UrlProblem } from "./waits";
 
 export type LeaderRefusal = Extract<Verdict, { kind: "refused" | "expired" }>;
+
+type LastBackup = NonNullable<ListedBackups["last"]>;
 
 /** Why a member doesn't start, or doesn't go on. */
 export type RefusalReason =
@@ -15,6 +17,15 @@ export type RefusalReason =
   | { readonly kind: "clone-of-running-member"; readonly name: string; readonly url: string }
   | { readonly kind: "force-needs-data" }
   | { readonly kind: "needs-initial-backup" }
+  | { readonly kind: "has-backups"; readonly last: LastBackup }
+  /** Either `newest` is the id of the newest state, or `doubt` says why the backups don't tell that. */
+  | {
+      readonly kind: "old-initial-backup";
+      readonly named: string;
+      readonly last: LastBackup;
+      readonly newest?: string;
+      readonly doubt?: string;
+    }
   // Data that can't vote. `memberId` is the id that must not come back.
   | { readonly kind: "corrupt" | "force-needs-whole-data"; readonly explanation: string }
   | { readonly kind: "retired"; readonly retirement: Retired; readonly memberId: bigint }
@@ -103,6 +114,26 @@ function textOf(reason: RefusalReason, flags: Flags, path: string): string {
         `Cannot start ${name}: its cluster begins with a backup, which this member has not restored yet. Give it the same ` +
         "--initial-backup as the other initial members. For a cluster without data, stop all of them and empty their directories."
       );
+    case "has-backups":
+      return (
+        `Cannot begin an empty cluster: ${flags.backupTarget} has backups of ${flags.cluster}, up to ${reason.last.id}. If another member ` +
+        "still has its data, start that one first. To go on from the backups, empty the data directory of one member, run `quorate restore` " +
+        `there, and then start all members. To begin without those data, start each one with --ignore-backups-until ${reason.last.timeText}.`
+      );
+    case "old-initial-backup": {
+      const { named, newest, doubt, last } = reason;
+      const [why, first] =
+        newest === undefined
+          ? [
+              `may not be the newest state of ${flags.cluster}. ${doubt}`,
+              "`quorate backup list` shows the backups",
+            ]
+          : [
+              `is not the newest state of ${flags.cluster}`,
+              `For the newest state, give all initial members --initial-backup ${newest}`,
+            ];
+      return `Cannot begin a cluster with backup ${named}, which ${why}. ${first}. To begin with this backup and without the later writes, give them --ignore-backups-until ${last.timeText}.`;
+    }
     case "corrupt":
       return `Cannot start: ${reason.explanation}`;
     case "force-needs-whole-data":

@@ -1,5 +1,5 @@
 // The web UI shows these texts too, so this file imports only types.
-import type { OtherCluster } from "../facts";
+import type { OtherCluster, RestoredSide } from "../facts";
 
 /** A member, and its `--data-dir` if that is known. */
 export interface MemberPlace {
@@ -8,14 +8,18 @@ export interface MemberPlace {
 }
 
 /** Returns what an operator can do about another cluster. */
-export function remedyFor({ twin, split }: OtherCluster, at?: MemberPlace): Remedy {
+export function remedyFor({ twin, split, restorePoints }: OtherCluster, at?: MemberPlace): Remedy {
+  if (restorePoints !== undefined) return { kind: "choose-restore" };
   if (split !== undefined)
     return split === "cancelling" ? { kind: "await-cancel" } : { kind: "keep-side", at };
   return { kind: twin === undefined ? "choose-cluster" : "separate-copy" };
 }
 
 /** Says what has happened, for the log, the health pages and `quorate doctor`. */
-export function otherClusterText({ url, isSuccessor, isUnrelated, twin, split }: OtherCluster): string {
+export function otherClusterText(other: OtherCluster): string {
+  const { url, isSuccessor, isUnrelated, twin, split, restorePoints } = other;
+  if (restorePoints !== undefined)
+    return `the members were not restored to the same point, and refuse each other. ${restorePoints.map(sideText).join("; ")}`;
   if (split === "held")
     return `split brain: a recovery has replaced this cluster by the one at ${url}, but this one has taken writes since. It has stopped serving, and keeps its data`;
   if (split === "serving")
@@ -31,6 +35,11 @@ export function otherClusterText({ url, isSuccessor, isUnrelated, twin, split }:
   return isUnrelated === true
     ? `another cluster of the same name runs at ${url}, with other data`
     : `a member of the cluster that quorate recover replaced still runs at ${url}`;
+}
+
+function sideText({ members, revision, clusterId }: RestoredSide): string {
+  const point = revision === undefined ? "not restored" : `restored to revision ${revision}`;
+  return `${members.join(", ")}: ${point} (cluster ${clusterId})`;
 }
 
 /** Writes that a member has kept in a directory of their own, because its cluster lacks them. */
@@ -74,6 +83,10 @@ export type Remedy =
   | { readonly kind: "add-member"; readonly name: string; readonly peerUrls: readonly string[] }
   /** Two clusters have met. */
   | { readonly kind: "choose-cluster" }
+  /** Members were restored to different points. */
+  | { readonly kind: "choose-restore" }
+  /** A restored member needs these members for its first majority. */
+  | { readonly kind: "start-after-restore"; readonly members: readonly string[] }
   /** A clone of a cluster runs beside the original, with the same ids. */
   | { readonly kind: "separate-copy" }
   /** The other voters run another cluster, so this member's own cluster can never have a majority again. */
@@ -128,6 +141,13 @@ export function remedyText(remedy: Remedy): string {
         "Each cluster may have writes that the other lacks, so choose the one that stays. Stop all members of the other one, and move " +
         `their data directories away. Then start them as new members of the one that stays: ${ADD_AGAIN}.`
       );
+    case "choose-restore":
+      return (
+        "Decide which state you want. A side with a leader may have taken writes since. Then stop all members that have another state, move " +
+        "their data directories away, and start them again. They get their data from the members that you have kept."
+      );
+    case "start-after-restore":
+      return `Start ${remedy.members.join(", ") || "the other members"} with the usual settings. Empty data directories will do: the data come from the restored member.`;
     case "separate-copy":
       return (
         "To make a copy a cluster of its own, stop its members, and start one of them once with `--force-new-cluster " +

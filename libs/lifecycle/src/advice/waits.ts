@@ -23,7 +23,9 @@ export type WaitReason =
     }
   | { readonly kind: "node-id-unknown"; readonly cluster: string }
   | { readonly kind: "member-id-unknown" }
-  | { readonly kind: "two-clusters" }
+  | { readonly kind: "two-clusters" | "restored-apart" }
+  | { readonly kind: "target-unreadable"; readonly problem: string }
+  | { readonly kind: "targets-unchecked"; readonly names: readonly string[] }
   | { readonly kind: "initial-cluster-silent"; readonly problems: readonly UrlProblem[] }
   | {
       readonly kind: "join-silent";
@@ -83,6 +85,22 @@ export function describeWait(reason: WaitReason): WaitDescription {
       };
     case "two-clusters":
       return { text: "waiting: TWO CLUSTERS of this name run", remedy: CHOOSE_CLUSTER };
+    case "restored-apart":
+      return {
+        text: "waiting: the other members were restored to different points, which their logs name",
+        remedy: { kind: "choose-restore" },
+      };
+    case "target-unreadable":
+      return {
+        text:
+          "waiting for --backup-target: a new cluster begins only if that has no backups of an earlier one. " +
+          `${reason.problem}. Repair that, or start without this option`,
+      };
+    case "targets-unchecked":
+      return {
+        text: `waiting for ${reason.names.join(", ")}: a new cluster begins only when every initial member has found no backups in its --backup-target. See the log there`,
+        isUsual: true,
+      };
     case "initial-cluster-silent":
       return {
         text: `waiting for the cluster: no member of --initial-cluster answers. ${problemsText(reason.problems, "")}`,

@@ -16,9 +16,10 @@
  * The founder with the lowest member id makes the agreement, and the others copy it. So all of them give the cluster the same id.
  */
 import { isMajority } from "@quorate/quorum";
-import type { AskedFounder, FounderAnswer } from "../facts";
+import type { Answers, AskedFounder, Flags, FounderAnswer } from "../facts";
 import type { ClusterHasRun } from "../join";
 import type { Agreement, MemberRecord } from "../record";
+import { awaitsTarget } from "./backup-target";
 
 export interface FoundingSituation {
   readonly self: bigint;
@@ -70,14 +71,22 @@ export function decideFounding(situation: FoundingSituation): FoundingDecision {
   };
 }
 
-/** Returns what a founder says before it runs. */
+/** Returns what a founder says before it runs. @param backups Its last look at its backup target. */
 export function founderAnswer(
   { directoryId = "", agreement, identity }: MemberRecord,
-  { without, hasInitialBackup }: Pick<FoundingSituation, "without" | "hasInitialBackup">,
+  flags: Pick<Flags, "without" | "hasInitialBackup" | "backupTarget" | "ignoreBackupsUntil">,
+  backups?: Answers["backups"],
 ): FounderAnswer {
+  const { without, hasInitialBackup } = flags;
   const isEmpty = agreement === undefined && identity === undefined;
   return isEmpty
-    ? { kind: "empty", directoryId, without, hasInitialBackup }
+    ? {
+        kind: "empty",
+        directoryId,
+        without,
+        hasInitialBackup,
+        awaitsTarget: awaitsTarget(flags, backups) || undefined,
+      }
     : { kind: "begun", agreement, copy: undefined };
 }
 

@@ -22,7 +22,7 @@ describe("the only founder", () => {
   });
 
   it.each<[string, Partial<Flags>, Partial<Answers>, Partial<Facts>]>([
-    ["others may still call", { loneWaitMs: 3500 }, {}, {}],
+    ["others may still call", { callWaitMs: 3500 }, {}, {}],
     ["it hears a member", {}, { notices: [{ ...LEADER, leader: undefined }] }, {}],
     ["it has heard a member before", {}, {}, { met: ["m2"] }],
   ])("begins none if %s", (_why, flags, heard, more) => {
@@ -77,11 +77,13 @@ describe("an empty founder", () => {
     });
   });
 
-  it("waits for calls only if it is the only founder, on the brokers of a new cluster", () => {
-    const patient = { loneWaitMs: 3500 };
-    expect(next(patient, EMPTY, {}, { elapsedMs: 1000 })).toEqual({ kind: "wait", ms: 2500 });
-    expect(next(patient, EMPTY, {}, { elapsedMs: 3500 }).kind).toBe("write");
-    expect(founderStep(answering(EMPTY_ANSWER, EMPTY_ANSWER), patient)).toHaveProperty("kind", "write");
+  it("listens for calls since its broker runs, before it says that it is empty, unless it hears its cluster", () => {
+    const patient = { callWaitMs: 1500 };
+    const after = (connectedMs: number, heard: object) =>
+      founderStep(heard, patient, { connectedMs, elapsedMs: 9000 });
+    expect(after(1499, { founders: undefined })).toEqual({ kind: "wait" });
+    expect(after(1500, answering(EMPTY_ANSWER, EMPTY_ANSWER))).toHaveProperty("kind", "write");
+    expect(after(0, { founders: undefined, notices: [LEADER] })).toEqual(asks("founders", { self: 1n }));
     const network = { cluster: "c", brokerCluster: "c~9", ancestors: [], peers: [] };
     expect(advised(patient, EMPTY, {}, { network })).toMatchObject({
       reason: { kind: "cluster-has-run" },
@@ -121,5 +123,53 @@ describe("an empty founder", () => {
       "kind",
       "write",
     );
+  });
+});
+
+describe("an empty founder with a backup target", () => {
+  const flags = { backupTarget: "/backups" };
+  const allEmpty = answering(EMPTY_ANSWER, EMPTY_ANSWER);
+  const backups = {
+    kind: "listed",
+    last: { id: "b7", time: 7000, timeText: "1970-01-01T00:00:07Z" },
+    listedAt: 9000,
+  };
+
+  it("looks there only when all founders are empty", () => {
+    expect(founderStep(allEmpty, flags)).toEqual(asks("backups"));
+    expect(founderStep(answering(EMPTY_ANSWER, undefined), flags)).toHaveProperty(
+      "reason.kind",
+      "founders-missing",
+    );
+    expect(founderStep({ ...allEmpty, notices: [LEADER] }, flags)).toHaveProperty(
+      "reason.kind",
+      "cluster-has-run",
+    );
+  });
+
+  it("refuses beside backups, and names both ways on", () => {
+    expect(founderStep({ ...allEmpty, backups }, flags)).toMatchObject({
+      code: "member-identity",
+      ...says(
+        /\/backups has backups of c, up to b7.*quorate restore.* --ignore-backups-until 1970-01-01T00:00:07Z\.$/,
+      ),
+    });
+  });
+
+  it.each([
+    [6999, "refuse"],
+    [7000, "write"],
+    [9000, "write"],
+    [9001, "refuse"],
+  ])("gives up only the past: with --ignore-backups-until %i the step is %s", (ignoreBackupsUntil, kind) => {
+    expect(founderStep({ ...allEmpty, backups }, { ...flags, ignoreBackupsUntil })).toHaveProperty(
+      "kind",
+      kind,
+    );
+  });
+
+  it("waits until the others have looked at theirs", () => {
+    const heard = answering(EMPTY_ANSWER, { ...EMPTY_ANSWER, awaitsTarget: true });
+    expect(founderStep(heard)).toMatchObject({ reason: { kind: "targets-unchecked", names: ["m3"] } });
   });
 });

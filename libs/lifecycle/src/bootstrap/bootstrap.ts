@@ -5,31 +5,52 @@ import { isAtFoundingBrokers } from "../observations";
 import type { Agreement } from "../record";
 import { ask, refuse, wait, write, type Step } from "../step";
 import { decideFounding, type FoundingDecision } from "./agreement";
+import { checkTarget } from "./backup-target";
 
-/** Decides for a founder with an empty directory. It begins a cluster only if every founder is empty, and nobody else has data. */
+/** Decides for a founder with an empty directory. It begins a cluster only if every founder is empty, and there is no sign of an earlier one. */
 export function bootstrap(facts: Facts): Step {
-  const { flags, folder, heard, drawn, elapsedMs } = facts;
+  const { flags, folder, heard, drawn } = facts;
   const { record } = folder;
   const { directoryId, agreement } = record;
   const self = flags.givenIds?.memberId ?? flags.founders.find(({ name }) => name === flags.name)!.id;
   if (directoryId === undefined) return write({ ...record, directoryId: drawn.directoryId });
   if (agreement !== undefined) return beginAsAgreed(facts, self, agreement);
-  // Members that joined later may have the data that the only founder has lost. Their brokers call every second.
-  if (flags.founders.length === 1 && elapsedMs < flags.loneWaitMs && isAtFoundingBrokers(facts))
-    return { kind: "wait", ms: flags.loneWaitMs - elapsedMs };
+  const listening = listenForCalls(facts);
+  if (listening !== undefined) return listening;
   if (heard.founders === undefined) return ask({ about: "founders", self });
 
   const decision = decideFounding({ ...flags, self, directoryId, others: heard.founders });
   if (decision.kind === "begin" && !decision.isNew) return agree(facts, decision.agreement);
+  const missing = decision.kind === "wait" ? decision.missing : [];
   // Another founder is about to make the agreement.
-  if (decision.kind === "wait" && decision.missing.length === 0) return wait();
+  if (decision.kind === "wait" && missing.length === 0 && flags.backupTarget === undefined) return wait();
   // The founders that answer may all be empty, while healed ones and members that joined later have the data.
   if (heard.notices === undefined) return ask({ about: "notices" });
   const found = findEarlierRun(facts, self, decision, heard.founders, heard.notices);
   if (found !== undefined) return joinAsLateFounder(facts, self, found);
-  if (decision.kind === "begin") return agree(facts, decision.agreement);
-  const names = decision.kind === "wait" ? decision.missing : [];
-  return wait({ kind: "founders-missing", names, mayLeaveOut: flags.givenIds === undefined });
+  if (missing.length > 0)
+    return wait({ kind: "founders-missing", names: missing, mayLeaveOut: flags.givenIds === undefined });
+  // The target comes last. A missing founder may have been restored from those backups, and then needs this one.
+  const objection = checkTarget(facts);
+  if (objection !== undefined) return objection;
+  if (decision.kind !== "begin") return wait();
+  // Each machine may have a target of its own, so every founder must have looked.
+  const names = heard.founders.flatMap(({ name, answer }) =>
+    answer?.kind === "empty" && answer.awaitsTarget === true ? name : [],
+  );
+  return names.length > 0 ? wait({ kind: "targets-unchecked", names }) : agree(facts, decision.agreement);
+}
+
+/**
+ * Members that joined later may have the data that all founders have lost. The flags don't name them, so only their calls show them. A
+ * broker calls once a second, and founders that start together would agree sooner than that. So no founder says that it is empty before it
+ * has listened for that long.
+ */
+function listenForCalls(facts: Facts): Step | undefined {
+  const { flags, heard, connectedMs } = facts;
+  if (connectedMs >= flags.callWaitMs || !isAtFoundingBrokers(facts)) return undefined;
+  if (heard.notices === undefined) return ask({ about: "notices" });
+  return heard.notices.length > 0 ? undefined : wait();
 }
 
 /** Returns what shows that the cluster has run before, if anything does. */

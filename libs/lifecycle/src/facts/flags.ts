@@ -32,6 +32,10 @@ export interface Flags {
   readonly givenPeers: readonly string[];
   /** A new cluster begins with the data of a backup. */
   readonly hasInitialBackup?: boolean;
+  /** `--backup-target`. Backups of this cluster there show that it has run. */
+  readonly backupTarget?: string | undefined;
+  /** `--ignore-backups-until`, in milliseconds since 1970. */
+  readonly ignoreBackupsUntil?: number | undefined;
   /** `--join`. */
   readonly mustJoin: boolean;
   readonly requestedRole: RequestedRole;
@@ -39,8 +43,8 @@ export interface Flags {
   readonly forceNewCluster: boolean;
   /** False: the members share brokers that run by themselves. In this library, only `observations/` and `brokers/` read it. */
   readonly hasOwnBroker: boolean;
-  /** How long the only founder waits for a call of members that joined later, in milliseconds. */
-  readonly loneWaitMs: number;
+  /** How long an empty founder listens for a call of members that joined later, in milliseconds. */
+  readonly callWaitMs: number;
   /** How long `--join` waits for the first answer, in milliseconds. */
   readonly joinWaitMs: number;
   /** Returns the id of the cluster that these founders begin. */

@@ -104,6 +104,17 @@ export interface OtherCluster {
    * does. "cancelling": the other cluster is unused, and goes back by itself.
    */
   readonly split?: "held" | "serving" | "cancelling" | undefined;
+  /** Set if members were restored to different points: all clusters that they have begun, this one first. */
+  readonly restorePoints?: readonly RestoredSide[] | undefined;
+}
+
+/** The members that have begun with the same data. */
+export interface RestoredSide {
+  readonly members: readonly string[];
+  /** In hexadecimal. */
+  readonly clusterId: string;
+  /** `undefined`: their cluster was not restored. */
+  readonly revision: number | undefined;
 }
 
 /** How much of the cluster's data a member has. */
@@ -124,6 +135,8 @@ export type FounderAnswer =
       /** The founders in its `--initial-cluster-without`. */
       readonly without: readonly bigint[];
       readonly hasInitialBackup?: boolean | undefined;
+      /** It has a backup target, and has not found it free of backups yet. */
+      readonly awaitsTarget?: boolean | undefined;
     }
   | {
       readonly kind: "begun";

@@ -14,7 +14,7 @@ export type Question =
       /** A slow broker at one of these URLs must not pass for an absent one. */
       readonly waitsFor?: readonly string[];
     }
-  | { readonly about: "callers" | "notices" | "members" | "voters" | "log" }
+  | { readonly about: "callers" | "notices" | "members" | "voters" | "log" | "backups" }
   /** `known`: members to ask in any case. */
   | { readonly about: "reports"; readonly known?: readonly bigint[] }
   | { readonly about: "founders"; readonly self: bigint }
@@ -71,6 +71,16 @@ export interface Answers {
   readonly voters: readonly Voter[];
   /** `hindrance` says why the disk can't take a quarantine and a new copy now. */
   readonly room: { readonly hindrance: string | undefined };
+  /** What `--backup-target` has under the name of this cluster. */
+  readonly backups: ListedBackups | { readonly kind: "unreadable"; readonly problem: string };
+}
+
+/** Times are in milliseconds since 1970. */
+export interface ListedBackups {
+  readonly kind: "listed";
+  /** The latest backup, whether it can be restored or not. `undefined`: there is none. */
+  readonly last: { readonly id: string; readonly time: number; readonly timeText: string } | undefined;
+  readonly listedAt: number;
 }
 
 export interface ListedMember {

@@ -1,7 +1,7 @@
 import type { Lineage, LogEnd } from "../lineage";
 import type { MemberRecord } from "../record";
 import type { Flags } from "./flags";
-import type { CopyStatus } from "./messages";
+import type { CopyStatus, Notice } from "./messages";
 import type { Answers, ListedMember } from "./questions";
 
 /** What a running member knows about itself. */
@@ -33,6 +33,8 @@ export interface RunningFacts extends RunningMember {
   readonly isCalledByClone?: boolean | undefined;
   /** `founders` has the answers of the other voters. They are asked only while this member has no leader. */
   readonly heard: Partial<Pick<Answers, "founders" | "notices" | "greetings" | "callers" | "sideReports">>;
+  /** The `otherRestores` of the last review. */
+  readonly otherRestores?: readonly Notice[] | undefined;
   /** For how many milliseconds the reviews have said `meetsOtherBrokers`. */
   readonly metMs: number;
 }

@@ -18,6 +18,8 @@ export interface Facts {
   readonly takeover: TakeoverOutcome | undefined;
   /** Milliseconds since this process began to decide. */
   readonly elapsedMs: number;
+  /** Milliseconds since it has connected to `network`. Its broker has heard calls only since then. */
+  readonly connectedMs: number;
   readonly drawn: Drawn;
 }
 

@@ -2,7 +2,7 @@ import { mergeVacated } from "../addresses";
 import { updateOwnBroker } from "../brokers";
 import type { Facts, Notice } from "../facts";
 import type { Lineage } from "../lineage";
-import { findLeader, isOfCluster } from "../observations";
+import { areRestoredApart, findLeader, isOfCluster } from "../observations";
 import { hasAskedForId, lineageOf, withAddresses, type Identity, type MemberRecord } from "../record";
 import { ask, wait, write, type Step } from "../step";
 
@@ -57,6 +57,8 @@ function storeIdentity(facts: Facts, ids: Ids, isAdmitted: boolean): Step {
   if (record.agreement !== undefined && !isAdmitted) return write(stored);
 
   if (heard.notices === undefined) return ask({ about: "notices" });
+  // This member's vote would choose between the restore points.
+  if (areRestoredApart(heard.notices)) return wait({ kind: "restored-apart" });
   const [told, ...others] = trustedNotices(heard.notices, clusterId, isAdmitted);
   // The list of members may have come from either of two clusters with this id.
   if (others.some((other) => !isOfCluster(other, told!.lineage))) return wait({ kind: "two-clusters" });

@@ -2,6 +2,7 @@ import type { Facts, FoundCopy } from "../facts";
 import { wait, type Step } from "../step";
 import { firstRun } from "./first-run";
 import { askForMembers, findOwnId, hasOwnUrls, hasRun, healOrRefuse } from "./listed-member";
+import { takeRestoredPlace } from "./restored-cluster";
 
 /** The cluster has run without this founder's directory. */
 export interface ClusterHasRun {
@@ -13,9 +14,9 @@ export interface ClusterHasRun {
 /** Decides for an empty founder that finds its cluster running. */
 export function joinAsLateFounder(facts: Facts, memberId: bigint, found: ClusterHasRun): Step {
   const { hasLostData, copies } = found;
-  const step = facts.flags.isSeparateNode
-    ? joinAsNode(facts, memberId, found)
-    : joinAsMember(facts, memberId, found);
+  const step =
+    (hasLostData ? undefined : takeRestoredPlace(facts, memberId)) ??
+    (facts.flags.isSeparateNode ? joinAsNode : joinAsMember)(facts, memberId, found);
   return step ?? wait({ kind: "cluster-has-run", hasLostData, copies });
 }
 

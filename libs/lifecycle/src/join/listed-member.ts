@@ -141,6 +141,6 @@ export function hasOwnUrls({ flags }: Facts, { peerUrls }: ListedMember): boolea
   return peerUrls.toSorted().join() === listedPeerUrls(flags).toSorted().join();
 }
 
-function newestOf(reports: readonly MemberReport[]): MemberReport | undefined {
+export function newestOf(reports: readonly MemberReport[]): MemberReport | undefined {
   return reports.toSorted((one, other) => other.appliedIndex - one.appliedIndex)[0];
 }

@@ -1,7 +1,7 @@
 import { isMajority } from "@quorate/quorum";
 import { stillVacated } from "../addresses";
-import type { OtherCluster, RunningFacts, RunningMember, Surroundings } from "../facts";
-import { observe, type Observations } from "../observations";
+import type { Notice, OtherCluster, RunningFacts, RunningMember, Surroundings } from "../facts";
+import { isUnledRestore, observe, otherRestores, restoredSides, type Observations } from "../observations";
 import { mayBeClone, vacatedUrls, type RecordChange } from "../record";
 import { knowsNoWrite, reactAsPredecessor, reactAsSuccessor, type Reaction } from "../split-brain";
 import { refuse, type Refusal } from "../step";
@@ -23,6 +23,8 @@ export interface Review extends Omit<Reaction, "conflict"> {
   readonly rival?: OtherCluster | undefined;
   /** The host measures for how long this is true, and tells that in `metMs`. */
   readonly meetsOtherBrokers?: boolean;
+  /** The members that were restored to another point. The host gives them to the next review. */
+  readonly otherRestores?: readonly Notice[] | undefined;
   /** Only for a possible clone: further peer URLs that its broker may call. */
   readonly calls?: readonly string[] | undefined;
 }
@@ -45,9 +47,12 @@ export function review(facts: RunningFacts): Review {
     const rival = reportOf({ kind: "ignored-successor", where: seen.ignoredSuccessor.where });
     return { otherCluster: rival, rival, calls };
   }
-  const refusal = refuseIfAbandoned(facts, seen);
+  // A restored member runs on, because the others would not learn of its restore point otherwise.
+  const refusal = isUnledRestore(facts) ? undefined : refuseIfAbandoned(facts, seen);
+  const strangers = reportStrangers(seen, facts.metMs);
   return {
-    ...reportStrangers(seen, facts.metMs),
+    ...strangers,
+    ...reportRestores(facts, strangers),
     ...(refusal ? { refusal } : { changes: tidyUp(facts, seen) }),
     calls,
   };
@@ -69,6 +74,17 @@ function reportStrangers({ onSameBrokers, onOtherBrokers, peers }: Observations,
     rival,
     meetsOtherBrokers: onOtherBrokers !== undefined,
   };
+}
+
+/** At most one side of a restore has a leader, and that one stays ready. */
+function reportRestores(facts: RunningFacts, { rival }: Review): Review {
+  const others = otherRestores(facts);
+  if (others.length === 0) return {};
+  const otherCluster = {
+    ...reportOf({ kind: "unrelated", where: others[0]!.name, mayHaveLeader: rival !== undefined }),
+    restorePoints: restoredSides(facts, others),
+  };
+  return { otherCluster, otherRestores: others };
 }
 
 /** If most other voters have begun another cluster, this member's own will never have a majority again. */

@@ -2,7 +2,7 @@ import type { RefusalReason } from "../advice";
 import { bootstrap } from "../bootstrap";
 import { findCluster } from "../brokers";
 import type { Facts } from "../facts";
-import { hasLeftFormerId, joinAsAdded, joinUnderNewId, needsNewId } from "../join";
+import { hasLeftFormerId, joinAsAdded, joinUnderNewId, needsNewId, takeRestoredPlace } from "../join";
 import { refuse, type Step } from "../step";
 
 /** Decides for a folder in which no member has run. */
@@ -15,8 +15,18 @@ export function decideWithoutData(facts: Facts): Step {
   if (search !== undefined) return search;
   const isFirstStartRepeated = agreement !== undefined || identity?.memberId === (givenIds?.memberId ?? 0n);
   const hasLostData = whenEmpty === "lost" && !isFirstStartRepeated;
-  if (needsNewId(facts) || (hasLostData && autoHeal)) return joinUnderNewId(facts);
+  if (needsNewId(facts) || (hasLostData && autoHeal))
+    return (
+      (isUnused(facts) ? takeRestoredPlace(facts, givenIds?.memberId) : undefined) ?? joinUnderNewId(facts)
+    );
   return whenEmpty === "added" || identity?.origin === "joined" ? joinAsAdded(facts) : bootstrap(facts);
+}
+
+/** Whether this folder has never had a place in a cluster. It may have asked for one. */
+function isUnused({ folder: { hasQuarantined, record } }: Facts): boolean {
+  return (
+    hasQuarantined !== true && record.addresses.rejoin === undefined && record.membership.state !== "admitted"
+  );
 }
 
 /** Finds flags that don't fit an empty directory. */

@@ -5,21 +5,22 @@ import { brokerClusterOf } from "../joining/broker-names";
 import type { MemberOptions } from "../options/member-options";
 import { memberSettingsOf, nodeOptionsOf } from "../settings/service-options";
 
-/** The brokers of members that joined later call the only founder every second. */
-const LONE_WAIT_MS = 1500;
+/** The brokers of members that joined later call the founders every second. */
+const CALL_WAIT_MS = 1500;
 
 /** Returns the flags of the member's raft-node, and what its broker adds to them. */
 export function flagsOf(options: MemberOptions): Flags {
   const settings = memberSettingsOf(options);
   const flags = nodeFlagsOf(nodeOptionsOf(options, settings));
   const hasOwnBroker = options.natsUrl === undefined;
-  const loneWaitMs = flags.autoHeal ? flags.loneWaitMs : flags.peerUrls.every(isLocalUrl) ? 0 : LONE_WAIT_MS;
+  // Test tools start a lone member for each test, which nobody joins.
+  const isSolitary = options.initialCluster === undefined && flags.peerUrls.every(isLocalUrl);
   return {
     ...flags,
     givenCluster: options.givenCluster,
     givenPeers: settings.givenPeers,
     hasOwnBroker,
-    loneWaitMs: hasOwnBroker ? loneWaitMs : 0,
+    callWaitMs: hasOwnBroker ? Math.max(flags.callWaitMs, isSolitary ? 0 : CALL_WAIT_MS) : 0,
     brokersOf: brokerClusterOf,
   };
 }

@@ -22,6 +22,7 @@ const CLUSTER_PLAN = z.object({
   witness: z.string().optional(),
   /** The cluster uses one of these until `quorate witness set` moves it, so the members must still be able to write there. */
   formerWitnesses: z.array(z.string()).readonly().default([]),
+  /** Missing in a plan of 0.4.0 whose backups are on the members' own disks. */
   backupTarget: z.string().optional(),
 });
 

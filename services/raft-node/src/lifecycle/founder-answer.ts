@@ -16,6 +16,7 @@ const ANSWER = z.discriminatedUnion("state", [
     directoryId: z.string(),
     without: z.array(ID).default([]),
     hasInitialBackup: z.boolean().optional(),
+    awaitsTarget: z.boolean().optional(),
   }),
   AGREEMENT.partial().extend({ state: z.literal("begun"), copy: COPY.optional() }),
 ]);
@@ -27,6 +28,7 @@ export function encodeAnswer(answer: FounderAnswer): Uint8Array {
           directoryId: answer.directoryId,
           without: answer.without,
           hasInitialBackup: answer.hasInitialBackup,
+          awaitsTarget: answer.awaitsTarget,
         }
       : { ...answer.agreement, copy: answer.copy };
   return utf8(jsonWithIds({ state: answer.kind, ...fields }));
@@ -35,11 +37,12 @@ export function encodeAnswer(answer: FounderAnswer): Uint8Array {
 /** @returns `undefined` if the answer is malformed. */
 export function decodeAnswer(payload: Uint8Array): FounderAnswer | undefined {
   const given = parsedJson(payload, ANSWER);
-  const hasInitialBackup = given?.hasInitialBackup;
-  if (given?.state !== "begun")
-    return (
-      given && { kind: "empty", directoryId: given.directoryId, without: given.without, hasInitialBackup }
-    );
+  if (given === undefined) return undefined;
+  const { hasInitialBackup } = given;
+  if (given.state === "empty") {
+    const { directoryId, without, awaitsTarget } = given;
+    return { kind: "empty", directoryId, without, hasInitialBackup, awaitsTarget };
+  }
   const { clusterId, directories = new Map<bigint, string>(), copy } = given;
   return {
     kind: "begun",

@@ -11,16 +11,20 @@ const HEALING_LONE_WAIT_MS = 3500;
 export function nodeFlagsOf(options: GivenNodeOptions): Flags {
   const { name, cluster, peerUrls, givenIds, autoHeal, forceNewCluster, mustJoin, requestedRole } = options;
   const { initialCluster: founders, initialClusterWithout: without = [] } = options;
+  const { backupTarget, initialBackupFrom, ignoreBackupsUntil } = options;
   const ids = founders.map(({ id }) => id);
   return {
     ...{ name, cluster, givenIds, founders, autoHeal, forceNewCluster, mustJoin, requestedRole },
     ...{ givenCluster: cluster, givenPeers: [], hasOwnBroker: false },
-    loneWaitMs: autoHeal && givenIds === undefined ? HEALING_LONE_WAIT_MS : 0,
+    callWaitMs: autoHeal && givenIds === undefined && founders.length === 1 ? HEALING_LONE_WAIT_MS : 0,
     isSeparateNode: options.isInMember !== true,
     peerUrls: givenIds === undefined ? peerUrls : [],
     whenEmpty: meaningOfEmpty(options),
     without: founders.filter((founder) => without.includes(founder.name)).map(({ id }) => id),
     hasInitialBackup: options.initialBackup !== undefined,
+    // The restore of `--initial-backup` judges the backups in its own store.
+    backupTarget: backupTarget === initialBackupFrom ? undefined : backupTarget,
+    ignoreBackupsUntil: ignoreBackupsUntil === undefined ? undefined : Date.parse(ignoreBackupsUntil),
     joinWaitMs: options.brokerWaitMs,
     clusterIdOf: (directories) => givenIds?.clusterId ?? foundedClusterId(ids, directories),
     brokersOf: (clusterName) => clusterName,

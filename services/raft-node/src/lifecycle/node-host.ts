@@ -53,6 +53,7 @@ import { askForReports } from "./member-reports";
 import { nodeFlagsOf } from "./node-flags";
 import { runLifecycle, StartRefusedError, type LifecycleHost } from "./run-lifecycle";
 import { existsSoon } from "./survey-file";
+import { TargetLookout } from "./target-lookout";
 
 export interface NodeHostDependencies {
   readonly logger: Logger;
@@ -74,6 +75,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   /** By the member id under which they have logged in. */
   readonly #connections = new Map<bigint | undefined, PeerAccess>();
   #founders: Founders | undefined;
+  #lookout: TargetLookout | undefined;
 
   constructor(given: GivenNodeOptions, dependencies: NodeHostDependencies) {
     this.#given = given;
@@ -100,6 +102,8 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
       if (error instanceof StartRefusedError && isSeparateNode && access !== undefined && id !== undefined)
         await claimMember(id as MemberId, access);
       throw error;
+    } finally {
+      this.#lookout?.[Symbol.dispose]();
     }
   }
 
@@ -167,6 +171,11 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
         };
       case "reports":
         return { reports: await askForReports(await this.#access(undefined), question.known) };
+      case "backups": {
+        const { backupTarget: target = "", cluster } = this.flags();
+        this.#lookout ??= new TargetLookout({ target, cluster }, systemClock);
+        return { backups: await this.#lookout.look() };
+      }
       case "greetings":
       case "callers":
       case "members":
@@ -243,8 +252,11 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
 
   /** Restores `--initial-backup` into `directory`. @returns False if a volume with data has been mounted meanwhile. */
   protected async stageBackup(directory: string): Promise<boolean> {
-    const options = { ...this.options, givenPeers: this.flags().givenPeers };
-    await stageInitialBackup(directory, options, this.record(), this.#dependencies.logger);
+    const { givenPeers, ignoreBackupsUntil: ignoreUntil } = this.flags();
+    const options = { ...this.options, givenPeers, ignoreUntil };
+    this.#lookout?.[Symbol.dispose]();
+    const refusal = await stageInitialBackup(directory, options, this.record(), this.#dependencies.logger);
+    if (refusal !== undefined) throw new StartRefusedError(refusal, this.flags(), options.dataDir);
     return !hasBegun(options.dataDir);
   }
 
@@ -289,7 +301,8 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   async #foundersAs(self: bigint): Promise<Founders> {
     const { founders } = this.flags();
     const others = founders.filter(({ id }) => id !== self);
-    const answer = (): ReturnType<typeof founderAnswer> => founderAnswer(this.record(), this.flags());
+    const answer = (): ReturnType<typeof founderAnswer> =>
+      founderAnswer(this.record(), this.flags(), this.#lookout?.last);
     return (this.#founders ??= new Founders(
       { self, others: () => others, answer },
       await this.#access(undefined),

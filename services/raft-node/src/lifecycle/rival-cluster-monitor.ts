@@ -7,6 +7,7 @@ import {
   describeRefusal,
   fencedBy,
   hearsPredecessor,
+  isUnledRestore,
   knowsNoWrite,
   mayBeClone,
   observeVoters,
@@ -94,6 +95,8 @@ const CHECK_MS = 1000;
 /** A member with a leader looks around at every tenth check, and at the first ones, while the brokers find each other. */
 const LED_CHECKS = 10;
 const FIRST_CHECKS = 3;
+/** It also does at so many first checks while members are missing after a restore. They may start with another restore point. */
+const RESTORED_CHECKS = 600;
 /** Much longer than an election takes. */
 const LEADERLESS_MS = 10_000;
 /** A predecessor with a leader looks around within this time, and sends its report. */
@@ -227,7 +230,10 @@ export class RivalClusterMonitor implements Disposable {
       !isMeeting &&
       host.isCalledByClone?.() !== true &&
       this.dependencies.mayBeReplaced?.() !== true;
-    const isRoutine = isCalm && checks > FIRST_CHECKS;
+    const lacksRestored =
+      this.options.lineage.origin !== undefined &&
+      this.dependencies.status().members.some(({ clientUrls }) => clientUrls.length === 0);
+    const isRoutine = isCalm && checks > (lacksRestored ? RESTORED_CHECKS : FIRST_CHECKS);
     if (isRoutine && checks % LED_CHECKS !== 0) return;
     const asksVoters = clock.now() >= this.#leaderlessLogAt;
     const collected = collectNotices(this.dependencies);
@@ -286,6 +292,13 @@ export class RivalClusterMonitor implements Disposable {
     const { logger, status, clock, host, standbySite } = this.dependencies;
     this.#leaderlessLogAt = clock.now() + REPEAT_TEXT_MS;
     const { empty, silent, copies } = observeVoters(facts);
+    // The advice for a quorum loss is wrong here: empty members do bring the first majority.
+    if (isUnledRestore(facts)) {
+      const remedy = remedyText({ kind: "start-after-restore", members: silent });
+      if (this.otherCluster === undefined)
+        logger.warn("this member was restored, and waits for a majority", { remedy });
+      return;
+    }
     const at = { name: facts.flags.name, dataDir: host.givenDir };
     this.quorumLoss = {
       ...{ kind: "restore-majority", at, standbySite: standbySite() },
@@ -320,6 +333,7 @@ export class RivalClusterMonitor implements Disposable {
       writes: this.dependencies.writes(),
       members: status().members,
       isCalledByClone: host.isCalledByClone?.(),
+      otherRestores: this.#lastReview.otherRestores,
       metMs: clock.now() - (this.#metSince ?? clock.now()),
     };
   }

@@ -81,6 +81,7 @@ export async function runLifecycle(
   { clock, logger }: { readonly clock: Pick<Clock, "now">; readonly logger: Pick<Logger, "warn"> },
 ): Promise<Run> {
   const startedAt = clock.now();
+  let connectedAt = startedAt;
   let heard: Facts["heard"] = {};
   const met = new Set<string>();
   let takeover: Facts["takeover"];
@@ -107,6 +108,7 @@ export async function runLifecycle(
       met: [...met],
       takeover,
       elapsedMs,
+      connectedMs: clock.now() - connectedAt,
       drawn,
     });
     switch (step.kind) {
@@ -121,6 +123,7 @@ export async function runLifecycle(
         break;
       case "connect":
         await host.connect(step.network);
+        connectedAt = clock.now();
         // Greetings don't come through the brokers, and a peer whose machine is off makes them slow.
         heard = heard.greetings === undefined ? {} : { greetings: heard.greetings };
         break;

@@ -5,6 +5,7 @@ import { s3AddressProblem } from "@quorate/backup";
 import { messageOf } from "@quorate/base";
 import { addressProblem } from "@quorate/witness";
 import type { ClusterPlan, PlannedMember } from "../../installation/admin-files";
+import { LOCAL_BACKUPS } from "../../installation/layout";
 import { usageError } from "../../terminal/command-error";
 import { clusterNameOf } from "../broker/broker-config-command";
 
@@ -16,6 +17,7 @@ export interface PlanRequest {
   readonly forget?: readonly string[] | undefined;
   readonly witness?: string | undefined;
   readonly backupTarget?: string | undefined;
+  readonly localBackups?: boolean | undefined;
 }
 
 export const CLUSTER_DEFAULT = "prod";
@@ -45,12 +47,24 @@ export function extendPlan(earlier: ClusterPlan | undefined, request: PlanReques
     throw usageError(
       `${members[0]!.name} would have no other machine to join. Add one with --member in the same run.`,
     );
-  const { witness = earlier?.witness, backupTarget = earlier?.backupTarget } = request;
+  const { witness = earlier?.witness } = request;
+  const backupTarget = targetOf(request, earlier);
   checkStores(witness, backupTarget);
   const formerWitnesses = [...new Set([...(earlier?.formerWitnesses ?? []), earlier?.witness])].filter(
     (former): former is string => former !== undefined && former !== witness,
   );
   return { cluster, members, forgotten, witness, formerWitnesses, backupTarget };
+}
+
+function targetOf({ backupTarget, localBackups }: PlanRequest, earlier: ClusterPlan | undefined): string {
+  if (localBackups === true && backupTarget !== undefined)
+    throw usageError("Give either --backup-target or --local-backups.");
+  const target = localBackups === true ? LOCAL_BACKUPS : (backupTarget ?? earlier?.backupTarget);
+  if (target !== undefined) return target;
+  throw usageError(
+    "Say where the backups go: --backup-target s3://BUCKET/PREFIX, or --backup-target DIRECTORY on a share. " +
+      `With --local-backups they stay in ${LOCAL_BACKUPS} on the members' own disks${earlier === undefined ? "" : ", as so far"}, and are lost with those.`,
+  );
 }
 
 /** Returns the directory of a witness or a backup target, unless that is a bucket. @throws {CommandError} It is no valid URL of a file. */

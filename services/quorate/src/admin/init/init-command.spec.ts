@@ -27,7 +27,12 @@ describe("quorate init", () => {
 
   const init = (flags: Partial<InitFlags> = {}, s3Credentials?: string) => {
     warnings = [];
-    return writeCluster({ member: [], out, ...flags }, (line) => warnings.push(line), s3Credentials);
+    const localBackups = !existsSync(out) && flags.backupTarget === undefined;
+    return writeCluster(
+      { member: [], out, localBackups, ...flags },
+      (line) => warnings.push(line),
+      s3Credentials,
+    );
   };
   const files = () =>
     Object.fromEntries(
@@ -247,6 +252,17 @@ describe("quorate init", () => {
     ]);
   });
 
+  it.each([
+    [{ localBackups: true }, "/var/lib/quorate-backups"],
+    [{ backupTarget: "/mnt/backups" }, "/mnt/backups"],
+  ])("keeps the choice %j, and gives the members the target of the agents", (flags, target) => {
+    init({ member: THREE, ...flags });
+    init();
+    expect(setting("m1/backup-agent.env", "QUORATE_TARGET")).toBe(target);
+    expect(setting("m1/member.env", "ETCD_BACKUP_TARGET")).toBe(target);
+    expect(files()["machines/m1/install.sh"]).not.toContain("quorate-backups");
+  });
+
   it("warns of two machines without a witness, and of backups on the members' disks", () => {
     init({ member: THREE.slice(0, 2) });
     expect(warnings).toEqual([
@@ -257,6 +273,8 @@ describe("quorate init", () => {
 
   it.each<[Partial<InitFlags>, string]>([
     [{ member: [] }, "Name each machine"],
+    [{ localBackups: false }, "Say where the backups go"],
+    [{ localBackups: true, backupTarget: "/mnt/backups" }, "either"],
     [{ member: ["m1"] }, "NAME=HOST"],
     [{ member: ["m1=10.0.0.1", "m2=10.0.0.1"] }, "has the address of m1"],
     [{ member: ["m1=fd00::1", "m2=FD00:0::1"] }, "has the address of m1"],

@@ -19,6 +19,7 @@ export interface InitFlags {
   readonly clients?: string;
   readonly witness?: string;
   readonly backupTarget?: string;
+  readonly localBackups?: boolean;
   readonly s3Credentials?: string;
 }
 
@@ -47,7 +48,11 @@ export function initCommand(): Command {
     )
     .option(
       "--backup-target <address>",
-      `s3://BUCKET/PREFIX, or a directory on a share (default: ${LOCAL_BACKUPS} on each machine)`,
+      "where the backups go: s3://BUCKET/PREFIX, or a directory on a share",
+    )
+    .option(
+      "--local-backups",
+      `in place of --backup-target: keep the backups in ${LOCAL_BACKUPS} on the members' own disks, and lose them with those`,
     )
     .option(
       "--s3-credentials <file>",
@@ -137,7 +142,7 @@ function warningsOf(
     count % 2 === 0 &&
       witness === undefined &&
       `${count} members tolerate no more failures than ${count - 1}. Add a --member, or give --witness.`,
-    backupTarget === undefined &&
+    backupTarget === LOCAL_BACKUPS &&
       `backups stay in ${LOCAL_BACKUPS} on the members' machines, and are lost with them. For disaster recovery, give --backup-target.`,
     ...[witness, backupTarget].map((address) => hiddenText(directoryOf(address))),
     usesS3 &&

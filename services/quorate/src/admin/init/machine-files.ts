@@ -42,7 +42,8 @@ export function machineFiles(
 }
 
 function directoriesOf(...addresses: (string | undefined)[]): string[] {
-  return addresses.flatMap((address) => directoryOf(address) ?? []);
+  // The agent's unit makes the directory on its own disk.
+  return addresses.flatMap((address) => directoryOf(address) ?? []).filter((path) => path !== LOCAL_BACKUPS);
 }
 
 function peerUrlOf({ hosts }: PlannedMember): string {
@@ -80,10 +81,11 @@ function memberSettings(plan: ClusterPlan, member: PlannedMember, home: string):
     ETCD_AUTO_COMPACTION_MODE: "space",
     ETCD_AUTO_HEAL: "true",
     ETCD_WITNESS: plan.witness,
+    ETCD_BACKUP_TARGET: plan.backupTarget,
   };
 }
 
-function agentSettings({ cluster, backupTarget = LOCAL_BACKUPS }: ClusterPlan, home: string): Settings {
+function agentSettings({ cluster, backupTarget }: ClusterPlan, home: string): Settings {
   return {
     QUORATE_CLUSTER: cluster,
     // The member's own broker takes the port after the one with TLS.
@@ -162,6 +164,6 @@ if grep -s '^[A-Z].*=' /etc/default/quorate /etc/quorate/member.env -l; then
   echo "The settings in the file above override the generated ones."
 fi
 echo "Installed in ${home}. To start: systemctl enable --now $unit backup-agent@${name}"
-[ -e ${DATA_DIRECTORY} ] || echo "If all disks of an earlier cluster are lost, run quorate restore before that."
+[ -e ${DATA_DIRECTORY} ] || echo "If all disks of an earlier cluster are lost, run quorate restore on one machine before that."
 `;
 }

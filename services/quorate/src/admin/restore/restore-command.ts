@@ -20,7 +20,7 @@ import {
 import { completed, withMembers, type GivenRestoreFlags } from "./missing-flags";
 import { nextSteps } from "./next-steps";
 import { timeText } from "./point-notes";
-import { layoutOf, placesIn, type Layout } from "./layouts";
+import { layoutOf, placesIn } from "./layouts";
 import { bumpOf, HISTORY_HELP, jumpsByClock, selectionOf, type RestoreFlags } from "./restore-flags";
 import type { OpenRestorePoint } from "./restore-point";
 import { restoredId } from "./restored-id";

@@ -3,11 +3,11 @@ import {
   BackupRepository,
   clustersIn,
   HistoryChoiceError,
+  judgeTarget,
   linksOf,
   NoSuchBackupError,
   openBlobStore,
   originOf,
-  planRestore,
   readChain,
   type BlobStore,
   type Manifest,
@@ -34,17 +34,24 @@ export async function openBackup(
 ): Promise<
   Pick<RestoreMembersRequest, "backups" | "revision" | "expected" | "origin"> &
     Pick<Found, "manifests"> &
-    AsyncDisposable
+    AsyncDisposable & {
+      readonly plan: RestorePlan;
+      /** Returns the backups of a cluster in the same store. */
+      readonly repositoryOf: (cluster: string) => BackupRepository;
+    }
 > {
   const key = keyFile === undefined ? undefined : await BackupKey.fromFile(keyFile);
   await using stack = new AsyncDisposableStack();
-  const found = await findBackup(id, stack.use(await openBlobStore(from, { warn })), key);
+  const store = stack.use(await openBlobStore(from, { warn }));
+  const found = await findBackup(id, store, key);
   const { repository, point } = found;
   const owned = stack.move();
   return {
     backups: readChain(repository, point),
     origin: originOf(found),
     manifests: found.manifests,
+    plan: found,
+    repositoryOf: (cluster) => new BackupRepository({ cluster, key }, { store }),
     revision: point.revision,
     expected: point.chain.at(-1)!.hashKv,
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
@@ -57,11 +64,14 @@ async function findBackup(id: string, store: BlobStore, key: BackupKey | undefin
   const near: Found[] = [];
   for (const cluster of await clustersIn(store)) {
     const repository = new BackupRepository({ cluster, key }, { store });
-    const contents = await repository.list();
-    const { manifests, problems } = contents;
-    const isHere = [...manifests, ...problems].some((one) => one.id === id);
+    let [manifests, isHere]: [readonly Manifest[], boolean] = [[], false];
     try {
-      const found = { ...planRestore(contents, { target: { backup: id } }), repository, manifests };
+      const { plan } = await judgeTarget(repository, (contents) => {
+        ({ manifests } = contents);
+        isHere = [...manifests, ...contents.problems].some((one) => one.id === id);
+        return { target: { backup: id } };
+      });
+      const found = { ...plan, repository, manifests };
       if (isHere || found.point.id === id) return found;
       near.push(found);
     } catch (error) {

@@ -84,7 +84,7 @@ export async function restoreMembers(
     // The id may come from a token that an earlier restore has used too.
     const lineage = {
       clusterId,
-      mark: seed || 1,
+      mark: markOf(cluster, revision),
       ancestors: [],
       restoredIndex: restored.position.index,
       origin: origin && { ...origin, ...(jumpAbove !== undefined && { hasJumped: true }) },
@@ -93,6 +93,11 @@ export async function restoreMembers(
     markRestored(directory);
   }
   return restored;
+}
+
+/** Returns the mark of the cluster that a restore of this revision begins. */
+export function markOf(cluster: RestoredCluster, revision: number): number {
+  return seedOf(cluster, revision) || 1;
 }
 
 const STATE_DIRECTORY = "state";

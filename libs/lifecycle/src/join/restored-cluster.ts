@@ -1,0 +1,39 @@
+/**
+ * Lets an empty member take the place that a restore on another machine has listed for it.
+ *
+ * The restored member has no majority alone, so no leader can admit the others, and no majority can confirm the list of members. But a
+ * restore begins a new cluster, in which nobody has voted yet. So a listed member that no running member knows to have run may start under
+ * its listed id. It has no configuration until a leader sends one, and so can't be elected itself.
+ */
+import type { Facts, ListedMember } from "../facts";
+import { isOfCluster } from "../observations";
+import { ask, type Step } from "../step";
+import { firstRun } from "./first-run";
+import { hasOwnUrls, newestOf } from "./listed-member";
+
+/**
+ * @param ownId The id that the flags give this member, if they do.
+ * @returns `undefined` if no restored cluster has such a place, or the notices have not been asked for yet.
+ */
+export function takeRestoredPlace(facts: Facts, ownId: bigint | undefined): Step | undefined {
+  const { flags, heard } = facts;
+  const { notices = [], reports, past } = heard;
+  // Of two clusters, only one with a leader gets members.
+  const { lineage } = notices.find(({ leader }) => leader !== undefined) ?? notices[0] ?? {};
+  if (lineage?.origin === undefined) return undefined;
+  const { clusterId } = lineage;
+  if (clusterId !== (flags.givenIds?.clusterId ?? clusterId)) return undefined;
+  const asked = notices.filter((notice) => isOfCluster(notice, lineage)).map(({ sender }) => sender);
+  if (reports === undefined) return ask({ about: "reports", known: notices.map(({ sender }) => sender) });
+  const isSelf = (member: ListedMember): boolean =>
+    ownId === undefined
+      ? member.name === flags.name && (flags.isSeparateNode || hasOwnUrls(facts, member))
+      : member.id === ownId;
+  const self = newestOf(reports.filter((report) => report.clusterId === clusterId))?.members.find(isSelf);
+  if (self === undefined || notices.some(({ sender }) => sender === self.id)) return undefined;
+  if (past === undefined)
+    return ask({ about: "past", self: self.id, asked, clusterIdentity: { clusterId, mark: lineage.mark } });
+  return past === "never-ran"
+    ? firstRun(facts, { memberId: self.id, clusterId, origin: "joined" })
+    : undefined;
+}
