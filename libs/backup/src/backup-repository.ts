@@ -29,9 +29,9 @@ import {
   type BackupHead,
   type BackupRecord,
   type Manifest,
+  type WantsMarks,
 } from "./manifest";
 import { decodeLineageBlob } from "./migrations/lineage-blob";
-import { coarseMarks } from "./packed-marks";
 import { PieceFolders } from "./piece-folders";
 import { spoiledIn } from "./removal-plan";
 import { coveredIn } from "./stream";
@@ -79,9 +79,6 @@ export interface Storing {
   /** Names the key for it. Default: the first one. */
   readonly encryption?: Manifest["encryption"];
 }
-
-/** Is called with each manifest that is read. If it returns false, only {@link coarseMarks} are kept. */
-export type WantsMarks = (manifest: Manifest) => boolean;
 
 /** Enough to find a backup's blobs. */
 type Located = Pick<Manifest, "id" | "path">;
@@ -368,8 +365,7 @@ export class BackupRepository {
     if (refusal) return { problem: { id, error: new BackupUnreadableError(id, refusal.why, refusal) } };
     let manifest: Manifest | undefined;
     try {
-      manifest = await this.#manifest(listed);
-      if (!wantsMarks(manifest)) manifest = { ...manifest, marks: coarseMarks(manifest.marks) };
+      manifest = await this.#manifest(listed, wantsMarks);
       // A listing is no snapshot, so it may have missed the blobs that were written just before the manifest.
       const [sure] =
         listed.data?.bytes === manifest.data.bytes
@@ -438,9 +434,9 @@ export class BackupRepository {
     return Buffer.concat(pieces);
   }
 
-  async #manifest(backup: Located): Promise<Manifest> {
+  async #manifest(backup: Located, wantsMarks?: WantsMarks): Promise<Manifest> {
     const { id, path = id } = backup;
-    const manifest = decodeManifest(id, await this.#small(backup, "manifest"), this.key);
+    const manifest = decodeManifest(id, await this.#small(backup, "manifest"), this.key, wantsMarks);
     if (manifest.cluster !== this.options.cluster)
       throw new BackupDamagedError(id, `it is of the cluster "${manifest.cluster}"`);
     return { ...manifest, path: path === id ? undefined : path };

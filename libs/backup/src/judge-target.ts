@@ -35,8 +35,8 @@ export async function judgeTarget(
   let unfinishedBefore: readonly string[] | undefined;
   for (;;) {
     const coarse = new Set<string>();
-    const listed = await repository.list(({ id, marks }) => {
-      if (marks.length > COARSE_MARKS_MAX && !wanted.has(id)) coarse.add(id);
+    const listed = await repository.list(({ id }, count) => {
+      if (count > COARSE_MARKS_MAX && !wanted.has(id)) coarse.add(id);
       return !coarse.has(id);
     });
     const unfinished = listed.unfinished.filter((id) => unfinishedBefore?.includes(id) ?? true);

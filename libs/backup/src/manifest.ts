@@ -4,7 +4,7 @@ import type { BackupKey } from "./backup-key";
 import { BackupDamagedError, BackupFormatError, BackupKeyError } from "./errors";
 import { HISTORY_FIELDS, type BackupLineage } from "./lineage";
 import { upgradeManifest, type HistoryLabel } from "./migrations/upgrade-manifest";
-import { PACKED_MARK_LENGTH, packMarks, unpackMarks, type RevisionMark } from "./packed-marks";
+import { coarseMarks, PACKED_MARK_LENGTH, packMarks, unpackMarks, type RevisionMark } from "./packed-marks";
 import { isSealed, sealed } from "./seal";
 
 export type BackupKind = "full" | "incremental";
@@ -73,6 +73,9 @@ export interface Manifest extends BackupHead, BackupEnd {
   readonly path?: string | undefined;
 }
 
+/** Is asked about a manifest that has only {@link coarseMarks} of its `count` marks. If it returns true, the manifest gets all. */
+export type WantsMarks = (manifest: Manifest, count: number) => boolean;
+
 /** The part of a manifest that an agent keeps in memory for all backups. The many marks stay in the store. */
 export type BackupRecord = Omit<Manifest, "marks" | "members">;
 
@@ -114,10 +117,8 @@ const schema = z.strictObject({
   rowBytes: count,
   keys: count,
   hashKv: z.strictObject({ hash: count, revision: count, compactRevision: signed }).optional(),
-  marks: z
-    .array(z.int())
-    .max(PACKED_MARK_LENGTH * MARKS_MAX)
-    .transform(unpackMarks),
+  // `z.array` would make objects for each of the numbers.
+  marks: z.custom<number[]>((steps) => Array.isArray(steps) && steps.length <= PACKED_MARK_LENGTH * MARKS_MAX && steps.every(Number.isSafeInteger)),
   data: z.strictObject({ bytes: count, sha256 }),
   encryption: z.strictObject({ algorithm: z.literal("aes-256-gcm"), keyId: z.string().max(64) }).optional(),
 });
@@ -168,12 +169,12 @@ export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): 
  * @throws {BackupFormatError} A newer build wrote it.
  * @throws {BackupKeyError} It was made with another key, or without one.
  */
-export function decodeManifest(name: string, bytes: Uint8Array, key: BackupKey | undefined): Manifest {
+export function decodeManifest(name: string, bytes: Uint8Array, key: BackupKey | undefined, wantsMarks: WantsMarks = () => true): Manifest {
   const text = Buffer.from(bytes).toString("utf8");
   const at = text.indexOf("\n");
   if (at < 0 || !text.endsWith("\n")) throw new BackupDamagedError(name, "its manifest is cut short");
   const body = text.slice(0, at);
-  const manifest = parse(name, body);
+  const { steps, ...manifest } = parse(name, body);
   const { encryption } = manifest;
   // Otherwise somebody without the key could replace an encrypted backup by an unencrypted one.
   if (encryption === undefined && key !== undefined) throw notEncrypted(name);
@@ -181,7 +182,7 @@ export function decodeManifest(name: string, bytes: Uint8Array, key: BackupKey |
   if (isVouched && !isSealed(body, text.slice(at + 1, -1), keyOf(manifest, key)))
     throw new BackupDamagedError(name, "its manifest was changed");
   if (manifest.id !== name) throw new BackupDamagedError(name, `its manifest is that of ${manifest.id}`);
-  return manifest;
+  return wantsMarks(manifest, steps.length / PACKED_MARK_LENGTH) ? { ...manifest, marks: unpackMarks(steps) } : manifest;
 }
 
 /** Returns the one of `keys` with which a backup was encrypted. @throws {BackupKeyError} It is none of them. */
@@ -203,7 +204,7 @@ export function notEncrypted(name: string): BackupKeyError {
   return new BackupKeyError(name, "it is not encrypted, so the key does not vouch for it: leave the key out");
 }
 
-function parse(name: string, body: string): Manifest {
+function parse(name: string, body: string): Manifest & { readonly steps: readonly number[] } {
   let json: unknown;
   try {
     json = JSON.parse(body);
@@ -228,6 +229,7 @@ function parse(name: string, body: string): Manifest {
     throw new BackupDamagedError(name, "its manifest has no parent");
   return {
     ...rest,
+    ...{ steps: rest.marks, marks: coarseMarks(rest.marks) },
     ...(label && { label }),
     ...(lineage && { lineage: { ...lineage, clusterId: parseHexId(clusterId) } }),
     parent,

@@ -22,24 +22,34 @@ export function packMarks(marks: readonly RevisionMark[]): number[] {
   });
 }
 
-export function unpackMarks(steps: readonly number[]): RevisionMark[] {
+/** @param kept Chooses marks by their places. */
+export function unpackMarks(steps: readonly number[], kept?: ReadonlySet<number>): RevisionMark[] {
   const marks: RevisionMark[] = [];
   let [time, revision, index] = [0, 0, 0];
   for (let at = 0; at + PACKED_MARK_LENGTH <= steps.length; at += PACKED_MARK_LENGTH) {
     time += steps[at]!;
     revision += steps[at + 1]!;
     index += steps[at + 2]!;
-    marks.push(steps[at + 2] === 0 ? { time, revision } : { time, revision, index });
+    if (kept?.has(at) !== false) marks.push(steps[at + 2] === 0 ? { time, revision } : { time, revision, index });
   }
   return marks;
 }
 
 export const COARSE_MARKS_MAX = 6;
 
-/** Keeps the first and the last of all marks, of the ends of pieces, and by the clock. */
-export function coarseMarks(marks: readonly RevisionMark[]): RevisionMark[] {
-  const ends = marks.filter(({ index }) => index !== undefined);
-  const byTime = marks.toSorted((one, other) => one.time - other.time);
-  const kept = new Set([marks, ends, byTime].flatMap((list) => [list[0], list.at(-1)]));
-  return marks.filter((mark) => kept.has(mark));
+/** Unpacks the first and the last of all marks, of the ends of pieces, and by the clock. Even as garbage, the others would take 100 MiB. */
+export function coarseMarks(steps: readonly number[]): RevisionMark[] {
+  let [time, earliest, latest] = [0, Infinity, -Infinity];
+  const places = { first: 0, last: 0, firstEnd: -1, lastEnd: -1, earliest: 0, latest: 0 };
+  for (let at = 0; at + PACKED_MARK_LENGTH <= steps.length; at += PACKED_MARK_LENGTH) {
+    time += steps[at]!;
+    places.last = at;
+    if (steps[at + 2] !== 0) places.lastEnd = at;
+    if (places.firstEnd < 0) places.firstEnd = places.lastEnd;
+    if (time < earliest) places.earliest = at;
+    if (time >= latest) places.latest = at;
+    earliest = Math.min(earliest, time);
+    latest = Math.max(latest, time);
+  }
+  return unpackMarks(steps, new Set(Object.values(places)));
 }
