@@ -72,7 +72,7 @@ describe("judgeTarget", () => {
     const merges = fc.array(fc.array(step, { minLength: 8, maxLength: 12 }), { minLength: 2, maxLength: 4 });
     const harms = fc.array(fc.tuple(fc.nat(), fc.constantFrom("data", "manifest")), { maxLength: 2 });
     await fc.assert(
-      fc.asyncProperty(merges, harms, async (steps, harmed) => {
+      fc.property(merges, harms, async (steps, harmed) => {
         const { store, repository, stored, pieces } = await targetOf(steps);
         for (const [at, part] of harmed) {
           const { id, path = id } = stored[at % stored.length]!;

@@ -118,7 +118,12 @@ const schema = z.strictObject({
   keys: count,
   hashKv: z.strictObject({ hash: count, revision: count, compactRevision: signed }).optional(),
   // `z.array` would make objects for each of the numbers.
-  marks: z.custom<number[]>((steps) => Array.isArray(steps) && steps.length <= PACKED_MARK_LENGTH * MARKS_MAX && steps.every(Number.isSafeInteger)),
+  marks: z.custom<number[]>(
+    (steps) =>
+      Array.isArray(steps) &&
+      steps.length <= PACKED_MARK_LENGTH * MARKS_MAX &&
+      steps.every(Number.isSafeInteger),
+  ),
   data: z.strictObject({ bytes: count, sha256 }),
   encryption: z.strictObject({ algorithm: z.literal("aes-256-gcm"), keyId: z.string().max(64) }).optional(),
 });
@@ -169,7 +174,12 @@ export function encodeManifest(manifest: Manifest, key: BackupKey | undefined): 
  * @throws {BackupFormatError} A newer build wrote it.
  * @throws {BackupKeyError} It was made with another key, or without one.
  */
-export function decodeManifest(name: string, bytes: Uint8Array, key: BackupKey | undefined, wantsMarks: WantsMarks = () => true): Manifest {
+export function decodeManifest(
+  name: string,
+  bytes: Uint8Array,
+  key: BackupKey | undefined,
+  wantsMarks: WantsMarks = () => true,
+): Manifest {
   const text = Buffer.from(bytes).toString("utf8");
   const at = text.indexOf("\n");
   if (at < 0 || !text.endsWith("\n")) throw new BackupDamagedError(name, "its manifest is cut short");
@@ -182,7 +192,9 @@ export function decodeManifest(name: string, bytes: Uint8Array, key: BackupKey |
   if (isVouched && !isSealed(body, text.slice(at + 1, -1), keyOf(manifest, key)))
     throw new BackupDamagedError(name, "its manifest was changed");
   if (manifest.id !== name) throw new BackupDamagedError(name, `its manifest is that of ${manifest.id}`);
-  return wantsMarks(manifest, steps.length / PACKED_MARK_LENGTH) ? { ...manifest, marks: unpackMarks(steps) } : manifest;
+  return wantsMarks(manifest, steps.length / PACKED_MARK_LENGTH)
+    ? { ...manifest, marks: unpackMarks(steps) }
+    : manifest;
 }
 
 /** Returns the one of `keys` with which a backup was encrypted. @throws {BackupKeyError} It is none of them. */

@@ -30,7 +30,8 @@ export function unpackMarks(steps: readonly number[], kept?: ReadonlySet<number>
     time += steps[at]!;
     revision += steps[at + 1]!;
     index += steps[at + 2]!;
-    if (kept?.has(at) !== false) marks.push(steps[at + 2] === 0 ? { time, revision } : { time, revision, index });
+    if (kept?.has(at) !== false)
+      marks.push(steps[at + 2] === 0 ? { time, revision } : { time, revision, index });
   }
   return marks;
 }
