@@ -13,7 +13,7 @@ import { expectBulkData } from "../bulk-data";
 import { summaryText } from "./backup-output";
 import { BrokerConnection, type WantedBackup } from "./broker-connection";
 import { explained } from "./target-access";
-import { useS3Settings } from "./s3-settings";
+import { useS3Settings } from "../../connection/s3-settings";
 
 /** Time for a backup that was stopped to remove its data, in milliseconds. */
 const STOP_MS = 3000;

@@ -3,7 +3,7 @@ import type { RememberedBackup } from "@quorate/backup";
 import type { AgentStatus } from "@quorate/backup-agent";
 import { readSources, type KnownBackups } from "@quorate/raft-node";
 import { readableMember, type BackupAccess } from "../../connection/installation";
-import { addressOf } from "./s3-settings";
+import { addressOf } from "../../connection/s3-settings";
 
 /**
  * Returns the last backups in a target that the active agent and the member on this machine know of.

@@ -18,7 +18,7 @@ import { CommandError, usageError } from "../../terminal/command-error";
 import { NoAgentError } from "./broker-connection";
 import { findTarget } from "./find-target";
 import { rememberedIn } from "./remembered-backups";
-import { useS3Settings } from "./s3-settings";
+import { useS3Settings } from "../../connection/s3-settings";
 
 export interface StoreFlags extends OutputFlags {
   readonly from?: string;

@@ -15,7 +15,7 @@ import { anchorOf, dataPlaceAt } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
 import { CommandError } from "../../terminal/command-error";
 import { rememberedOf } from "../backup/remembered-backups";
-import { addressOf } from "../backup/s3-settings";
+import { addressOf } from "../../connection/s3-settings";
 import { membershipIn, termIn } from "../restore/former-members";
 import type { BackupChoice } from "../restore/restore-flags";
 import { NoReadableBackupError, openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";

@@ -6,7 +6,7 @@ import { readSources, type KnownBackups } from "@quorate/raft-node";
 import { readableMember, type BackupAccess } from "../../connection/installation";
 import { BrokerConnection } from "../backup/broker-connection";
 import { accessOfAgent } from "../backup/find-target";
-import { addressOf } from "../backup/s3-settings";
+import { addressOf } from "../../connection/s3-settings";
 
 /** A store that has backups of the cluster, or should have. */
 export type KnownTarget = BackupAccess & Partial<Pick<KnownBackups, "agent" | "cluster" | "revision">>;

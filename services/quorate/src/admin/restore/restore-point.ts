@@ -19,7 +19,7 @@ import {
 } from "@quorate/backup";
 import type { RestoreRequest } from "@quorate/restore";
 import { CommandError, usageError } from "../../terminal/command-error";
-import { useS3Settings } from "../backup/s3-settings";
+import { useS3Settings } from "../../connection/s3-settings";
 import { laterRevisionsNote } from "./point-notes";
 import { explainedRefusal, withAsOf, withPointFlags, type CommandFor } from "./refusal";
 import { selectionOf, type BackupChoice } from "./restore-flags";

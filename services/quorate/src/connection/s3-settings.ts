@@ -1,7 +1,7 @@
 /** Gives a command the settings with which the agents reach their bucket, also when none of them runs. */
 import { locateBlobStore, useS3Files, type S3Files } from "@quorate/backup";
-import { adminDirectory, readableMember, type BackupAccess } from "../../connection/installation";
-import { CommandError } from "../../terminal/command-error";
+import { adminDirectory, readableMember, type BackupAccess } from "./installation";
+import { CommandError } from "../terminal/command-error";
 
 /** With one of these, the operator has said where a bucket without `endpoint=` is. */
 const OWN_ENDPOINT = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL", "AWS_PROFILE"];

@@ -1,5 +1,5 @@
 import type { S3Files } from "@quorate/backup";
-import { useAwsEnvironment } from "../../../../../libs/backup/testing/aws-environment";
+import { useAwsEnvironment } from "../../../../libs/backup/testing/aws-environment";
 import { addressOf, useS3Settings } from "./s3-settings";
 
 const PROXY = "http://proxy.test:3128";
