@@ -213,7 +213,7 @@ export class QuorateSource implements AsyncDisposable {
     await this.backUp("last");
     const step = steps.find(({ after }) => after.name === "leases with keys")!;
     await stage.copy("restore inside a backup", { ...step, end: steps.at(-1)!.source }, () =>
-      this.#restore("last", ["--to-revision", `${step.revision}`]),
+      this.#restore("last", ["--to-revision", `${step.revision}`, "--users-from=later"]),
     );
   }
 }
