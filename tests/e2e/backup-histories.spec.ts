@@ -1,4 +1,4 @@
-import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { run } from "../harness/child-process";
@@ -161,4 +161,61 @@ describe("a target through the accidents of one member", () => {
       "No backup that can be restored",
     );
   });
+});
+
+// Goal: what a real member remembers over its restarts tells a lost target, and a rollback whose revisions are compacted.
+it("a member vouches for its backups, and for their target", async () => {
+  await using members = await MemberCluster.plan({ members: 1 });
+  await using folder = await temporaryFolder("memory");
+  const { dataDir, address } = members.planOf("m1");
+  const [target, away, copy] = ["target", "away", "copy"].map((name) => join(folder.path, name)) as [
+    string,
+    string,
+    string,
+  ];
+  const quorate = (...words: string[]) =>
+    run(nodeExecutable, [serviceMain("quorate"), "backup", ...words], { timeoutMs: 60_000 });
+  const backUp = (...flags: string[]) => quorate("now", "--data-dir", dataDir, "--target", target, ...flags);
+  const histories = async (): Promise<string[]> =>
+    (JSON.parse((await quorate("list", "--from", target, "-w", "json")).stdout) as Listed[]).map(
+      ({ history, revision }) => `${/r\d+$/.exec(history)?.[0] ?? "first"} ${revision}`,
+    );
+  /** Starts the member, which writes and compacts. */
+  const startAndWrite = async (count: number): Promise<void> => {
+    members.start("m1");
+    await members.leader();
+    using stack = new DisposableStack();
+    const client = stack.adopt(new EtcdClient({ address }), (one) => one.close());
+    for (let left = count; left > 0; left -= 1) {
+      const { header } = await client.put({ key: Buffer.from("k"), value: Buffer.from("v") });
+      await client.compact({ revision: Number(header?.revision) });
+    }
+  };
+
+  await startAndWrite(1);
+  expect(await backUp()).toMatchObject({ exitCode: 0 });
+  await members.stop("m1");
+  cpSync(dataDir, copy, { recursive: true });
+  await startAndWrite(2);
+  renameSync(target, away);
+  const refused = await backUp();
+  expect([refused.exitCode, refused.stderr, existsSync(target)]).toEqual([
+    1,
+    expect.stringContaining("--begin-anew"),
+    false,
+  ]);
+  renameSync(away, target);
+  expect(await backUp()).toMatchObject({ exitCode: 0 });
+  expect(await histories()).toEqual(["first 2", "first 4"]);
+
+  await members.stop("m1");
+  rmSync(dataDir, { recursive: true });
+  renameSync(copy, dataDir);
+  await startAndWrite(4);
+  expect(await backUp()).toMatchObject({ exitCode: 0 });
+  expect(await histories()).toEqual(["first 2", "first 4", "r1 6"]);
+
+  rmSync(target, { recursive: true });
+  expect(await backUp("--begin-anew")).toMatchObject({ exitCode: 0 });
+  expect(await backUp()).toMatchObject({ exitCode: 0 });
 });

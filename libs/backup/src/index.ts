@@ -72,3 +72,4 @@ export { readProfile as readS3Profile } from "./blobs/s3-profile";
 export { s3Expiries } from "./blobs/s3-expiries";
 export * from "./continuity";
 export * from "./known-targets";
+export * from "./member-memory";

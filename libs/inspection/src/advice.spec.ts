@@ -46,6 +46,12 @@ describe("backups", () => {
     ]);
   });
 
+  it("are an error if their target has lost them", () => {
+    expect(problems({ unconfirmed, loss: "they are gone" })).toMatchObject([
+      { state: "error", remedy: expect.stringContaining("--begin-anew") as string },
+    ]);
+  });
+
   it("aren't said to have every write while they are unconfirmed", () => {
     expect(backupLagText({ ...sound, unconfirmed })).toBeUndefined();
     expect(backupLagText({ ...sound, unconfirmed, lagMs: 5000 })).toBe(

@@ -404,8 +404,18 @@ export function unconfirmedText({ unconfirmed }: BackupFacts): string | undefine
   return unconfirmed?.replace(/\.$/, "");
 }
 
-/** Returns all warnings about backups. Those that put a restore in doubt come first. */
+/** Returns all problems of backups. Those that put a restore in doubt come first. */
 export function backupProblems(facts: BackupFacts): Problem[] {
+  if (facts.loss !== undefined)
+    return [
+      {
+        subject: "backups",
+        state: "error",
+        text: `${facts.target} has lost its backups, so the agent makes none`,
+        remedy:
+          "If the target is on a share, mount that. If the backups are lost for good, run `quorate backup now --begin-anew`.",
+      },
+    ];
   return [
     unconfirmedProblem,
     backupProblem,

@@ -278,6 +278,8 @@ export interface BackupFacts {
   readonly lastFailure?: { readonly reason: string } | undefined;
   /** Why the agent has no evidence that a restore would give the cluster's writes. */
   readonly unconfirmed?: string | undefined;
+  /** Says that the target has lost its backups. The agent then makes none. */
+  readonly loss?: string | undefined;
   /** The last verification since the agent's start, with its time in milliseconds since 1970. */
   readonly lastVerification?: { readonly at: number; readonly hasPassed: boolean } | undefined;
   /** The ids of this cluster's history, and of those of other clusters that have backups in the same target. */

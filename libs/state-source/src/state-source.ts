@@ -5,10 +5,12 @@ import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
 import {
   decodeLeaderNotice,
-  decodeNodeStatus,
+  decodeStatusWithBackups,
+  encodeNodeQuestion,
   encodeMaintenanceRequest,
   type LeaderNotice,
   type NodeStatus,
+  type StatusWithBackups,
   type Subjects,
   decodeHashAnswer,
 } from "@quorate/wire";
@@ -54,10 +56,10 @@ export class StateSource {
    * @throws {NoSourceError} No member answers.
    * @throws {TwoClustersError}
    */
-  async survey(): Promise<readonly (NodeStatus & Pick<LeaderNotice, "lineage">)[]> {
+  async survey(): Promise<readonly (StatusWithBackups & Pick<LeaderNotice, "lineage">)[]> {
     const answers = await Promise.all(
       [...(await this.#call())].map(async ([id, lineage]) => {
-        const status = await this.#status(id);
+        const status = await this.status(id);
         return status !== undefined && lineage?.clusterId === status.clusterId
           ? { ...status, lineage }
           : status;
@@ -84,7 +86,8 @@ export class StateSource {
    *
    * @param members From a recent {@link survey}.
    * @param appliedIndex Members that have not applied this entry come last.
-   * @throws {NoSourceError} No member can be read, or all are busy with other backups.
+   * @throws {NoSourceError} No member can be read.
+   * @throws {BusySourceError}
    */
   async open(
     members: readonly NodeStatus[],
@@ -93,6 +96,7 @@ export class StateSource {
     bytesPerSecondMax = this.options.bytesPerSecondMax,
   ): Promise<HeldState> {
     const why: string[] = [];
+    let isBusy = false;
     for (const member of readableMembers(members, appliedIndex)) {
       const transfer = this.dependencies.drawTransfer();
       const options = { ...CHUNKS, bytesPerSecondMax, member: member.memberId, transfer, ...wanted };
@@ -100,12 +104,14 @@ export class StateSource {
       const answer = await chunks.open();
       if (answer === "open") return { member, chunks, [Symbol.dispose]: () => chunks[Symbol.dispose]() };
       chunks[Symbol.dispose]();
+      isBusy ||= answer === "busy";
       why.push(`${hexId(member.memberId)} is ${answer}`);
     }
     const unsound = members
       .filter((member) => !isSound(member))
       .map(({ memberId }) => `${hexId(memberId)} is not sound`);
-    throw new NoSourceError(`No member can be read from: ${[...why, ...unsound].join(", ")}`);
+    const text = `No member can be read from: ${[...why, ...unsound].join(", ")}`;
+    throw isBusy ? new BusySourceError(text) : new NoSourceError(text);
   }
 
   /** HashKV of a member up to `revision`; `undefined` if it can't compute it or doesn't answer in time. */
@@ -143,12 +149,16 @@ export class StateSource {
     return heard;
   }
 
-  #status(member: MemberId): Promise<NodeStatus | undefined> {
+  /** @param query A `MemoryQuery` of libs/backup, in JSON. @returns `undefined` if the member doesn't answer. */
+  status(member: MemberId, query = "{}"): Promise<StatusWithBackups | undefined> {
     const { transport, subjects } = this.dependencies;
+    const question = encodeNodeQuestion({ kind: "backups", query });
     return new Promise((resolve) => {
-      transport.request(subjects.node(member, "status"), EMPTY_BYTES, { timeoutMs: STATUS_MS }, (result) => {
+      transport.request(subjects.node(member, "status"), question, { timeoutMs: STATUS_MS }, (result) => {
         resolve(
-          result.kind === "answer" ? tryDecode(decodeNodeStatus, Uint8Array.from(result.payload)) : undefined,
+          result.kind === "answer"
+            ? tryDecode(decodeStatusWithBackups, Uint8Array.from(result.payload))
+            : undefined,
         );
       });
     });
@@ -173,8 +183,13 @@ function isSound({ memberId, repairing, alarms }: NodeStatus): boolean {
 
 /** No member can be read. The text says why, for each member. */
 export class NoSourceError extends Error {
-  override readonly name = "NoSourceError";
+  override readonly name: string = "NoSourceError";
   readonly code = "no-source";
+}
+
+/** A member can be read once one of its other backups has ended. */
+export class BusySourceError extends NoSourceError {
+  override readonly name = "BusySourceError";
 }
 
 /** Members of two clusters answer under the same name. */

@@ -32,6 +32,7 @@ const UNIMPLEMENTED = 12;
 const REQUEST_BYTES_MAX = 1024;
 const requestSchema = z.strictObject({
   full: z.boolean().default(false),
+  beginAnew: z.boolean().default(false),
   /** 0: no limit. */
   bytesPerSecond: z.union([z.literal(0), z.number().min(1024)]).optional(),
 });
@@ -98,10 +99,11 @@ export class AgentServer {
     if (request === undefined)
       return refuse(
         INVALID_ARGUMENT,
-        'backup.now takes {"full": true} or {}, and perhaps "bytesPerSecond": 1024 or more, or 0 for no limit',
+        'backup.now takes {"full": true}, {"beginAnew": true} or {}, and perhaps "bytesPerSecond": 1024 or more, or 0 for no limit',
       );
     this.dependencies.request({
-      kind: request.full ? "full" : "incremental",
+      kind: request.full || request.beginAnew ? "full" : "incremental",
+      beginsAnew: request.beginAnew,
       bytesPerSecond: request.bytesPerSecond === 0 ? Infinity : request.bytesPerSecond,
       trace: parseTraceContext(headerOf(message.headers, "traceparent")),
       notify: (notice) => this.#answer(to, notice),
@@ -125,7 +127,7 @@ export class AgentServer {
 /** An empty request is one for an incremental backup. */
 function requestIn(payload: Uint8Array): z.infer<typeof requestSchema> | undefined {
   if (payload.length > REQUEST_BYTES_MAX) return undefined;
-  if (payload.length === 0) return { full: false };
+  if (payload.length === 0) return requestSchema.parse({});
   try {
     return requestSchema.safeParse(JSON.parse(textOf(payload))).data;
   } catch {

@@ -30,7 +30,7 @@ interface Agent {
 /** The answer to `quorate.<cluster>.backup.status`. Times are milliseconds since 1970. */
 export interface AgentStatus extends Pick<
   BackupFacts,
-  "unconfirmed" | "lastVerification" | "histories" | "unusable"
+  "unconfirmed" | "loss" | "lastVerification" | "histories" | "unusable"
 > {
   readonly active: Agent;
   readonly standby: readonly Agent[];
@@ -63,7 +63,7 @@ export type BackupNotice =
       readonly bytes: number;
       readonly share?: number;
     }
-  /** `hasLeader` is false if the cluster may have writes that the members which answered lack. */
+  /** `hasLeader` is false if no quorum has confirmed the state, so the backups may lack acknowledged writes. */
   | { readonly kind: "made"; readonly backup: BackupSummary; readonly hasLeader?: false }
   | { readonly kind: "nothing-new"; readonly since: BackupSummary; readonly hasLeader?: false }
   | { readonly kind: "failed"; readonly reason: string };

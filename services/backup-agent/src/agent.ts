@@ -22,6 +22,7 @@ import { HistoryTracker } from "./actors/history-tracker";
 import { OldBackups } from "./actors/old-backups";
 import { PieceMerger } from "./actors/piece-merger";
 import { RevisionMarks } from "./actors/revision-marks";
+import { TargetGuard } from "./actors/target-guard";
 import { TargetWatch } from "./actors/target-watch";
 import { Verification } from "./actors/verification";
 
@@ -30,12 +31,14 @@ import { AgentMetrics, type AgentGauges } from "./agent-metrics";
 import { summaryOf, type AgentStatus, type Doubt } from "./agent-status";
 import { BackupEvents } from "./backup-events";
 import { MemberSource } from "./source/member-source";
-import { SourceError, type ClusterView } from "./source/backup-source";
+import { SourceError } from "./source/backup-source";
 import { ClockJumpDetector, type WallClock } from "./wall-clock";
 
 export interface AgentOptions {
   readonly cluster: string;
   readonly name: string;
+  /** The host name of its machine. */
+  readonly host: string;
   readonly key: BackupKey | undefined;
   /** The address by which other programs find the store. */
   readonly targetAddress: string;
@@ -87,6 +90,7 @@ export class BackupAgent {
   readonly #health: BackupHealth;
   readonly #catalog: BackupCatalog;
   readonly #watch: TargetWatch;
+  readonly #guard: TargetGuard;
   readonly #evidence: BackupEvidence;
   readonly #metrics: AgentMetrics;
   readonly #due: DueRuns;
@@ -127,12 +131,16 @@ export class BackupAgent {
     const basics = { repository, catalog, clock, wall, logger, tracer, publish, signal: abort.signal };
     const failed = (text: string): void => void this.#source.tell(events.failed(text));
     this.#health = new BackupHealth(lateAfterMs, { ...basics, failed });
+    const guard = (this.#guard = new TargetGuard(
+      { target: options.targetAddress, agent: options.name, host: options.host },
+      { store, repository, catalog, source: this.#source },
+    ));
     const shared = {
-      ...{ ...basics, source: this.#source, health: this.#health, marks: this.#marks },
+      ...{ ...basics, guard, source: this.#source, health: this.#health, marks: this.#marks },
       metrics: () => this.#metrics,
       drawName: () => drawHex(4),
     };
-    const tracker = new HistoryTracker({ ...shared, foundRollback: () => this.#marks.clear() });
+    const tracker = new HistoryTracker(shared);
     const merger = (this.#merger = new PieceMerger(shared));
     const watch = (this.#watch = new TargetWatch({ ...shared, tracker, merger }));
     const evidence = (this.#evidence = new BackupEvidence({
@@ -187,7 +195,7 @@ export class BackupAgent {
 
   /** Says why the store can't be used; `undefined` if the last run could use it, and on a standby agent. */
   get targetFault(): string | undefined {
-    return this.#health.targetTrouble;
+    return (this.#election.role === "standby" ? undefined : this.#guard.loss) ?? this.#health.targetTrouble;
   }
 
   /** Says why this process should be restarted; `undefined` if it works. */
@@ -287,12 +295,13 @@ export class BackupAgent {
     try {
       const last = this.#catalog.own?.made.at(-1);
       const view = await this.#source.survey();
-      this.#marks.follow(view.lineage);
-      if (isAtRest(view)) this.#marks.limitTo(view.revision);
-      // Without a leader the revision may be old, and a restore to this time would take it for exact.
-      if (view.hasLeader) this.#marks.add(this.dependencies.wall.wallNow(), view.revision);
+      const time = this.dependencies.wall.wallNow();
+      // Otherwise the revision may be old, and a restore to this time would take it for exact.
+      const mark = (): void => void (view.hasLeader && view.isCurrent && this.#marks.add(time, view));
+      // A mark with the revision of the last piece also says that users, roles and quotas were unchanged. Only a comparison shows that.
+      if (view.revision > (this.#continuous?.revision ?? 0)) mark();
       this.#evidence.saw(view, last);
-      if (this.#scheduler.isOpen) this.#continuous?.step(view);
+      if (this.#scheduler.isOpen) this.#continuous?.step(view, mark);
       contained("metrics", () => this.#report(view.members));
     } catch (error) {
       if (!(error instanceof SourceError)) throw error; // no member answered, so the revision is unknown
@@ -355,6 +364,7 @@ export class BackupAgent {
       lastSuccessAt: successAt,
       lastFailure: failure,
       unconfirmed: this.#doubt?.text,
+      loss: this.#guard.loss,
       lastVerification: verification,
       histories: cluster && own && { own: own.id, foreign: this.#watch.foreign.map(({ id }) => id) },
       unusable: unusable.at(-1) && { count: unusable.length, newest: unusable.at(-1)!.id },
@@ -362,9 +372,4 @@ export class BackupAgent {
       next: this.#due.next(),
     };
   }
-}
-
-/** True if all members answer, and have applied all that they have. */
-function isAtRest({ statuses, members }: ClusterView): boolean {
-  return statuses.length === members.length && statuses.every((one) => one.appliedIndex === one.lastIndex);
 }

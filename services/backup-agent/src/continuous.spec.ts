@@ -100,9 +100,9 @@ describe("a continuous backup", () => {
     expect(await bed.status()).toMatchObject({ continuous: true, lagMs: 0, late: false });
   });
 
-  it("needs two writes for a piece, and asks no member for a hash", async () => {
+  it("needs two requests to a bucket for a piece, and asks no member for a hash", async () => {
     const bed = new ContinuousBed();
-    await bed.begin();
+    await bed.begin({ targetAddress: "s3://backups" });
     await bed.write(1); // opens the folder
     await bed.pass(2 * SECOND);
     const counts = bed.countRequests();
@@ -253,18 +253,22 @@ describe("a continuous backup", () => {
     expect(bed.timeline.filter((text) => text.includes("has a gap"))).toHaveLength(1);
   });
 
-  it("finds out within a minute that its target was emptied, also in an idle cluster", async () => {
+  it("marks no time with the revision of its last piece while a change of quotas waits for the target", async () => {
     const bed = new ContinuousBed();
     await bed.begin();
+    await bed.pass(5 * SECOND);
+    const dead = jest.spyOn(bed.store, "write").mockRejectedValue(new BlobStoreError("memory", "it is away"));
+    const changedAt = bed.wall.wallNow();
+    bed.cluster.rows = [{ column: "meta", keys: [utf8("quota")], values: [utf8("new")] }];
+    bed.cluster.appliedIndex += 1;
+    await bed.pass(20 * SECOND);
     await bed.write(3);
+    dead.mockRestore();
     await bed.pass(2 * SECOND);
-    for (const { id, path = id } of await bed.manifests())
-      await bed.store.delete(`${CLUSTER}/${path}/manifest`);
-    await bed.pass(65 * SECOND);
-    expect([await bed.restorable(), bed.timeline[1]]).toEqual([
-      8,
-      expect.stringContaining("is missing from the target"),
-    ]);
+    const marks = (await bed.manifests()).flatMap((manifest) => manifest.marks);
+    const last = marks.findLast(({ revision }) => revision === 5)!;
+    expect(changedAt - last.time).toBeGreaterThanOrEqual(0);
+    expect(changedAt - last.time).toBeLessThanOrEqual(SECOND);
   });
 
   it("makes one full backup of a cluster that is idle after writes and an election, also if the first attempt fails", async () => {

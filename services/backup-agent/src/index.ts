@@ -1,4 +1,4 @@
-export { summaryOf, type AgentStatus, type BackupNotice, type BackupSummary } from "./agent-status";
+export type { AgentStatus, BackupNotice, BackupSummary } from "./agent-status";
 export { cronFault } from "./cron-schedule";
 export { makeBackup } from "./one-backup";
 export { parseAgentOptions, RETENTION_DEFAULT } from "./options";

@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import { hostname } from "node:os";
 import { messageOf, systemClock } from "@quorate/base";
 import {
   BackupCatalog,
@@ -12,9 +13,11 @@ import { parseClusterName } from "@quorate/protocol";
 import { NO_TRACER, type Logger } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { Subjects } from "@quorate/wire";
-import { BackupRun, type BackupOutcome } from "./actors/backup-run";
+import { BackupRun, noticeOf } from "./actors/backup-run";
 import { BackupWriter } from "./actors/backup-writer";
 import { HistoryTracker } from "./actors/history-tracker";
+import { TargetGuard } from "./actors/target-guard";
+import type { BackupNotice } from "./agent-status";
 import { BackupEvents } from "./backup-events";
 import { SourceError } from "./source/backup-source";
 import { MemberSource } from "./source/member-source";
@@ -23,7 +26,11 @@ import { drawTransfer } from "./wiring";
 
 export interface OneBackupOptions {
   readonly cluster: string;
+  /** The address of the store. */
+  readonly target: string;
   readonly kind: BackupKind;
+  /** A full backup is made, even if the target has lost the earlier ones. */
+  readonly beginsAnew: boolean;
   readonly key: BackupKey | undefined;
   /** Default: that of the agent. */
   readonly bytesPerSecondMax: number | undefined;
@@ -31,11 +38,11 @@ export interface OneBackupOptions {
 
 /** Makes one backup without an agent, for `quorate backup now --target`. @throws As {@link BackupRun} does. */
 export async function makeBackup(
-  { cluster, kind, key, bytesPerSecondMax }: OneBackupOptions,
+  { cluster, target, kind, beginsAnew, key, bytesPerSecondMax }: OneBackupOptions,
   dependencies: { readonly transport: Transport; readonly store: BlobStore; readonly logger: Logger },
   signal: AbortSignal,
   progress: (progress: RepositoryProgress) => void,
-): Promise<BackupOutcome> {
+): Promise<BackupNotice> {
   const { transport, store, logger } = dependencies;
   const subjects = new Subjects(parseClusterName(cluster));
   const repository = new BackupRepository({ cluster, key }, { store });
@@ -46,7 +53,10 @@ export async function makeBackup(
     drawTransfer,
   });
   const events = new BackupEvents(randomBytes(4).toString("hex"), store.place, Date.now);
-  const shared = { repository, source, logger, tracer: NO_TRACER };
+  const catalog = new BackupCatalog({ repository });
+  const guard = new TargetGuard({ target, host: hostname() }, { store, repository, catalog, source });
+  using _permit = beginsAnew ? guard.permitLoss() : undefined;
+  const shared = { repository, catalog, source, guard, logger, clock: systemClock, tracer: NO_TRACER };
   const drawName = (): string => randomBytes(4).toString("hex");
   const writer = new BackupWriter(cluster, {
     ...shared,
@@ -54,16 +64,16 @@ export async function makeBackup(
     drawName,
     marksUpTo: () => [],
   });
-  const catalog = new BackupCatalog({ repository });
-  const tracker = new HistoryTracker({ ...shared, catalog, clock: systemClock });
-  const run = new BackupRun({}, { ...shared, writer, catalog, tracker });
-  const outcome = await run.run(kind, { signal, progress }).catch(async (error: unknown) => {
-    // Without a member that answers, nobody can be told.
-    if (!signal.aborted && !(error instanceof SourceError))
-      await source.tell(events.failed(`the ${kind} backup failed: ${messageOf(error)}`));
-    throw error;
-  });
+  const run = new BackupRun({}, { ...shared, writer, tracker: new HistoryTracker(shared) });
+  const outcome = await run
+    .run(beginsAnew ? "full" : kind, { signal, progress })
+    .catch(async (error: unknown) => {
+      // Without a member that answers, nobody can be told.
+      if (!signal.aborted && !(error instanceof SourceError))
+        await source.tell(events.failed(`the ${kind} backup failed: ${messageOf(error)}`));
+      throw error;
+    });
   if (outcome.kind === "made")
     await source.tell(events.made({ ...outcome.manifest, bytes: outcome.manifest.data.bytes }));
-  return outcome;
+  return noticeOf(outcome);
 }

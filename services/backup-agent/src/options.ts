@@ -1,4 +1,4 @@
-import type { RetentionPolicy } from "@quorate/backup";
+import { DEFAULT_AGENT_NAME, type RetentionPolicy } from "@quorate/backup";
 import {
   checkProbeOptions,
   checkLogOutputs,
@@ -35,7 +35,7 @@ export const parseAgentOptions = defineOptions({
   description:
     "Backs up a Quorate cluster on a schedule. If a cluster has several agents, only one makes the backups.",
   options: {
-    name: processName("backup-agent"),
+    name: processName(DEFAULT_AGENT_NAME),
     ...SERVICE_OPTIONS,
     brokerWaitMs: {
       schema: SERVICE_OPTIONS.brokerWaitMs.schema.optional(),

@@ -1,3 +1,5 @@
+import { Readable } from "node:stream";
+import { buffer } from "node:stream/consumers";
 import { BackupKey, BackupRepository, BlobStoreError, planRestore } from "@quorate/backup";
 import { CLUSTER } from "../testing/scripted-cluster";
 import { MINUTE, SECOND, TestBed } from "../testing/test-bed";
@@ -77,6 +79,121 @@ describe.each(Object.entries(MODES))("a %s agent", (_, mode) => {
     await bed.pass(3 * SECOND);
     await backUp();
     expect(await restored()).toMatch(/^c1-r1 20 of 5,20/);
+  });
+
+  describe("that was down while the cluster compacted its last backup's revision", () => {
+    it.each<[string, (bed: TestBed) => unknown, string]>([
+      ["goes on in the same history", () => undefined, "c1 20 of 5,9,20"],
+      [
+        "goes on after the members have restarted",
+        ({ cluster }) => cluster.memory?.start(14),
+        "c1 20 of 5,9,20",
+      ],
+      [
+        "finds a rollback, and what is shared",
+        ({ cluster }) => cluster.memory?.start(11),
+        "c1-r1 20 of 5,20",
+      ],
+      [
+        "begins a new history without a proof",
+        ({ cluster }) => (cluster.memory = undefined),
+        "c1-r1 20 of 20",
+      ],
+    ])("%s", async (_, meanwhile, expected) => {
+      const { bed, agent, start, moveTo, backUp, restored } = await begun();
+      await agent.stop();
+      meanwhile(bed);
+      moveTo(20).compactRevision = 19;
+      await start();
+      await backUp();
+      expect(await restored()).toBe(expected);
+    });
+  });
+
+  it("finds a rollback after which the last revision has the same events again", async () => {
+    const { bed, moveTo, backUp, restored } = await begun();
+    bed.cluster.memory?.start(11);
+    moveTo(20);
+    await bed.pass(3 * SECOND);
+    await backUp();
+    expect(await restored()).toMatch(/^c1-r1 20 of 5,20/);
+  });
+
+  it("forgets the times of revisions that a rollback has given to other writes", async () => {
+    const { bed, moveTo, backUp } = await begun();
+    const dead = jest.spyOn(bed.store, "write").mockRejectedValue(new BlobStoreError("memory", "it is away"));
+    moveTo(12);
+    await bed.pass(3 * SECOND);
+    bed.cluster.memory?.start(15);
+    moveTo(20);
+    dead.mockRestore();
+    await backUp();
+    const last = (await bed.manifests()).at(-1)!;
+    expect([last.revision, last.marks.filter(({ revision }) => revision === 12)]).toEqual([20, []]);
+  });
+
+  describe("whose target has lost its backups", () => {
+    const unmount = async ({ store }: TestBed): Promise<() => Promise<void>> => {
+      const blobs = new Map<string, Uint8Array[]>();
+      for await (const { name } of store.list("")) blobs.set(name, [await buffer(store.read(name))]);
+      for (const name of blobs.keys()) await store.delete(name);
+      return async () => {
+        for (const [name, parts] of blobs) await store.write(name, Readable.from(parts));
+      };
+    };
+    const LOSS = expect.stringContaining("--begin-anew") as string;
+
+    it.each([false, true])(
+      "writes nothing, and goes on when they are back (restarted: %s)",
+      async (isRestarted) => {
+        const { bed, agent: first, start, moveTo, backUp, restored } = await begun();
+        if (isRestarted) await first.stop();
+        const mount = await unmount(bed);
+        const write = jest.spyOn(bed.store, "write");
+        const agent = isRestarted ? await start() : first;
+        moveTo(12);
+        await bed.pass(3 * SECOND);
+        const notices = bed.requestBackup(true);
+        await bed.pass(15 * SECOND);
+        expect(write).not.toHaveBeenCalled();
+        expect([notices.at(-1), agent.targetFault]).toEqual([{ kind: "failed", reason: LOSS }, LOSS]);
+        expect(await bed.status()).toMatchObject({ loss: LOSS, unconfirmed: LOSS });
+        await mount();
+        await bed.pass(12 * SECOND);
+        expect([agent.targetFault, (await bed.status())?.loss]).toEqual([undefined, undefined]);
+        await backUp();
+        expect(await restored()).toBe("c1 12 of 5,9,12");
+      },
+    );
+
+    it("finds that out within a minute in an idle cluster, and begins anew when it is told to", async () => {
+      const { bed, agent, start } = await begun();
+      await unmount(bed);
+      await bed.pass(MINUTE);
+      expect(agent.targetFault).toEqual(LOSS);
+      const notices = bed.request({ beginAnew: true });
+      await bed.pass(5 * SECOND);
+      expect([notices.at(-1)?.kind, agent.targetFault]).toEqual(["made", undefined]);
+      await agent.stop();
+      expect([(await start()).targetFault, await bed.backups()]).toEqual([undefined, ["full 9"]]);
+      await unmount(bed);
+      await bed.pass(MINUTE);
+      expect((await bed.status())?.loss).toEqual(LOSS);
+    });
+
+    it.each([
+      ["refuses it if it has seen them as a standby", true, []],
+      ["begins in a directory that it has never seen with backups", false, ["full 9"]],
+    ])("at a takeover %s", async (_, wasStandby, backups) => {
+      const { bed, agent } = await begun();
+      const standby = wasStandby ? bed.start("b", mode) : undefined;
+      await bed.pass(5 * SECOND);
+      await Promise.all([standby?.stop(), agent.stop()]);
+      await unmount(bed);
+      bed.start("b", mode);
+      await bed.pass(15 * SECOND);
+      expect(await bed.backups()).toEqual(backups);
+    });
   });
 
   it("replaces a chain whose data are lost within a minute, and says why", async () => {

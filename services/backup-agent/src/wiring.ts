@@ -1,5 +1,5 @@
 import { randomBytes, randomInt } from "node:crypto";
-import { tmpdir } from "node:os";
+import { hostname, tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { messageOf, systemClock } from "@quorate/base";
 import { BackupKey, DeferredBlobStore, locateBlobStore, s3Expiries, s3FilesIn } from "@quorate/backup";
@@ -123,6 +123,7 @@ async function startBound(
     {
       cluster,
       name: options.name,
+      host: hostname(),
       key,
       targetAddress: location.address,
       files: {

@@ -19,6 +19,7 @@ import {
   type LeaderNotice,
   type NodeStatus,
 } from "@quorate/wire";
+import { ScriptedMemory } from "./scripted-memory";
 
 export const CLUSTER = "c";
 export const SUBJECTS = new Subjects(parseClusterName(CLUSTER));
@@ -41,7 +42,11 @@ export class ScriptedCluster {
   ancestors: Lineage["ancestors"] = [];
   origin: Lineage["origin"];
   appliedIndex = 10;
+  /** The end of all logs, if they have entries that nobody has applied. */
+  lastIndex = 0;
   hasLeader = true;
+  /** Of all members. `undefined`: they don't tell what they remember. */
+  memory: ScriptedMemory | undefined = new ScriptedMemory();
   /** The revisions to which the cluster has gone back. Each rollback changes the events after it. */
   readonly rollbacks: number[] = [];
   /** Rows of `meta` and `lease`, beside the position. */
@@ -50,6 +55,8 @@ export class ScriptedCluster {
   readonly lagging = new Map<bigint, Pick<ScriptedCluster, "appliedIndex" | "rows">>();
   /** Members that stop a backup after its first chunk. */
   readonly breaking = new Set<bigint>();
+  /** Members that serve too many other backups. */
+  readonly busy = new Set<bigint>();
   /** Members that don't answer. */
   readonly silent = new Set<bigint>();
   /** Sizes of the stored values. Each is sent in a chunk of its own. */
@@ -71,6 +78,7 @@ export class ScriptedCluster {
     network: MemoryNetwork,
     private readonly clock: Clock,
   ) {
+    this.memory?.start(0);
     for (const member of MEMBERS) this.#serve(member, network.connect(`n${member}`));
   }
 
@@ -82,9 +90,10 @@ export class ScriptedCluster {
       if (payload.length === 0 && !isSilent())
         transport.publish(SUBJECTS.leader, encodeLeaderNotice(notice as LeaderNotice));
     });
-    transport.subscribe(SUBJECTS.node(member, "status"), ({ reply }) => {
-      if (reply !== undefined && !isSilent())
-        transport.publish(reply, encodeNodeStatus(this.#status(member)));
+    transport.subscribe(SUBJECTS.node(member, "status"), ({ payload, reply }) => {
+      if (reply === undefined || isSilent()) return;
+      const status = this.#status(member);
+      transport.publish(reply, this.memory?.answer(payload, status) ?? encodeNodeStatus(status));
     });
     transport.subscribe(SUBJECTS.node(member, "maintenance"), ({ reply }) => {
       const { clusterId, revision, compactRevision } = this;
@@ -98,6 +107,7 @@ export class ScriptedCluster {
       const request = decodeBackupRequest(Uint8Array.from(payload));
       if (isSilent() || request.kind === "close") return;
       const { transfer, sequence, since } = request;
+      if (this.busy.has(member)) return transport.publish(reply!, encodeSnapshotGone(transfer, sequence));
       if (sequence === 0) {
         this.opened.push({ member, since });
         const { appliedIndex, rows } = this.lagging.get(member) ?? this;
@@ -179,7 +189,7 @@ export class ScriptedCluster {
       ...{ clusterId, memberId, revision, compactRevision, leader: this.hasLeader ? MEMBERS[0] : undefined },
       ...{
         term: 1,
-        lastIndex: appliedIndex,
+        lastIndex: Math.max(appliedIndex, this.lastIndex),
         commitIndex: appliedIndex,
         appliedIndex,
         effectHash: 0,

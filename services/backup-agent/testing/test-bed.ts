@@ -57,6 +57,7 @@ export class TestBed {
     const agent = new BackupAgent(
       {
         targetAddress: "/backups",
+        host: name,
         ...{
           name,
           cluster: CLUSTER,
@@ -129,11 +130,15 @@ export class TestBed {
 
   /** Requests a backup. @returns The notices received so far; it grows. */
   requestBackup(full: boolean, headers?: Record<string, string>, bytesPerSecond?: number): BackupNotice[] {
+    return this.request({ full, bytesPerSecond }, headers);
+  }
+
+  request(body: object, headers?: Record<string, string>): BackupNotice[] {
     const notices: BackupNotice[] = [];
     this.client.subscribe("_INBOX.x.r.0", ({ payload }) =>
       notices.push(JSON.parse(textOf(payload)) as BackupNotice),
     );
-    const request = utf8(JSON.stringify({ full, bytesPerSecond }));
+    const request = utf8(JSON.stringify(body));
     this.client.publish(SUBJECTS.api("backup", "now"), request, { reply: "_INBOX.x.r.0", headers });
     return notices;
   }

@@ -96,7 +96,7 @@ export interface RaftNodeDependencies
     >,
     Pick<SiteOrdersDependencies, "failover">,
     Pick<NodeWitnessDependencies, "witness">,
-    Pick<NodeServerDependencies, "waits" | "backupsReported"> {
+    Pick<NodeServerDependencies, "waits" | "backupsReported" | "backupMemory"> {
   /** The facts that the process knows. The node adds its own. */
   readonly machine: () => Omit<
     ReturnType<NodeServerDependencies["machine"]>,

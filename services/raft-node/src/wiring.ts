@@ -39,7 +39,7 @@ import {
   watchCredentials,
 } from "@quorate/service";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
-import { s3FilesIn } from "@quorate/backup";
+import { s3FilesIn, type MemberMemory } from "@quorate/backup";
 import { openWitnessStore, s3Expiries } from "@quorate/witness";
 import { listMembers } from "./answers/results";
 import { Ballast, makeRoomAtStart } from "./startup/ballast";
@@ -48,7 +48,7 @@ import { DiskProbe } from "./monitoring/disk-probe";
 import { DiskSpace } from "./monitoring/disk-space";
 import { ExpectedVoters } from "./disaster/expected-voters";
 import { SourcesFile } from "./disaster/known-sources";
-import { anchorChangedAt, noteLogTime } from "./lifecycle/log-times";
+import { anchorChangedAt, noteStart } from "./lifecycle/log-times";
 import { machineFacts } from "./monitoring/machine-facts";
 import { waitHistograms } from "./meters/request-waits";
 import type { FoundDamage } from "./disk/damage";
@@ -180,8 +180,12 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
   });
   // Only now, because 0.4.0 refuses the result. So a start that has refused the data leaves them as they were.
   migrateRecord(options.dataDir);
-  if (anchoredAt !== undefined)
-    await noteLogTime(options.dataDir, data.start.identity.directoryId, endOf(data.start).at, anchoredAt);
+  const starts = await noteStart(
+    options.dataDir,
+    data.start.identity.directoryId,
+    { ...endOf(data.start).at, incarnation: data.start.incarnation, nonce: data.bootNonce },
+    anchoredAt,
+  );
   const disk = stack.use(new DiskSpace(options.dataDir, systemClock));
   await disk.start();
   stack.use(await watchCredentials(options, s3Expiries));
@@ -297,6 +301,8 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
       ...(kept.writes.length > 0 && { keptWrites: kept.writes }),
     }),
     backupsReported: (json) => sources.heard(json),
+    backupMemory: (query) =>
+      JSON.stringify({ starts, targets: sources.targetsAfter(query) } satisfies MemberMemory),
     timeline,
     historyAges,
     liveBytes: () => Math.max(0, meters.count("liveBytes")),
@@ -483,6 +489,7 @@ function createNode(
       | "metrics"
       | "machine"
       | "backupsReported"
+      | "backupMemory"
       | "surroundings"
       | "waits"
       | "liveBytes"

@@ -53,7 +53,8 @@ export class AgentProcess implements AgentFacts {
     const incremental = isContinuous ? never : every(incrementalSeconds);
     this.#agent = new BackupAgent(
       {
-        targetAddress: "/backups",
+        targetAddress: "s3://backups",
+        host: site.name,
         ...{ name, cluster: CLUSTER, key: undefined, isContinuous, isUnrelated, retention },
         // A verification restores into RocksDB, which these rows are not made for.
         schedules: { full: every(fullSeconds), incremental, verify: never },

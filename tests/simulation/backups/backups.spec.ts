@@ -34,7 +34,7 @@ describe("backup agents whose clusters, clocks and target have accidents", () =>
     expect([...counts.keys()]).toContain(reaches);
   });
 
-  // Of the last two, one has a rollback that can't be proven, in a history that inherits backups. In the other, the agent outlives its cluster.
+  // Of the last two, one has a rollback whose revisions are compacted, in a history that inherits backups. In the other, the agent outlives its cluster.
   it.each([1, 2, 3, 4, 6, 728167682, 775703341])("keep all rules with the mixed seed %i", async (seed) => {
     await expect(runBackups(seed)).resolves.toBeDefined();
   });

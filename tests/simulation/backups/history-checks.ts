@@ -1,36 +1,25 @@
-/** Agents find each rollback that can be proven, invent none, and make no full backups without a reason. */
+/** Agents find each rollback, invent none, and make no full backups without a reason. */
 import { isSameCluster } from "@quorate/lifecycle";
 import type { AgentFacts } from "./participants";
-import { isOwnTo, type TrueBackup } from "./ledger";
+import type { TrueBackup } from "./ledger";
 import { CALM_MS, SECOND } from "./times";
 import type { World } from "./world";
 
-/** A new backup shares its branch with abandoned ones only if the cluster has compacted the last revision of those. */
+/** A new backup never shares its branch with abandoned ones. */
 export function checkBranch(world: World, backup: TrueBackup): void {
-  const { life, compactRevision } = backup.state;
+  const { life } = backup.state;
   if ((backup.manifest.stream?.pieces ?? 1) > 1) return;
-  const abandoned = world.ledger.stored.filter(
+  const abandoned = world.ledger.stored.find(
     (other) =>
       other.rollbacks === backup.rollbacks &&
       isSameCluster(other.state.life.lineage, life.lineage) &&
-      !isOwnTo(life, other) &&
+      !life.inherits(other.state) &&
       // An agent may finish a backup of the data from before a rollback.
-      !other.state.life.inherits(backup.state),
+      !other.state.life.inherits(backup.state) &&
+      world.ledger.isWhole(other, "manifest"),
   );
-  const provable = abandoned.find(
-    (other) => other.state.last.revision >= compactRevision && world.ledger.isWhole(other, "manifest"),
-  );
-  if (provable !== undefined)
-    return world.report(`${backup.id} is in one history with ${provable.id}, which a rollback has abandoned`);
-  // With the abandoned backups, the life also gets those that they inherit.
-  for (const other of world.ledger.stored)
-    if (
-      abandoned.some(
-        ({ state }) => state.life.inherits(other.state) && other.state.last.revision <= state.last.revision,
-      )
-    )
-      other.adoptedBy.add(life);
-  if (abandoned.length > 0) world.count("a rollback can't be proven");
+  if (abandoned !== undefined)
+    world.report(`${backup.id} is in one history with ${abandoned.id}, which a rollback has abandoned`);
 }
 
 export function checkRollbackWarning(world: World, { name, site: { lives } }: AgentFacts): void {

@@ -2,7 +2,7 @@
 import { decodeManifest, partsOfName, type Manifest } from "@quorate/backup";
 import type { AgentFacts } from "./participants";
 import { folderOf, type Target } from "./target";
-import type { Life, State } from "./truth";
+import type { State } from "./truth";
 
 export interface TrueBackup {
   readonly id: string;
@@ -23,8 +23,6 @@ export interface TrueBackup {
   isExpired: boolean;
   /** The sizes with which its blobs were written, by their names. */
   readonly sizes: ReadonlyMap<string, number>;
-  /** Lives that have abandoned it by a rollback which no agent could prove. They take it for their own. */
-  readonly adoptedBy: Set<Life>;
 }
 
 export class Ledger {
@@ -64,7 +62,6 @@ export class Ledger {
       at,
       maker,
       sizes,
-      adoptedBy: new Set<Life>(),
       clockErrorMs: site.clockErrorMs,
       isExpired: false,
     };
@@ -129,15 +126,6 @@ export function isMerged({ manifest: piece }: TrueBackup, backups: readonly True
     if (stream.sinceIndex === own.sinceIndex && appliedIndex === piece.appliedIndex) return id < piece.id;
     return stream.sinceIndex <= own.sinceIndex && appliedIndex >= piece.appliedIndex;
   });
-}
-
-export function isOwnTo(life: Life, backup: TrueBackup): boolean {
-  return life.inherits(backup.state) || isAdoptedBy(life, backup);
-}
-
-/** A copy of a life takes over its mistake. */
-export function isAdoptedBy(life: Life, backup: TrueBackup): boolean {
-  return backup.adoptedBy.has(life) || (life.source !== undefined && isAdoptedBy(life.source.life, backup));
 }
 
 export function newestRevisionOf(backups: Iterable<TrueBackup>): number {

@@ -7,7 +7,6 @@ import {
   decodeBackupRequest,
   encodeLeaderNotice,
   encodeNodeAnswer,
-  encodeNodeStatus,
   encodeSnapshotChunk,
   encodeSnapshotGone,
   encodeSnapshotRows,
@@ -16,6 +15,7 @@ import {
   type LeaderNotice,
   type NodeStatus,
 } from "@quorate/wire";
+import type { ScriptedMemory } from "../../../services/backup-agent/testing/scripted-memory";
 import { rowsOf } from "./rows";
 import type { State } from "./truth";
 
@@ -26,7 +26,10 @@ export const SUBJECTS = new Subjects(parseClusterName(CLUSTER));
 /** What the agents of a site can learn from its members. */
 export interface MemberViews {
   readonly members: readonly MemberId[];
+  /** The members, and those that a partition hides. */
+  readonly voters: readonly MemberId[];
   readonly leader: MemberId | undefined;
+  readonly memory: ScriptedMemory;
   /** `undefined`: the member doesn't answer. */
   stateOf(member: MemberId): State | undefined;
   /** Is told of each state that a member sends. */
@@ -50,7 +53,9 @@ export function serveMember(member: MemberId, transport: Transport, views: Membe
     const notice = { sender: member, term: 1, leader: views.leader, member: undefined, lineage };
     if (lineage !== undefined) transport.publish(SUBJECTS.leader, encodeLeaderNotice(notice as LeaderNotice));
   });
-  serve(SUBJECTS.node(member, "status"), (state) => encodeNodeStatus(statusOf(member, state, views)));
+  serve(SUBJECTS.node(member, "status"), (state, payload) =>
+    views.memory.answer(payload, statusOf(member, state, views)),
+  );
   serve(SUBJECTS.node(member, "maintenance"), ({ life, last: { revision, id }, compactRevision }) => {
     const encoder = new ResponseEncoder({ clusterId: life.lineage.clusterId, memberId: member });
     const hash = { revision, hash: id, compactRevision, upTo: revision };
@@ -73,14 +78,14 @@ export function serveMember(member: MemberId, transport: Transport, views: Membe
   });
 }
 
-function statusOf(memberId: MemberId, state: State, { members, leader }: MemberViews): NodeStatus {
+function statusOf(memberId: MemberId, state: State, { voters, leader }: MemberViews): NodeStatus {
   const { life, last, index, compactRevision } = state;
   return {
     ...{ clusterId: life.lineage.clusterId, memberId, revision: last.revision, compactRevision, leader },
     ...{ term: 1, lastIndex: index, commitIndex: index, appliedIndex: index, effectHash: last.id },
     ...{ incarnation: 1, dbSizeBytes: 0, storedBytes: 0, quotaBytes: 0, alarms: [], unsafeOptions: [] },
     ...{ repairing: false, version: "0.1.0", clusterVersion: 2, clusterVersionMax: 2 },
-    members: members.map((id) => ({ id, name: `n${id}`, peerUrls: [], clientUrls: [], role: "voter" })),
+    members: voters.map((id) => ({ id, name: `n${id}`, peerUrls: [], clientUrls: [], role: "voter" })),
     integrity: { stateScrubs: 0, logScrubs: 0, hashChecks: 0 },
   } as unknown as NodeStatus;
 }

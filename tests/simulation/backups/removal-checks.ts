@@ -2,7 +2,7 @@
 import { partsOfName } from "@quorate/backup";
 import { supersedes } from "@quorate/lifecycle";
 import type { AgentFacts } from "./participants";
-import { blobOf, isMerged, isOwnTo, newestRevisionOf, restorableOf, type TrueBackup } from "./ledger";
+import { blobOf, isMerged, newestRevisionOf, restorableOf, type TrueBackup } from "./ledger";
 import { folderOf } from "./target";
 import type { Life } from "./truth";
 import { DAY, NOTICE_MS, SECOND } from "./times";
@@ -24,7 +24,7 @@ export function checkDeletion(world: World, agent: AgentFacts, name: string, isO
   if (isOwner) return;
   // Two agents of a cluster may remove one backup at the same time.
   const made = ledger.backups.get(id);
-  if (made !== undefined && isOwnTo(agent.site.life, made)) return;
+  if (made !== undefined && agent.site.life.inherits(made.state)) return;
   world.count("unfinished data are swept");
   if (world.date() - target.blobs.get(name)!.modifiedAt < DAY)
     world.report(`${agent.name} deletes ${name}, which another agent may still be writing`);
@@ -51,7 +51,7 @@ function checkRemoval(world: World, agent: AgentFacts, backup: TrueBackup): void
   const lives = site.lives
     .filter((_, at) => now - (site.lives[at + 1]?.at ?? now) <= NOTICE_MS)
     .map(({ life }) => life);
-  if (!isMerged(backup, stored) && !lives.some((life) => isOwnTo(life, backup)))
+  if (!isMerged(backup, stored) && !lives.some((life) => life.inherits(backup.state)))
     return world.report(`${name} deletes ${backup.id}, which is of another history`);
   // No agent can know of damage that has come after its last listing.
   if (world.damagedAt >= access.listedAt && now - world.damagedAt <= NOTICE_MS) return;

@@ -2,8 +2,8 @@
 import { HistoryChoiceError, PointUnavailableError, type RestoreTarget } from "@quorate/backup";
 import { randomInteger, randomPick } from "@quorate/base";
 import { isSameCluster, supersedes } from "@quorate/lifecycle";
-import { isAdoptedBy, isMerged, newestRevisionOf, restorableOf, type TrueBackup } from "./ledger";
-import { carryOut, describe, restore, type Contents, type Restored } from "./restoring";
+import { isMerged, newestRevisionOf, restorableOf, type TrueBackup } from "./ledger";
+import { carryOut, describe, restore, type Contents } from "./restoring";
 import { newestOf, type Life } from "./truth";
 import { Violation } from "./violation";
 import { SECOND } from "./times";
@@ -62,11 +62,6 @@ function violation(
   return new Violation(`${why}: a restore of ${history} to ${JSON.stringify(target)} ${describe(outcome)}`);
 }
 
-/** The limit that the manual states: see `checkBranch`. */
-function isAdopted({ world, life }: Subject, { plan }: Restored): boolean {
-  return isAdoptedBy(life, world.ledger.backups.get(plan.point.chain.at(-1)!.id)!);
-}
-
 async function checkNewest(subject: Subject): Promise<void> {
   const { world, contents, history, life, restorable } = subject;
   const outcome = await restore(world, contents, { target: "newest", history });
@@ -105,7 +100,7 @@ async function checkRevision(subject: Subject): Promise<void> {
     return;
   }
   world.count("a revision is restored");
-  if (outcome.last !== wanted && !isAdopted(subject, outcome))
+  if (outcome.last !== wanted)
     throw violation(subject, target, outcome, "the revision is of another history");
 }
 
@@ -127,7 +122,7 @@ async function checkTime(subject: Subject): Promise<void> {
   const { last } = outcome;
   if (last.date > target.time) throw violation(subject, target, outcome, "the state is from after the time");
   // Before its first backup, the history that it has replaced may be meant.
-  if (made[0]!.manifest.createdAt > target.time || isAdopted(subject, outcome)) return;
+  if (made[0]!.manifest.createdAt > target.time) return;
   if (!life.has(last)) throw violation(subject, target, outcome, "the state is of another history");
   const truth = newestOf(life.state.last, ({ date }) => date < target.time - ANSWER_MS - PRECISION_MS);
   if (last.revision < newestRevisionOf(earlier) || last.revision < truth.revision)

@@ -3,17 +3,23 @@ import { EMPTY_BYTES, randomPick, textOf, utf8 } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
 import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
+import { ScriptedMemory } from "../../../services/backup-agent/testing/scripted-memory";
 import { AgentProcess } from "./agent-process";
 import { serveMember, SUBJECTS, type MemberViews } from "./members";
 import type { AgentSettings, SiteFacts } from "./participants";
 import type { Life, State } from "./truth";
 import type { World } from "./world";
 
+const THREE = [1n, 2n, 3n] as bigint[] as MemberId[];
+
 /** The machines of one cluster, with their own brokers and agents. Accidents give them other data. */
 export class Site implements MemberViews, SiteFacts {
   readonly name: string;
   readonly network: MemoryNetwork;
   readonly members: readonly MemberId[];
+  readonly memory = new ScriptedMemory();
+  /** The starts that the data of each life know of. */
+  readonly #starts = new Map<Life | undefined, ScriptedMemory["starts"]>();
   readonly agents = new Set<AgentProcess>();
   /** Old copies of its data directory. */
   readonly copies: State[] = [];
@@ -42,15 +48,22 @@ export class Site implements MemberViews, SiteFacts {
     const { time, prng } = world;
     this.name = `site${world.draw()}`;
     this.network = new MemoryNetwork({}, { clock: time, scheduler: time, prng });
-    this.members = randomPick(prng, [[1n], [1n], [1n, 2n, 3n]]) as bigint[] as MemberId[];
+    this.members = randomPick(
+      prng,
+      [1, 1, 3].map((count) => THREE.slice(0, count)),
+    );
     this.writeChance = randomPick(prng, [0, 0.03, 0.1, 0.4]);
-    this.lives.push({ life, at: time.now() });
+    this.#begin(life);
     this.#client = this.network.connect("client");
     for (const member of this.members) serveMember(member, this.network.connect(`n${member}`), this);
   }
 
   get life(): Life {
     return this.lives.at(-1)!.life;
+  }
+
+  get voters(): readonly MemberId[] {
+    return this.partition === undefined ? this.members : THREE;
   }
 
   get leader(): MemberId | undefined {
@@ -78,18 +91,25 @@ export class Site implements MemberViews, SiteFacts {
 
   /** Stops all members, and starts them on other data. */
   restartWith(life: Life, downMs: number): void {
-    const at = this.world.time.now();
-    this.lives.push({ life, at });
-    this.#startsUntil = at + downMs;
+    this.#begin(life);
+    this.#startsUntil = this.world.time.now() + downMs;
     this.partition = this.lagging = undefined;
+  }
+
+  #begin(life: Life): void {
+    this.lives.push({ life, at: this.world.time.now() });
+    const isCopy = life.source?.life.lineage === life.lineage;
+    this.memory.start(life.source?.index ?? 0, (isCopy && this.#starts.get(life.source?.life)) || []);
+    this.#starts.set(life, this.memory.starts);
   }
 
   startAgent(isUnrelated = false): void {
     this.agents.add(new AgentProcess(this.world, this, isUnrelated));
   }
 
-  requestBackup(full: boolean): void {
-    this.#client.publish(SUBJECTS.api("backup", "now"), utf8(JSON.stringify({ full })), { reply: "nobody" });
+  requestBackup(full: boolean, beginAnew = false): void {
+    const request = utf8(JSON.stringify({ full, beginAnew }));
+    this.#client.publish(SUBJECTS.api("backup", "now"), request, { reply: "nobody" });
   }
 
   /** Takes no virtual time. @returns `undefined` if no agent is active. */

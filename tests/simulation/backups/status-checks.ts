@@ -21,6 +21,7 @@ export async function checkStatus(
   status: AgentStatus | undefined,
   contents: Contents,
 ): Promise<void> {
+  if (status?.loss !== undefined) return beginAnew(world, site);
   const isOk = status !== undefined && status.unconfirmed === undefined && !status.late;
   checkStalls(world, site, status);
   checkRecovery(world, site, status);
@@ -35,6 +36,14 @@ export async function checkStatus(
     (site.lives.length === 1 || now - site.lives.at(-1)!.at > NOTICE_MS)
   )
     await checkPromise(world, site, status, contents);
+}
+
+/** The operator does what the status says. */
+function beginAnew(world: World, site: Site): void {
+  if (world.damagedAt === -Infinity) throw new Violation(`${site.name} misses backups, though none was lost`);
+  world.count("the operator begins anew");
+  world.disturb();
+  site.requestBackup(true, true);
 }
 
 async function checkPromise(

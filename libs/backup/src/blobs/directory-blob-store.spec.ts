@@ -73,14 +73,16 @@ describe("DirectoryBlobStore", () => {
     const path = fresh();
     await expect(openBlobStore(path)).rejects.toThrow(`Cannot use ${path}: there is no such directory`);
     expect(existsSync(path)).toBe(false);
-    await using _store = await openBlobStore(path, { create: true });
-    expect(existsSync(path)).toBe(true);
+    await using store = await openBlobStore(path, { create: true });
+    for await (const { name } of store.list("")) throw new Error(`found ${name}`);
+    expect(existsSync(path)).toBe(false);
   });
 
   it("follows no links to other directories", async () => {
     const path = fresh();
     await using store = await DirectoryBlobStore.open(path);
     writeFileSync(join(root, "secret"), "secret");
+    mkdirSync(path);
     symlinkSync(join(root, "secret"), join(path, "link"));
     await expect(contentOf(store, "link")).rejects.toThrow(BlobStoreError);
     expect(await listed(store, "")).toEqual([]);

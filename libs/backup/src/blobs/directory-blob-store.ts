@@ -21,7 +21,7 @@ import { isUnfinishedWithoutFolder } from "../migrations/unfinished-names";
 import { checkBlobName, checkBlobPrefix, type BlobInfo, type BlobStore } from "./blob-store";
 import { absent, codeOf, isFaultOfItem } from "./directory-faults";
 import { DirectoryListing } from "./directory-listing";
-import { giveTo, isRoot, ownerFor, makeFolderFor, type Owner } from "./directory-owner";
+import { giveTo, ownerFor, makeFolderFor, type Owner } from "./directory-owner";
 import { BlobExistsError, BlobMissingError, BlobStoreError, BlobUnreadableError } from "./errors";
 
 /** The folder of blobs that are being written. No blob name begins with a dot. */
@@ -56,7 +56,7 @@ export class DirectoryBlobStore implements BlobStore {
   ) {}
 
   /**
-   * Creates the directory if it is missing.
+   * Leaves a missing directory to the first write. It may be missing because a share is not mounted.
    *
    * @param hardLink Replaced in tests, by one of a file system without hard links.
    * @throws {BlobStoreError}
@@ -64,12 +64,10 @@ export class DirectoryBlobStore implements BlobStore {
   static async open(path: string, hardLink = link): Promise<DirectoryBlobStore> {
     const place = resolve(path);
     try {
-      await makeFolder(place);
-      // This shows early that the directory can't be written. Root leaves the folder to its first write, which knows the owner.
-      if (!isRoot()) await makeFolder(join(place, UNFINISHED)).catch(unlessDiskFull);
-      else if ((await lstat(join(place, UNFINISHED)).catch(absent)) === undefined)
-        await access(place, constants.W_OK);
+      // This shows early that the directory can't be written.
+      await access(place, constants.W_OK);
     } catch (error) {
+      if (codeOf(error) === "ENOENT") return new DirectoryBlobStore(place, hardLink);
       throw new BlobStoreError(place, messageOf(error), error);
     }
     return await DirectoryBlobStore.openExisting(place, hardLink);

@@ -11,7 +11,7 @@ export interface Owner {
   readonly gid: number;
 }
 
-export function isRoot(): boolean {
+function isRoot(): boolean {
   return process.geteuid?.() === 0;
 }
 

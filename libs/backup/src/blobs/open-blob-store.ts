@@ -5,7 +5,7 @@ import { DirectoryBlobStore } from "./directory-blob-store";
 import { BlobStoreError } from "./errors";
 
 interface OpenOptions {
-  /** A missing directory is made. Otherwise it is an error, so that a mistyped address is noticed. */
+  /** A missing directory is made by the first write. Otherwise it is an error, so that a mistyped address is noticed. */
   readonly create?: boolean;
   /** Is told of each setting that is ignored. */
   readonly warn?: (text: string) => void;

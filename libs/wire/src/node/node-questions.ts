@@ -17,6 +17,8 @@ export type NodeQuestion =
   | { readonly kind: "metrics" }
   /** The answer is a {@link StatusWithTimeline}. `query` is JSON. */
   | { readonly kind: "timeline"; readonly query: string }
+  /** The answer is a {@link StatusWithBackups}. `query` is JSON. */
+  | { readonly kind: "backups"; readonly query: string }
   /** The answer is an {@link ExpiredLeaseList} of the leases that expired after this log entry. */
   | { readonly kind: "expired-leases"; readonly after: number }
   /** The member keeps the note, and answers with its status. */
@@ -34,6 +36,11 @@ export interface StatusWithMetrics extends StatusWithNotes {
 export interface StatusWithTimeline extends NodeStatus {
   /** JSON. `undefined`: the member keeps no timeline. */
   readonly timeline: string | undefined;
+}
+
+export interface StatusWithBackups extends NodeStatus {
+  /** JSON. `undefined`: the member doesn't tell what it remembers. */
+  readonly backups: string | undefined;
 }
 
 /** What a process tells about itself; see `Note` in node.proto. */
@@ -77,6 +84,8 @@ function wireQuestion(question: NodeQuestion): quorate.internal.v1.NodeStatusReq
       return { metrics: true, notes: true };
     case "timeline":
       return { timeline: question.query };
+    case "backups":
+      return { backups: question.query };
     case "expired-leases":
       return { expiredAfter: question.after };
     case "leave-note":
@@ -86,13 +95,14 @@ function wireQuestion(question: NodeQuestion): quorate.internal.v1.NodeStatusReq
 
 /** @throws {DecodeError} */
 export function decodeNodeQuestion(bytes: Uint8Array): NodeQuestion {
-  const { metrics, expiredAfter, note, notes, timeline } = decodeMessage(
+  const { metrics, expiredAfter, note, notes, timeline, backups } = decodeMessage(
     "NodeStatusRequest",
     wire.NodeStatusRequest,
     bytes,
   );
   if (note) return { kind: "leave-note", note: noteOf(note) };
   if (timeline !== "") return { kind: "timeline", query: timeline };
+  if (backups !== "") return { kind: "backups", query: backups };
   if (expiredAfter != null) return { kind: "expired-leases", after: saturatingNumber(expiredAfter) };
   if (metrics) return { kind: "metrics" };
   return { kind: notes ? "notes" : "status" };
@@ -103,18 +113,20 @@ export interface QuestionAnswer {
   readonly notes?: readonly AgedNote[];
   readonly metrics?: string;
   readonly timeline?: string | undefined;
+  readonly backups?: string | undefined;
   readonly expired?: ExpiredLeaseList | undefined;
 }
 
 export function encodeQuestionAnswer(
   status: NodeStatus,
-  { notes = [], metrics, timeline, expired }: QuestionAnswer,
+  { notes = [], metrics, timeline, backups, expired }: QuestionAnswer,
 ): Uint8Array {
   return wire.NodeStatus.encode({
     ...wireStatus(status),
     notes: [...notes],
     metrics: metrics ?? null,
     timeline: timeline ?? null,
+    backups: backups ?? null,
     ...(expired && {
       expiredLeases: expired.leases.map(({ id, revision, index }) => ({
         lease: wireId(id),
@@ -136,6 +148,12 @@ export function decodeStatusWithMetrics(bytes: Uint8Array): StatusWithMetrics {
 export function decodeStatusWithTimeline(bytes: Uint8Array): StatusWithTimeline {
   const message = decodeMessage("NodeStatus", wire.NodeStatus, bytes);
   return { ...statusOf(message), timeline: message.timeline || undefined };
+}
+
+/** @throws {DecodeError} */
+export function decodeStatusWithBackups(bytes: Uint8Array): StatusWithBackups {
+  const message = decodeMessage("NodeStatus", wire.NodeStatus, bytes);
+  return { ...statusOf(message), backups: message.backups || undefined };
 }
 
 /** @returns `undefined` if no lease has expired. @throws {DecodeError} */

@@ -1,7 +1,7 @@
 /**
  * Decides whether the cluster counts as backed up, and tells the age of the oldest write that no restorable backup has.
  *
- * To have seen nothing wrong is not enough. It takes a recent view from a member with a leader, and a recent listing that shows a complete chain
+ * To have seen nothing wrong is not enough. It takes a recent view with a leader and all acknowledged writes, and a recent listing that shows a complete chain
  * of this cluster's history. Writes carry no time, but an unsaved one came after the last such view whose revision that chain has.
  */
 import type { BackupCatalog, BackupRecord } from "@quorate/backup";
@@ -38,6 +38,7 @@ export class BackupEvidence {
   /** The history of the sightings, and how far it could once be restored. */
   #history: { readonly id: string | undefined; reached: End | undefined } | undefined;
   #fits = false;
+  #knowsLeader = false;
 
   constructor(private readonly dependencies: BackupEvidenceDependencies) {
     this.#begunAt = dependencies.clock.now();
@@ -67,7 +68,8 @@ export class BackupEvidence {
     const { catalog, clock, listingFault } = this.dependencies;
     const { running, newestRestorable } = catalog;
     const at = (this.#answeredAt = clock.now());
-    if (!view.hasLeader) return;
+    this.#knowsLeader = view.hasLeader;
+    if (!view.hasLeader || !view.isCurrent) return;
     this.#ledAt = at;
     const history = this.#followed();
     if (newestRestorable && !isBefore(newestRestorable, history.reached)) history.reached = newestRestorable;
@@ -84,7 +86,12 @@ export class BackupEvidence {
     const { clock, listingFault, targetFault } = this.dependencies;
     const since = clock.now() - BLIND_MS;
     if (this.#answeredAt <= since) return { reason: "no-member", text: "no member answers" };
-    if (this.#ledAt <= since) return { reason: "no-leader", text: "no member that answers has a leader" };
+    if (this.#ledAt <= since) {
+      const text = this.#knowsLeader
+        ? "the members that answer lag, or are no quorum"
+        : "no member that answers has a leader";
+      return { reason: "no-leader", text };
+    }
     const fault = listingFault() ?? (this.#isSaved ? undefined : targetFault());
     if (fault !== undefined) return { reason: "target", text: fault };
     const unbounded = this.isLagUnknown

@@ -10,22 +10,19 @@ import {
   type Branch,
   type Manifest,
 } from "@quorate/backup";
-import { hexId } from "@quorate/base";
-import { stateDigest } from "@quorate/state-source";
+import { hexId, pause, type Clock } from "@quorate/base";
+import { votersOf } from "@quorate/quorum";
+import { stateDigest, voterSetsIn } from "@quorate/state-source";
 import type { Logger, TraceContext, Tracer } from "@quorate/service";
+import { summaryOf, type BackupNotice } from "../agent-status";
 import { SourceError, type ClusterView } from "../source/backup-source";
 import type { MemberSource } from "../source/member-source";
 import type { MemberReading } from "../source/member-reading";
-import {
-  BackupAbortedError,
-  behind,
-  type BackupPlace,
-  type BackupWriter,
-  type RunControl,
-} from "./backup-writer";
+import { BackupAbortedError, type BackupPlace, type BackupWriter, type RunControl } from "./backup-writer";
 import type { HistoryTracker } from "./history-tracker";
 import { inSpan } from "./in-span";
 import { hasOutgrownBase, KEPT_IN_PLACE, lastOrderIn } from "./stream-rules";
+import type { TargetGuard } from "./target-guard";
 
 export interface BackupRunOptions {
   /**
@@ -41,7 +38,9 @@ export interface BackupRunDependencies {
   readonly catalog: BackupCatalog;
   readonly source: MemberSource;
   readonly tracker: HistoryTracker;
+  readonly guard: TargetGuard;
   readonly writer: BackupWriter;
+  readonly clock: Clock;
   readonly logger: Logger;
   readonly tracer: Tracer;
   /** Under continuous backup: see `ContinuousBackup.joining`. */
@@ -50,7 +49,8 @@ export interface BackupRunDependencies {
 
 type Join = (view: ClusterView, reading: MemberReading, branch: Branch) => string;
 
-export type BackupOutcome = Pick<ClusterView, "hasLeader"> &
+/** Without `isCurrent`, the cluster may have acknowledged writes that the backups lack. */
+export type BackupOutcome = Pick<ClusterView, "isCurrent"> &
   (
     | { readonly kind: "made"; readonly manifest: Manifest }
     /** The cluster has not changed since the backup `since`. */
@@ -59,6 +59,12 @@ export type BackupOutcome = Pick<ClusterView, "hasLeader"> &
 
 /** Largest number of attempts, each with another member. */
 const ATTEMPTS_MAX = 3;
+/**
+ * The longest waits in milliseconds: for a member that has all acknowledged writes and is not busy, and for a leader. After the second one
+ * a quorum loss is assumed, during which each backup waits that long.
+ */
+const WAIT_MS = { member: 60_000, leader: 10_000 };
+const WAIT_STEP_MS = 500;
 /** Largest number of incremental backups on a full one: two days, at one every five minutes. It limits the time that a restore takes. */
 const CHAIN_MAX = 600;
 /** An incremental backup has the member's hash only up to this size of the store, because the member reads all of it for that. */
@@ -72,7 +78,8 @@ class OtherClusterError extends Error {
 
 /**
  * Makes one backup: reads a member's state and writes it to the store. If a member fails, it starts again with another one. If an
- * incremental backup is not possible, it makes a full one.
+ * incremental backup is not possible, it makes a full one. It waits for a member with all acknowledged writes. If none comes, it stores
+ * what is left, because that matters most during a quorum loss.
  */
 export class BackupRun {
   constructor(
@@ -87,22 +94,29 @@ export class BackupRun {
    * @throws As {@link BackupRepository} does.
    */
   async run(wanted: BackupKind, control: RunControl): Promise<BackupOutcome> {
-    const { catalog, source, tracker, writer, logger } = this.dependencies;
+    const { catalog, source, guard, writer, clock, logger } = this.dependencies;
     const { signal, trace } = control;
     if (!catalog.isLoaded) await catalog.refresh();
+    const begunAt = clock.now();
     let isFullWanted = wanted === "full";
-    for (let attempt = 1; ; attempt += 1) {
+    for (let attempt = 1; ;) {
       if (signal.aborted) throw new BackupAbortedError();
       try {
-        const [known, join] = [new Set(catalog.backups), this.dependencies.joining?.()];
-        const view = await this.#step("survey", trace, () => tracker.track());
-        const [{ hasLeader }, { branch }] = [view, catalog.own!];
+        const { view, known, join } = await this.#awaitCurrent(begunAt, control);
+        const [{ isCurrent }, { branch }, { newestRestorable }] = [view, catalog.own!, catalog];
+        if (!isCurrent && newestRestorable !== undefined && view.appliedIndex < newestRestorable.appliedIndex)
+          return { kind: "nothing-new", since: newestRestorable, isCurrent };
         this.#refuseReplacement(view);
         const last = isFullWanted ? undefined : await this.#parentFor(view, known);
         const needed = last === undefined ? "full" : await this.#kindAfter(last, view, trace);
         if (last !== undefined && needed === undefined)
-          return { kind: "nothing-new", since: last, hasLeader };
+          return { kind: "nothing-new", since: last, isCurrent };
         const parent = needed === "incremental" ? last : undefined;
+        if (parent === undefined) {
+          // A full backup would make a target that was emptied since the last listing look whole.
+          await catalog.refresh();
+          guard.check(view);
+        }
         using reading = await this.#step("open", trace, () =>
           source.open(view, parent, parent?.stream && parent.appliedIndex, control.bytesPerSecond),
         );
@@ -119,15 +133,53 @@ export class BackupRun {
           control,
         );
         catalog.add(manifest);
-        return { kind: "made", manifest, hasLeader };
+        await guard.stored(view);
+        return { kind: "made", manifest, isCurrent };
       } catch (error) {
-        if (!(error instanceof SourceError) || attempt >= ATTEMPTS_MAX) throw error;
+        if (!(error instanceof SourceError)) throw error;
+        if (error.kind === "busy" && clock.now() - begunAt < WAIT_MS.member) {
+          await this.#wait(control);
+          continue;
+        }
+        if (error.kind === "busy" || attempt >= ATTEMPTS_MAX) throw error;
         logger.warn("reading from a member failed, so the backup starts again", {
           attempt,
           reason: error.message,
         });
+        attempt += 1;
       }
     }
+  }
+
+  /**
+   * Surveys the cluster until a member has applied all writes that were acknowledged at the beginning, or the time is up.
+   *
+   * @returns `known` has the backups from before the view.
+   */
+  async #awaitCurrent(
+    begunAt: number,
+    control: RunControl,
+  ): Promise<{ view: ClusterView; known: ReadonlySet<BackupRecord>; join: Join | undefined }> {
+    const { catalog, tracker, clock } = this.dependencies;
+    // Under load, followers never catch up with the index of the same survey. A member that replays its log may know earlier voters.
+    const awaited = new Map<string, number>();
+    for (;;) {
+      const [known, join] = [new Set(catalog.backups), this.dependencies.joining?.()];
+      const view = await this.#step("survey", control.trace, () => tracker.track());
+      const { clusterId, statuses, acknowledgedIndex, appliedIndex, hasLeader } = view;
+      const voters = [clusterId, ...votersOf(voterSetsIn(statuses))].join();
+      const isCurrent =
+        view.isCurrent ||
+        (acknowledgedIndex !== undefined && appliedIndex >= awaited.getOrInsert(voters, acknowledgedIndex));
+      if (isCurrent || clock.now() - begunAt >= (hasLeader ? WAIT_MS.member : WAIT_MS.leader))
+        return { view: { ...view, isCurrent }, known, join };
+      await this.#wait(control);
+    }
+  }
+
+  async #wait({ signal }: RunControl): Promise<void> {
+    await pause(WAIT_STEP_MS, this.dependencies.clock);
+    if (signal.aborted) throw new BackupAbortedError();
   }
 
   #step<T>(name: string, trace: TraceContext | undefined, work: () => Promise<T>): Promise<T> {
@@ -200,7 +252,6 @@ export class BackupRun {
     using reading = await this.#step("open", trace, () => this.dependencies.source.open(view, last));
     if (reading.revision > last.revision) return "incremental";
     const digest = await this.#step("transfer", trace, () => reading.digest());
-    if (reading.total.appliedIndex < view.appliedIndex) throw behind("the others");
     if (digest === stored) return undefined;
     if (view.appliedIndex > last.appliedIndex) return "incremental";
     this.#makeFullInstead("the cluster's log is shorter than at the last backup");
@@ -221,6 +272,14 @@ export class BackupRun {
     this.dependencies.logger.info("making a full backup in place of an incremental one", { because });
     return undefined;
   }
+}
+
+/** Returns what the client that has asked for the backup is told. */
+export function noticeOf(outcome: BackupOutcome): BackupNotice {
+  const doubt = outcome.isCurrent ? {} : ({ hasLeader: false } as const);
+  return outcome.kind === "made"
+    ? { kind: "made", backup: summaryOf(outcome.manifest), ...doubt }
+    : { kind: "nothing-new", since: summaryOf(outcome.since), ...doubt };
 }
 
 function placeOf(

@@ -13,13 +13,14 @@ import { summaryOf, type BackupNotice } from "../agent-status";
 import type { WallClock } from "../wall-clock";
 import type { BackupEvidence } from "./backup-evidence";
 import type { BackupHealth, BackupHealthDependencies } from "./backup-health";
-import type { BackupRun } from "./backup-run";
+import { noticeOf, type BackupRun } from "./backup-run";
 import type { ContinuousBackup } from "./continuous-backup";
 import type { DueRun, DueRuns } from "./due-runs";
 import type { OldBackups } from "./old-backups";
 import type { MadeBackup } from "../backup-events";
 import type { PieceMerger } from "./piece-merger";
 import type { RevisionMarks } from "./revision-marks";
+import type { TargetGuard } from "./target-guard";
 import type { TargetWatch } from "./target-watch";
 import type { Verification } from "./verification";
 
@@ -35,6 +36,7 @@ export interface BackupSchedulerDependencies {
   readonly continuous: ContinuousBackup | undefined;
   readonly merger: PieceMerger;
   readonly watch: TargetWatch;
+  readonly guard: TargetGuard;
   readonly old: OldBackups;
   readonly evidence: BackupEvidence;
   readonly health: BackupHealth;
@@ -64,6 +66,8 @@ export interface BackupRequest {
   readonly trace?: TraceContext | undefined;
   /** Default: that of scheduled backups. */
   readonly bytesPerSecond?: number | undefined;
+  /** The backup is made even if the target has lost the earlier ones. */
+  readonly beginsAnew?: boolean;
 }
 
 /** Largest number of requests that wait for the running backup. Further ones are refused. */
@@ -98,7 +102,11 @@ export class BackupScheduler {
 
   /** True if pieces may be written: the backups in the store are known, and no new key waits. */
   get isOpen(): boolean {
-    return this.#isOpen && !(this.#hasNewKey && this.#running === undefined);
+    return (
+      this.#isOpen &&
+      this.dependencies.guard.loss === undefined &&
+      !(this.#hasNewKey && this.#running === undefined)
+    );
   }
 
   get running(): string | undefined {
@@ -120,7 +128,8 @@ export class BackupScheduler {
 
   /** Called regularly while this agent is active. Starts the next run that is due. */
   tick(): void {
-    const { health, watch, evidence, old, abort, clock } = this.dependencies;
+    const { health, watch, guard, evidence, old, abort, clock } = this.dependencies;
+    if (guard.loss !== undefined) this.#isOpen = false;
     health.reportLateness();
     if (this.isOpen) watch.tick(evidence.isMisfit);
     if (this.#running !== undefined) return this.#notifyWaiting();
@@ -157,7 +166,13 @@ export class BackupScheduler {
   request(request: BackupRequest): void {
     if (this.#requests.length >= REQUESTS_MAX)
       return request.notify({ kind: "failed", reason: "too many wait for a backup already" });
-    this.#requests.push(request);
+    const permit = request.beginsAnew === true ? this.dependencies.guard.permitLoss() : undefined;
+    const notify = (notice: BackupNotice): void => {
+      if (notice.kind !== "progress") permit?.[Symbol.dispose]();
+      request.notify(notice);
+    };
+    this.#requests.push({ ...request, notify });
+    this.#openAt = -Infinity;
     request.notify(WAITING);
     this.tick();
   }
@@ -310,15 +325,14 @@ export class BackupScheduler {
         bytesPerSecond,
       });
       span?.setAttribute("backup.outcome", outcome.kind);
-      const doubt = outcome.hasLeader ? {} : ({ hasLeader: false } as const);
-      if (outcome.hasLeader) health.succeeded(clock.now() - startedAt);
+      if (outcome.isCurrent) health.succeeded(clock.now() - startedAt);
       health.targetFault = undefined;
       due.done(outcome.kind === "made" ? outcome.manifest.kind : kind, wallStartedAt);
       if (outcome.kind === "nothing-new") {
         metrics().runs["nothing-new"].value += 1;
         logger.debug("nothing to back up", { since: outcome.since.id });
         publish("finished", { kind, made: false, since: outcome.since.id, revision: outcome.since.revision });
-        return notify({ kind: "nothing-new", since: summaryOf(outcome.since), ...doubt });
+        return notify(noticeOf(outcome));
       }
       const { manifest } = outcome;
       span?.setAttribute("backup.kind", manifest.kind);
@@ -331,7 +345,7 @@ export class BackupScheduler {
       logger.info("backed up", { ...summary, tookMs, traceparent: span?.context });
       publish("finished", { ...summary, made: true, tookMs });
       this.dependencies.made({ ...manifest, bytes: manifest.data.bytes });
-      notify({ kind: "made", backup: summary, ...doubt });
+      notify(noticeOf(outcome));
     } catch (error) {
       span?.fail(error);
       due.failed(kind, wallStartedAt);

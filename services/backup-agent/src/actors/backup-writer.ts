@@ -89,7 +89,7 @@ export class BackupWriter {
       (reading.revision < since.revision ||
         (reading.revision === since.revision && reading.appliedIndex <= since.appliedIndex))
     )
-      throw behind("the last backup");
+      throw new SourceError("lost", "The member is not as far as the last backup");
     const head = this.#headOf(view, reading, place);
     // The hash is requested now, because the revision may be compacted later.
     const hash = place.isHashed
@@ -154,7 +154,8 @@ export class BackupWriter {
         : { parent: undefined, stream: { id: stream, sinceIndex: since?.appliedIndex ?? 0, pieces: 1 } }),
       clusterId: view.clusterId,
       lineage: view.lineage,
-      ...(!view.hasLeader && { isLeaderless: true }),
+      ...(!view.isCurrent && { isLeaderless: true }),
+      starts: view.starts,
       branch: { ...branch, since: branch.since === Infinity ? createdAt : branch.since },
       memberId: reading.member,
       members: view.members.map(({ id, name, role }) => ({ id, name, learner: isLearnerRole(role) })),
@@ -183,10 +184,6 @@ export class BackupWriter {
         logger[level]("data of a failed backup could not be removed", { id: head.id, error }),
       );
   }
-}
-
-export function behind(what: string): SourceError {
-  return new SourceError("lost", `The member is not as far as ${what}`);
 }
 
 /** Passes chunks on. @throws {BackupAbortedError} `signal` was aborted. */

@@ -15,11 +15,13 @@ import { PATIENCE_MS, REPORT_MS, type BackupHealth } from "./backup-health";
 import type { BackupWriter } from "./backup-writer";
 import type { RevisionMarks } from "./revision-marks";
 import { breakOf, chainToEnd, hasOutgrownBase, type StreamEnd } from "./stream-rules";
+import type { TargetGuard } from "./target-guard";
 
 export interface ContinuousBackupDependencies {
   readonly repository: BackupRepository;
   readonly catalog: BackupCatalog;
   readonly source: MemberSource;
+  readonly guard: TargetGuard;
   readonly writer: BackupWriter;
   readonly health: BackupHealth;
   readonly marks: RevisionMarks;
@@ -96,10 +98,10 @@ export class ContinuousBackup {
     const [last, { own }] = [catalog.backups.at(-1), catalog];
     if (own === undefined || last?.stream === undefined || last.encryption?.keyId !== repository.key?.id)
       return;
-    const { revision, appliedIndex, endDigest } = last;
+    const { revision, appliedIndex, endDigest, starts } = last;
     const lineage = { ...own.lineage, ancestors: [], outlived: [], ...last.lineage };
     const place = { stream: last.stream.id, lineage, branch: own.branch };
-    this.#end = { ...place, revision, appliedIndex, endDigest, checkedIndex: appliedIndex };
+    this.#end = { ...place, revision, appliedIndex, endDigest, starts, checkedIndex: appliedIndex };
   }
 
   /** Gives up the stream. A full backup then begins another one. */
@@ -140,14 +142,24 @@ export class ContinuousBackup {
       this.#end ??= {
         ...{ stream: this.dependencies.drawStream(), lineage: view.lineage, branch, revision, appliedIndex },
         checkedIndex: appliedIndex,
+        starts: view.starts,
         addedKeys: { sinceRevision: revision, count: 0 },
       };
       return this.#end.stream;
     };
   }
 
-  /** Called each second. Stores what has changed, unless the last piece is still being written. */
-  step(view: ClusterView): void {
+  /** The revision of the last piece or backup. */
+  get revision(): number {
+    return Math.max(this.#end?.revision ?? 0, this.dependencies.catalog.backups.at(-1)?.revision ?? 0);
+  }
+
+  /**
+   * Called each second. Stores what has changed, unless the last piece is still being written.
+   *
+   * @param unchanged Called if the last piece has all that the cluster had at `view`, also its users, roles and quotas.
+   */
+  step(view: ClusterView, unchanged: () => void): void {
     const { catalog, clock, signal } = this.dependencies;
     this.#seenAt = clock.now();
     // Full backups report their own failures.
@@ -156,10 +168,12 @@ export class ContinuousBackup {
     this.#check(view);
     const end = this.#end;
     if (end === undefined || view.appliedIndex < end.appliedIndex) return;
-    if (view.appliedIndex <= end.checkedIndex && end.metaDigest !== undefined)
+    if (view.appliedIndex <= end.checkedIndex && end.metaDigest !== undefined) {
+      unchanged();
       return this.#succeeded(view, clock.now());
+    }
     this.#progressAt = clock.now();
-    this.#work = this.#backUp(view, end).finally(() => (this.#work = undefined));
+    this.#work = this.#backUp(view, end, unchanged).finally(() => (this.#work = undefined));
   }
 
   /** A piece could not be written, or no member has answered. @param since When the attempt began. */
@@ -189,13 +203,14 @@ export class ContinuousBackup {
     if (why !== undefined) this.#restart(why);
   }
 
-  async #backUp(view: ClusterView, end: OpenEnd): Promise<void> {
+  async #backUp(view: ClusterView, end: OpenEnd, unchanged: () => void): Promise<void> {
     const { clock, tracer } = this.dependencies;
     const startedAt = clock.now();
     const span = tracer.startRequest("backup-agent piece", undefined, undefined, { kind: "internal" });
     try {
       if (view.revision > end.revision || (await this.#hasOtherChanges(view, end)))
         await this.#write(view, end, span);
+      else unchanged();
       this.#succeeded(view, startedAt);
     } catch (error) {
       span?.fail(error);
@@ -206,10 +221,10 @@ export class ContinuousBackup {
     }
   }
 
-  #succeeded({ hasLeader }: ClusterView, startedAt: number): void {
+  #succeeded({ hasLeader, isCurrent }: ClusterView, startedAt: number): void {
     const { clock, health } = this.dependencies;
     this.#reportFailureAt = undefined;
-    if (hasLeader && this.#chain !== undefined) health.succeeded(clock.now() - startedAt);
+    if (hasLeader && isCurrent && this.#chain !== undefined) health.succeeded(clock.now() - startedAt);
   }
 
   #open(view: ClusterView, end: StreamEnd): Promise<MemberReading> {
@@ -229,7 +244,8 @@ export class ContinuousBackup {
   }
 
   async #write(view: ClusterView, end: OpenEnd, span: Span | undefined): Promise<void> {
-    const { writer, catalog, marks, health, clock, logger, metrics, signal } = this.dependencies;
+    const { guard, writer, catalog, marks, health, clock, logger, metrics, signal } = this.dependencies;
+    await guard.checkMounted();
     using reading = await this.#open(view, end);
     if (reading.compactRevision > end.revision) return this.#reportGap(end, reading.compactRevision);
     const startedAt = clock.now();
@@ -247,7 +263,7 @@ export class ContinuousBackup {
     if (this.#end === end)
       this.#end = {
         ...end,
-        ...{ revision, appliedIndex, endDigest, branch: piece.branch! },
+        ...{ revision, appliedIndex, endDigest, starts: view.starts, branch: piece.branch! },
         checkedIndex: appliedIndex,
         metaDigest: reading.metaDigest,
         addedKeys: end.addedKeys && { ...end.addedKeys, count: end.addedKeys.count + reading.total.keys },

@@ -2,29 +2,36 @@
  * Finds out which history the running cluster continues, and begins a new branch if it was rolled back (see `histories.ts` of libs/backup).
  *
  * A cluster that starts from an old copy of its data has the same identity, and uses the same terms, log indexes and revisions again. While
- * it is behind its backups, that shows. Once it has overtaken them, only its events tell: each backup has a hash of those of its last revision.
+ * it is behind its backups, that shows. Once it has overtaken them, two things tell: its members' starts (see `continuity.ts` there), and its
+ * events, because each backup has a hash of those of its last revision. Without a proof from either, a new branch begins too. Otherwise the
+ * retention could remove abandoned backups.
  */
 import {
   branchesOf,
   FIRST_BRANCH,
+  hasKept,
   type BackupCatalog,
   type BackupRecord,
   type Branch,
   type History,
+  type SeenState,
 } from "@quorate/backup";
 import { maxOf, pause, type Clock } from "@quorate/base";
 import { isSameCluster } from "@quorate/lifecycle";
 import type { Logger } from "@quorate/service";
 import type { ClusterView } from "../source/backup-source";
 import type { MemberSource } from "../source/member-source";
+import type { RevisionMarks } from "./revision-marks";
 import { hasLostWrites } from "./stream-rules";
+import type { TargetGuard } from "./target-guard";
 
 export interface HistoryTrackerDependencies {
   readonly catalog: BackupCatalog;
   readonly source: MemberSource;
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly foundRollback?: () => void;
+  readonly guard: TargetGuard;
+  readonly marks?: RevisionMarks;
 }
 
 type Branches = readonly History<BackupRecord>[];
@@ -38,6 +45,8 @@ export class HistoryTracker {
   #tracking: Promise<unknown> = Promise.resolve();
   /** The last backup that was compared, and the cluster's state at that time. An idle cluster is not read again. */
   #compared = "";
+  /** The last backup that the cluster was proven to continue, with the members of that time. Those that it names may be replaced by now. */
+  #proven: (SeenState & Pick<BackupRecord, "id">) | undefined;
 
   constructor(private readonly dependencies: HistoryTrackerDependencies) {}
 
@@ -60,22 +69,32 @@ export class HistoryTracker {
     const isFollowed = ({ lineage, branch }: History<BackupRecord>): boolean =>
       running?.branch.rollbacks === branch.rollbacks && isSameCluster(running.lineage, lineage);
     const current = first.branches.findLast(isFollowed) ?? first.branches.at(-1);
-    if (!(await this.#hasLeft(current, first.view))) return this.#follow(first.view, current?.branch);
+    if ((await this.#isFollowable(current, first.view)) === true)
+      return this.#follow(first.view, current?.branch);
 
     if (first.view.statuses.length < first.view.members.length) await pause(DEPOSED_MS, clock);
     // Another agent may have begun the new branch already.
     await catalog.refresh();
     const { view, branches } = await this.#survey();
-    for (const known of new Set([branches.findLast(isFollowed) ?? branches.at(-1), branches.at(-1)]))
-      if (!(await this.#hasLeft(known, view))) return this.#follow(view, known?.branch);
-    return this.#follow(view, await this.#newBranch(branches, view));
+    let verdict: boolean | undefined;
+    for (const known of new Set([branches.findLast(isFollowed) ?? branches.at(-1), branches.at(-1)])) {
+      verdict = await this.#isFollowable(known, view);
+      if (verdict === true) return this.#follow(view, known?.branch);
+    }
+    const why =
+      verdict === false
+        ? "the cluster was rolled back to an earlier copy of its data"
+        : "nothing proves that the cluster continues its last backup";
+    return this.#follow(view, await this.#newBranch(branches, view, why));
   }
 
   /** The backups are from before the view. A piece that is written meanwhile would make the cluster seem older than they are. */
   async #survey(): Promise<{ readonly view: ClusterView; readonly branches: Branches }> {
-    const { catalog, source } = this.dependencies;
+    const { catalog, source, guard, marks } = this.dependencies;
     const histories = catalog.historiesOfAllKeys;
     const view = await source.survey();
+    guard.check(view);
+    marks?.follow(view);
     return { view, branches: branchesOf(histories, view.lineage) };
   }
 
@@ -84,19 +103,40 @@ export class HistoryTracker {
     return view;
   }
 
-  /** True only with proof. A history whose last revision is compacted counts as continued, but only by a full backup. */
-  async #hasLeft(history: History<BackupRecord> | undefined, view: ClusterView): Promise<boolean> {
+  /** Whether the cluster's next backups belong to this history; `undefined` if nothing proves it or the opposite. */
+  async #isFollowable(
+    history: History<BackupRecord> | undefined,
+    view: ClusterView,
+  ): Promise<boolean | undefined> {
     const last = history?.backups.at(-1);
-    if (last?.clusterId !== view.clusterId) return false;
-    if (hasLostWrites(last, view)) return true;
-    const compared = `${last.id} ${view.revision} ${view.effectHash}`;
-    if (compared === this.#compared) return false;
-    const continues = await this.dependencies.source.continues(view, last);
-    if (continues === true) this.#compared = compared;
-    return continues === false;
+    if (last === undefined) return true;
+    // It is inherited from the source of a restore or a recovery.
+    if (!isSameCluster({ clusterId: last.clusterId, mark: (last.lineage ?? last.label)?.mark }, view.lineage))
+      return true;
+    if (hasLostWrites(last, view)) return false;
+    // Members that lag prove nothing, and no backup is made of them.
+    if (view.appliedIndex < last.appliedIndex) return true;
+    return await this.#continues(last, view);
   }
 
-  async #newBranch(branches: Branches, view: ClusterView): Promise<Branch> {
+  async #continues(backup: BackupRecord, view: ClusterView): Promise<boolean | undefined> {
+    const { id, appliedIndex } = backup;
+    const isKept = this.#isKept(backup, view);
+    if (isKept === false) return false;
+    const compared = `${id} ${view.revision} ${view.effectHash}`;
+    const hasEvents = compared === this.#compared || (await this.dependencies.source.continues(view, backup));
+    if (hasEvents === true) this.#compared = compared;
+    const continues = hasEvents ?? isKept;
+    if (continues === true) this.#proven = { id, appliedIndex, starts: view.starts };
+    return continues;
+  }
+
+  #isKept(backup: BackupRecord, { startLists }: ClusterView): boolean | undefined {
+    const proven = this.#proven?.id === backup.id ? hasKept(this.#proven, startLists) : undefined;
+    return proven ?? hasKept(backup, startLists);
+  }
+
+  async #newBranch(branches: Branches, view: ClusterView, why: string): Promise<Branch> {
     let forks: Branch["forks"] = [];
     for (const { made, branch } of branches) {
       const shared = await this.#lastShared(made, view);
@@ -105,27 +145,25 @@ export class HistoryTracker {
       forks = [fork, ...branch.forks].slice(0, FORKS_MAX);
     }
     this.dependencies.logger.warn(
-      "the cluster was rolled back to an earlier copy of its data, so its backups begin a new history. The abandoned backups stay until `quorate backup prune` removes them",
+      `${why}, so its backups begin a new history. The abandoned backups stay until \`quorate backup prune\` removes them`,
       { revision: view.revision, abandoned: branches.at(-1)!.id, sharedUpToRevision: forks[0]?.revision },
     );
-    this.dependencies.foundRollback?.();
+    this.dependencies.marks?.clear();
     return { rollbacks: branches.at(-1)!.branch.rollbacks + 1, since: Infinity, forks };
   }
 
   /** A binary search, because a cluster that continues one backup of a branch continues all earlier ones. */
   async #lastShared(made: readonly BackupRecord[], view: ClusterView): Promise<BackupRecord | undefined> {
     const compacted = maxOf(view.statuses.map(({ compactRevision }) => compactRevision));
-    const candidates = made.filter(
-      ({ revision, appliedIndex, endDigest }) =>
-        endDigest !== undefined &&
-        compacted <= revision &&
-        revision <= view.revision &&
-        appliedIndex <= view.appliedIndex,
-    );
+    const candidates = made.filter((backup) => {
+      const { revision, appliedIndex, endDigest } = backup;
+      if (revision > view.revision || appliedIndex > view.appliedIndex) return false;
+      return this.#isKept(backup, view) ?? (endDigest !== undefined && compacted <= revision);
+    });
     let [shared, abandoned] = [-1, candidates.length];
     while (abandoned - shared > 1) {
       const middle = Math.floor((shared + abandoned) / 2);
-      if ((await this.dependencies.source.continues(view, candidates[middle]!)) === true) shared = middle;
+      if ((await this.#continues(candidates[middle]!, view)) === true) shared = middle;
       else abandoned = middle;
     }
     return candidates[shared];

@@ -1,5 +1,6 @@
-import type { RevisionMark } from "@quorate/backup";
-import { isSameCluster, type ClusterIdentity } from "@quorate/lifecycle";
+import { hasKept, type RevisionMark } from "@quorate/backup";
+import { isSameCluster } from "@quorate/lifecycle";
+import type { ClusterView } from "../source/backup-source";
 
 /** Almost five hours of marks, at one a second. */
 const MARKS_MAX = 17_280;
@@ -7,12 +8,19 @@ const MARKS_MAX = 17_280;
 /** The newest revision at different times since the last backup. With them a cluster can be restored to a time. */
 export class RevisionMarks {
   #marks: RevisionMark[] = [];
-  #cluster: ClusterIdentity | undefined;
+  /** The view of the newest mark. */
+  #view: ClusterView | undefined;
 
-  /** Called with the cluster that answers. The times of another one's revisions say nothing of its own. */
-  follow(cluster: ClusterIdentity): void {
-    if (this.#cluster !== undefined && !isSameCluster(this.#cluster, cluster)) this.clear();
-    this.#cluster = cluster;
+  /** Called with the cluster that answers. After a rollback, or in another cluster, the marked revisions are those of other writes. */
+  follow(view: ClusterView): void {
+    const marked = this.#view;
+    if (marked === undefined) return;
+    // Members that don't tell their starts show a rollback only while they are behind.
+    const isKept =
+      marked.starts.length > 0
+        ? hasKept(marked, view.startLists) === true
+        : !(view.revision < marked.revision && isAtRest(view));
+    if (!isKept || !isSameCluster(marked.lineage, view.lineage)) this.clear();
   }
 
   /**
@@ -20,10 +28,12 @@ export class RevisionMarks {
    *
    * @param time Milliseconds since 1970. It may be earlier than the last one if the clock was set back; the restore handles that.
    */
-  add(time: number, revision: number): void {
-    const marks = this.#marks;
+  add(time: number, view: ClusterView): void {
+    this.follow(view);
+    const [marks, { revision }] = [this.#marks, view];
     const last = marks.at(-1);
     if (last !== undefined && revision < last.revision) return; // a member that lags has answered
+    this.#view = view;
     if (last?.revision === revision && marks.at(-2)?.revision === revision) marks.pop();
     marks.push({ time, revision });
     if (marks.length > MARKS_MAX) this.#marks = marks.filter((_, at) => at % 2 === 0);
@@ -39,12 +49,12 @@ export class RevisionMarks {
     this.#marks = this.#marks.filter((mark) => mark.revision > revision);
   }
 
-  /** Called with a revision that no member is past. Marks of a later one are from before a rollback, and it is unknown how far that went. */
-  limitTo(revision: number): void {
-    if (revision < (this.#marks.at(-1)?.revision ?? 0)) this.clear();
-  }
-
   clear(): void {
-    this.#marks = [];
+    [this.#marks, this.#view] = [[], undefined];
   }
+}
+
+/** True if all members answer, and have applied all that they have. */
+function isAtRest({ statuses, members }: ClusterView): boolean {
+  return statuses.length === members.length && statuses.every((one) => one.appliedIndex === one.lastIndex);
 }

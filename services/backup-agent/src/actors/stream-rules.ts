@@ -1,10 +1,10 @@
 /** The decisions of a continuous backup: whether its stream may go on, and when it needs a full backup. */
-import { chainInStream, type BackupRecord, type Branch } from "@quorate/backup";
+import { chainInStream, hasKept, type BackupRecord, type Branch } from "@quorate/backup";
 import { isSameCluster, orderedAt, type Lineage } from "@quorate/lifecycle";
 import type { ClusterView } from "../source/backup-source";
 
 /** How far a stream has got. */
-export interface StreamEnd extends Pick<BackupRecord, "revision" | "appliedIndex" | "endDigest"> {
+export interface StreamEnd extends Pick<BackupRecord, "revision" | "appliedIndex" | "endDigest" | "starts"> {
   readonly stream: string;
   readonly lineage: Lineage;
   readonly branch: Branch;
@@ -16,12 +16,15 @@ const CHANGED_BYTES_MIN = 256 * 1024 * 1024;
 /** Says why the cluster's next changes don't continue the stream; `undefined` if they do. */
 export function breakOf(
   end: StreamEnd,
-  view: Pick<ClusterView, "lineage" | "revision" | "appliedIndex" | "statuses">,
+  view: Pick<ClusterView, "lineage" | "revision" | "appliedIndex" | "statuses" | "startLists">,
 ): string | undefined {
   const [own, now] = [end.lineage, view.lineage];
   if (!isSameCluster(own, now)) return "the last backup is of another cluster";
   if (lastOrderIn(now) > lastOrderIn(own)) return KEPT_IN_PLACE;
-  return hasLostWrites(end, view) ? "the cluster has lost writes that the backups have" : undefined;
+  const isRolledBack = view.appliedIndex >= end.appliedIndex && hasKept(end, view.startLists) === false;
+  return isRolledBack || hasLostWrites(end, view)
+    ? "the cluster has lost writes that the backups have"
+    : undefined;
 }
 
 /** @param view Taken after the backup was made. */

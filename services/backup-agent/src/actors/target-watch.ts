@@ -6,10 +6,12 @@ import { SourceError } from "../source/backup-source";
 import type { BackupHealth } from "./backup-health";
 import type { HistoryTracker } from "./history-tracker";
 import type { PieceMerger } from "./piece-merger";
+import type { TargetGuard } from "./target-guard";
 
 export interface TargetWatchDependencies {
   readonly catalog: BackupCatalog;
   readonly tracker: HistoryTracker;
+  readonly guard: TargetGuard;
   readonly merger: PieceMerger;
   readonly health: BackupHealth;
   readonly clock: Clock;
@@ -24,6 +26,8 @@ const ROUND_MS = 60_000;
 const LISTING_OLD_MS = 2 * ROUND_MS;
 /** The time between rounds while the listing fails, or the cluster doesn't fit its backups. */
 const URGENT_ROUND_MS = 5000;
+/** A standby agent that has seen backups looks again only for members that are new. */
+const STANDBY_ROUND_MS = 60 * ROUND_MS;
 const RETRY_UNREADABLE_MS = 60 * ROUND_MS;
 
 /** Lists the target each minute, and compares it with the cluster. Other programs, people and accidents change both. */
@@ -32,6 +36,7 @@ export class TargetWatch {
   #roundAt = -Infinity;
   #listedAt: number | undefined;
   #retriedAt: number;
+  #standbyRoundAt = -Infinity;
   #failure: { readonly reason: string; readonly reportedAt: number } | undefined;
   /** The ids of the foreign histories that the log has named, and of those that a backup was made for. */
   readonly #named = new Set<string>();
@@ -48,7 +53,8 @@ export class TargetWatch {
 
   /** Why no recent listing is known; `undefined` if one is. */
   get fault(): string | undefined {
-    if (this.#failure !== undefined) return this.#failure.reason;
+    const reason = this.dependencies.guard.loss ?? this.#failure?.reason;
+    if (reason !== undefined) return reason;
     if (this.#listedAt === undefined) return "the target was not listed yet";
     const ageMs = this.dependencies.clock.now() - this.#listedAt;
     return ageMs < LISTING_OLD_MS ? undefined : `the target was not listed for ${Math.floor(ageMs / 1000)} s`;
@@ -86,9 +92,18 @@ export class TargetWatch {
 
   /** Another agent answers for the backups, so what this one knows gets old. */
   standBy(): void {
-    const { catalog } = this.dependencies;
+    const { catalog, clock } = this.dependencies;
     this.#listedAt = this.#failure = undefined;
     if (catalog.running !== undefined) catalog.follow(undefined);
+    if (clock.now() >= this.#standbyRoundAt) void this.#standbyRound();
+  }
+
+  async #standbyRound(): Promise<void> {
+    const { guard, clock } = this.dependencies;
+    this.#standbyRoundAt = Infinity;
+    // The active agent reports the trouble of the target and of the members.
+    const isDone = await guard.lookAsStandby().catch(() => false);
+    this.#standbyRoundAt = clock.now() + (isDone ? STANDBY_ROUND_MS : URGENT_ROUND_MS);
   }
 
   /** Lists the target, and finds the cluster's history if a member answers. @throws {BlobStoreError} */
@@ -111,7 +126,7 @@ export class TargetWatch {
 
   /** @throws {BlobStoreError} */
   async list(): Promise<void> {
-    const { catalog, health, clock, logger } = this.dependencies;
+    const { catalog, guard, health, clock, logger } = this.dependencies;
     const now = clock.now();
     const retries = now - this.#retriedAt >= RETRY_UNREADABLE_MS;
     if (retries) this.#retriedAt = now;
@@ -119,6 +134,7 @@ export class TargetWatch {
       this.#failure = { reason: messageOf(error), reportedAt: this.#failure?.reportedAt ?? -Infinity };
       throw error;
     });
+    guard.check();
     for (const { id, error } of problems)
       logger.error("backup cannot be used", { id, reason: error.message });
     // A target that refuses only writes keeps its fault.

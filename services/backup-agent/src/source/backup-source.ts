@@ -1,5 +1,7 @@
+import type { LoggedStart, MemberMemory, MemberStart } from "@quorate/backup";
 import type { Lineage } from "@quorate/lifecycle";
-import { NoSourceError, StateLostError, TwoClustersError } from "@quorate/state-source";
+import type { MemberId } from "@quorate/raft";
+import { BusySourceError, NoSourceError, StateLostError, TwoClustersError } from "@quorate/state-source";
 import type { NodeStatus } from "@quorate/wire";
 
 /** The state of a cluster according to its members. */
@@ -15,8 +17,18 @@ export interface ClusterView {
   readonly appliedIndex: number;
   /** Of the entries up to that one. */
   readonly effectHash: number;
-  /** False if the members that answer may be cut off from a majority that takes writes. */
+  /** A member that answers knows a leader. */
   readonly hasLeader: boolean;
+  /** See `AcknowledgedIndex`. `undefined`: the members that answer may be cut off from others that take writes. */
+  readonly acknowledgedIndex: number | undefined;
+  /** `appliedIndex` is proven to hold every write that was acknowledged before the survey. */
+  readonly isCurrent: boolean;
+  /** The voters that answer, as a backup names them. */
+  readonly starts: readonly MemberStart[];
+  /** The lists of starts, by the members' ids in hexadecimal. */
+  readonly startLists: ReadonlyMap<string, readonly LoggedStart[]>;
+  /** Of the members that tell what they remember. */
+  readonly knownTargets: ReadonlyMap<MemberId, MemberMemory["targets"]>;
 }
 
 /** The end of the backup that a reading continues. */
@@ -43,13 +55,16 @@ export interface MemberHash {
   readonly compactRevision: number;
 }
 
-/** The state can't be read. "none": no member can be read from. "lost": the member stopped sending. */
+/**
+ * The state can't be read. "none": no member can be read from. "busy": those that are up to date serve other backups. "lost": the member
+ * stopped sending.
+ */
 export class SourceError extends Error {
   override readonly name: string = "SourceError";
   readonly code = "backup-source";
 
   constructor(
-    readonly kind: "none" | "lost",
+    readonly kind: "none" | "busy" | "lost",
     message: string,
     cause?: unknown,
   ) {
@@ -72,6 +87,7 @@ export async function translated<T>(work: Promise<T>): Promise<T> {
     return await work;
   } catch (error) {
     if (error instanceof StateLostError) throw new SourceError("lost", error.message, error);
+    if (error instanceof BusySourceError) throw new SourceError("busy", error.message, error);
     if (error instanceof NoSourceError || error instanceof TwoClustersError)
       throw new SourceError("none", error.message, error);
     throw error;

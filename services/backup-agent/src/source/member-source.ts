@@ -1,10 +1,18 @@
-import { readableMembers, StateSource } from "@quorate/state-source";
-import { maxOf } from "@quorate/base";
+import { parseMemberMemory, type KnownTarget, type MemoryQuery } from "@quorate/backup";
+import { isVoter } from "@quorate/quorum";
+import { AcknowledgedIndex, readableMembers, StateSource, voterSetsIn } from "@quorate/state-source";
+import { hexId, maxOf } from "@quorate/base";
 import type { EventRecord, TimelineQuery } from "@quorate/inspection";
 import { encodeNodeQuestion } from "@quorate/wire";
 import type { MemberId } from "@quorate/raft";
 import { MemberReading } from "./member-reading";
-import { type ClusterView, type ContinuedEnd, type MemberHash, translated } from "./backup-source";
+import {
+  type ClusterView,
+  type ContinuedEnd,
+  type MemberHash,
+  SourceError,
+  translated,
+} from "./backup-source";
 
 /** Time after which a member may stop computing a hash, in milliseconds. The backup has stopped waiting long before. */
 const HASH_MS = 6 * 60 * 60 * 1000;
@@ -17,6 +25,7 @@ const BYTES_PER_SECOND_DEFAULT = 8 * 1024 * 1024;
 /** Reads the state of a cluster for backups. It never changes that state, and needs no quorum. */
 export class MemberSource {
   readonly #states: StateSource;
+  readonly #acknowledged = new AcknowledgedIndex();
 
   /** @param bytesPerSecondMax The user's limit, which always holds. The default holds unless a reading asks for another rate. */
   constructor(
@@ -32,11 +41,36 @@ export class MemberSource {
   /** Asks the members for their status. @throws {SourceError} No member answered. */
   async survey(): Promise<ClusterView> {
     const statuses = await translated(this.#states.survey());
-    const newest = statuses.reduce((one, other) => (one.appliedIndex >= other.appliedIndex ? one : other));
+    // A corrupt member may be ahead, but no backup is made of it.
+    const usable = statuses.filter((status) => readableMembers([status]).length > 0);
+    const counted = usable.length > 0 ? usable : statuses;
+    const newest = counted.reduce((one, other) => (one.appliedIndex >= other.appliedIndex ? one : other));
     const { clusterId, lineage = { clusterId, ancestors: [] }, members, appliedIndex, effectHash } = newest;
-    const hasLeader = statuses.some(({ leader }) => leader !== undefined);
-    const revision = maxOf(statuses.map((status) => status.revision));
-    return { clusterId, lineage, members, statuses, appliedIndex, revision, effectHash, hasLeader };
+    const acknowledgedIndex = this.#acknowledged.of(statuses);
+    const voters = voterSetsIn(statuses);
+    const memories = statuses.flatMap(({ memberId, backups }) => {
+      const memory = parseMemberMemory(backups);
+      return memory === undefined ? [] : [{ memberId, ...memory }];
+    });
+    return {
+      ...{ clusterId, lineage, members, statuses, appliedIndex, effectHash, acknowledgedIndex },
+      revision: maxOf(counted.map(({ revision }) => revision)),
+      hasLeader: statuses.some(({ leader }) => leader !== undefined),
+      isCurrent: appliedIndex >= (acknowledgedIndex ?? Infinity),
+      starts: memories
+        .filter(({ memberId }) => isVoter(voters, memberId))
+        .flatMap(({ memberId, starts }) =>
+          starts.slice(-1).map(({ incarnation, nonce }) => ({ member: hexId(memberId), incarnation, nonce })),
+        ),
+      startLists: new Map(memories.map(({ memberId, starts }) => [hexId(memberId), starts])),
+      knownTargets: new Map(memories.map(({ memberId, targets }) => [memberId, targets])),
+    };
+  }
+
+  /** Lets members remember a target. One that doesn't answer is left out. */
+  async remember(members: readonly MemberId[], target: KnownTarget): Promise<void> {
+    const query = JSON.stringify({ remember: target } satisfies MemoryQuery);
+    await Promise.all(members.map((member) => this.#states.status(member, query)));
   }
 
   /** Adds an event to the cluster's timeline. It is lost if no member answers. */
@@ -73,7 +107,13 @@ export class MemberSource {
     const wanted = { since: after === undefined ? 0 : Math.max(1, after.revision - 1), sinceIndex };
     const rate = bytesPerSecond && Math.min(bytesPerSecond, this.bytesPerSecondMax ?? Infinity);
     const { member, chunks } = await translated(this.#states.open(statuses, wanted, appliedIndex, rate));
-    return await MemberReading.begin(chunks, member, after);
+    const reading = await MemberReading.begin(chunks, member, after);
+    if (reading.appliedIndex >= appliedIndex) return reading;
+    reading[Symbol.dispose]();
+    throw new SourceError(
+      "busy",
+      `Only member ${hexId(member.memberId)} can be read from, and it lags behind the others`,
+    );
   }
 
   /** Whether the cluster has the events with which a backup ends; `undefined` if that can't be told. @throws {SourceError} */

@@ -51,6 +51,26 @@ describe("their file", () => {
     expect(await run("copy")).toEqual([]);
   });
 
+  it("keeps what each process has seen in its target, whatever an agent without backups reports", async () => {
+    const seen = {
+      agent: "a",
+      host: "one",
+      target: "/backups/a",
+      fulls: ["20270101t000000z-5-full-00000000"],
+    };
+    const ask = async (cluster: string, ...told: object[]) => {
+      await using file = new SourcesFile({ folder, cluster }, undefined, new VirtualTime());
+      for (const remember of told) file.targetsAfter(JSON.stringify({ remember }));
+      return file.targetsAfter("{}");
+    };
+    await run("prod", report("a", 8));
+    expect(await ask("prod")).toEqual([{ agent: "a", target: "/backups/a", fulls: [] }]);
+    await ask("prod", { ...seen, fulls: [] }, seen, { ...seen, host: "two" }, { malformed: true });
+    await run("prod", report("a", undefined, false), report("b", 9));
+    expect(await ask("prod")).toMatchObject([{ host: "two" }, seen, { agent: "b" }]);
+    expect(await ask("copy")).toEqual([]);
+  });
+
   it("is read as format 1 was written, and is not taken for empty if it is corrupt", () => {
     const backups = [{ agent: "a", target: "s3://b/p", cluster: "prod", revision: 3 }];
     writeFileSync(join(folder, "sources.json"), JSON.stringify({ format: 1, backups }));

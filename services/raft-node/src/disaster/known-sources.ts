@@ -3,10 +3,12 @@
  *
  * On the day of a disaster the backup agent may be down, on another machine, or unknown to the operator. But it reports to every member each
  * second, so each member keeps those reports on its disk. They hold paths, and never a secret.
+ *
+ * The file also names some backups of each target, so that an agent can tell a target that has lost them from a new one.
  */
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { S3_FILES, type S3Files } from "@quorate/backup";
+import { KNOWN_TARGET, parseMemoryQuery, S3_FILES, type KnownTarget, type S3Files } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
 import { replaceFileAsync } from "@quorate/files";
 import { SOURCES_FILE } from "@quorate/member-folder";
@@ -16,6 +18,8 @@ import * as z from "zod";
 export const SOURCES_FORMAT = 1;
 /** Agents that have no evidence of their backups replace no earlier report, so their number needs a limit. */
 const TARGETS_MAX = 8;
+/** Each agent and each `backup now --target` adds one. Those that were not told for the longest time are forgotten. */
+const SEEN_MAX = 24;
 /** A new place is saved at once. A new revision comes each second, so it waits this long. */
 const SAVE_REVISION_MS = 5000;
 const TEXT = z.string().max(4096);
@@ -33,7 +37,15 @@ const KNOWN_BACKUPS = z.object({
 });
 const SOURCES_JSON = {
   format: SOURCES_FORMAT,
-  schema: z.object({ backups: z.array(KNOWN_BACKUPS).readonly(), witnessFiles: S3_FILES.optional() }),
+  schema: z.object({
+    backups: z.array(KNOWN_BACKUPS).readonly(),
+    /** The targets in which a process has seen backups, the newest first. */
+    seen: z
+      .array(KNOWN_TARGET.extend({ cluster: TEXT }))
+      .readonly()
+      .optional(),
+    witnessFiles: S3_FILES.optional(),
+  }),
 };
 
 /** The part of an agent's status that matters here. */
@@ -98,8 +110,9 @@ export class SourcesFile implements AsyncDisposable {
       this.#saved = { backups: [] }; // the next report replaces the file
     }
     // A copy that was made a cluster of another name has nothing to do with these backups.
-    const backups = this.#saved.backups.filter(({ cluster }) => cluster === options.cluster);
-    this.#sources = { backups, ...(witnessFiles && { witnessFiles }) };
+    const isOwn = ({ cluster }: Pick<KnownBackups, "cluster">): boolean => cluster === options.cluster;
+    const [backups, seen] = [this.#saved.backups.filter(isOwn), this.#saved.seen?.filter(isOwn)];
+    this.#sources = { backups, ...(seen && { seen }), ...(witnessFiles && { witnessFiles }) };
     this.#saveIfDue();
   }
 
@@ -118,11 +131,31 @@ export class SourcesFile implements AsyncDisposable {
     this.#saveIfDue();
   }
 
+  /** Returns the targets that have had backups, with the one that the query tells. @param query A `MemoryQuery` in JSON. */
+  targetsAfter(query: string): KnownTarget[] {
+    const { remember } = parseMemoryQuery(query);
+    if (remember !== undefined) {
+      const others = (this.#sources.seen ?? []).filter(
+        ({ target, agent, host }) =>
+          target !== remember.target || agent !== remember.agent || host !== remember.host,
+      );
+      const seen = [{ ...remember, cluster: this.options.cluster }, ...others].slice(0, SEEN_MAX);
+      this.#sources = { ...this.#sources, seen };
+      this.#saveIfDue();
+    }
+    const { backups, seen = [] } = this.#sources;
+    const reported = backups.filter(
+      ({ agent, target, revision }) =>
+        revision !== undefined && !seen.some((one) => one.agent === agent && one.target === target),
+    );
+    return [...seen, ...reported.map(({ agent, target }) => ({ agent, target, fulls: [] }))];
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#saving;
+    while (this.#saving !== undefined) await this.#saving;
     this.#savedAt = -Infinity;
     this.#saveIfDue();
-    await this.#saving;
+    await Promise.resolve(this.#saving);
   }
 
   #saveIfDue(): void {
@@ -133,10 +166,13 @@ export class SourcesFile implements AsyncDisposable {
     this.#saving = replaceFileAsync(
       join(this.options.folder, SOURCES_FILE),
       storedJson(SOURCES_JSON, sources),
-    )
-      .then(() => void (this.#saved = sources))
-      .catch(() => undefined) // the disk is full, and the next report tries again
-      .finally(() => (this.#saving = undefined));
+    ).then(
+      () => {
+        [this.#saved, this.#saving] = [sources, undefined];
+        this.#saveIfDue(); // a command tells its target only once
+      },
+      () => (this.#saving = undefined), // the disk is full, and the next report tries again
+    );
   }
 }
 

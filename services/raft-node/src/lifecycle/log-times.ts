@@ -4,9 +4,12 @@
  * A former member must know whether it has taken writes since a recovery was ordered. The timeline lacks the last seconds before a crash, and
  * the time of the anchor file changes with each start and election. So each start notes where the log ends, and when the anchor had last
  * changed. All entries up to there were written by then, however often the member runs afterwards.
+ *
+ * The file also lists the starts themselves, by which a backup agent tells a rollback: see `continuity.ts` of libs/backup.
  */
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
+import { LOGGED_START, withStart, type LoggedStart } from "@quorate/backup";
 import { replaceFileAsync } from "@quorate/files";
 import type { LogEnd } from "@quorate/lifecycle";
 import { ANCHOR_FILE } from "@quorate/member-folder";
@@ -20,7 +23,11 @@ const TIMES_MAX = 32;
 const LOG_TIME = z.object({ term: z.int(), index: z.int(), by: z.number() });
 const LOG_TIMES_JSON = {
   format: LOG_TIMES_FORMAT,
-  schema: z.object({ directoryId: z.string(), times: z.array(LOG_TIME) }),
+  schema: z.object({
+    directoryId: z.string(),
+    times: z.array(LOG_TIME),
+    starts: z.array(LOGGED_START).default([]),
+  }),
 };
 
 /** The log ended with this entry at the time `by`, in milliseconds since 1970. */
@@ -44,25 +51,34 @@ export function writtenBy(times: readonly LogTime[], { term, index }: LogEnd): n
 }
 
 export function readLogTimes(nodeDir: string, directoryId: string): readonly LogTime[] {
-  // eslint-disable-next-line quorate/no-blocking-calls -- at the start
-  const stored = readJsonFileIfWhole(join(nodeDir, FILE), LOG_TIMES_JSON);
-  return stored?.directoryId === directoryId ? stored.times : [];
+  return readFile(nodeDir, directoryId)?.times ?? [];
 }
 
-/** @param by When the anchor had last changed before this start. */
-export async function noteLogTime(
+/**
+ * @param by When the anchor had last changed before this start; `undefined` at the first one.
+ * @returns The starts up to this one.
+ */
+export async function noteStart(
   nodeDir: string,
   directoryId: string,
-  end: LogEnd,
-  by: number,
-): Promise<void> {
-  const before = readLogTimes(nodeDir, directoryId);
-  const times = withLogTime(before, end, by);
-  if (times === before) return;
+  { term, ...start }: LoggedStart & LogEnd,
+  by: number | undefined,
+): Promise<readonly LoggedStart[]> {
+  const { times: earlier = [], starts: others = [] } = readFile(nodeDir, directoryId) ?? {};
+  const times = by === undefined ? earlier : withLogTime(earlier, { term, index: start.index }, by);
+  const starts = withStart(others, start);
   // A member with a full disk must still start. Its writes then count as later than they were.
-  await replaceFileAsync(join(nodeDir, FILE), storedJson(LOG_TIMES_JSON, { directoryId, times })).catch(
-    () => undefined,
-  );
+  await replaceFileAsync(
+    join(nodeDir, FILE),
+    storedJson(LOG_TIMES_JSON, { directoryId, times, starts }),
+  ).catch(() => undefined);
+  return starts;
+}
+
+function readFile(nodeDir: string, directoryId: string): z.infer<typeof LOG_TIMES_JSON.schema> | undefined {
+  // eslint-disable-next-line quorate/no-blocking-calls -- at the start
+  const stored = readJsonFileIfWhole(join(nodeDir, FILE), LOG_TIMES_JSON);
+  return stored?.directoryId === directoryId ? stored : undefined;
 }
 
 /** The anchor follows each write within a tenth of a second. @returns `undefined` if there is no anchor yet. */

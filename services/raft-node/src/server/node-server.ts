@@ -54,6 +54,8 @@ export interface NodeServerDependencies {
   readonly status: () => NodeStatus;
   /** Gets each status of the active backup agent. */
   readonly backupsReported?: ((json: string) => void) | undefined;
+  /** Answers a `MemoryQuery` with a `MemberMemory`, both in JSON. */
+  readonly backupMemory?: ((query: string) => string) | undefined;
   /** Called before a `move-leader` is carried out. */
   readonly leaderChosen?: (member: MemberId) => void;
   /** Returns the answer to a switch or a failover. */
@@ -240,7 +242,7 @@ export class NodeServer {
   }
 
   #answer(question: NodeQuestion): QuestionAnswer {
-    const { metrics, timeline, expiredLeases } = this.dependencies;
+    const { metrics, timeline, backupMemory, expiredLeases } = this.dependencies;
     const notes = (): AgedNote[] => [
       ...(contained("metrics", () => [this.#ownNote()]) ?? []),
       ...this.notes.all(),
@@ -255,6 +257,8 @@ export class NodeServer {
         return { metrics: metrics(), notes: notes() };
       case "timeline":
         return { timeline: timeline?.answer(question.query) };
+      case "backups":
+        return { backups: backupMemory?.(question.query) };
       case "expired-leases":
         return { expired: expiredLeases.after(question.after) };
       case "leave-note":

@@ -9,6 +9,7 @@ import { decodeBackupRequest, encodeSnapshotGone, type BackupRequest } from "@qu
 import { putRequest } from "../../../../../libs/mvcc/testing/requests";
 import { StateFixture } from "../../../../../libs/state-machine/testing/state-fixture";
 import type { MemberId } from "../../routing/leader-view";
+import { NodeQueries } from "../../routing/node-queries";
 import type { RequestFailure } from "../../call/request-failure";
 import type { StreamCall } from "../../call/stream-method";
 import { memberId } from "../../../testing/bench";
@@ -115,6 +116,19 @@ describe("Maintenance.Snapshot", () => {
     const { messages, ended } = call(gateway);
     expect(await ended).toMatchObject({ code: "member-unreachable" });
     expect(messages).toEqual([]);
+    stop();
+  });
+
+  it("reads no member that lags unless the cluster has lost its leader, but waits for it", async () => {
+    const { gateway, serve, asked, stop } = build();
+    serve(memberId(1));
+    const readBefore: number[] = [];
+    const confirm = jest
+      .spyOn(NodeQueries.prototype, "confirm")
+      .mockImplementation((_member, _ms, done) => done(readBefore.push(asked.length) === 2));
+    expect(await call(gateway).ended).toBeUndefined();
+    confirm.mockRestore();
+    expect(readBefore).toEqual([0, 0]);
     stop();
   });
 

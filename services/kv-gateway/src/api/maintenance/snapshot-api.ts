@@ -1,4 +1,3 @@
-import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { MemberId } from "../../routing/leader-view";
 import type { MemberDirectory } from "../../routing/member-directory";
 import { NODE_ANSWER_MS } from "../../routing/node-queries";
@@ -13,7 +12,6 @@ export interface SnapshotApiOptions {
 
 export interface SnapshotApiDependencies extends SnapshotDependencies {
   readonly directory: MemberDirectory;
-  readonly tracker: LeaderTracker;
 }
 
 /** Snapshots that may run at once. Each takes disk space and about 40 MiB of memory. */

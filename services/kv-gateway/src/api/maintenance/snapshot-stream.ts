@@ -1,11 +1,12 @@
 import { createHash } from "node:crypto";
-import { type Clock, messageOf } from "@quorate/base";
+import { type Clock, messageOf, pause } from "@quorate/base";
 import { StateChunks, StateLostError } from "@quorate/state-source";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { EtcdSnapshot, SpoolFile } from "@quorate/etcd-data";
 import { etcdserverpb } from "@quorate/protocol";
 import { processMemory } from "@quorate/service";
+import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { MemberId } from "../../routing/leader-view";
 import type { NodeQueries } from "../../routing/node-queries";
 import { definite, type RequestFailure } from "../../call/request-failure";
@@ -23,6 +24,7 @@ export interface SnapshotDependencies {
   readonly subjects: Subjects;
   readonly clock: Clock;
   readonly queries: NodeQueries;
+  readonly tracker: LeaderTracker;
   /** 53 random bits at each call. */
   readonly drawTransfer: () => number;
 }
@@ -33,6 +35,8 @@ const READ_BYTES = 16 * BLOB_BYTES;
 /** The format that `etcd-snapshot.ts` writes. */
 const STORAGE_VERSION = "3.5.0";
 const CONFIRM_MS = 1000;
+/** The longest wait for a member that lags, and the pause between two attempts, in milliseconds. */
+const CATCH_UP_MS = { max: 30_000, pause: 200 };
 /** No rate limit, since a client waits for the state. */
 const CHUNKS = {
   since: 0,
@@ -105,26 +109,36 @@ export class SnapshotStream {
   }
 
   /**
-   * Prefers a member that has applied every acknowledged write, confirmed by a quorum. Without a quorum it takes the state that
-   * a member has.
+   * Takes a member that has applied every acknowledged write, confirmed by a quorum. Only without a leader does it take the state that a
+   * member has, as etcd does.
    */
   async #open(): Promise<StateChunks | RequestFailure> {
-    const { candidates } = this.options;
-    let busy = false;
-    for (const unconfirmed of [false, true]) {
-      for (const member of candidates) {
-        if (!unconfirmed && !(await this.#confirm(member))) continue;
-        if (this.#cancelled) return definite("stopped");
-        const { drawTransfer } = this.dependencies;
-        this.#source = new StateChunks({ ...CHUNKS, member, transfer: drawTransfer() }, this.dependencies);
-        const answer = await this.#source.open();
-        if (answer === "open") return this.#source;
-        busy ||= answer === "busy";
-        this.#source[Symbol.dispose]();
-      }
-      if (busy) break;
+    const { clock, tracker } = this.dependencies;
+    const deadline = clock.now() + CATCH_UP_MS.max;
+    for (;;) {
+      const opened = await this.#openAny(true);
+      if (opened !== undefined) return opened;
+      if (tracker.isLeaderless) return (await this.#openAny(false)) ?? definite("member-unreachable");
+      if (clock.now() >= deadline) return definite("member-unreachable");
+      await pause(CATCH_UP_MS.pause, clock);
     }
-    return definite(busy ? "too-many-requests" : "member-unreachable");
+  }
+
+  /** @returns `undefined` if no member answers. */
+  async #openAny(mustBeConfirmed: boolean): Promise<StateChunks | RequestFailure | undefined> {
+    let busy = false;
+    for (const member of this.options.candidates) {
+      const isFit = !mustBeConfirmed || (await this.#confirm(member));
+      if (this.#cancelled) return definite("stopped");
+      if (!isFit) continue;
+      const { drawTransfer } = this.dependencies;
+      this.#source = new StateChunks({ ...CHUNKS, member, transfer: drawTransfer() }, this.dependencies);
+      const answer = await this.#source.open();
+      if (answer === "open") return this.#source;
+      busy ||= answer === "busy";
+      this.#source[Symbol.dispose]();
+    }
+    return busy ? definite("too-many-requests") : undefined;
   }
 
   #confirm(member: MemberId): Promise<boolean> {

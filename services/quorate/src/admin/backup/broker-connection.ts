@@ -20,6 +20,8 @@ const SILENCE_MS = 330_000;
 
 export interface WantedBackup {
   readonly full: boolean;
+  /** The backup is made even if the target has lost the earlier ones. */
+  readonly beginAnew?: true | undefined;
   /** May be `Infinity`. Default: the rate of scheduled backups. */
   readonly bytesPerSecond: number | undefined;
 }
@@ -89,7 +91,7 @@ export class BrokerConnection implements AsyncDisposable {
 
   /** Lets the active agent make a backup. @returns The result. @throws {CommandError} The agent refuses or stops answering. */
   async backUp(
-    { full, bytesPerSecond }: WantedBackup,
+    { full, beginAnew, bytesPerSecond }: WantedBackup,
     progress: (notice: BackupNotice) => void,
   ): Promise<BackupNotice> {
     const { bytesPerSecondMax = Infinity } = await this.status("--target"); // fails at once if no agent is active
@@ -116,7 +118,7 @@ export class BrokerConnection implements AsyncDisposable {
       };
       this.transport.subscribe(this.inbox, receive);
       const request = utf8(
-        JSON.stringify({ full, bytesPerSecond: bytesPerSecond === Infinity ? 0 : bytesPerSecond }),
+        JSON.stringify({ full, beginAnew, bytesPerSecond: bytesPerSecond === Infinity ? 0 : bytesPerSecond }),
       );
       this.transport.publish(this.subjects.api("backup", "now"), request, { reply: this.inbox });
     });

@@ -1,5 +1,5 @@
-import { BackupKey, openBlobStore } from "@quorate/backup";
-import { makeBackup, summaryOf, type BackupNotice } from "@quorate/backup-agent";
+import { BackupKey, locateBlobStore } from "@quorate/backup";
+import { makeBackup, type BackupNotice } from "@quorate/backup-agent";
 import { sizeText } from "@quorate/inspection";
 import { SILENT_LOGGER } from "@quorate/service";
 import type { Command } from "commander";
@@ -7,6 +7,7 @@ import { clusterCommand, type OutputFlags } from "../../connection/cluster-comma
 import { wantsJson, jsonLine, textLine, type JsonObject } from "../../output/output-format";
 import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
+import { commandName } from "../../terminal/command-name";
 import { ProgressBar } from "../../terminal/progress-line";
 import { rateOf } from "../../terminal/rate";
 import { expectBulkData } from "../bulk-data";
@@ -22,6 +23,7 @@ const STOP_MS = 3000;
 export function nowCommand(): Command {
   interface Flags extends OutputFlags {
     readonly full?: boolean;
+    readonly beginAnew?: true;
     readonly rate?: string;
     readonly target?: string;
     readonly encryptionKeyFile?: string;
@@ -29,6 +31,7 @@ export function nowCommand(): Command {
   return clusterCommand("now")
     .description("make an incremental backup: the changes since the last backup")
     .option("--full", "make a full backup")
+    .option("--begin-anew", "make a full backup even if the target has lost the backups that it had")
     .option(
       "--rate <bytes>",
       "how much is read from the member per second, such as 100MiB; 0: no limit. An agent's --bytes-per-second still holds (default: that, or 8MiB)",
@@ -41,7 +44,7 @@ export function nowCommand(): Command {
     .action((flags: Flags) =>
       explained(async () => {
         const isJson = wantsJson(flags);
-        const { target, full = false } = flags;
+        const { target, full = false, beginAnew } = flags;
         const bytesPerSecond = flags.rate === undefined ? undefined : rateOf(flags.rate);
         if (target === undefined && flags.encryptionKeyFile !== undefined)
           throw usageError("--encryption-key-file needs --target. The agent has its own key.");
@@ -53,18 +56,23 @@ export function nowCommand(): Command {
         const progress = (step: BackupNotice): void => showProgress(bar, step);
         const making =
           target === undefined
-            ? backUpByAgent(connection, { full, bytesPerSecond }, progress)
+            ? backUpByAgent(connection, { full, beginAnew, bytesPerSecond }, progress)
             : backUpHere(
                 connection,
-                { target, full, bytesPerSecond, keyFile: flags.encryptionKeyFile },
+                { target, full, beginAnew, bytesPerSecond, keyFile: flags.encryptionKeyFile },
                 progress,
               );
         const notice = await making.finally(() => bar.end());
         if (notice.kind === "failed") throw new CommandError(`The backup failed: ${notice.reason}.`);
-        if ("hasLeader" in notice)
-          printWarning(
-            "No member that answers has a leader. If they are cut off from a majority, the backups lack its newest writes",
+        if ("hasLeader" in notice) {
+          const stored =
+            notice.kind === "made"
+              ? `What the members that answer have is stored in ${summaryText(notice.backup)}`
+              : `The members that answer have nothing after ${summaryText(notice.since)}`;
+          throw new CommandError(
+            `The backups may lack acknowledged writes: no quorum answers, or its members lag. ${stored}. \`${commandName()} doctor\` shows what the cluster lacks.`,
           );
+        }
         if (isJson)
           return void process.stdout.write(jsonLine(JSON.parse(JSON.stringify(notice)) as JsonObject));
         if (notice.kind === "made")
@@ -95,6 +103,7 @@ async function backUpHere(
   {
     target,
     full,
+    beginAnew,
     bytesPerSecond,
     keyFile,
   }: WantedBackup & { readonly target: string; readonly keyFile: string | undefined },
@@ -102,7 +111,8 @@ async function backUpHere(
 ): Promise<BackupNotice> {
   const key = keyFile === undefined ? undefined : await BackupKey.fromFile(keyFile);
   using _settings = await useS3Settings(target);
-  await using store = await openBlobStore(target, { create: true, warn: printWarning });
+  const location = await locateBlobStore(target, { create: true, warn: printWarning });
+  await using store = await location.open();
   expectBulkData();
   const abort = new AbortController();
   const stop = (): void => {
@@ -113,20 +123,23 @@ async function backUpHere(
   process.once("SIGINT", stop);
   process.once("SIGTERM", stop);
   const making = makeBackup(
-    { cluster, key, kind: full ? "full" : "incremental", bytesPerSecondMax: bytesPerSecond },
+    {
+      cluster,
+      key,
+      target: location.address,
+      kind: full ? "full" : "incremental",
+      beginsAnew: beginAnew === true,
+      bytesPerSecondMax: bytesPerSecond,
+    },
     { transport, store, logger: SILENT_LOGGER },
     abort.signal,
     (step) => progress({ kind: "progress", ...step }),
   );
-  const outcome = await denied.orResultOf(making).catch(async (error: unknown) => {
+  return await denied.orResultOf(making).catch(async (error: unknown) => {
     abort.abort();
     await making.catch(() => undefined);
     throw error;
   });
-  const doubt = outcome.hasLeader ? {} : ({ hasLeader: false } as const);
-  return outcome.kind === "made"
-    ? { kind: "made", backup: summaryOf(outcome.manifest), ...doubt }
-    : { kind: "nothing-new", since: summaryOf(outcome.since), ...doubt };
 }
 
 function showProgress(bar: ProgressBar, notice: BackupNotice): void {

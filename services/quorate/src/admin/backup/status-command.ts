@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { wantsJson } from "../../output/output-format";
+import { CommandError } from "../../terminal/command-error";
 import { renderStatus } from "./backup-output";
 import { BrokerConnection } from "./broker-connection";
 import { explained } from "./target-access";
@@ -13,7 +14,9 @@ export function statusCommand(): Command {
       explained(async () => {
         const isJson = wantsJson(flags);
         await using connection = await BrokerConnection.open(flags);
-        process.stdout.write(renderStatus(await connection.status(), Date.now(), isJson));
+        const status = await connection.status();
+        process.stdout.write(renderStatus(status, Date.now(), isJson));
+        if (status.loss !== undefined) throw new CommandError(`${status.loss}.`);
       }),
     );
 }

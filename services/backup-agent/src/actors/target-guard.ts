@@ -1,0 +1,135 @@
+/**
+ * Refuses a target that has lost its backups, until they are back or a person says to begin anew.
+ *
+ * The mount point of a share that is not mounted is an empty directory. An agent that began anew there would report that all is backed up,
+ * on the very disk whose loss the backups are for. So the members remember what each target has had: see `known-targets.ts` of libs/backup.
+ */
+import { isDeepStrictEqual } from "node:util";
+import {
+  BlobStoreError,
+  fullsToRemember,
+  hasLostBackups,
+  isRemoteTarget,
+  isSameTarget,
+  type BackupCatalog,
+  type BackupRepository,
+  type BlobStore,
+  type TargetUser,
+} from "@quorate/backup";
+import type { ClusterView } from "../source/backup-source";
+import type { MemberSource } from "../source/member-source";
+
+export interface TargetGuardDependencies {
+  readonly store: Pick<BlobStore, "place">;
+  readonly repository: BackupRepository;
+  readonly catalog: BackupCatalog;
+  readonly source: MemberSource;
+}
+
+const LOST =
+  "the backups that it has had are gone. If it is on a share, mount that. If they are lost for good, run `quorate backup now` with `--begin-anew`";
+
+export class TargetGuard {
+  /** Says that the target has lost its backups; `undefined` if that is not known. */
+  loss: string | undefined;
+  /** The full backups that this process has last seen, after it has compared them with what the members remember. */
+  #fulls: readonly string[] | undefined;
+  #permits = 0;
+
+  constructor(
+    private readonly user: TargetUser,
+    private readonly dependencies: TargetGuardDependencies,
+  ) {}
+
+  /** A loss is no error until the result is disposed of. */
+  permitLoss(): Disposable {
+    this.#permits += 1;
+    return { [Symbol.dispose]: () => void (this.#permits -= 1) };
+  }
+
+  /**
+   * Compares the catalog with what is known of the target.
+   *
+   * @param view Without it, only what this process has seen counts.
+   * @throws {BlobStoreError} The target has lost its backups.
+   */
+  check(view?: ClusterView): void {
+    if (view === undefined && this.#fulls === undefined) return;
+    const { catalog, store } = this.dependencies;
+    const ids = this.#listedIds();
+    const isLost = this.#isLost(ids, view);
+    if (isLost && this.#permits === 0) {
+      const error = new BlobStoreError(store.place, LOST);
+      this.loss = error.message;
+      catalog.follow(undefined);
+      throw error;
+    }
+    this.loss = undefined;
+    if (!isLost) void this.#remember(ids, view);
+  }
+
+  /**
+   * Called before a write that no listing precedes. A share may have been unmounted since the last one, and the write would make the
+   * directory anew. For a bucket, the request would cost more than it saves.
+   *
+   * @throws {BlobStoreError}
+   */
+  async checkMounted(): Promise<void> {
+    const { catalog, repository } = this.dependencies;
+    if (isRemoteTarget(this.user.target)) return;
+    const full = catalog.backups.findLast(({ kind }) => kind === "full");
+    if (full === undefined || (await repository.has(full.id))) return;
+    await catalog.refresh();
+    this.check();
+  }
+
+  /** Called after a backup, before it is reported. From then on, its loss is noticed. */
+  stored(view: ClusterView): Promise<void> {
+    return this.#remember(this.#listedIds(), view);
+  }
+
+  /**
+   * For a standby agent, which has no catalog. Only a directory in which it has seen backups is known to be a share. Otherwise it may be
+   * the machine's own, and empty at a takeover.
+   *
+   * @returns True if there is nothing more to find out.
+   * @throws {BlobStoreError}
+   * @throws {SourceError}
+   */
+  async lookAsStandby(): Promise<boolean> {
+    const { repository, source } = this.dependencies;
+    if (isRemoteTarget(this.user.target)) return true;
+    const ids = [...(await repository.loadAll(() => true)).listing.keys()];
+    if (fullsToRemember(ids).length === 0) return false;
+    const view = await source.survey();
+    if (!this.#isLost(ids, view)) await this.#remember(ids, view);
+    return true;
+  }
+
+  #isLost(ids: readonly string[], view: ClusterView | undefined): boolean {
+    if (this.#fulls !== undefined) return hasLostBackups(this.#fulls, ids);
+    return [...(view?.knownTargets.values() ?? [])]
+      .flat()
+      .some((known) => isSameTarget(known, this.user) && hasLostBackups(known.fulls, ids));
+  }
+
+  async #remember(ids: readonly string[], view: ClusterView | undefined): Promise<void> {
+    const fulls = fullsToRemember(ids);
+    if (fulls.length === 0) return;
+    this.#fulls = fulls;
+    const { agent, host, target } = this.user;
+    const isTold = (one: { readonly fulls: readonly string[] } & TargetUser): boolean =>
+      isDeepStrictEqual([one.agent, one.host, one.target, one.fulls], [agent, host, target, fulls]);
+    const members = [...(view?.knownTargets ?? [])].filter(([, known]) => !known.some(isTold));
+    await this.dependencies.source.remember(
+      members.map(([member]) => member),
+      { ...this.user, fulls },
+    );
+  }
+
+  /** Backups that can't be read, or have another key, show just as well that this is the known target. */
+  #listedIds(): string[] {
+    const { histories, problems } = this.dependencies.catalog;
+    return [...new Set([...histories.flatMap(({ made }) => made), ...problems].map(({ id }) => id))];
+  }
+}

@@ -1,0 +1,31 @@
+import {
+  parseMemoryQuery,
+  withStart,
+  type KnownTarget,
+  type LoggedStart,
+  type MemberMemory,
+} from "@quorate/backup";
+import { decodeNodeQuestion, encodeQuestionAnswer, type NodeStatus } from "@quorate/wire";
+
+/** What a fake member remembers for backups. */
+export class ScriptedMemory implements MemberMemory {
+  starts: readonly LoggedStart[] = [];
+  targets: readonly KnownTarget[] = [];
+  #nonce = 0;
+
+  /** @param index The end of the member's log. @param before The starts that its data know of. */
+  start(index: number, before = this.starts): void {
+    const incarnation = (before.at(-1)?.incarnation ?? 0) + 1;
+    this.starts = withStart(before, { incarnation, nonce: (this.#nonce += 1), index });
+  }
+
+  /** Answers a request on the subject `status`. */
+  answer(payload: Uint8Array, status: NodeStatus): Uint8Array {
+    const question = decodeNodeQuestion(Uint8Array.from(payload));
+    if (question.kind !== "backups") return encodeQuestionAnswer(status, {});
+    const { remember } = parseMemoryQuery(question.query);
+    if (remember !== undefined)
+      this.targets = [remember, ...this.targets.filter(({ agent }) => agent !== remember.agent)];
+    return encodeQuestionAnswer(status, { backups: JSON.stringify(this) });
+  }
+}
