@@ -5,6 +5,10 @@ const DATA = "libs/backup/src/data-file.ts";
 const REPOSITORY = "libs/backup/src/backup-repository.ts";
 const SIMULATED = { suites: ["backups"], unsimulated: BACKUP.unsimulated } as const;
 const AGENT = "services/backup-agent/src";
+const agentSpec = (name: string): Pick<Mutant, "suites" | "unsimulated"> => ({
+  ...BACKUP,
+  suites: [`unit:backup-agent/${name}`],
+});
 
 /** Planted bugs in the checks of backups and in their retention. */
 export const BACKUP_MUTANTS: readonly Mutant[] = [
@@ -237,16 +241,16 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
     name: "backup-rollback-unnoticed",
     breaks: "a rollback begins a new history",
     file: `${AGENT}/actors/history-tracker.ts`,
-    find: "if (last?.clusterId !== view.clusterId) return false;",
-    replace: "if (last === undefined || view.revision > 0) return false;",
+    find: "if (last === undefined) return true;",
+    replace: "if (last === undefined || view.revision > 0) return true;",
     ...SIMULATED,
   },
   {
     name: "backup-overtaking-rollback-unnoticed",
     breaks: "a rollback is found also after it has overtaken the backups",
     file: `${AGENT}/actors/history-tracker.ts`,
-    find: "return continues === false;",
-    replace: "return false;",
+    find: "return await this.#continues(last, view);",
+    replace: "return true;",
     ...SIMULATED,
   },
   {
@@ -285,7 +289,7 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
     name: "backup-ok-without-leader",
     breaks: "a member without a leader is no evidence",
     file: `${AGENT}/actors/backup-evidence.ts`,
-    find: "if (!view.hasLeader) return;",
+    find: "if (!view.hasLeader || !view.isCurrent) return;",
     replace: "",
     ...SIMULATED,
   },
@@ -320,5 +324,85 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
     find: "(this.#repair() ?? run)",
     replace: "run",
     ...SIMULATED,
+  },
+  {
+    name: "backup-of-lagging-member",
+    breaks: "a member that lags doesn't stand in for a busy one",
+    file: `${AGENT}/source/member-source.ts`,
+    find: "if (reading.appliedIndex >= appliedIndex) return reading;",
+    replace: "if (reading.appliedIndex >= 0) return reading;",
+    ...agentSpec("acknowledged-writes"),
+  },
+  {
+    name: "backup-before-replay",
+    breaks: "a backup waits until the log is applied",
+    file: `${AGENT}/source/member-source.ts`,
+    find: "appliedIndex >= (acknowledgedIndex ?? Infinity)",
+    replace: "acknowledgedIndex !== undefined",
+    ...agentSpec("acknowledged-writes"),
+  },
+  {
+    name: "backup-trusts-lone-leader",
+    breaks: "a leader that no quorum confirms may be deposed",
+    file: "libs/state-source/src/acknowledged-index.ts",
+    find: 'leader?.witness === "claimed" && couldBeQuorum(voters, answers)',
+    replace: "leader !== undefined",
+    ...agentSpec("acknowledged-writes"),
+  },
+  {
+    name: "backup-target-forgotten-at-restart",
+    breaks: "an agent asks the members what its target has had",
+    file: `${AGENT}/actors/target-guard.ts`,
+    find: "isSameTarget(known, this.user) && hasLostBackups(known.fulls, ids)",
+    replace: "isSameTarget(known, this.user) && false",
+    ...agentSpec("targets"),
+  },
+  {
+    name: "backup-piece-below-mount-point",
+    breaks: "no piece is written where a share was unmounted",
+    file: `${AGENT}/actors/continuous-backup.ts`,
+    find: "await guard.checkMounted();",
+    replace: "",
+    ...agentSpec("targets"),
+  },
+  {
+    name: "backup-standby-forgets-share",
+    breaks: "a standby agent tells the members that it has seen the backups",
+    file: `${AGENT}/actors/target-guard.ts`,
+    find: "if (!this.#isLost(ids, view)) await this.#remember(ids, view);",
+    replace: "",
+    ...agentSpec("targets"),
+  },
+  {
+    name: "backup-history-without-proof",
+    breaks: "a history is continued only with a proof",
+    file: `${AGENT}/actors/history-tracker.ts`,
+    find: "hasEvents ?? isKept;",
+    replace: "hasEvents ?? isKept ?? true;",
+    ...agentSpec("targets"),
+  },
+  {
+    name: "backup-starts-ignored",
+    breaks: "a start with a shorter log is a rollback, whatever the events are",
+    file: `${AGENT}/actors/history-tracker.ts`,
+    find: "if (isKept === false) return false;",
+    replace: "",
+    ...agentSpec("targets"),
+  },
+  {
+    name: "backup-marks-survive-rollback",
+    breaks: "the times of abandoned revisions are forgotten",
+    file: `${AGENT}/actors/revision-marks.ts`,
+    find: "hasKept(marked, view.startLists) === true",
+    replace: "true",
+    ...agentSpec("targets"),
+  },
+  {
+    name: "backup-mark-hides-change",
+    breaks: "a mark with the last piece's revision needs a comparison",
+    file: `${AGENT}/agent.ts`,
+    find: "if (view.revision > (this.#continuous?.revision ?? 0)) mark();",
+    replace: "mark();",
+    ...agentSpec("continuous"),
   },
 ];
