@@ -78,7 +78,7 @@ export class TargetGuard {
     const { catalog, repository } = this.dependencies;
     if (isRemoteTarget(this.user.target)) return;
     const full = catalog.backups.findLast(({ kind }) => kind === "full");
-    if (full === undefined || (await repository.has(full.id))) return;
+    if (full === undefined || (await repository.has(full))) return;
     await catalog.refresh();
     this.check();
   }
@@ -99,7 +99,14 @@ export class TargetGuard {
   async lookAsStandby(): Promise<boolean> {
     const { repository, source } = this.dependencies;
     if (isRemoteTarget(this.user.target)) return true;
-    const ids = [...(await repository.loadAll(() => true)).listing.keys()];
+    const ids = [
+      ...(
+        await repository.loadAll(
+          () => false,
+          () => true,
+        )
+      ).listing.keys(),
+    ];
     if (fullsToRemember(ids).length === 0) return false;
     const view = await source.survey();
     if (!this.#isLost(ids, view)) await this.#remember(ids, view);
