@@ -25,7 +25,7 @@ const FOCUSED: readonly (readonly [seed: number, reaches: string, focus: readonl
     ["the agents are cut off from the majority", "the agents get other settings"],
   ],
   [7, "a request to the target hangs", ["the target is down"]],
-  [23, "a full target is pruned", ["the target is full", "the agents get other settings"]],
+  [19, "a full target is pruned", ["the target is full", "the agents get other settings"]],
 ];
 
 describe("backup agents whose clusters, clocks and target have accidents", () => {
