@@ -10,6 +10,8 @@ import { quietTimeOfProcess } from "./quiet-time";
  * about a fifth of its processor time. But while the compiler works, it takes some tens of MiB.
  */
 const SCARCE_OPTIMIZED_AFTER_CALLS = 20_000;
+/** About 25 days. */
+const DELAY_MS_MAX = 2 ** 31 - 1;
 
 /**
  * Makes full garbage collections rare in all threads. V8 also counts memory outside its heap, such
@@ -31,5 +33,8 @@ export function tuneV8(memoryLimit: number | undefined): void {
   if (memoryLimitOf(memoryLimit).bytes < AMPLE_BYTES)
     setFlagsFromString(`--invocation-count-for-turbofan=${SCARCE_OPTIMIZED_AFTER_CALLS}`);
   // V8's memory reducer takes a cluster's usual load for idleness, and would drop the optimized code about every two minutes.
-  else setFlagsFromString("--memory-reducer-gc-count=0");
+  // So it is put off. Lowering its number of collections would abort the process if it has begun one.
+  else
+    for (const flag of ["--memory-reducer-delay-ms", "--gc-memory-reducer-start-delay-ms"])
+      setFlagsFromString(`${flag}=${DELAY_MS_MAX}`);
 }
