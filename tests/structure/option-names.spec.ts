@@ -73,7 +73,7 @@ describe("a member", () => {
     const env = { ETCD_PORT: "1", QUORATE_TOKEN_TTL_MS: "1", QUORATE_EMPTY: "", QUORATE_LOG_LEVEL: "info" };
     expect(parseMemberOptions([], env)).toEqual({
       ...parseMemberOptions([], {}),
-      warnings: [expect.stringContaining("belongs to ETCD_PORT, QUORATE_TOKEN_TTL_MS, so")],
+      warnings: [expect.stringContaining("ignoring ETCD_PORT, QUORATE_TOKEN_TTL_MS: ")],
     });
   });
 
@@ -82,6 +82,6 @@ describe("a member", () => {
     const file = join(directory.path, "member.yaml");
     writeFileSync(file, "name: m1\n");
     const { warnings } = parseMemberOptions([], { QUORATE_CONFIG_FILE: file, QUORATE_TOKEN_TTL_MS: "1" });
-    expect(warnings).toEqual([expect.stringContaining("belongs to QUORATE_TOKEN_TTL_MS, so")]);
+    expect(warnings).toEqual([expect.stringContaining("ignoring QUORATE_TOKEN_TTL_MS: ")]);
   });
 });

@@ -17,7 +17,7 @@ import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { NoAgentError } from "./broker-connection";
 import { findTarget } from "./find-target";
-import { rememberedIn } from "./remembered-backups";
+import { rememberedIn } from "../restore/remembered-backups";
 import { useS3Settings } from "../../connection/s3-settings";
 
 export interface StoreFlags extends OutputFlags {

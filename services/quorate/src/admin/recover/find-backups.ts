@@ -14,7 +14,7 @@ import { BACKUP, type ClusterIdentity } from "@quorate/lifecycle";
 import { anchorOf, dataPlaceAt } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
 import { CommandError } from "../../terminal/command-error";
-import { rememberedOf } from "../backup/remembered-backups";
+import { rememberedOf } from "../restore/remembered-backups";
 import { addressOf } from "../../connection/s3-settings";
 import { membershipIn, termIn } from "../restore/former-members";
 import type { BackupChoice } from "../restore/restore-flags";

@@ -9,7 +9,7 @@ import { readableMember, type InstalledMember } from "../../connection/installat
 import { LOCAL_BACKUPS } from "../../installation/layout";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { commandName } from "../../terminal/command-name";
-import { rememberedIn } from "../backup/remembered-backups";
+import { rememberedIn } from "./remembered-backups";
 import type { Layout } from "./layouts";
 import type { GivenRestoreFlags } from "./missing-flags";
 import { timeText } from "./point-notes";

@@ -11,7 +11,7 @@ import { ProgressLine } from "../../terminal/progress-line";
 import { givenWords } from "../../terminal/word-bytes";
 import { adminDirectory } from "../../connection/installation";
 import { findTarget } from "../backup/find-target";
-import { rememberedIn } from "../backup/remembered-backups";
+import { rememberedIn } from "../restore/remembered-backups";
 import { timeText } from "../restore/point-notes";
 import type { BackupChoice } from "../restore/restore-flags";
 import { momentOf } from "./as-of";
