@@ -14,7 +14,8 @@ export function flagsOf(options: MemberOptions): Flags {
   const flags = nodeFlagsOf(nodeOptionsOf(options, settings));
   const hasOwnBroker = options.natsUrl === undefined;
   // Test tools start a lone member for each test, which nobody joins.
-  const isSolitary = options.initialCluster === undefined && flags.peerUrls.every(isLocalUrl);
+  const isSolitary =
+    (options.initialCluster ?? options.givenCluster) === undefined && flags.peerUrls.every(isLocalUrl);
   return {
     ...flags,
     givenCluster: options.givenCluster,
