@@ -30,14 +30,10 @@ describe("a full collection of garbage", () => {
 
 describe("V8's memory reducer, which drops optimized code,", () => {
   it.each([AMPLE_BYTES, AMPLE_BYTES / 2])("runs only with little memory: %d bytes", async (limit) => {
-    // A container may have less than the limit.
-    const isAmple = memoryLimitOf(limit).bytes >= AMPLE_BYTES;
     // V8 plans the reducer when its old objects have grown, and symbols are old from the start.
     const program = `
       process.stdin.resume();
-      // If the reducer runs, it does so within the first few of these ticks.
-      let ticks = 0;
-      setInterval(() => ${isAmple} && (ticks += 1) === 100 && process.stdin.destroy(), 10).unref();
+      setInterval(() => {}, 10).unref();
       setImmediate(() => {
         ${built("tune-v8")}.tuneV8(${limit});
         globalThis.old = Array.from({ length: 100_000 }, () => Symbol());
@@ -53,14 +49,16 @@ describe("V8's memory reducer, which drops optimized code,", () => {
       });
     await once(child, "close");
 
-    expect(output).toMatch(/^(?:.*Memory reducer: .*\n)*$/);
-    expect(output.includes("started GC")).toBe(!isAmple);
+    expect(output).toMatch(/^(?:.*Memory reducer: .*\n)+$/);
+    // A container may have less than the limit.
+    expect(output.includes("started GC")).toBe(memoryLimitOf(limit).bytes < AMPLE_BYTES);
   });
 
   it("doesn't abort a process that turns it off between its collections", async () => {
     const program = `
       setInterval(() => {}, 10).unref();
       process.stdin.once("data", () => {
+        performance.now = () => 60_000; // as after a slow start
         ${built("tune-v8")}.tuneV8(${AMPLE_BYTES});
         gc();
         gc();

@@ -10,6 +10,8 @@ import { quietTimeOfProcess } from "./quiet-time";
  * about a fifth of its processor time. But while the compiler works, it takes some tens of MiB.
  */
 const SCARCE_OPTIMIZED_AFTER_CALLS = 20_000;
+/** V8's memory reducer begins no sooner after the start of the process. */
+const REDUCER_DELAY_MS = 8000;
 /** About 25 days. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
@@ -32,9 +34,13 @@ export function tuneV8(memoryLimit: number | undefined): void {
   setFlagsFromString("--external-memory-accounted-in-global-limit");
   if (memoryLimitOf(memoryLimit).bytes < AMPLE_BYTES)
     setFlagsFromString(`--invocation-count-for-turbofan=${SCARCE_OPTIMIZED_AFTER_CALLS}`);
-  // V8's memory reducer takes a cluster's usual load for idleness, and would drop the optimized code about every two minutes.
-  // So it is put off. Lowering its number of collections would abort the process if it has begun one.
-  else
-    for (const flag of ["--memory-reducer-delay-ms", "--gc-memory-reducer-start-delay-ms"])
-      setFlagsFromString(`${flag}=${DELAY_MS_MAX}`);
+  else stopMemoryReducer();
+}
+
+/** V8's memory reducer takes a cluster's usual load for idleness, and would drop the optimized code about every two minutes. */
+function stopMemoryReducer(): void {
+  if (performance.now() < REDUCER_DELAY_MS) return setFlagsFromString("--memory-reducer-gc-count=0");
+  // It may have begun a collection, and V8 would abort at a lower count. So only its next rounds are put off.
+  for (const flag of ["--memory-reducer-delay-ms", "--gc-memory-reducer-start-delay-ms"])
+    setFlagsFromString(`${flag}=${DELAY_MS_MAX}`);
 }
