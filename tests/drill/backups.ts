@@ -1,5 +1,12 @@
 import { rmSync } from "node:fs";
-import { BackupKey, BackupRepository, openBlobStore, planRestore, type RestorePoint } from "@quorate/backup";
+import {
+  BackupKey,
+  BackupRepository,
+  openBlobStore,
+  judgeTarget,
+  PointUnavailableError,
+  type RestorePoint,
+} from "@quorate/backup";
 
 import { clientTls } from "../harness/certificate-folder";
 import { succeed } from "../harness/child-process";
@@ -15,12 +22,18 @@ const WAIT = { withinMs: 60_000, everyMs: 500 };
 /** The restored member listens on this process's loopback interface, which no machine of the cluster reaches. */
 const RESTORED_ADDRESS = "127.0.0.1:2379";
 
-/** The backup that `quorate restore` takes. */
+/** The backup that `quorate restore` takes, or offers if an agent was killed in the middle of a piece. */
 export async function newestBackup({ profile, cluster }: Installation): Promise<RestorePoint> {
   await using store = await openBlobStore(profile.path("backups"));
   const key = await BackupKey.fromFile(profile.backupKey);
-  const contents = await new BackupRepository({ cluster, key }, { store }).list();
-  return planRestore(contents, { target: "newest" }).point;
+  try {
+    return (await judgeTarget(new BackupRepository({ cluster, key }, { store }), { target: "newest" })).plan
+      .point;
+  } catch (error) {
+    if (error instanceof PointUnavailableError && error.doubt?.mayPass === true)
+      return error.offers[0]!.point;
+    throw error;
+  }
 }
 
 export async function untilBackedUp(installation: Installation, revision: number): Promise<void> {
