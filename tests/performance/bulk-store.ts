@@ -102,7 +102,7 @@ export class BulkStore implements AsyncDisposable {
   async backUp(): Promise<Cost> {
     await rm(this.#path("backups"), { recursive: true, force: true });
     const place = ["--data-dir", this.source.plans.planOf("m1").dataDir, "--target", this.#path("backups")];
-    return this.#costAtSource(() => this.#quorate("backup", "now", "--full", "--rate", "0", ...place));
+    return this.#costAtSource(() => this.#quorate("backup", "now", "--begin-anew", "--rate", "0", ...place));
   }
 
   /**
