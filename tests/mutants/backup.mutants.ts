@@ -299,7 +299,7 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
     file: `${AGENT}/actors/backup-evidence.ts`,
     find: "newestRestorable?.isLeaderless === true",
     replace: "false",
-    ...SIMULATED,
+    ...agentSpec("acknowledged-writes"),
   },
   {
     name: "backup-outage-unreported",
@@ -323,7 +323,7 @@ export const BACKUP_MUTANTS: readonly Mutant[] = [
     file: `${AGENT}/actors/backup-scheduler.ts`,
     find: "(this.#repair() ?? run)",
     replace: "run",
-    ...SIMULATED,
+    ...agentSpec("targets"),
   },
   {
     name: "backup-of-lagging-member",

@@ -94,3 +94,16 @@ describe("a requested backup", () => {
     expect(notices.at(-1)).toEqual({ kind: "made", backup: expect.anything() as object });
   });
 });
+
+it("an agent makes a backup at once if the last one is of a member that was cut off, and lacks writes", async () => {
+  const bed = new TestBed();
+  bed.idleStepMs = 100;
+  bed.cluster.hasLeader = false;
+  bed.cluster.silent.add(1n).add(2n);
+  bed.start("a");
+  await bed.pass(20 * SECOND);
+  expect(await bed.backups()).toEqual(["full 5"]);
+  Object.assign(bed.cluster, { hasLeader: true, revision: 9, appliedIndex: 14 }).silent.clear();
+  await bed.pass(5 * SECOND);
+  expect(await bed.backups()).toEqual(["full 5", "incremental 9"]);
+});
