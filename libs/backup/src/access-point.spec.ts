@@ -28,6 +28,7 @@ describe("the backups that tell the users of a restore point", () => {
 
   it("lie around a revision or a time between two backups", () => {
     expect(sides([full, next], { revision: 25 })).toEqual([20, 30]);
+    expect(sides([full, next, sameRevision], { revision: 30 })).toEqual([30, 31]);
     expect(sides([full, next, sameRevision], { time: minutes(7) })).toEqual([30, 31]);
   });
 

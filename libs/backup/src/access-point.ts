@@ -24,6 +24,10 @@ export function accessSidesOf(
   const ends = endsOf(backups);
   const own = ends.findLast((end) => end.index === index && end.revision >= revision)!;
   const isAtEnd = own.revision === revision && own.time <= (time ?? Infinity);
+  // Several backups may end at one revision, each with other users.
+  const first = ends.find((end) => end.revision === revision && end.index < index);
+  if (typeof target === "object" && "revision" in target && isAtEnd && first !== undefined)
+    return { earlier: chainToEnd(backups, first, revision), later: chainToEnd(backups, own, revision) };
   if (isAtEnd && (time === undefined || time - own.time <= TIME_PRECISION_MS)) return undefined;
   const earlier = isAtEnd ? own : ends.findLast((end) => end.index < index && end.revision <= revision);
   const later = isAtEnd ? ends.find((end) => end.index > index) : own;

@@ -40,9 +40,12 @@ export interface ClusterListing {
   readonly folders: readonly ListedFolder[];
 }
 
-/** Pieces come last, because they are the first to be merged and removed. @throws {BlobStoreError} */
+/**
+ * Merges move changes from single pieces to merged ones, and on to lasting backups. Listed in that order, none is missed on its way.
+ *
+ * @throws {BlobStoreError}
+ */
 export async function listCluster(store: BlobStore, cluster: string): Promise<ClusterListing> {
-  const lasting = await inParallel(ID_PREFIXES, (prefix) => listBackups(store, `${cluster}/${prefix}`));
   const open = new Map<string, BlobInfo[]>();
   const notesOf = (name: string): BlobInfo[] => open.getOrInsert(name.split("/")[2]!, []);
   for await (const blob of store.list(`${cluster}/${OPEN}/`, (refusal) => notesOf(refusal.blob)))
@@ -51,7 +54,13 @@ export async function listCluster(store: BlobStore, cluster: string): Promise<Cl
   if (store.hasNoMarkers === true)
     for await (const { name } of store.list(`${cluster}/${PIECES}/`, (refusal) => notesOf(refusal.blob)))
       if (partsOfName(name) !== undefined) notesOf(name);
-  const folders = await inParallel([...open], ([name, notes]) => listFolder(store, cluster, name, notes));
+  const listAll = (isMerged: boolean): Promise<ListedFolder[]> =>
+    inParallel(
+      [...open].filter(([name]) => name.includes("-merged-") === isMerged),
+      ([name, notes]) => listFolder(store, cluster, name, notes),
+    );
+  const folders = [...(await listAll(false)), ...(await listAll(true))];
+  const lasting = await inParallel(ID_PREFIXES, (prefix) => listBackups(store, `${cluster}/${prefix}`));
   const backups = new Map<string, ListedBackup>();
   // A person may have copied a piece out of its folder.
   for (const backup of [...lasting.flat(), ...folders.flatMap((folder) => folder.backups)])

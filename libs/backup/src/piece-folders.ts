@@ -64,6 +64,8 @@ export class PieceFolders {
         { folder, left: new Set(folder.backups.map(({ path }) => path)), floor: folder.floor },
       ]),
     );
+    // Another agent may have closed a folder that has never got a piece.
+    for (const own of this.#own.values()) own.isOpen &&= this.#listed.has(own.name);
     for (const { name } of used) if (!this.#listed.get(name)?.left.size) this.#leave(name);
     return listing;
   }

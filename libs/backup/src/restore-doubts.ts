@@ -21,6 +21,8 @@ export interface TargetEvidence extends TargetContents<Manifest> {
 export interface RememberedBackup {
   /** The name of the agent that has made it. */
   readonly agent: string;
+  /** The name under which it is stored, if that is known. */
+  readonly cluster?: string | undefined;
   readonly revision: number;
   readonly history?: string | undefined;
   /** Only the running agent tells this, so no later backup is complete. */
@@ -98,11 +100,11 @@ export function doubtOfNewest(
  * @param only The backups of other histories don't count.
  */
 export function lackingIn(
-  { histories, problems, unfinished = [] }: TargetEvidence,
+  { histories, problems }: TargetEvidence,
   remembered: readonly RememberedBackup[],
   only?: History<Manifest>,
 ): Doubt | undefined {
-  const others = [...problems.map(({ id }) => id), ...unfinished].map((id) => partsOfId(id)!);
+  const others = problems.map(({ id }) => partsOfId(id)!);
   const lacked = remembered.find(({ revision, history, createdAt = 0 }) => {
     if (only !== undefined && (history ?? (only.isReplaced ? "" : only.id)) !== only.id) return false;
     const made = histories.filter(({ id }) => id === (history ?? id)).flatMap((one) => one.made);

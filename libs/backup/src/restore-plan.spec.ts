@@ -167,6 +167,8 @@ describe("evidence of a later state", () => {
   it("is no backup that the running agent hasn't finished", () => {
     const known = { agent: "m1", revision: 30, createdAt: next.createdAt };
     expect(outcome({ ...targetOf(all), unfinished: [last.id] }, {}, known)).toBe("a 30");
+    const finished = { ...known, revision: 40, createdAt: last.createdAt };
+    expect(outcome({ ...targetOf(all), unfinished: [last.id] }, {}, finished)).toBe("offer 30");
   });
 });
 

@@ -109,7 +109,10 @@ export function planRestore(
         remembered,
       );
     const offers = error instanceof PointUnavailableError ? error.offers : nearestTo(contents, scope, target);
-    throw new PointUnavailableError(explained(error.message), offers);
+    throw new PointUnavailableError(
+      explained(error.message),
+      offers.length > 0 ? offers : newestSound(contents, scope, Infinity),
+    );
   }
 }
 

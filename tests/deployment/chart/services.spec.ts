@@ -210,6 +210,10 @@ it.each([
   expect(volumeMounts).toContainEqual({ name: claims[0]!.name, mountPath: "/witness" });
 });
 
+it("separate agents with a claim keep their name in a new pod, so that they notice if its backups are lost", () => {
+  expect(containerOf({ ...SERVICES, backups: BACKUPS }, "backups").args).toContain("--name=backups");
+});
+
 describe("the notes of the chart", () => {
   const address = "s3://bucket/prefix?endpoint=http://minio:9000&region=a";
 

@@ -34,7 +34,8 @@ command:
 command: [backup-agent]
 {{- end }}
 args:
-  - --name=$(POD_NAME)
+  {{- /* The members remember a directory by its agent's name, and a Deployment's pods get new ones. */}}
+  - --name={{ if and $backups.claimName (not $isBesideMember) }}backups{{ else }}$(POD_NAME){{ end }}
   - --cluster={{ .root.Values.cluster.token }}
   - --nats-url={{ .natsUrl }}
   {{- with .brokerCredentials }}

@@ -21,9 +21,7 @@ export interface FoundTarget extends BackupAccess {
 export async function findTarget(flags: ConnectionFlags): Promise<FoundTarget> {
   const installed = installationOf(flags);
   try {
-    await using connection = await BrokerConnection.open(flags);
-    const status = await connection.status("--from");
-    return { ...accessOfAgent(status, installed?.backups), cluster: connection.cluster, status };
+    return await askAgent(flags);
   } catch (error) {
     if (!(error instanceof CommandError) || error.exitCode === 2 || installed?.backups === undefined)
       throw error;
@@ -32,6 +30,22 @@ export async function findTarget(flags: ConnectionFlags): Promise<FoundTarget> {
     );
     return { ...installed.backups, cluster: installed.cluster };
   }
+}
+
+/** Returns the backups of the active agent, or `undefined` if none answers. */
+export async function runningTarget(flags: ConnectionFlags): Promise<FoundTarget | undefined> {
+  try {
+    return await askAgent(flags);
+  } catch (error) {
+    if (error instanceof CommandError) return undefined;
+    throw error;
+  }
+}
+
+async function askAgent(flags: ConnectionFlags): Promise<FoundTarget> {
+  await using connection = await BrokerConnection.open(flags);
+  const status = await connection.status("--from");
+  return { ...accessOfAgent(status, installationOf(flags)?.backups), cluster: connection.cluster, status };
 }
 
 /** The agent names the files on its own machine. Where they aren't on this one, the installed copies take their place. */

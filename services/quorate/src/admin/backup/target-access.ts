@@ -12,12 +12,13 @@ import {
 import { asError } from "@quorate/base";
 import type { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
+import { installationOf } from "../../connection/cluster-resolver";
 import { clusterAddressOf } from "../../connection/cluster-resolver";
 import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { NoAgentError } from "./broker-connection";
-import { findTarget } from "./find-target";
-import { rememberedIn } from "../restore/remembered-backups";
+import { findTarget, runningTarget } from "./find-target";
+import { ofCluster, rememberedIn } from "../restore/remembered-backups";
 import { useS3Settings } from "../../connection/s3-settings";
 
 export interface StoreFlags extends OutputFlags {
@@ -56,12 +57,13 @@ export async function withRepository<T>(
   await using store = await openBlobStore(from, { warn: printWarning });
   const cluster = found?.cluster ?? (await clusterOf(store, flags));
   const repository = new BackupRepository({ cluster, key }, { store });
-  const remembered = await rememberedIn(
-    { target: from, s3Files: found?.s3Files },
-    flags.dataDir,
-    found?.status,
-  );
-  return await work(repository, { remembered, history: found?.status?.histories?.own });
+  // With --from, only a cluster that the flags or admin/env.sh name is asked. A broker on this machine may be another one's.
+  const isNamed = flags.dataDir !== undefined || installationOf(flags) !== undefined;
+  const running = found ?? (isNamed ? await runningTarget(flags) : undefined);
+  const remembered = await rememberedIn({ target: from, s3Files: found?.s3Files }, flags.dataDir, running);
+  const own = ofCluster(remembered, cluster);
+  const history = found?.status?.histories?.own ?? own.find((one) => one.history)?.history;
+  return await work(repository, { remembered: own, history });
 }
 
 /**

@@ -43,7 +43,7 @@ export async function verify(
     ...(id !== undefined && { backup: id }),
   };
   const words = process.argv.slice(2).filter((word) => word !== "--all" && word !== id);
-  const found = await findPoint(repository, choice, ({ point }) => repeatedCommand([], [point.id], words));
+  const found = await findPoint(repository, choice, ({ point }) => repeatedCommand(words, [], [point.id]));
   expectBulkData();
   const { point } = await found.read(async (plan, state): Promise<RestorePlan> => {
     using rows = new RowProgress(plan.point);

@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import {
+  HistoryChoiceError,
   historyOfCluster,
   linksOf,
   listedIdOf,
@@ -17,6 +18,7 @@ import { CommandError } from "../../terminal/command-error";
 import { rememberedOf } from "../restore/remembered-backups";
 import { addressOf } from "../../connection/s3-settings";
 import { membershipIn, termIn } from "../restore/former-members";
+import { withPointFlags } from "../restore/refusal";
 import type { BackupChoice } from "../restore/restore-flags";
 import { NoReadableBackupError, openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
 import { knownTargets, type KnownTarget } from "./known-backups";
@@ -48,20 +50,33 @@ export async function findBackups(
       backupsIn({ ...known, ...lastBackup, target: from, encryptionKeyFile }, folders, flags, stack);
     // The place may have a copy of the known backups, or others that are not encrypted.
     const hasKey = flags.encryptionKeyFile === undefined && keyFile !== undefined && existsSync(keyFile);
-    return await (hasKey ? read(keyFile).catch(() => read()) : read()).catch((error: unknown) => {
+    return await (
+      hasKey
+        ? read(keyFile).catch((error: unknown) =>
+            needsChoice(error) ? Promise.reject(error as Error) : read(),
+          )
+        : read()
+    ).catch((error: unknown) => {
+      if (needsChoice(error)) throw error;
       throw new CommandError(`Cannot read the backups: ${messageOf(error)}`);
     });
   }
   const found: FoundBackup[] = gaps.map((gap) => ({ gap }));
   for (const known of targets) {
-    const answers = await backupsIn(known, folders, flags, stack).catch((error: unknown) => [
-      unread(known, error),
-    ]);
+    const answers = await backupsIn(known, folders, flags, stack).catch((error: unknown) => {
+      if (needsChoice(error)) throw error;
+      return [unread(known, error)];
+    });
     pushAll(found, answers);
   }
   return found.length > 0
     ? found
     : [{ gap: { name: BACKUP, why: "no backups are known; give the store with --from" } }];
+}
+
+/** Such an error names the command for each history. */
+function needsChoice(error: unknown): boolean {
+  return error instanceof CommandError && error.cause instanceof HistoryChoiceError;
 }
 
 function unread({ target, revision }: KnownTarget, error: unknown): FoundBackup {
@@ -108,7 +123,7 @@ async function backupsIn(
     const { message: why, doubt } = refusal as PointUnavailableError;
     const need =
       `${why}. Give complete backups with --from, or their key with --encryption-key-file. ` +
-      `To take revision ${offer.point.revision} of these, give --backup ${offer.point.id}.`;
+      `To take revision ${offer.point.revision} of these, run \`${withPointFlags(offer)}\`.`;
     gaps.push({ gap: { name: `newer-${BACKUP}`, why, need, reach: doubt?.reach } });
     return openBackup(BACKUP, { ...choice, backup: offer.point.id }, stack);
   });

@@ -2,8 +2,10 @@
 import { HistoryChoiceError, partsOfId, PointUnavailableError, type RestorePlan } from "@quorate/backup";
 import { CommandError } from "../../terminal/command-error";
 import { repeatedCommand } from "../../terminal/repeated-command";
+import { givenWords } from "../../terminal/word-bytes";
 import { historyTable } from "./history-table";
 import { timeText } from "./point-notes";
+import { withInstants } from "./time-flag";
 
 /** A state that the user may choose, and the command that takes it. */
 export interface Choice {
@@ -24,17 +26,22 @@ const POINT_FLAGS = [
   "--users-from",
 ];
 
+/** Returns this command with other flags. @param dropped Flags that take a value. */
+export function commandWith(dropped: readonly string[], added: readonly string[]): string {
+  return repeatedCommand(withInstants(givenWords()), dropped, added);
+}
+
 /** For `restore`, `recover`, and `undelete` without `--as-of`. */
 export function withPointFlags({ point: { id, revision }, history }: RestorePlan): string {
   const isNamed = partsOfId(id)?.revision === revision;
-  return repeatedCommand(
+  return commandWith(
     POINT_FLAGS,
     isNamed ? ["--backup", id] : ["--history", history.id, "--to-revision", `${revision}`],
   );
 }
 
 export function withAsOf({ point }: RestorePlan): string {
-  return repeatedCommand(["--as-of", "--plan"], ["--as-of", `${point.revision}`]);
+  return commandWith(["--as-of", "--plan"], ["--as-of", `${point.revision}`]);
 }
 
 /** @returns Other errors as they are. */
@@ -49,7 +56,7 @@ export function explainedRefusal(error: unknown, commandFor: CommandFor): unknow
   if (error.histories.length > 0) process.stderr.write(`${historyTable(error.histories)}\n`);
   const choices = error.histories.map(({ id }) => ({
     what: `the history ${id}`,
-    command: repeatedCommand(["--history"], ["--history", id]),
+    command: commandWith(["--history"], ["--history", id]),
   }));
   return refusal(error.message, choices, error);
 }

@@ -13,12 +13,13 @@ import { addressOf } from "../../connection/s3-settings";
 export async function rememberedIn(
   { target, s3Files }: Pick<BackupAccess, "target" | "s3Files">,
   dataDir: string | undefined,
-  status?: AgentStatus,
+  { status, cluster }: { readonly status?: AgentStatus | undefined; readonly cluster?: string } = {},
 ): Promise<RememberedBackup[]> {
   const address = await addressOf(target, s3Files);
   const last = status?.targetAddress === address ? status.last : undefined;
   const ofAgent = last && {
     agent: status!.active.name,
+    cluster,
     history: status!.histories?.own,
     revision: last.revision,
     createdAt: last.createdAt,
@@ -27,8 +28,13 @@ export async function rememberedIn(
   return [...(ofAgent ? [ofAgent] : []), ...ofMember.flatMap(rememberedOf)];
 }
 
-export function rememberedOf({ agent, revision }: Partial<KnownBackups>): RememberedBackup[] {
-  return agent === undefined || revision === undefined ? [] : [{ agent, revision }];
+export function rememberedOf({ agent, cluster, revision }: Partial<KnownBackups>): RememberedBackup[] {
+  return agent === undefined || revision === undefined ? [] : [{ agent, cluster, revision }];
+}
+
+/** Several clusters may share a target. */
+export function ofCluster(remembered: readonly RememberedBackup[] = [], name: string): RememberedBackup[] {
+  return remembered.filter(({ cluster = name }) => cluster === name);
 }
 
 function knownAt(dataDir: string | undefined): readonly KnownBackups[] {

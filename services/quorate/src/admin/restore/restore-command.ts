@@ -25,7 +25,6 @@ import { bumpOf, HISTORY_HELP, jumpsByClock, selectionOf, type RestoreFlags } fr
 import type { OpenRestorePoint } from "./restore-point";
 import { restoredId } from "./restored-id";
 import { restoredAccess } from "./restored-access";
-import { timeOf } from "./time-flag";
 import { RowProgress } from "./row-progress";
 
 /** `quorate restore`: creates the data directory of a new cluster's member from a backup. */
@@ -92,12 +91,7 @@ export function restoreCommand(): Command {
       "--keep-revisions",
       "keep the revision and the history, to look at old data; revisions that clients have seen are used again",
     )
-    .action(async (typed: GivenRestoreFlags) => {
-      // An age must mean the same time on the other machines.
-      const given = {
-        ...typed,
-        ...(typed.toTime && { toTime: timeText(timeOf("--to-time", typed.toTime).time) }),
-      };
+    .action(async (given: GivenRestoreFlags) => {
       const member = given.from === undefined && given.layout === "member" ? installedMember() : undefined;
       const flags = completed(member === undefined ? given : withInstalled(given, member));
       const dataDir = resolve(flags.dataDir);

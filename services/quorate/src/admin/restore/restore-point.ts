@@ -22,6 +22,7 @@ import { CommandError, usageError } from "../../terminal/command-error";
 import { useS3Settings } from "../../connection/s3-settings";
 import { laterRevisionsNote } from "./point-notes";
 import { explainedRefusal, withAsOf, withPointFlags, type CommandFor } from "./refusal";
+import { ofCluster } from "./remembered-backups";
 import { selectionOf, type BackupChoice } from "./restore-flags";
 import { textLine } from "../../output/output-format";
 import { printWarning } from "../../output/print-warning";
@@ -69,7 +70,7 @@ export async function openRestorePoint(given: BackupChoice, prefer?: Prefer): Pr
   const repository = new BackupRepository({ cluster: clusterOf, key }, { store });
   const found = await findPoint(
     repository,
-    given,
+    { ...given, remembered: ofCluster(given.remembered, clusterOf) },
     given.asOf === undefined ? withPointFlags : withAsOf,
     prefer,
   );

@@ -10,9 +10,8 @@ import {
   type RestoreWish,
 } from "@quorate/backup";
 import { NO_ACCESS, readAccess, type Access } from "@quorate/restore";
-import { repeatedCommand } from "../../terminal/repeated-command";
 import { timeText } from "./point-notes";
-import { refusal } from "./refusal";
+import { commandWith, refusal } from "./refusal";
 import type { RestoreFlags } from "./restore-flags";
 
 /**
@@ -44,7 +43,7 @@ export async function restoredAccess(
     if (side === undefined || access === undefined) return [];
     const state = `authentication ${access.auth.isEnabled ? "on" : "OFF, so that anybody can read all keys"}`;
     const what = `those of ${timeText(side.createdAt)}, at revision ${side.revision} (${state})`;
-    return { what, command: repeatedCommand(["--users-from"], ["--users-from", name]) };
+    return { what, command: commandWith(["--users-from"], ["--users-from", name]) };
   });
   const why =
     choices.length < 2

@@ -20,10 +20,27 @@ const AMOUNT = /(\d+(?:\.\d+)?|an? ) ?([a-z]+) ?/gy;
 const INSTANT =
   /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(?:Z|UTC|GMT|([+-]\d\d):?(\d\d)?(?: [A-Z]{3,5})?)$/i;
 
+/** Ages count from the start of the command, so each reading of a flag gives the same time. */
+export const STARTED_AT = Math.floor(performance.timeOrigin);
+
+/** Returns the arguments with an instant in place of each age, which would mean a later time when they are run again. */
+export function withInstants(words: readonly string[], now = STARTED_AT): string[] {
+  // The name of a plan has its instant.
+  if (words.some((word) => /^--plan(?:=|$)/.test(word))) return [...words];
+  return words.map((word, at) => {
+    const [, flag = "", text] = /^(--(?:to-time|as-of)=)(.*)$/s.exec(word) ?? [];
+    const given = text ?? (["--to-time", "--as-of"].includes(words[at - 1]!) ? word : "");
+    const seconds = ageOf(given);
+    return seconds === undefined
+      ? word
+      : `${flag}${new Date(Math.round(now - seconds * 1000)).toISOString()}`;
+  });
+}
+
 /** @param orElse What else the flag takes, for the message. @throws {CommandError} */
-export function timeOf(flag: string, given: string, now = Date.now(), orElse = ""): GivenTime {
+export function timeOf(flag: string, given: string, now = STARTED_AT, orElse = ""): GivenTime {
   const text = given.trim().replaceAll(/\s+/g, " ");
-  const seconds = durationOf(text.toLowerCase().replace(/^-| ago$/, ""));
+  const seconds = ageOf(given);
   if (seconds !== undefined && seconds * 1000 < now)
     return { time: Math.round(now - seconds * 1000), age: seconds };
   const [, day = "", clock, hours, minutes = "00"] = INSTANT.exec(text) ?? [];
@@ -41,8 +58,13 @@ function isDay(day: string): boolean {
   return !Number.isNaN(date.getTime()) && date.toISOString().startsWith(day);
 }
 
-/** Returns the seconds of `1h30m` or `10 minutes`. */
-function durationOf(text: string): number | undefined {
+/** Returns the seconds of `1h30m` or `10 minutes ago`. */
+function ageOf(given: string): number | undefined {
+  const text = given
+    .trim()
+    .replaceAll(/\s+/g, " ")
+    .toLowerCase()
+    .replace(/^-| ago$/, "");
   const parts = [...text.matchAll(AMOUNT)];
   if (parts.length === 0 || parts.map(([all]) => all).join("") !== text) return undefined;
   const seconds = parts.reduce((sum, [, amount = "", unit = ""]) => {

@@ -1,11 +1,11 @@
 import { CommandError } from "../../terminal/command-error";
 import { countOf } from "../restore/restore-flags";
-import { timeOf, type GivenTime } from "../restore/time-flag";
+import { STARTED_AT, timeOf, type GivenTime } from "../restore/time-flag";
 
 export type Moment = { readonly revision: number } | GivenTime;
 
 /** Reads the value of `--as-of`. @throws {CommandError} */
-export function momentOf(given: string, now = Date.now()): Moment {
+export function momentOf(given: string, now = STARTED_AT): Moment {
   if (/^\d+$/.test(given.trim())) return { revision: countOf("--as-of", given.trim()) };
   const moment = timeOf("--as-of", given, now, "a revision, ");
   // A wrong time zone would otherwise look like a plan with nothing to do.

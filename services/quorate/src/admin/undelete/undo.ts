@@ -185,7 +185,7 @@ export async function backupsOf(
   return {
     from,
     ...(flags.asOf && { asOf: flags.asOf }),
-    remembered: await rememberedIn({ target: from, s3Files: found?.s3Files }, flags.dataDir, known?.status),
+    remembered: await rememberedIn({ target: from, s3Files: found?.s3Files }, flags.dataDir, known),
     s3Files: found?.s3Files,
     ...(clusterOf && { clusterOf }),
     ...(history && { history }),
