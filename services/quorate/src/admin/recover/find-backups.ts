@@ -45,9 +45,10 @@ export async function findBackups(
     const known = targets.find(({ target }) => target === address);
     const [furthest] = targets.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
     const keyFile = (known ?? furthest)?.encryptionKeyFile;
-    const lastBackup = rememberedOf(furthest ?? {})[0];
+    // The given store must reach as far as any that is known.
+    const lastBackup = furthest && { ...furthest, s3Files: known?.s3Files };
     const read = (encryptionKeyFile?: string): Promise<FoundBackup[]> =>
-      backupsIn({ ...known, ...lastBackup, target: from, encryptionKeyFile }, folders, flags, stack);
+      backupsIn({ ...lastBackup, target: from, encryptionKeyFile }, folders, flags, stack);
     // The place may have a copy of the known backups, or others that are not encrypted.
     const hasKey = flags.encryptionKeyFile === undefined && keyFile !== undefined && existsSync(keyFile);
     return await (
