@@ -5,11 +5,13 @@ import { run } from "../harness/child-process";
 import { repositoryRoot } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
 
-/** Stands in for containerd's client. No container runs, and etcdutl restores a file. */
+/** Stands in for containerd's client. No container runs, and etcdutl restores a file and notes its arguments. */
 const CTR = `#!/bin/bash
-case "$3 $4" in
-  "images list") printf 'etcd\\nquorate\\n' ;;
-  "run --rm") cd "$(dirname "$0")/data" && mkdir -p member.new/member/{snap,wal} && echo snapshot > member.new/member/snap/db ;;
+case "\${*:3}" in
+  "images list"*) printf 'etcd\\nquorate\\n' ;;
+  *" quorate quorate-kubeadm-"*--help) echo --keep-revisions ;;
+  *--help) ;;
+  "run --rm"*) cd "$(dirname "$0")/data" && echo "$*" > ../restored && mkdir -p member.new/member/{snap,wal} && echo snapshot > member.new/member/snap/db ;;
 esac
 `;
 
@@ -32,6 +34,7 @@ function takenOver(root: string) {
   return {
     call: (...words: string[]) =>
       run("bash", [join(root, "script"), ...words], { environment, timeoutMs: 30_000 }),
+    write,
     read: (name: string) => readFileSync(join(root, name), "utf8"),
   };
 }
@@ -60,5 +63,31 @@ describe("quorate-kubeadm back", () => {
       expect(await call(...words)).toMatchObject({ exitCode: 0 });
     expect(await call("back")).toMatchObject({ exitCode });
     expect(read("data/member/snap/db")).toBe("snapshot\n");
+  });
+});
+
+describe("quorate-kubeadm restore", () => {
+  it("raises the revision by the clock, unless the image does that", async () => {
+    await using root = await temporaryFolder("kubeadm");
+    const { call, read, write } = takenOver(root.path);
+    const restore = (...words: string[]) => call("restore", join(root.path, "data/saved.db"), ...words);
+    const bumpAt = async (seconds: number): Promise<number> => {
+      write("date", `#!/bin/sh\necho ${seconds}`);
+      expect(await restore("cp1=https://cp1:2380")).toMatchObject({ exitCode: 0 });
+      return Number(/--bump-revision (\d+) --mark-compacted/.exec(read("restored"))?.[1] ?? 0);
+    };
+    expect(await bumpAt(1_800_000_000)).toBe(0);
+    expect(await call("back")).toMatchObject({ exitCode: 0 });
+    const first = await bumpAt(1_800_000_000);
+    expect(first).toBeGreaterThan(1e9);
+    expect(await bumpAt(1_800_000_060)).toBe(first + 600_000);
+
+    const members = "cp1=https://cp1:2380,cp2=https://cp2:2380";
+    const { exitCode, stderr } = await restore(members);
+    expect(exitCode).toBe(1);
+    const [flags] = /--bump-revision \d+ --mark-compacted/.exec(stderr)!;
+    write("date", "#!/bin/sh\necho 1900000000");
+    expect(await restore(members, ...flags.split(" "))).toMatchObject({ exitCode: 0 });
+    expect(read("restored").match(/--bump-revision \d+ --mark-compacted/g)).toEqual([flags]);
   });
 });

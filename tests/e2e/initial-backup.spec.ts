@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { globSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { succeed } from "../harness/child-process";
@@ -26,7 +26,7 @@ it("a founder restores --initial-backup once, also after a wrong id, a forgotten
       "--initial-backup-from",
       store.path,
       "--backup-target",
-      store.path,
+      `${store.path}/`,
       ...more,
     );
   const backUp = () =>
@@ -55,6 +55,16 @@ it("a founder restores --initial-backup once, also after a wrong id, a forgotten
       /There is no backup wrong .* The newest one of stacked is ([\w-]+)/.exec(members.logOf("m1")) ?? false
     );
   });
+  // The restore fails after the agreement, because the backup's data are corrupt.
+  const data = globSync(join(store.path, "**/*")).filter((path) => statSync(path).isFile());
+  const largest = data
+    .filter((path) => !path.includes("manifest"))
+    .toSorted((a, b) => statSync(b).size - statSync(a).size)[0]!;
+  const bytes = readFileSync(largest);
+  writeFileSync(largest, Buffer.alloc(bytes.length));
+  start(id);
+  expect(await members.ended("m1")).not.toBe(0);
+  writeFileSync(largest, bytes);
   members.start("m1");
   await eventually("a refusal to begin empty", { withinMs: 60_000 }, () =>
     members.logOf("m1").includes("has not restored yet"),
@@ -100,4 +110,9 @@ it("a founder restores --initial-backup once, also after a wrong id, a forgotten
   expect(await value()).toBe("backed up");
   await loseDisk();
   expect(await advised("--ignore-backups-until", "--ignore-backups-until", until)).not.toBe(until);
+  // A refusal leaves no agreement that would bind the next start.
+  members.start("m1", "--backup-target", store.path);
+  await eventually("a new look at the target", { withinMs: 60_000 }, () =>
+    members.logOf("m1").includes("Cannot begin an empty cluster"),
+  );
 }, 240_000);

@@ -81,4 +81,64 @@ describe("a folder that a snapshot was restored into", () => {
     await cluster.ended("m1");
     expect(cluster.logOf("m1")).toContain("Files were written into");
   }, 240_000);
+
+  it("refuses members with another snapshot, and gives its data to empty ones", async () => {
+    await using cluster = await MemberCluster.plan({ members: 3 });
+    const { address, dataDir } = cluster.planOf("m1");
+    const link = join(dataDir, "../etcdctl");
+    symlinkSync(serviceMain("quorate"), link);
+    const etcdctl = (...words: readonly string[]): Promise<string> =>
+      succeed(nodeExecutable, [link, ...words]);
+    const founders = cluster.plans.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join();
+    const empty = async (name: string): Promise<void> => {
+      await cluster.kill(name);
+      await cluster.wipe(name);
+    };
+    const restore = async (name: string, snapshot: string): Promise<void> => {
+      const plan = cluster.planOf(name);
+      await empty(name);
+      await etcdctl(
+        ...["snapshot", "restore", `${dataDir}.${snapshot}`, "--name", name, "--data-dir", plan.dataDir],
+        ...["--initial-cluster", founders, "--initial-advertise-peer-urls", plan.peerUrl],
+        ...["--initial-cluster-token", "stacked"],
+      );
+    };
+    const logs = (name: string, text: RegExp) =>
+      eventually(`${name} logs ${text}`, WITHIN, () => {
+        expect(cluster.logOf(name)).toMatch(text);
+        return true;
+      });
+    const serves = async (value: string): Promise<void> => {
+      for (const plan of cluster.plans)
+        await eventually(`a read at ${plan.name}`, WITHIN, async () =>
+          (await etcdctl("get", "key", "--endpoints", plan.address)).includes(value),
+        );
+    };
+    cluster.startFounders();
+    await cluster.leader();
+    for (const value of ["older", "newer"]) {
+      await etcdctl("put", "key", value, "--endpoints", address);
+      await etcdctl("snapshot", "save", `${dataDir}.${value}`, "--endpoints", address);
+    }
+
+    await empty("m3");
+    await restore("m1", "older");
+    await restore("m2", "newer");
+    for (const name of ["m1", "m2"]) cluster.start(name);
+    await logs("m1", /different snapshots.* has revision 2.* Decide which state/);
+    await empty("m2");
+    for (const name of ["m2", "m3"]) cluster.start(name);
+    await serves("older");
+
+    for (const name of ["m1", "m2"]) await restore(name, "older");
+    await restore("m3", "newer");
+    for (const name of ["m1", "m2"]) cluster.start(name);
+    for (const name of ["m1", "m2"]) await logs(name, /took over the data/);
+    cluster.start("m3");
+    expect(await cluster.ended("m3")).toBe(73);
+    await logs("m3", /restored from another snapshot.*Decide which state/);
+    for (const name of ["m1", "m2"]) await empty(name);
+    for (const name of ["m1", "m2", "m3"]) cluster.start(name);
+    await serves("newer");
+  }, 240_000);
 });

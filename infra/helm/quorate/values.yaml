@@ -150,7 +150,7 @@ backups:
   ignoreUntil: ""
   # Flags of `backup-agent` by their names, such as continuous: true, or full-schedule: "0 3 * * *"
   settings: {}
-  # More environment variables.
+  # More environment variables. The members get those for S3, its CA and its proxy too, with the prefix BACKUP_.
   env: []
   # Not for the stacked topology.
   replicas: 2

@@ -1,5 +1,12 @@
-import { backupLagText, backupProblems, leaderlessCopyProblem } from "./advice";
+import {
+  backupLagText,
+  backupProblems,
+  leaderlessCopyProblem,
+  noLeaderProblem,
+  silenceProblem,
+} from "./advice";
 import type { BackupFacts, MachineFacts, MemberOverview, MemberState } from "./overview";
+import { situationOf } from "./problems";
 
 function listedAtOld(machine: Partial<MachineFacts>): MemberOverview[] {
   const state = { machine } as MemberState;
@@ -17,6 +24,31 @@ describe("a member without a leader", () => {
   it("gets no such warning at the address in the list", () => {
     const members = listedAtOld({ peerUrls: ["http://old:2380"], vacated: ["http://other:2380"] });
     expect(leaderlessCopyProblem(members)).toBeUndefined();
+  });
+});
+
+describe("a restored cluster of raft-nodes without client URLs", () => {
+  const silent = { id: "2", name: "m2", role: "follower", clientUrls: [], peerUrls: [] } as const;
+  const restored = (awaitedMembers: string[]): MemberOverview[] => [
+    ...listedAtOld({ restoredRevision: 7, awaitedMembers, settings: {}, lastEntry: { term: 1, index: 9 } }),
+    silent,
+  ];
+  const adviceFor = (members: MemberOverview[]): string =>
+    silenceProblem(silent, situationOf({ members, time: 0, alarms: [] }), 0).remedy;
+
+  it("protects the directory of a member only until that has taken part", () => {
+    expect(adviceFor(restored(["2"]))).toMatch(/^Start m2.*Leave the data directory of m2/);
+    expect(adviceFor(restored([]))).not.toContain("restored");
+  });
+
+  it("speaks of a quorum loss once it has had a leader", () => {
+    expect(noLeaderProblem(restored(["2"])).action?.kind).toBe("restore-majority");
+  });
+
+  it("asks for the empty members that a lone restored one needs", () => {
+    expect(noLeaderProblem(restored(["1", "2"])).remedy).toMatch(
+      /^Start m2 .*Empty data directories will do/,
+    );
   });
 });
 

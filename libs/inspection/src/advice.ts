@@ -70,6 +70,8 @@ export interface Situation {
   readonly heals: boolean | undefined;
   /** Set if a restore has made the cluster. */
   readonly restoredRevision?: number | undefined;
+  /** The ids of its members that have not taken part yet. */
+  readonly awaitedMembers?: readonly string[] | undefined;
 }
 
 const WITHOUT_PERSON = "With --auto-heal, a member that has lost its data replaces itself.";
@@ -106,8 +108,8 @@ const REMOVAL_AFTER_SECONDS = 600;
 
 /** For a member that the cluster itself doesn't hear. @param time The time of the overview. */
 export function silenceProblem(
-  { name, id, isUnstarted = false, role, silentSince, clientUrls }: MemberOverview,
-  { hasLeader, heals, restoredRevision }: Situation,
+  { name, id, isUnstarted = false, role, silentSince }: MemberOverview,
+  { hasLeader, heals, restoredRevision, awaitedMembers }: Situation,
   time: number,
 ): Problem {
   const silence = `it doesn't answer ${hasLeader ? "the other members" : "here"}`;
@@ -117,8 +119,8 @@ export function silenceProblem(
     text: isUnstarted ? "it was added, and has never started" : silence,
     ...advised({ kind: "start", members: [name] }, ...more),
   });
-  // A member publishes its client URLs when it first takes part. Until then nobody knows what its disk has.
-  if (restoredRevision !== undefined && clientUrls.length === 0 && !isUnstarted)
+  // Until a member takes part, nobody knows what its disk has.
+  if (restoredRevision !== undefined && awaitedMembers?.includes(id) === true && !isUnstarted)
     return problem(
       `This cluster was restored to revision ${restoredRevision}. Leave the data directory of ${name} as it is: if that has another restore point, the start shows it.`,
     );
@@ -183,9 +185,9 @@ export function noLeaderProblem(members: readonly MemberOverview[] = []): Proble
     at: newest && { name: newest.name, dataDir: newest.state!.machine?.dataDir },
     standbySite: answering.find(isStandby)?.site,
   } as const;
-  const restoredRevision = newest?.state!.machine?.restoredRevision;
-  // A restored log has the term 1 until the first election.
-  if (restoredRevision !== undefined && endOf(newest!).term <= 1)
+  const { restoredRevision, awaitedMembers } = newest?.state!.machine ?? {};
+  // A restored member takes part only under its first leader.
+  if (awaitedMembers?.includes(newest!.id) === true)
     return {
       subject: "leader",
       state: "error",

@@ -177,6 +177,8 @@ export interface MachineFacts {
   readonly histories: readonly (Omit<Ancestor, "clusterId"> & { readonly clusterId: string })[];
   /** The revision of the backup or the copy from which a restore or `--force-new-cluster` has made its cluster. */
   readonly restoredRevision?: number | undefined;
+  /** The members of such a cluster that have not taken part yet, by their ids in hexadecimal. */
+  readonly awaitedMembers?: readonly string[] | undefined;
   /** Data that this member has quarantined, with writes that the cluster lacks. */
   readonly keptWrites?: readonly KeptWrites[] | undefined;
   /** At a recovered member: the former number of voters, while the cluster has fewer. */

@@ -139,6 +139,8 @@ export function situationOf({ members }: BasicOverview): Situation {
     hasLeader: members.some(({ role }) => role === "leader") && hasMajority(members),
     heals: settings.length === 0 ? undefined : settings.every((setting) => setting === "on"),
     restoredRevision: members.flatMap(({ state }) => state?.machine?.restoredRevision ?? [])[0],
+    awaitedMembers: members.find(({ state }) => state?.machine?.awaitedMembers)?.state!.machine!
+      .awaitedMembers,
   };
 }
 

@@ -44,4 +44,4 @@ export { LoadedState, type SharedRow } from "./restoring/loaded-state";
 export { hashOfVersion } from "./restoring/loading-hash";
 export * from "./types";
 export { isClientWrite } from "./client-write";
-export { owesJump } from "./membership/membership";
+export { FORMAT_WITH_JUMP as MEMBERSHIP_FORMAT } from "./membership/membership-row";

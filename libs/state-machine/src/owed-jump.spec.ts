@@ -28,6 +28,13 @@ describe("a jump that a cluster owes", () => {
     expect(owesJump(state.machine.membership)).toBe(false);
   });
 
+  it("is replaced by that of a recovery", () => {
+    const state = forced();
+    change(state, { kind: "recover", clusterId: 8n, member, revision: 5000, sites: [] });
+    change(state, { kind: "jump", revision: 9000 });
+    expect(state.machine.position.revision).toBe(5000);
+  });
+
   it("gives the membership a format that 0.4.0 refuses, until it is made", () => {
     const state = forced();
     const row = (): unknown => JSON.parse(textOf(state.store.get("meta", utf8("membership"))!));

@@ -1,5 +1,10 @@
 import { RECOVERY_FORMAT, RECORD_FORMAT, SUCCESSION_FORMAT } from "@quorate/member-folder";
-import { CLUSTER_VERSION_MAX, STATE_FORMAT, UNFINISHED_FORMAT } from "@quorate/state-machine";
+import {
+  CLUSTER_VERSION_MAX,
+  MEMBERSHIP_FORMAT,
+  STATE_FORMAT,
+  UNFINISHED_FORMAT,
+} from "@quorate/state-machine";
 import { ANCHOR_FORMAT, LOG_FORMAT } from "@quorate/storage";
 import { PEER_FORMAT, SNAPSHOT_FORMAT } from "@quorate/wire";
 import { NOTE_FORMAT, WITNESS_FORMAT } from "@quorate/witness";
@@ -29,6 +34,8 @@ export const FORMATS = {
   state: STATE_FORMAT,
   /** The same row, while an entry is written in steps. After a crash at that time, only a build that can undo them opens the state. */
   unfinishedState: UNFINISHED_FORMAT,
+  /** The row "membership" of `meta`. It has this format only while a jump of the revision is owed, and else 2. */
+  membership: MEMBERSHIP_FORMAT,
   /** The file `anchor`. Each of its two slots holds its format. */
   anchor: ANCHOR_FORMAT,
   /** Chunks of a snapshot. The last one holds the format, which is checked before anything is installed. */
@@ -44,15 +51,19 @@ export const FORMATS = {
    * state beside it. etcd still has these data, so a build converts anew if it finds another format.
    */
   prepared: 1,
+  /** The mark that a takeover writes into etcd's `member/snap/db`. Its text stands for the format, so a new format needs another text. */
+  staleMark: 1,
+  /** The file `member/keep-revisions` of a directory that `etcdutl` has restored. It is empty, and only its presence counts. */
+  keepRevisions: 1,
   /** The files `recovery.json` and `recovered.json`, which `quorate recover` writes. */
   recovery: RECOVERY_FORMAT,
   /** The file `succession.json`, an order of `quorate recover` that is not carried out yet. */
   succession: SUCCESSION_FORMAT,
-  /** The file `sources.json`, which says where the backups are. */
+  /** The file `sources.json`, which says where the backups are, and which ones each target has had (`seen`). */
   sources: SOURCES_FORMAT,
   /** The file `recovery.voters.json`, with the number of voters that a recovered cluster waits for. */
   expectedVoters: VOTERS_FORMAT,
-  /** The file `log-times.json`, with the end of the log at the last starts. */
+  /** The file `log-times.json`, with the end of the log at the last starts, and those starts themselves (`starts`). */
   logTimes: LOG_TIMES_FORMAT,
   /** An object of the witness, outside the data directory. One of another format counts as missing. */
   witness: WITNESS_FORMAT,

@@ -23,7 +23,7 @@ import {
 } from "@quorate/member-folder";
 import { hasVote, isStandby } from "@quorate/quorum";
 import { RAFT_DEFAULTS, type LogIndex, type MemberId, type RaftStatus } from "@quorate/raft";
-import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
+import { hasRun, CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import {
   type HealthCheck,
   instantCheck,
@@ -195,6 +195,10 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
   const lineage = { ancestors: [], ...options.lineage, clusterId: options.clusterId };
   const isNew = options.initialClusterState !== "existing";
   if (isNew) changeRecord(options.dataDir, markActive);
+  const awaitedMembers = (): string[] => {
+    const { members } = later.node?.membership ?? data.membership;
+    return lineage.origin === undefined ? [] : members.flatMap((one) => (hasRun(one) ? [] : hexId(one.id)));
+  };
   const life = stack.use(
     new RivalClusterMonitor(
       { ...options, lineage },
@@ -218,6 +222,7 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
         answerSurvey: (): Promise<void> =>
           answerSurvey(options.dataDir, () => surveyOf(node, timeline, connections)),
         release: () => later.node?.release(),
+        lacksRestored: () => awaitedMembers().length > 0,
         mayBeReplaced: (): boolean =>
           node.hasStandbys &&
           (roundTrips.unreached.length > 0 || node.raftStatus.peers.some(({ active }) => !active)),
@@ -294,6 +299,7 @@ export async function startNode(decided: NodeOptions, environment: NodeEnvironme
       lastEntry: node.raftStatus.last,
       histories: identities,
       restoredRevision: lineage.origin?.revision,
+      awaitedMembers: awaitedMembers(),
       silentMs: timeline.silentMs,
       unreached: roundTrips.unreached,
       roundTripsMs: roundTrips.timesMs,

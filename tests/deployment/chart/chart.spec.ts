@@ -321,6 +321,23 @@ describe("the members of the chart", () => {
     });
   });
 
+  it("get the agents' variables for S3 with a prefix", () => {
+    const secretKeyRef = { name: "proxy", key: "password" };
+    const env = [
+      { name: "TZ", value: "UTC" },
+      { name: "PASSWORD", valueFrom: { secretKeyRef } },
+      { name: "https_proxy", value: "http://me:$(PASSWORD)@proxy" },
+      { name: "AWS_ENDPOINT_URL", value: "https://s3.example" },
+    ];
+    const pods = podsOf(renderChart({ ...PLAIN, backups: { enabled: true, target: "s3://bucket", env } }));
+    const member = pods.find(({ name }) => name === "demo-quorate")!.containers[0]!;
+    expect(member.env!.filter(({ name }) => name.startsWith("BACKUP_"))).toEqual([
+      { name: "BACKUP_PASSWORD", valueFrom: { secretKeyRef: { ...secretKeyRef, optional: true } } },
+      { name: "BACKUP_https_proxy", value: "http://me:$(BACKUP_PASSWORD)@proxy" },
+      { name: "BACKUP_AWS_ENDPOINT_URL", value: "https://s3.example" },
+    ]);
+  });
+
   it("are not restarted or changed when others are added", () => {
     const templateOf = (values: Mapping): unknown =>
       podsOf(renderChart(values)).find(({ kind }) => kind === "StatefulSet")!.template;

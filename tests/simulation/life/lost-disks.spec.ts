@@ -145,6 +145,21 @@ describe("empty initial members", () => {
       },
     ));
 
+  it("agree on nothing while one of them finds --initial-backup out of date", () =>
+    inWorlds(
+      (world) => !world.givesIds,
+      async (world) => {
+        wipe(world.machines);
+        for (const machine of world.machines) machine.flags = { ...machine.flags, hasInitialBackup: true };
+        const judge = randomPick(world.prng, world.machines);
+        const last = { id: "b2", time: 2000, timeText: "" };
+        judge.initialBackup = { kind: "old-initial-backup", named: "b1", newest: "b2", last };
+        await startAll(world);
+        expect(judge.ending?.kind).toBe("old-initial-backup");
+        expect(world.machines.filter(({ disk }) => disk.record.agreement !== undefined)).toHaveLength(0);
+      },
+    ));
+
   it("wait for a target that one of them can't read, which delays no member of a cluster that runs", () =>
     inWorlds(
       (world) => world.autoHeal && world.founders.length >= 3,

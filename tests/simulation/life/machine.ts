@@ -60,6 +60,8 @@ export class Machine {
   lastReview: Review = {};
   /** What a listing of its `--backup-target` gives. */
   target: Answers["backups"] = { kind: "listed", last: undefined, listedAt: 0 };
+  /** What it finds out about `--initial-backup`. */
+  initialBackup: Answers["initialBackup"] = "allowed";
   #idle: (failure?: unknown) => void = () => undefined;
   #metSince: number | undefined;
 
@@ -249,7 +251,7 @@ export class Machine {
   #founderAnswer(): AskedFounder["answer"] {
     const { record } = this.disk;
     return this.node === undefined
-      ? founderAnswer(record, this.flags, this.host!.backups)
+      ? founderAnswer(record, this.flags, this.host!)
       : { kind: "begun", agreement: record.agreement, copy: copyStatusOf(this.node) };
   }
 

@@ -44,6 +44,7 @@ import { check } from "./violation";
 export interface HostMachine extends Place {
   wait: WaitDescription | undefined;
   readonly target: Answers["backups"];
+  readonly initialBackup: Answers["initialBackup"];
   greetings(urls: readonly string[]): Answers["greetings"];
   callers(): Answers["callers"];
   askFounders(founders: Flags["founders"]): Answers["founders"];
@@ -73,6 +74,7 @@ export class StartHost implements LifecycleHost {
   readonly called = new Set<string>();
   /** Its last look at the backup target. */
   backups: Answers["backups"] | undefined;
+  initialBackup: Answers["initialBackup"] | undefined;
   /** Goes on after a wait. */
   resume: (() => void) | undefined;
   /** The last leader that was asked for admission. */
@@ -331,6 +333,8 @@ export class StartHost implements LifecycleHost {
         this.backups = target.kind === "listed" ? { ...target, listedAt: world.now } : target;
         return { backups: this.backups };
       }
+      case "initialBackup":
+        return { initialBackup: (this.initialBackup = machine.initialBackup) };
       case "room":
         return { room: { hindrance: undefined } };
     }

@@ -138,3 +138,30 @@ volumeMounts:
     optional: true
 {{- end }}
 {{- end -}}
+
+{{- /*
+The agents' variables for S3, with those that they refer to as $(NAME), for the members that list the target. With the prefix BACKUP_ they don't
+count for the witness.
+*/ -}}
+{{- define "quorate.targetEnv" -}}
+{{- $taken := list -}}
+{{- range .Values.members.env -}}
+{{- $taken = append $taken .name -}}
+{{- end -}}
+{{- $env := list -}}
+{{- range reverse (default (list) (index .Values.backups "env")) -}}
+{{- $reference := printf "$(%s)" .name -}}
+{{- if or (regexMatch "^(AWS_|NODE_EXTRA_CA_CERTS$|(HTTPS?|NO)_PROXY$)" (upper .name)) (contains $reference (toJson $env)) -}}
+{{- $entry := set (deepCopy .) "name" (printf "BACKUP_%s" .name) -}}
+{{- $env = get (fromYaml (replace $reference (printf "$(%s)" $entry.name) (toJson (dict "env" $env)))) "env" -}}
+{{- /* A missing Secret of the agents must not keep a member from starting. */ -}}
+{{- with or (dig "valueFrom" "secretKeyRef" "" $entry) (dig "valueFrom" "configMapKeyRef" "" $entry) -}}
+{{- $_ := set . "optional" true -}}
+{{- end -}}
+{{- if not (has $entry.name $taken) -}}
+{{- $env = prepend $env $entry -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- toJson (dict "env" $env) -}}
+{{- end -}}

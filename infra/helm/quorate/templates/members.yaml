@@ -142,6 +142,9 @@ spec:
             {{- with $members.env }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
+            {{- with and .Values.backups.enabled (get (fromYaml (include "quorate.targetEnv" .)) "env") }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
           {{- if or $witness.credentialsSecret (and (or $restores .Values.backups.enabled) .Values.backups.credentialsSecret) }}
           envFrom:
             {{- with $witness.credentialsSecret }}

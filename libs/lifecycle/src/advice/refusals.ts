@@ -1,5 +1,5 @@
 import { hexId } from "@quorate/base";
-import type { Flags, FoundCopy, ListedBackups, Verdict } from "../facts";
+import type { Flags, FoundCopy, ListedBackups, OldInitialBackup, Verdict } from "../facts";
 import type { Retired } from "../record";
 import { remedyText, type Remedy } from "./remedy";
 import { retirementText, unfitnessText, type Unfitness } from "./unfit-data";
@@ -18,14 +18,7 @@ export type RefusalReason =
   | { readonly kind: "force-needs-data" }
   | { readonly kind: "needs-initial-backup" }
   | { readonly kind: "has-backups"; readonly last: LastBackup }
-  /** Either `newest` is the id of the newest state, or `doubt` says why the backups don't tell that. */
-  | {
-      readonly kind: "old-initial-backup";
-      readonly named: string;
-      readonly last: LastBackup;
-      readonly newest?: string;
-      readonly doubt?: string;
-    }
+  | OldInitialBackup
   // Data that can't vote. `memberId` is the id that must not come back.
   | { readonly kind: "corrupt" | "force-needs-whole-data"; readonly explanation: string }
   | { readonly kind: "retired"; readonly retirement: Retired; readonly memberId: bigint }
@@ -115,6 +108,12 @@ function textOf(reason: RefusalReason, flags: Flags, path: string): string {
         "--initial-backup as the other initial members. For a cluster without data, stop all of them and empty their directories."
       );
     case "has-backups":
+      if (flags.hasInitialBackup === true)
+        return (
+          `Cannot begin a cluster with --initial-backup: ${flags.backupTarget} (--backup-target) has backups of ${flags.cluster}, up to ` +
+          `${reason.last.id}, and --initial-backup-from names another store. To go on from that target, give its address in both options. ` +
+          `To begin without its backups, start each member with --ignore-backups-until ${reason.last.timeText}.`
+        );
       return (
         `Cannot begin an empty cluster: ${flags.backupTarget} has backups of ${flags.cluster}, up to ${reason.last.id}. If another member ` +
         "still has its data, start that one first. To go on from the backups, empty the data directory of one member, run `quorate restore` " +

@@ -94,11 +94,12 @@ export function describeWait(reason: WaitReason): WaitDescription {
       return {
         text:
           "waiting for --backup-target: a new cluster begins only if that has no backups of an earlier one. " +
-          `${reason.problem}. Repair that, or start without this option`,
+          `${reason.problem}. Repair that, or start without this option. If only the agents have the keys, the proxy, the CA or the endpoint, ` +
+          "give this member those variables with the prefix BACKUP_, as in BACKUP_HTTPS_PROXY",
       };
     case "targets-unchecked":
       return {
-        text: `waiting for ${reason.names.join(", ")}: a new cluster begins only when every initial member has found no backups in its --backup-target. See the log there`,
+        text: `waiting for ${reason.names.join(", ")}: a new cluster begins only when every initial member has checked its --backup-target and --initial-backup. See the log there`,
         isUsual: true,
       };
     case "initial-cluster-silent":

@@ -112,7 +112,9 @@ it("a founder says that it is empty until it has agreed, or knows who it is", ()
   const flags = { without: [3n], hasInitialBackup: true };
   const record = { ...NO_RECORD, directoryId: "d" };
   const agreement = { clusterId: 8n, directories: new Map() };
-  expect(founderAnswer(record, flags)).toEqual({ kind: "empty", directoryId: "d", ...flags });
+  const empty = { kind: "empty", directoryId: "d", ...flags };
+  expect(founderAnswer(record, flags)).toEqual({ ...empty, awaitsTarget: true });
+  expect(founderAnswer(record, flags, { initialBackup: "allowed" })).toEqual(empty);
   expect(founderAnswer({ ...record, agreement }, flags)).toEqual({ kind: "begun", agreement });
   expect(founderAnswer({ ...record, identity: IDENTITY }, flags)).toEqual({ kind: "begun" });
 });

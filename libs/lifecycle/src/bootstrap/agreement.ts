@@ -16,10 +16,10 @@
  * The founder with the lowest member id makes the agreement, and the others copy it. So all of them give the cluster the same id.
  */
 import { isMajority } from "@quorate/quorum";
-import type { Answers, AskedFounder, Flags, FounderAnswer } from "../facts";
+import type { AskedFounder, Flags, FounderAnswer } from "../facts";
 import type { ClusterHasRun } from "../join";
 import type { Agreement, MemberRecord } from "../record";
-import { awaitsTarget } from "./backup-target";
+import { checkTarget, type BackupFindings } from "./backup-target";
 
 export interface FoundingSituation {
   readonly self: bigint;
@@ -71,11 +71,11 @@ export function decideFounding(situation: FoundingSituation): FoundingDecision {
   };
 }
 
-/** Returns what a founder says before it runs. @param backups Its last look at its backup target. */
+/** Returns what a founder says before it runs. */
 export function founderAnswer(
   { directoryId = "", agreement, identity }: MemberRecord,
   flags: Pick<Flags, "without" | "hasInitialBackup" | "backupTarget" | "ignoreBackupsUntil">,
-  backups?: Answers["backups"],
+  findings: BackupFindings = {},
 ): FounderAnswer {
   const { without, hasInitialBackup } = flags;
   const isEmpty = agreement === undefined && identity === undefined;
@@ -85,7 +85,7 @@ export function founderAnswer(
         directoryId,
         without,
         hasInitialBackup,
-        awaitsTarget: awaitsTarget(flags, backups) || undefined,
+        awaitsTarget: checkTarget(flags, findings) !== undefined || undefined,
       }
     : { kind: "begun", agreement, copy: undefined };
 }

@@ -5,7 +5,7 @@
  * The operator gives up backups by their time, and not by a flag that says "begin anyway". Such a flag stays in the settings, and would
  * also give up the backups of the new cluster at the next loss.
  */
-import type { Answers, Facts, Flags, ListedBackups } from "../facts";
+import type { Answers, Flags, ListedBackups } from "../facts";
 import { ask, refuse, wait, type Step } from "../step";
 
 /** Whether there are no backups but those that the operator has given up. @param until `--ignore-backups-until`. */
@@ -17,20 +17,24 @@ export function areBackupsGivenUp({ last, listedAt }: ListedBackups, until: numb
   );
 }
 
-/** Whether the target of this founder forbids a new cluster, or may do so. */
-export function awaitsTarget(
-  { backupTarget, ignoreBackupsUntil }: Pick<Flags, "backupTarget" | "ignoreBackupsUntil">,
-  backups: Answers["backups"] | undefined,
-): boolean {
-  if (backupTarget === undefined) return false;
-  return backups?.kind !== "listed" || !areBackupsGivenUp(backups, ignoreBackupsUntil);
-}
+/** What a founder has found out about backups. */
+export type BackupFindings = { readonly [Name in "backups" | "initialBackup"]?: Answers[Name] | undefined };
 
-/** @returns `undefined` if this founder's target allows a new cluster. */
-export function checkTarget({ flags, heard: { backups } }: Facts): Step | undefined {
-  if (!awaitsTarget(flags, backups)) return undefined;
+/**
+ * This comes before the agreement, which binds every later start. A refused founder must still be able to join a cluster that comes back.
+ *
+ * @returns `undefined` if this founder's initial backup and its target allow a new cluster.
+ */
+export function checkTarget(
+  flags: Pick<Flags, "hasInitialBackup" | "backupTarget" | "ignoreBackupsUntil">,
+  { backups, initialBackup }: BackupFindings,
+): Step | undefined {
+  if (flags.hasInitialBackup === true && initialBackup !== "allowed")
+    return initialBackup === undefined ? ask({ about: "initialBackup" }) : refuse(initialBackup);
+  if (flags.backupTarget === undefined) return undefined;
   if (backups === undefined) return ask({ about: "backups" });
-  return backups.kind === "listed"
-    ? refuse({ kind: "has-backups", last: backups.last! })
-    : wait({ kind: "target-unreadable", problem: backups.problem });
+  if (backups.kind !== "listed") return wait({ kind: "target-unreadable", problem: backups.problem });
+  return areBackupsGivenUp(backups, flags.ignoreBackupsUntil)
+    ? undefined
+    : refuse({ kind: "has-backups", last: backups.last! });
 }

@@ -168,6 +168,25 @@ describe("an empty founder with a backup target", () => {
     );
   });
 
+  it("judges --initial-backup before any founder agrees", () => {
+    const restoring = { hasInitialBackup: true };
+    const old = { kind: "old-initial-backup", named: "b1", newest: "b7", last: backups.last };
+    expect(founderStep(allEmpty, restoring)).toEqual(asks("initialBackup"));
+    const refusal = founderStep({ ...allEmpty, initialBackup: old }, restoring);
+    expect(refusal).toMatchObject({ kind: "refuse", ...says(/--initial-backup b7/) });
+    expect(refusal).not.toHaveProperty("record.agreement");
+    expect(founderStep({ ...allEmpty, initialBackup: "allowed" }, restoring)).toHaveProperty(
+      "record.agreement.hasInitialBackup",
+      true,
+    );
+  });
+
+  it("doesn't speak of an empty cluster if --initial-backup is in another store", () => {
+    expect(
+      founderStep({ ...allEmpty, backups, initialBackup: "allowed" }, { ...flags, hasInitialBackup: true }),
+    ).toMatchObject(says(/^Cannot begin a cluster with --initial-backup.*names another store/));
+  });
+
   it("waits until the others have looked at theirs", () => {
     const heard = answering(EMPTY_ANSWER, { ...EMPTY_ANSWER, awaitsTarget: true });
     expect(founderStep(heard)).toMatchObject({ reason: { kind: "targets-unchecked", names: ["m3"] } });

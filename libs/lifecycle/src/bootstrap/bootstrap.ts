@@ -22,8 +22,9 @@ export function bootstrap(facts: Facts): Step {
   const decision = decideFounding({ ...flags, self, directoryId, others: heard.founders });
   if (decision.kind === "begin" && !decision.isNew) return agree(facts, decision.agreement);
   const missing = decision.kind === "wait" ? decision.missing : [];
+  const objection = checkTarget(flags, heard);
   // Another founder is about to make the agreement.
-  if (decision.kind === "wait" && missing.length === 0 && flags.backupTarget === undefined) return wait();
+  if (decision.kind === "wait" && missing.length === 0 && objection === undefined) return wait();
   // The founders that answer may all be empty, while healed ones and members that joined later have the data.
   if (heard.notices === undefined) return ask({ about: "notices" });
   const found = findEarlierRun(facts, self, decision, heard.founders, heard.notices);
@@ -31,7 +32,6 @@ export function bootstrap(facts: Facts): Step {
   if (missing.length > 0)
     return wait({ kind: "founders-missing", names: missing, mayLeaveOut: flags.givenIds === undefined });
   // The target comes last. A missing founder may have been restored from those backups, and then needs this one.
-  const objection = checkTarget(facts);
   if (objection !== undefined) return objection;
   if (decision.kind !== "begin") return wait();
   // Each machine may have a target of its own, so every founder must have looked.

@@ -36,7 +36,7 @@ const UNCHANGED: FolderVerdict = { kind: "unchanged" };
 const REMOVED: FolderVerdict = { kind: "outdated", change: "removed" };
 const REPLACED: FolderVerdict = { kind: "outdated", change: "replaced" };
 const MIXED = refused({ kind: "mixed" });
-/** A restore ends etcd's log in this term. The first leader begins the next one. */
+/** A restore ends the log in this term, be it etcd's or Quorate's. The first leader begins the next one. */
 export const RESTORED_TERM = 1;
 /** Files whose times are closer than this may have been copied or touched by one command. */
 const SAME_COMMAND_MS = 1000;

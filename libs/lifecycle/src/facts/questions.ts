@@ -14,7 +14,7 @@ export type Question =
       /** A slow broker at one of these URLs must not pass for an absent one. */
       readonly waitsFor?: readonly string[];
     }
-  | { readonly about: "callers" | "notices" | "members" | "voters" | "log" | "backups" }
+  | { readonly about: "callers" | "notices" | "members" | "voters" | "log" | "backups" | "initialBackup" }
   /** `known`: members to ask in any case. */
   | { readonly about: "reports"; readonly known?: readonly bigint[] }
   | { readonly about: "founders"; readonly self: bigint }
@@ -73,6 +73,17 @@ export interface Answers {
   readonly room: { readonly hindrance: string | undefined };
   /** What `--backup-target` has under the name of this cluster. */
   readonly backups: ListedBackups | { readonly kind: "unreadable"; readonly problem: string };
+  /** "allowed": `--initial-backup` leaves out no backups in its store but those that the operator has given up. */
+  readonly initialBackup: "allowed" | OldInitialBackup;
+}
+
+/** Either `newest` is the id of the newest state, or `doubt` says why the backups don't tell that. */
+export interface OldInitialBackup {
+  readonly kind: "old-initial-backup";
+  readonly named: string;
+  readonly last: NonNullable<ListedBackups["last"]>;
+  readonly newest?: string;
+  readonly doubt?: string;
 }
 
 /** Times are in milliseconds since 1970. */

@@ -1,9 +1,9 @@
 /**
  * Lets an empty member take the place that a restore on another machine has listed for it.
  *
- * The restored member has no majority alone, so no leader can admit the others, and no majority can confirm the list of members. But a
- * restore begins a new cluster, in which nobody has voted yet. So a listed member that no running member knows to have run may start under
- * its listed id. It has no configuration until a leader sends one, and so can't be elected itself.
+ * The restored member has no majority alone, so no leader can admit the others, and no majority can confirm the list of members. So a
+ * listed member may start under its listed id if the running members answer that it has never run (`past` is "never-ran"). Only that
+ * guards against a member that has voted and lost its disk, because a cluster stays a restored one after its first election.
  */
 import type { Facts, ListedMember } from "../facts";
 import { isOfCluster } from "../observations";

@@ -3,13 +3,11 @@
  * to it the other members look lost. The usual advice, to empty those, could destroy the state that the operator has wanted.
  */
 import { hexId } from "@quorate/base";
+import { RESTORED_TERM } from "../data-directory";
 import type { Notice, RestoredSide, RunningFacts, RunningMember } from "../facts";
 import { supersedes, type Lineage } from "../lineage";
 import { isOfCluster } from "./leaders";
 import { peerNotices } from "./peers";
-
-/** A restored log has this term. The first election raises it. */
-const RESTORED_TERM = 1;
 
 /** Whether a restore has made this member's cluster, and no leader has added to its log yet. */
 export function isUnledRestore({ lineage, own }: Pick<RunningMember, "lineage" | "own">): boolean {

@@ -267,7 +267,8 @@ function withFormerObject(membership: Membership): Membership {
  * new members at once. Its former members aren't removed, because they may ask for their places again with their ids and data.
  */
 function recovered(
-  former: Membership,
+  // The recovery makes a jump of its own.
+  { jumpAbove: _owed, ...former }: Membership,
   { clusterId, member, sites }: Extract<MembershipChange, { kind: "recover" }>,
 ): Membership {
   const listed = find(former, member.id) ?? member;

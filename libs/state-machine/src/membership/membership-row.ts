@@ -23,7 +23,7 @@ import { CLUSTER_VERSION_FIRST, rulesAt } from "../migrations/old-rules";
 const MEMBERSHIP = utf8("membership");
 const FORMAT_WITHOUT_VERSION = 1;
 const FORMAT = 2;
-const FORMAT_WITH_JUMP = 3;
+export const FORMAT_WITH_JUMP = 3;
 
 interface Row {
   readonly format: number;

@@ -62,6 +62,11 @@ export interface Membership {
   readonly jumpAbove?: number | undefined;
 }
 
+/** A member publishes its version at its first start, and its client URLs if it has any. */
+export function hasRun({ clientUrls, clusterVersionMax }: ClusterMember): boolean {
+  return clientUrls.length > 0 || clusterVersionMax !== undefined;
+}
+
 /** Whether clients may know the next revisions from writes that were given up. Such a state must not be served. */
 export function owesJump({ jumpAbove }: Membership): boolean {
   return jumpAbove !== undefined;

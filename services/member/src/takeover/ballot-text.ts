@@ -24,6 +24,7 @@ export const REPORT = z
     index: z.number(),
     voters: z.array(z.array(ID)),
     acceptor: ACCEPTOR,
+    restoredRevision: z.number().optional(),
   })
   .transform(({ member, term, index, ...rest }): Report => ({
     ...rest,
@@ -40,8 +41,15 @@ const QUESTION = z.object({
 });
 
 /** Returns the fields that {@link REPORT} reads. */
-export function reportFields({ memberId, directoryId, last, voters, acceptor }: Report): object {
-  return { member: memberId, directoryId, ...last, voters, acceptor };
+export function reportFields({
+  memberId,
+  directoryId,
+  last,
+  voters,
+  acceptor,
+  restoredRevision,
+}: Report): object {
+  return { member: memberId, directoryId, ...last, voters, acceptor, restoredRevision };
 }
 
 /** A question to a member. Members that don't take data over read only the first two fields, which the question of a founder has, too. */

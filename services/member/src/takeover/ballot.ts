@@ -53,6 +53,8 @@ export interface Report {
   /** See `EtcdFolder.voters`. */
   readonly voters: readonly (readonly bigint[])[];
   readonly acceptor: Acceptor;
+  /** Set if the data come from `etcdutl snapshot restore`, and no etcd has served from them. */
+  readonly restoredRevision?: number | undefined;
   /** The name of the cluster. Only the own report has it. */
   readonly cluster?: string;
 }
@@ -99,6 +101,11 @@ export function missingVoters(
     .filter((voters) => !includesMajority(voters, (id) => present.has(id)))
     .flatMap((voters) => voters.filter((id) => !present.has(id)));
   return [...new Set(missing)];
+}
+
+/** The logs of all restores end at the same entry, so no rule can prefer one. Only the operator knows which snapshot is wanted. */
+export function areRestoredApart(reports: readonly Report[]): boolean {
+  return new Set(reports.flatMap(({ restoredRevision }) => restoredRevision ?? [])).size > 1;
 }
 
 /** Returns the voter with the newest log, by term and then index. The lowest id decides between equal logs. */
@@ -152,7 +159,8 @@ export async function proposeSource(
   const round = 1 + maxOf(reports.map(({ acceptor }) => acceptor.promised.round));
   const ballot = { round, proposer };
   const promises = await ask({ kind: "prepare", ballot });
-  if (promises.length === 0 || missingVoters(promises).length > 0) return undefined;
+  if (promises.length === 0 || missingVoters(promises).length > 0 || areRestoredApart(promises))
+    return undefined;
   const choice = choiceFor(promises);
   const accepted = await ask({ kind: "accept", ballot, choice });
   const isChosen = accepted.length > 0 && missingVoters(accepted, newestOf(promises)).length === 0;

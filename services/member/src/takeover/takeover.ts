@@ -1,5 +1,5 @@
 import { hexId, messageOf, pause, type Clock } from "@quorate/base";
-import { reportForAwaitedVoter } from "@quorate/lifecycle";
+import { remedyText, reportForAwaitedVoter } from "@quorate/lifecycle";
 import { directoryIdOf, readRecord, StoredMemberError } from "@quorate/member-folder";
 import type { Logger } from "@quorate/service";
 import { continueCluster } from "@quorate/raft-node";
@@ -9,6 +9,7 @@ import type { ClusterView } from "../joining/cluster-view";
 import { OtherNameError } from "../joining/shared-name";
 import {
   answerBallot,
+  areRestoredApart,
   missingVoters,
   proposeSource,
   type BallotQuestion,
@@ -19,6 +20,7 @@ import { Conversion, type ConvertedState } from "./convert";
 import type { EtcdFolder } from "./etcd-folder";
 import { nameOf } from "./etcd-members";
 import { Handovers, type HandoverDependencies, type Offered } from "./handover";
+import { isUnusedRestore } from "./restored-folder";
 import { TakeoverPeers, type PeerAnswer } from "./takeover-peers";
 import { beginTakeover, readTakeover, writeTakeover, type TakeoverRecord } from "./takeover-record";
 
@@ -87,6 +89,7 @@ const REPEAT_TEXT_MS = 30_000;
 export class Takeover {
   readonly #folder: EtcdFolder;
   readonly #directoryId: string;
+  readonly #restoredRevision: number | undefined;
   #record: TakeoverRecord;
   /** What this member waits for, and when it says so next. */
   #waiting = { text: "", logAt: Infinity };
@@ -97,6 +100,9 @@ export class Takeover {
   ) {
     const { folder, dataDir, nodeDir } = options;
     this.#folder = folder;
+    this.#restoredRevision = isUnusedRestore(folder)
+      ? folder.withStore(({ revision }) => revision)
+      : undefined;
     this.#record = readTakeover(dataDir) ?? beginTakeover(dataDir, folder.last);
     // Its log is gone. What is left of its state may be the only copy, and a conversion would replace it.
     if (readRecord(nodeDir).membership.state === "active") throw this.#lostData();
@@ -156,6 +162,7 @@ export class Takeover {
       last,
       voters,
       acceptor: this.#record.acceptor,
+      restoredRevision: this.#restoredRevision,
       cluster: this.options.cluster,
     };
   }
@@ -181,9 +188,14 @@ export class Takeover {
   /** Learns the choice from another member, or proposes one. */
   async #choose(answers: Answers, ask: (question: BallotQuestion) => Promise<Answers>): Promise<void> {
     const reports = [this.#report, ...reportsIn(answers)];
+    if (areRestoredApart(reports)) return;
+    const { memberId: source } = this.#folder;
+    // If all others are empty, nobody else can be chosen. And a restore has no writes that only a majority would have.
+    if (this.#restoredRevision !== undefined && answers.values().every(({ kind }) => kind === "empty"))
+      return this.#keepChoice({ source, directories: new Map([[source, this.#directoryId]]) });
     const known = reports.find(({ acceptor }) => acceptor.chosen !== undefined)?.acceptor.chosen;
     if (known !== undefined) return this.#keepChoice(known);
-    const choice = await proposeSource(this.#folder.memberId, reports, async (question) => {
+    const choice = await proposeSource(source, reports, async (question) => {
       const own = this.#answer(question);
       return own.agrees ? [own.report, ...reportsIn(await ask(question), true)] : [];
     });
@@ -272,7 +284,10 @@ export class Takeover {
     const own =
       source === undefined
         ? "the member with the newest data offers them no more"
-        : await this.#ownCopy(source, by).catch(messageOf);
+        : await this.#ownCopy(source, by).catch((error: unknown) => {
+            if (error instanceof StoredMemberError) throw error;
+            return messageOf(error);
+          });
     if (typeof own !== "string") return this.#begin(own.state, own.directories);
     this.dependencies.logger.warn(
       `this member gets a snapshot, and doesn't use its own data of etcd: ${own}`,
@@ -289,6 +304,11 @@ export class Takeover {
     const handover = await handovers.fetch(source, await conversion.copied());
     if (typeof handover === "string") return handover;
     const state = await conversion.asCopyOf(handover);
+    if (state === undefined && this.#restoredRevision !== undefined)
+      throw new StoredMemberError(
+        `Cannot start ${this.options.name}: it was restored from another snapshot than ${this.#nameOf(source)}, whose cluster runs. Its own has ` +
+          `revision ${this.#restoredRevision}. ${remedyText({ kind: "choose-restore" })}`,
+      );
     if (state === undefined) return `their hash differs from that of ${this.#nameOf(source)}`;
     if (!state.membership.members.some(({ id }) => id === this.#folder.memberId))
       return `${this.#nameOf(source)} doesn't know this member`;
@@ -317,7 +337,7 @@ export class Takeover {
       seed: effectHash,
     });
     await this.dependencies.begun(true);
-    this.dependencies.logger.info("took over the data of etcd, which stay as they are", {
+    this.dependencies.logger.info("took over the data of etcd", {
       revision,
       index,
       term,
@@ -352,17 +372,28 @@ export class Takeover {
         `waiting for ${this.#nameOf(choice.source)}, which has the newest data of etcd: the others get the end of its log. If it is lost for good ` +
         `and no member serves as Quorate yet, move ${this.options.dataDir} away on all members, and start them again`
       );
-    const missing = missingVoters([this.#report, ...reportsIn(answers)]).map((id) => {
+    const reports = [this.#report, ...reportsIn(answers)];
+    if (areRestoredApart(reports)) {
+      const points = reports.flatMap(({ memberId, restoredRevision }) =>
+        restoredRevision === undefined ? [] : `${this.#nameOf(memberId)} has revision ${restoredRevision}`,
+      );
+      return `waiting: the members were restored from different snapshots. ${points.sort().join(", ")}. ${remedyText({ kind: "choose-restore" })}`;
+    }
+    const missing = missingVoters(reports).map((id) => {
       const isEmpty = answers.get(id)?.kind === "empty";
       return this.#nameOf(id) + (isEmpty ? " (its disk is empty)" : "");
     });
     missing.sort();
+    if (missing.length > 0 && this.#restoredRevision !== undefined)
+      return `waiting for ${missing.join(", ")}: this member was restored from a snapshot. Restore the same one on a majority of the members, or start all others with empty data directories, and with the --initial-cluster and --initial-cluster-token of the restore`;
     return missing.length === 0
       ? "waiting for the other members to agree who has the newest data of etcd"
       : `waiting for ${missing.join(", ")}: a majority of the members must show how new their data of etcd are. Switch them to Quorate, too`;
   }
 
   #nameOf(id: bigint): string {
+    // Restored data have no names.
+    if (id === this.#folder.memberId) return this.options.name;
     return nameOf(this.#folder.members.all.find((member) => member.id === id) ?? { id, name: "" });
   }
 }

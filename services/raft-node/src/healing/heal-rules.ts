@@ -32,6 +32,7 @@ import {
 import { couldBeQuorum, isMajority, isStandby, standbySitesOf } from "@quorate/quorum";
 import { isJoint, type MemberId } from "@quorate/raft";
 import {
+  hasRun,
   isLearner,
   type ClusterMember,
   type Departure,
@@ -104,14 +105,8 @@ export function isJoining({ standing, replaces }: ClusterMember): boolean {
   return standing === "joining" || replaces !== undefined;
 }
 
-/** A member publishes its client URLs and its version at its first start. */
 export function whoHasRun({ members }: Membership): SurveyReport["hasRun"] {
-  return Object.fromEntries(
-    members.map(({ id, clientUrls, clusterVersionMax }) => [
-      hexId(id),
-      clientUrls.length > 0 || clusterVersionMax !== undefined,
-    ]),
-  );
+  return Object.fromEntries(members.map((member) => [hexId(member.id), hasRun(member)]));
 }
 
 export function judgeRequest(request: HealRequest, situation: Situation): Verdict | Step {

@@ -1,3 +1,5 @@
+import { resolve } from "node:path";
+import { fileURLToPath } from "node:url";
 import type { Flags, Run } from "@quorate/lifecycle";
 import { foundedClusterId } from "@quorate/member-folder";
 import { parseClusterName } from "@quorate/protocol";
@@ -11,7 +13,7 @@ const HEALING_LONE_WAIT_MS = 3500;
 export function nodeFlagsOf(options: GivenNodeOptions): Flags {
   const { name, cluster, peerUrls, givenIds, autoHeal, forceNewCluster, mustJoin, requestedRole } = options;
   const { initialCluster: founders, initialClusterWithout: without = [] } = options;
-  const { backupTarget, initialBackupFrom, ignoreBackupsUntil } = options;
+  const { backupTarget, ignoreBackupsUntil } = options;
   const ids = founders.map(({ id }) => id);
   return {
     ...{ name, cluster, givenIds, founders, autoHeal, forceNewCluster, mustJoin, requestedRole },
@@ -22,13 +24,30 @@ export function nodeFlagsOf(options: GivenNodeOptions): Flags {
     whenEmpty: meaningOfEmpty(options),
     without: founders.filter((founder) => without.includes(founder.name)).map(({ id }) => id),
     hasInitialBackup: options.initialBackup !== undefined,
-    // The restore of `--initial-backup` judges the backups in its own store.
-    backupTarget: backupTarget === initialBackupFrom ? undefined : backupTarget,
+    // The backups in the store of `--initial-backup` are judged with it.
+    backupTarget: restoresFromTarget(options) ? undefined : backupTarget,
     ignoreBackupsUntil: ignoreBackupsUntil === undefined ? undefined : Date.parse(ignoreBackupsUntil),
     joinWaitMs: options.brokerWaitMs,
     clusterIdOf: (directories) => givenIds?.clusterId ?? foundedClusterId(ids, directories),
     brokersOf: (clusterName) => clusterName,
   };
+}
+
+/** Whether `--initial-backup-from` and `--backup-target` name one store. */
+export function restoresFromTarget({
+  initialBackupFrom: from,
+  backupTarget: target,
+}: Pick<GivenNodeOptions, "initialBackupFrom" | "backupTarget">): boolean {
+  return from !== undefined && target !== undefined && normalized(from) === normalized(target);
+}
+
+/** `locateBlobStore` would load the SDK of S3 and read its files, which a member with data has no need of. */
+function normalized(address: string): string {
+  const url = URL.parse(address);
+  if (url?.protocol !== "s3:")
+    return resolve(url?.protocol === "file:" && url.host === "" ? fileURLToPath(url) : address);
+  const parts = [url.host, url.pathname, url.searchParams.get("endpoint") ?? ""];
+  return parts.map((part) => part.replace(/^\/+|\/+$/g, "")).join(" ");
 }
 
 /** Returns the options of the raft-node, as the lifecycle has decided them. */

@@ -45,15 +45,16 @@ import type { Applicant } from "../healing/heal-messages";
 import { shownPeerUrls, type GivenNodeOptions } from "../options";
 import { connectToBroker } from "../startup/connect-to-broker";
 import { claimMember } from "../startup/member-claim";
-import { stageInitialBackup } from "../startup/restore/initial-backup";
+import { placeOfInitialBackup, stageInitialBackup } from "../startup/restore/initial-backup";
+import { judgeInitialBackup } from "../startup/restore/later-backups";
 import { recoverInPlace } from "./recover-in-place";
 import { Founders } from "./founders";
 import { measureOwnData, storedVoters, readLogEnd } from "./measure-data";
 import { askForReports } from "./member-reports";
-import { nodeFlagsOf } from "./node-flags";
+import { nodeFlagsOf, restoresFromTarget } from "./node-flags";
 import { runLifecycle, StartRefusedError, type LifecycleHost } from "./run-lifecycle";
 import { existsSoon } from "./survey-file";
-import { TargetLookout } from "./target-lookout";
+import { TargetLookout, useTargetVariables } from "./target-lookout";
 
 export interface NodeHostDependencies {
   readonly logger: Logger;
@@ -76,6 +77,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   readonly #connections = new Map<bigint | undefined, PeerAccess>();
   #founders: Founders | undefined;
   #lookout: TargetLookout | undefined;
+  #initialBackup: Answers["initialBackup"] | undefined;
 
   constructor(given: GivenNodeOptions, dependencies: NodeHostDependencies) {
     this.#given = given;
@@ -176,6 +178,16 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
         this.#lookout ??= new TargetLookout({ target, cluster }, systemClock);
         return { backups: await this.#lookout.look() };
       }
+      case "initialBackup": {
+        using _variables = this.#useInitialBackupVariables();
+        const warn = (text: string): void => this.#dependencies.logger.warn(text);
+        this.#initialBackup ??= await judgeInitialBackup(
+          placeOfInitialBackup(this.options),
+          this.flags(),
+          warn,
+        );
+        return { initialBackup: this.#initialBackup };
+      }
       case "greetings":
       case "callers":
       case "members":
@@ -252,11 +264,10 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
 
   /** Restores `--initial-backup` into `directory`. @returns False if a volume with data has been mounted meanwhile. */
   protected async stageBackup(directory: string): Promise<boolean> {
-    const { givenPeers, ignoreBackupsUntil: ignoreUntil } = this.flags();
-    const options = { ...this.options, givenPeers, ignoreUntil };
+    const options = { ...this.options, givenPeers: this.flags().givenPeers };
     this.#lookout?.[Symbol.dispose]();
-    const refusal = await stageInitialBackup(directory, options, this.record(), this.#dependencies.logger);
-    if (refusal !== undefined) throw new StartRefusedError(refusal, this.flags(), options.dataDir);
+    using _variables = this.#useInitialBackupVariables();
+    await stageInitialBackup(directory, options, this.record(), this.#dependencies.logger);
     return !hasBegun(options.dataDir);
   }
 
@@ -290,6 +301,11 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     return Promise.resolve(writeRecord(this.options.dataDir, record));
   }
 
+  /** The target's variables count for the initial backup too, if that is in the target. */
+  #useInitialBackupVariables(): Disposable | undefined {
+    return restoresFromTarget(this.options) ? useTargetVariables(process.env) : undefined;
+  }
+
   async #access(id: bigint | undefined): Promise<PeerAccess> {
     // Only the user of a raft-node may be limited to one id.
     const as = this.flags().isSeparateNode ? id : undefined;
@@ -302,7 +318,10 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     const { founders } = this.flags();
     const others = founders.filter(({ id }) => id !== self);
     const answer = (): ReturnType<typeof founderAnswer> =>
-      founderAnswer(this.record(), this.flags(), this.#lookout?.last);
+      founderAnswer(this.record(), this.flags(), {
+        backups: this.#lookout?.last,
+        initialBackup: this.#initialBackup,
+      });
     return (this.#founders ??= new Founders(
       { self, others: () => others, answer },
       await this.#access(undefined),

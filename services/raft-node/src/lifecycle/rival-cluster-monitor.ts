@@ -85,6 +85,8 @@ export interface RivalClusterMonitorDependencies extends PeerAccess {
   readonly release: () => void;
   /** Whether members that this one doesn't hear may have failed over. Default: no. */
   readonly mayBeReplaced?: () => boolean;
+  /** Whether a restore has listed members that have not taken part yet. Default: no. */
+  readonly lacksRestored?: () => boolean;
   /** The process must start again, and decide anew. */
   readonly restart: () => void;
   /** The process must end. The text is for the operator. */
@@ -230,9 +232,7 @@ export class RivalClusterMonitor implements Disposable {
       !isMeeting &&
       host.isCalledByClone?.() !== true &&
       this.dependencies.mayBeReplaced?.() !== true;
-    const lacksRestored =
-      this.options.lineage.origin !== undefined &&
-      this.dependencies.status().members.some(({ clientUrls }) => clientUrls.length === 0);
+    const lacksRestored = this.dependencies.lacksRestored?.() === true;
     const isRoutine = isCalm && checks > (lacksRestored ? RESTORED_CHECKS : FIRST_CHECKS);
     if (isRoutine && checks % LED_CHECKS !== 0) return;
     const asksVoters = clock.now() >= this.#leaderlessLogAt;

@@ -40,6 +40,12 @@ describe("the look at the backup target", () => {
     expect(list).toHaveBeenCalledTimes(1);
   });
 
+  it("keeps the usual keys if the target has only a proxy and a CA of its own", () => {
+    const env = { AWS_ACCESS_KEY_ID: "both", BACKUP_HTTPS_PROXY: "p", BACKUP_NODE_EXTRA_CA_CERTS: "ca" };
+    using _variables = useTargetVariables(env);
+    expect(env).toMatchObject({ AWS_ACCESS_KEY_ID: "both", HTTPS_PROXY: "p", AWS_CA_BUNDLE: "ca" });
+  });
+
   it("uses the target's own variables, and gives the witness's back", () => {
     const own = {
       AWS_ACCESS_KEY_ID: "w",

@@ -64,6 +64,8 @@ async function listIds({ target, cluster }: { target: string; cluster: string })
 }
 
 const TARGET_VARIABLE = /^BACKUP_(AWS_\w+|(?:HTTPS?|NO)_PROXY|(?:https?|no)_proxy)$/;
+/** With any other variable, the target may have credentials of its own, which the usual keys would override. */
+const CONNECTION_VARIABLE = /proxy$|^AWS_(CA_BUNDLE|ENDPOINT_URL(_S3)?|(DEFAULT_)?REGION)$/i;
 const KEYS = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
 
 /**
@@ -72,12 +74,13 @@ const KEYS = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"]
  */
 export function useTargetVariables(env: NodeJS.ProcessEnv): Disposable {
   const given = Object.entries(env).flatMap(([name, value]) => {
-    const usual = TARGET_VARIABLE.exec(name)?.[1];
+    // Node reads its extra CAs only at its start. A bundle has the same effect on S3.
+    const isBundle = name === "BACKUP_NODE_EXTRA_CA_CERTS" && env["BACKUP_AWS_CA_BUNDLE"] === undefined;
+    const usual = isBundle ? "AWS_CA_BUNDLE" : TARGET_VARIABLE.exec(name)?.[1];
     return usual === undefined ? [] : [[usual, value] as const];
   });
-  const wanted = new Map(
-    given.length === 0 ? [] : [...KEYS.map((name) => [name, undefined] as const), ...given],
-  );
+  const hidden = given.every(([name]) => CONNECTION_VARIABLE.test(name)) ? [] : KEYS;
+  const wanted = new Map([...hidden.map((name) => [name, undefined] as const), ...given]);
   const before = new Map([...wanted.keys()].map((name) => [name, env[name]]));
   const set = (values: typeof before): void => {
     for (const [name, value] of values)

@@ -263,6 +263,20 @@ describe("quorate init", () => {
     expect(files()["machines/m1/install.sh"]).not.toContain("quorate-backups");
   });
 
+  it("gives the member the agent's own settings for S3, with a prefix", () => {
+    init({ member: THREE });
+    const script = files()["machines/m1/install.sh"]!.replaceAll(/\/etc\/quorate(\/[\w-]+(?=\/))?/g, root);
+    const line = script.split("\n").find((one) => one.includes("BACKUP_"))!;
+    // The operator may have no such file.
+    execFileSync("sh", ["-euc", line]);
+    const own = 'QUORATE_CONTINUOUS=false\nHTTPS_PROXY="http://proxy"\n# AWS_REGION=a\nAWS_CA_BUNDLE=/ca.crt';
+    writeFileSync(join(root, "backup-agent-m1.env"), own);
+    execFileSync("sh", ["-euc", line]);
+    expect(readFileSync(join(root, "member.env"), "utf8")).toBe(
+      'BACKUP_HTTPS_PROXY="http://proxy"\nBACKUP_AWS_CA_BUNDLE=/ca.crt\n',
+    );
+  });
+
   it("warns of two machines without a witness, and of backups on the members' disks", () => {
     init({ member: THREE.slice(0, 2) });
     expect(warnings).toEqual([

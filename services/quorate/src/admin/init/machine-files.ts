@@ -151,6 +151,8 @@ for directory in . ${SECRETS.tls} ${SECRETS.applications}; do
     mv "${home}/$file.new" "${home}/$file"
   done
 done
+# An empty member lists the backups, so it must reach them as the agent does. With the prefix, these settings don't count for the witness.
+grep -shE '^(AWS_[A-Z0-9_]+|NODE_EXTRA_CA_CERTS|(HTTPS?|NO)_PROXY|(https?|no)_proxy)=' /etc/quorate/backup-agent-${name}.env | sed 's/^/BACKUP_/' >>${home}/member.env
 install -D -m 644 member.conf "$drop_in"
 install -D -m 644 backup-agent.conf ${dropInOf(`backup-agent@${name}`)}
 systemctl daemon-reload

@@ -89,7 +89,10 @@ export async function forceNewCluster(
         "--force-new-cluster: this member is the only one of a new cluster now. Writes that only the other members held are lost. " +
           "Writes that this member held without an acknowledgement have taken effect. Remove the option, and add new members. Unless this is " +
           "a copy of a cluster that lives, never start the old members again. Keep their data until you are sure that nothing is missing " +
-          "here, because they may hold newer writes",
+          "here, because they may hold newer writes" +
+          (options.keepRevisions === true
+            ? ""
+            : ". Upgrade a machine before you add it: 0.4.0 can't apply the jump of the revision"),
         {
           cluster,
           clusterId: hexId(clusterId),

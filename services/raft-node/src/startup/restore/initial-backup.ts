@@ -1,33 +1,26 @@
 import { rm } from "node:fs/promises";
 import { highestRevisionIn } from "@quorate/backup";
-import {
-  lineageMarkOf,
-  type Flags,
-  type Identity,
-  type MemberRecord,
-  type RefusalReason,
-} from "@quorate/lifecycle";
+import { lineageMarkOf, type Flags, type Identity, type MemberRecord } from "@quorate/lifecycle";
 import { foundedClusterId } from "@quorate/member-folder";
 import type { Logger } from "@quorate/service";
 import type { GivenNodeOptions } from "../../options";
-import { findLaterBackups } from "./later-backups";
-import { openBackup } from "./open-backup";
-import { markOf, restoreMembers } from "./restore-members";
+import { openBackup, type BackupPlace } from "./open-backup";
+import { restoreMembers } from "./restore-members";
 
 /**
  * Restores `--initial-backup` for a founder, into a directory that is emptied first.
  *
  * @param record Has the agreement of the founders.
- * @returns Why the cluster must not begin with this backup. Nothing is restored then.
  */
 export async function stageInitialBackup(
   directory: string,
-  options: GivenNodeOptions & Pick<Flags, "givenPeers"> & { readonly ignoreUntil: number | undefined },
+  options: GivenNodeOptions & Pick<Flags, "givenPeers">,
   { directoryId, agreement }: MemberRecord,
   logger: Logger,
-): Promise<RefusalReason | undefined> {
+): Promise<void> {
   const { name, cluster, givenIds, givenPeers: peers } = options;
-  const { initialBackup: id = "", initialBackupFrom: from = "", initialBackupKeyFile: keyFile } = options;
+  const place = placeOfInitialBackup(options);
+  const { id } = place;
   // The brokers' addresses may differ between founders, but all must restore the same list.
   const members = options.initialCluster.map((founder) => ({ peerUrls: [], ...founder }));
   // Founders with another backup or other directories get another cluster id, so their logs never mix with this one. If the flags give
@@ -36,16 +29,9 @@ export async function stageInitialBackup(
   const source = givenIds === undefined ? id : `${id} ${lineageMarkOf(agreement!.directories)}`;
   const memberId = givenIds?.memberId ?? members.find((founder) => founder.name === name)!.id;
   const identity: Identity = { name, memberId, clusterId, cluster, peers, origin: "founder", hasRun: true };
-  await using backup = await openBackup({ id, from, keyFile }, (text) => logger.warn(text));
+  await using backup = await openBackup(place, (text) => logger.warn(text));
   const jumpAbove = options.keepRevisions === true ? undefined : highestRevisionIn(backup.manifests);
   const restored = { cluster, clusterId, members, source, formerIds: [], bumpRevision: 0, jumpAbove };
-  const refusal = await findLaterBackups(backup.repositoryOf(cluster), {
-    // An id from the flags may be that of the lost cluster too.
-    identity: { clusterId, mark: givenIds && markOf(restored, backup.revision) },
-    plan: backup.plan,
-    ignoreUntil: options.ignoreUntil,
-  });
-  if (refusal !== undefined) return refusal;
   logger.warn("the new cluster begins with a backup, which this member restores now", { backup: id });
   await rm(directory, { recursive: true, force: true });
   const { hash } = await restoreMembers({
@@ -55,5 +41,9 @@ export async function stageInitialBackup(
     ...backup,
   });
   logger.info("restored the backup", { backup: id, revision: backup.revision, hash });
-  return undefined;
+}
+
+export function placeOfInitialBackup(options: GivenNodeOptions): BackupPlace {
+  const { initialBackup: id = "", initialBackupFrom: from = "", initialBackupKeyFile: keyFile } = options;
+  return { id, from, keyFile };
 }

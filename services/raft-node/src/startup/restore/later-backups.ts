@@ -2,66 +2,31 @@
  * `--initial-backup` tends to stay in the flags. If all disks are lost months later, the old backup would be restored again, beside the
  * backups that the cluster has made since. So the named backup must be the newest state under the new cluster's own name.
  */
-import {
-  historiesOf,
-  judgeTarget,
-  listedIdOf,
-  NoSuchBackupError,
-  type BackupRecord,
-  type BackupRepository,
-  type ListedTarget,
-  type RestorePlan,
-} from "@quorate/backup";
-import {
-  areBackupsGivenUp,
-  isSameCluster,
-  type ClusterIdentity,
-  type ListedBackups,
-  type RefusalReason,
-} from "@quorate/lifecycle";
+import { judgeTarget, listedIdOf, NoSuchBackupError, type RestorePlan } from "@quorate/backup";
+import { areBackupsGivenUp, type Answers, type Flags, type ListedBackups } from "@quorate/lifecycle";
 import { lastBackupOf } from "./last-backup";
+import { openBackup, type BackupPlace } from "./open-backup";
 
-export interface Founding {
-  /** The cluster that begins. Its faster founders may have made backups already, which don't count. */
-  readonly identity: ClusterIdentity;
-  /** The state with which it begins. */
-  readonly plan: RestorePlan;
-  /** `--ignore-backups-until`, in milliseconds since 1970. */
-  readonly ignoreUntil: number | undefined;
-}
-
-/**
- * @param repository The backups under the name of the new cluster.
- * @returns `undefined` if the cluster leaves out no backups but those that the operator has given up.
- */
-export async function findLaterBackups(
-  repository: BackupRepository,
-  { identity, plan, ignoreUntil }: Founding,
-): Promise<RefusalReason | undefined> {
+/** Call it before the founders agree. Later, the backups of the new cluster itself would count. @throws As `openBackup`. */
+export async function judgeInitialBackup(
+  place: BackupPlace,
+  { cluster, ignoreBackupsUntil }: Pick<Flags, "cluster" | "ignoreBackupsUntil">,
+  warn: (text: string) => void,
+): Promise<Answers["initialBackup"]> {
+  await using backup = await openBackup(place, warn);
+  const { plan } = backup;
   let last: ListedBackups["last"];
-  const others: Parameters<typeof judgeTarget>[0] = {
-    list: async (wantsMarks) => without(identity, await repository.list(wantsMarks)),
-    find: (backup) => repository.find(backup),
-  };
-  const newest = await judgeTarget(others, ({ manifests, problems, unfinished }) => {
+  const newest = await judgeTarget(backup.repositoryOf(cluster), ({ manifests, problems, unfinished }) => {
     last = lastBackupOf([...[...manifests, ...problems].map(({ id }) => id), ...unfinished]);
     return { target: "newest" };
   }).catch((error: unknown) => {
     if (error instanceof NoSuchBackupError) return error;
     throw error;
   });
-  if (areBackupsGivenUp({ kind: "listed", last, listedAt: Date.now() }, ignoreUntil)) return undefined;
+  if (areBackupsGivenUp({ kind: "listed", last, listedAt: Date.now() }, ignoreBackupsUntil)) return "allowed";
   const refusal = { kind: "old-initial-backup", named: listedIdOf(plan.point), last: last! } as const;
   if (newest instanceof NoSuchBackupError) return { ...refusal, doubt: newest.message };
-  return isSameState(newest.plan, plan) ? undefined : { ...refusal, newest: listedIdOf(newest.plan.point) };
-}
-
-function without(identity: ClusterIdentity, contents: ListedTarget): ListedTarget {
-  const isOther = (backup: BackupRecord | undefined): boolean =>
-    backup === undefined || !isSameCluster(backup.lineage ?? backup, identity);
-  const manifests = contents.manifests.filter(isOther);
-  const problems = contents.problems.filter(({ manifest, unverified }) => isOther(manifest ?? unverified));
-  return { ...contents, manifests, problems, histories: historiesOf(manifests) };
+  return isSameState(newest.plan, plan) ? "allowed" : { ...refusal, newest: listedIdOf(newest.plan.point) };
 }
 
 function isSameState(one: RestorePlan, other: RestorePlan): boolean {

@@ -84,7 +84,7 @@ export async function restoreMembers(
     // The id may come from a token that an earlier restore has used too.
     const lineage = {
       clusterId,
-      mark: markOf(cluster, revision),
+      mark: seed || 1,
       ancestors: [],
       restoredIndex: restored.position.index,
       origin: origin && { ...origin, ...(jumpAbove !== undefined && { hasJumped: true }) },
@@ -93,11 +93,6 @@ export async function restoreMembers(
     markRestored(directory);
   }
   return restored;
-}
-
-/** Returns the mark of the cluster that a restore of this revision begins. */
-export function markOf(cluster: RestoredCluster, revision: number): number {
-  return seedOf(cluster, revision) || 1;
 }
 
 const STATE_DIRECTORY = "state";
