@@ -45,5 +45,13 @@ describe("the backups that tell the users of a restore point", () => {
     const backups = [{ ...full, ...stream(0) }, { ...next, ...stream(20) }, watched];
     expect(sides(backups, { time: minutes(7) })).toBeUndefined();
     expect(sides(backups, { time: minutes(9) })).toEqual([30, 31]);
+    // Retention has removed the pieces in between.
+    const base = { ...ofA(30, 10), ...stream(0), appliedIndex: 33, marks: watched.marks };
+    expect(sides([...backups.slice(0, 2), base], { time: minutes(7) })).toEqual([30, 33]);
+  });
+
+  it("reach as far as a clock that was set back has shown the time", () => {
+    const afterJump = { ...sameRevision, marks: [3, 4].map((at) => ({ time: minutes(at), revision: 30 })) };
+    expect(sides([full, next, afterJump], { time: minutes(3) })).toEqual([20, 31]);
   });
 });

@@ -2,7 +2,9 @@
  * Finds the backups that tell the users, roles and quotas of a restore point. These have no history: each backup has those of its own end. If
  * the backups before and after the point agree, those are the point's too.
  */
+import { maxOf } from "@quorate/base";
 import { chainToEnd, endsOf, type BackupChain } from "./chain";
+import type { Manifest, RevisionMark } from "./manifest";
 import { TIME_PRECISION_MS } from "./restore-doubts";
 import type { RestorePlan, RestoreWish } from "./restore-plan";
 
@@ -30,13 +32,31 @@ export function accessSidesOf(
     return { earlier: chainToEnd(backups, first, revision), later: chainToEnd(backups, own, revision) };
   if (isAtEnd && (time === undefined || time - own.time <= TIME_PRECISION_MS)) return undefined;
   const earlier = isAtEnd ? own : ends.findLast((end) => end.index < index && end.revision <= revision);
-  const later = isAtEnd ? ends.find((end) => end.index > index) : own;
+  const marked = time === undefined ? 0 : lastIndexMarking(backups, { revision, time });
+  const later = isAtEnd
+    ? ends.find((end) => end.index > index)
+    : (ends.findLast((end) => index < end.index && end.index <= marked) ?? own);
   if (later === undefined) return undefined;
   // A continuous backup stores each change at once, and notes no time at which one was waiting.
   const wasWatched = next?.revision === revision && next.time < later.time;
-  if (isAtEnd && wasWatched && later.link.backup.stream !== undefined) return undefined;
+  // Retention or a loss may have taken the pieces in between.
+  const { kind, stream } = later.link.backup;
+  const isNextPiece = kind === "incremental" && stream !== undefined && stream.sinceIndex <= index;
+  if (isAtEnd && wasWatched && isNextPiece) return undefined;
   return {
     earlier: earlier && chainToEnd(backups, earlier, earlier.revision),
     later: chainToEnd(backups, later, later.revision),
   };
+}
+
+/**
+ * Returns the end of the last backup or piece that has seen a revision by a time. It is the first one with that revision, unless a clock was
+ * set back. Then the time may mean a later moment, with other users.
+ */
+function lastIndexMarking(backups: readonly Manifest[], { revision, time }: RevisionMark): number {
+  const indexes = backups.map(({ marks, appliedIndex }) => {
+    const at = marks.findLastIndex((mark) => mark.revision === revision && mark.time <= time);
+    return at < 0 ? 0 : (marks.slice(at).find(({ index }) => index !== undefined)?.index ?? appliedIndex);
+  });
+  return maxOf(indexes);
 }

@@ -28,7 +28,7 @@ export {
 } from "./errors";
 export { branchesOf, FIRST_BRANCH, historiesOf, lastTimeOf, type History } from "./histories";
 export { inParallel } from "./in-parallel";
-export { judgeTarget, type ListedTarget } from "./judge-target";
+export { judgeTarget, readJudged, type ListedTarget } from "./judge-target";
 export type { Branch } from "./lineage";
 export {
   BACKUP_FORMAT,

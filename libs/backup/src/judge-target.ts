@@ -1,5 +1,6 @@
 import { asError, pause, systemClock, type Clock } from "@quorate/base";
-import type { BackupRepository } from "./backup-repository";
+import type { BackupRepository, RepositoryProblem } from "./backup-repository";
+import { BackupDamagedError, BackupUnreadableError } from "./errors";
 import { inParallel } from "./in-parallel";
 import type { Manifest } from "./manifest";
 import { needsMarks } from "./needed-marks";
@@ -54,6 +55,32 @@ export async function judgeTarget(
     // A running agent nearly always has a piece under way. Those that it begins meanwhile are later than the question.
     unfinishedBefore = unfinished;
     await pause(PIECE_MS, clock);
+  }
+}
+
+/**
+ * Calls `work`, and again if it finds a backup corrupt or unreadable while other backups lead to the same state.
+ *
+ * @param found Is told of each such backup.
+ * @throws As `planRestore` does, if no others lead there.
+ */
+export async function readJudged<T>(
+  { contents, wish, plan }: Judged,
+  remembered: readonly RememberedBackup[] | undefined,
+  work: (plan: RestorePlan) => Promise<T>,
+  found: (problem: RepositoryProblem) => void,
+): Promise<T> {
+  try {
+    return await work(plan);
+  } catch (error) {
+    if (!(error instanceof BackupDamagedError || error instanceof BackupUnreadableError)) throw error;
+    const manifest = plan.point.chain.find(({ id }) => id === error.backup);
+    if (manifest === undefined) throw error;
+    const problem = { id: manifest.id, error, manifest };
+    found(problem);
+    const known = { ...contents, problems: [...contents.problems, problem] };
+    const judged = { contents: known, wish, plan: planRestore(known, wish, remembered) };
+    return await readJudged(judged, remembered, work, found);
   }
 }
 

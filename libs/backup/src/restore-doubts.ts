@@ -2,7 +2,7 @@
 import { maxOf } from "@quorate/base";
 import { clockJumps } from "./backup-order";
 import { linksOf, type RestorePoint } from "./chain";
-import type { History } from "./histories";
+import { historiesOf, type History } from "./histories";
 import { partsOfId, type BackupRecord, type Manifest } from "./manifest";
 import type { TargetContents } from "./removal-plan";
 
@@ -89,9 +89,26 @@ export function doubtOfNewest(
     };
   }
   if (lacking !== undefined) return { ...lacking, reach };
+  const stranger = isChosen ? undefined : strangerOfOtherKey(evidence, head);
+  if (stranger !== undefined) {
+    const why = `Backup ${stranger.id} has another key, and is of an unrelated cluster of this name. The newest cluster may have begun on an emptied disk`;
+    return { reach: Math.max(reach, stranger.revision), why };
+  }
   if (incomplete.length === 0) return undefined;
   const why = `The later backup ${incomplete.at(-1)!} has no manifest: that is lost, or the backup is unfinished`;
   return { reach, why, mayPass: true };
+}
+
+/** A machine that is set up anew after the loss of its disk may have got a new key too. */
+function strangerOfOtherKey(
+  { histories, problems }: TargetEvidence,
+  head: History<Manifest>,
+): BackupRecord | undefined {
+  const unverified = problems.flatMap((problem) => problem.unverified ?? []);
+  if (unverified.length === 0) return undefined;
+  const all = historiesOf([...histories.flatMap(({ made }) => made), ...unverified]);
+  const own = all.find(({ made }) => made.includes(head.made[0]!))!;
+  return unrelatedTo(own, all).at(-1)?.made.at(-1);
 }
 
 /**
@@ -108,10 +125,12 @@ export function lackingIn(
   const lacked = remembered.find(({ revision, history, createdAt = 0 }) => {
     if (only !== undefined && (history ?? (only.isReplaced ? "" : only.id)) !== only.id) return false;
     const made = histories.filter(({ id }) => id === (history ?? id)).flatMap((one) => one.made);
+    // An unreadable backup from before the last one of that history is of another history.
+    const since = Math.max(createdAt, history === undefined ? 0 : (made.at(-1)?.createdAt ?? 0));
     return (
       !made.some(
         (one) => one.revision > revision || (one.revision === revision && one.createdAt >= createdAt),
-      ) && !others.some((one) => one.revision >= revision && one.time > createdAt - 1000)
+      ) && !others.some((one) => one.revision >= revision && one.time > since - 1000)
     );
   });
   if (lacked === undefined) return undefined;

@@ -145,6 +145,7 @@ describe("evidence of a later state", () => {
     ["the newest manifest is gone", { ...targetOf(all), unfinished: [last.id] }, "offer 30"],
     ["a later backup has another key", ofOtherKey(last), "offer 30"],
     ["a fuller cluster had another key", ofOtherKey(backupsOf({ clusterId: 0xbn })(99, -5)), "offer 30"],
+    ["an unrelated cluster had another key", ofOtherKey(backupsOf({ clusterId: 0xbn })(5, -5)), "offer 30"],
     ["only an older backup has another key", ofOtherKey(ofA(5, -5)), "a 30"],
     ["only an older manifest is gone", { ...targetOf(all), unfinished: [ofA(5, -5).id] }, "a 30"],
   ])("decides if %s", (_what, target, expected) => {
@@ -162,6 +163,12 @@ describe("evidence of a later state", () => {
     expect(given({ agent, revision: 3, history: "b" })).toBe("offer 30");
     expect(given({ agent, revision: 3, history: "b" }, { history: "a" })).toBe("a 30");
     expect(given({ agent, revision: 31 }, { target: { revision: 20 } })).toBe("a 20");
+  });
+
+  it("isn't hidden by the higher revisions of another history", () => {
+    const ofB = backupsOf({ clusterId: 0xbn });
+    const target = targetOf([...all, ofB(99, 1)], [], [ofB(98, 0)]);
+    expect(outcome(target, { history: "a" }, { agent: "m2", revision: 31, history: "a" })).toBe("offer 30");
   });
 
   it("is no backup that the running agent hasn't finished", () => {

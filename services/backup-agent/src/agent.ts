@@ -24,7 +24,7 @@ import { PieceMerger } from "./actors/piece-merger";
 import { RevisionMarks } from "./actors/revision-marks";
 import { TargetGuard } from "./actors/target-guard";
 import { TargetWatch } from "./actors/target-watch";
-import { Verification } from "./actors/verification";
+import { Verification, type VerificationDependencies } from "./actors/verification";
 
 import { AgentServer } from "./agent-server";
 import { AgentMetrics, type AgentGauges } from "./agent-metrics";
@@ -56,7 +56,7 @@ export interface AgentOptions {
   readonly scratchDirectory: string;
 }
 
-export interface AgentDependencies {
+export interface AgentDependencies extends Pick<VerificationDependencies, "restore"> {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
@@ -174,6 +174,7 @@ export class BackupAgent {
         }),
         verification: new Verification(scratchDirectory, {
           ...shared,
+          restore: dependencies.restore,
           mustYield: () => continuous?.lacksBase === true,
         }),
         made: (backup) => void this.#source.tell(events.made(backup)),

@@ -13,6 +13,7 @@ export function drawSettings({ prng }: World<Site>): AgentSettings {
     isContinuous: randomChance(prng, 0.4),
     fullSeconds: some(120, 600, 86_400),
     incrementalSeconds: some(20, 60, 3600),
+    verifySeconds: some(0, 100),
     retention: {
       last: some(0, 1, 3, 30),
       hourly: some(0, 0, 2),

@@ -1,3 +1,4 @@
+import type { BackupKey } from "@quorate/backup";
 import { randomInteger, type Clock } from "@quorate/base";
 import { MetricRegistry, NO_TRACER, type Logger } from "@quorate/service";
 import type { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
@@ -5,7 +6,9 @@ import { BackupAgent } from "../../../services/backup-agent/src/agent";
 import { cronSchedule } from "../../../services/backup-agent/src/cron-schedule";
 import { CLUSTER, SUBJECTS } from "./members";
 import type { AgentFacts, AgentSettings, SiteFacts } from "./participants";
+import type { Target } from "./target";
 import { TargetAccess } from "./target-access";
+import { scratchRestore } from "./verification-checks";
 import type { World } from "./world";
 
 /** The site on which an agent runs. */
@@ -13,10 +16,13 @@ interface Host extends SiteFacts {
   readonly network: MemoryNetwork;
   readonly settings: AgentSettings;
   readonly agents: Set<AgentProcess>;
+  readonly belowMount: Target | undefined;
 }
 
 /** A real agent, in a process that can be killed at any moment. */
 export class AgentProcess implements AgentFacts {
+  /** As its status tells it. */
+  readonly id: string;
   readonly name: string;
   readonly settings: AgentSettings;
   readonly access: TargetAccess;
@@ -31,33 +37,39 @@ export class AgentProcess implements AgentFacts {
   constructor(
     private readonly world: World,
     readonly site: Host,
+    readonly machine: number,
     readonly isUnrelated: boolean,
   ) {
-    const { time, target, prng, observer } = world;
+    const { time, prng, observer } = world;
     const name = (this.name = `${site.name}-agent${world.draw()}`);
-    const { isContinuous, fullSeconds, incrementalSeconds, retention } = (this.settings = site.settings);
+    const { isContinuous, fullSeconds, incrementalSeconds, verifySeconds, retention } = (this.settings =
+      site.settings);
     const clock: Clock = {
       now: () => time.now(),
       setTimer: (delayMs, task) => time.setTimer(delayMs, () => void (this.isAlive && task())),
     };
     this.access = new TargetAccess({
-      ...{ target, clock },
+      clock,
+      target: () => site.belowMount ?? world.target,
       drawDelayMs: () => randomInteger(prng, 0, world.requestMsMax),
       survives: () => this.#survives(),
-      wrote: (blob) => observer.wrote(this, blob),
+      wrote: (blob) => void (site.belowMount ?? observer.wrote(this, blob)),
       refusedWrite: () => observer.refusedWrite(this),
-      deleting: (blob) => observer.deleting(this, blob),
+      deleting: (blob) => void (site.belowMount ?? observer.deleting(this, blob)),
     });
     const every = (seconds: number) => cronSchedule(`@every ${seconds}s`, "UTC");
     const never = cronSchedule("off", "UTC");
     const incremental = isContinuous ? never : every(incrementalSeconds);
+    const verify = verifySeconds === 0 ? never : every(verifySeconds);
+    const host = `${site.name}-machine${machine}`;
+    const drawHex = (bytes: number): string =>
+      (Math.imul(world.draw(), 0x9e3779b1) >>> 0).toString(16).padStart(bytes * 2, "0");
+    const unused = [(this.id = drawHex(8))]; // an agent draws its id first
     this.#agent = new BackupAgent(
       {
-        targetAddress: "s3://backups",
-        host: site.name,
-        ...{ name, cluster: CLUSTER, key: undefined, isContinuous, isUnrelated, retention },
-        // A verification restores into RocksDB, which these rows are not made for.
-        schedules: { full: every(fullSeconds), incremental, verify: never },
+        ...{ targetAddress: world.address, key: world.key, host, name: host },
+        ...{ cluster: CLUSTER, isContinuous, isUnrelated, retention },
+        schedules: { full: every(fullSeconds), incremental, verify },
         ...{ lateAfterMs: (2 * incrementalSeconds + 300) * 1000, bytesPerSecondMax: 1 << 30 },
         scratchDirectory: "/nowhere",
       },
@@ -65,7 +77,8 @@ export class AgentProcess implements AgentFacts {
         ...{ clock, subjects: SUBJECTS, store: this.access, tracer: NO_TRACER, logger: this.#logger() },
         ...{ transport: site.network.connect(name), registry: new MetricRegistry() },
         wall: { wallNow: () => site.date() },
-        drawHex: (bytes) => (Math.imul(world.draw(), 0x9e3779b1) >>> 0).toString(16).padStart(bytes * 2, "0"),
+        restore: (request) => scratchRestore(world, request),
+        drawHex: (bytes) => unused.pop() ?? drawHex(bytes),
         drawTransfer: () => world.draw(),
       },
     );
@@ -79,6 +92,11 @@ export class AgentProcess implements AgentFacts {
     this.site.network.crash(this.name);
     this.site.agents.delete(this);
     this.world.disturb();
+  }
+
+  /** As when its key file changes. */
+  useKey(key: BackupKey): void {
+    this.#agent.useKey(key);
   }
 
   /** As on SIGTERM. */

@@ -1,9 +1,10 @@
 /** What happens to clusters and their data. */
-import { originOf } from "@quorate/backup";
+import { highestRevisionIn, originOf } from "@quorate/backup";
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { ANCESTORS_MAX, isSameCluster, type Lineage } from "@quorate/lifecycle";
 import { drawSettings, type Accident } from "./agent-accidents";
-import { restore } from "./restoring";
+import { jump } from "./jump-checks";
+import { Operator } from "./operator";
 import { Site } from "./site";
 import { Life, type State } from "./truth";
 import { SECOND } from "./times";
@@ -23,7 +24,7 @@ function idLike(world: World<Site>, other: Lineage | undefined): bigint {
 }
 
 function begin(world: World<Site>, how: string, lineage: Lineage, source?: State): Life {
-  const life = new Life(`life${world.draw()}`, lineage, source);
+  const life = new Life(`life${world.draw()}`, lineage, source, () => world.date());
   const from =
     source && ` from ${source.life.name} at revision ${source.last.revision}, index ${source.index}`;
   world.trace(
@@ -77,6 +78,13 @@ function oldCopy(world: World<Site>, site: Site): State {
   return randomPick(world.prng, [site.life.state, ...copies.slice(-12)]);
 }
 
+/** Asks for a backup, and waits for less or more than the agent does. */
+async function requestDuring(world: World<Site>, site: Site): Promise<void> {
+  site.requestBackup(randomChance(world.prng, 0.5));
+  await world.pass(randomPick(world.prng, [5, 70]) * SECOND);
+  world.disturb();
+}
+
 export const CLUSTER_ACCIDENTS = {
   "the load changes": (world, site) => {
     site.writeChance = randomPick(world.prng, [0, 0, 0.03, 0.1, 0.4]);
@@ -88,6 +96,25 @@ export const CLUSTER_ACCIDENTS = {
     compact(world, life);
   },
   "a member lags": (_, site) => void (site.lagging = site.life.state),
+  "users or quotas change": (world, site) => {
+    world.changeAccess(site.life);
+    if (randomChance(world.prng, 0.5)) burst(world, site.life);
+  },
+  "only a member that lags is not busy": async (world, site) => {
+    site.lagging ??= site.life.state;
+    burst(world, site.life);
+    for (const member of site.members.slice(0, 2)) site.busy.add(member);
+    await requestDuring(world, site);
+    site.busy.clear();
+  },
+  "the members replay their logs": async (world, site) => {
+    if (site.partition !== undefined) return;
+    const [{ state }, from] = [site.life, world.time.now()];
+    burst(world, site.life);
+    site.replayFrom(state);
+    await requestDuring(world, site);
+    [site.replaying, site.lastPartition] = [undefined, { from, to: world.time.now() }];
+  },
   "the agents are cut off from the majority": (world, site) => {
     if (site.partition !== undefined) return;
     const at = world.time.now();
@@ -118,7 +145,7 @@ export const CLUSTER_ACCIDENTS = {
     }
     replaceData(world, site, life);
   },
-  "the cluster is recovered": (world, site) => {
+  "the cluster is recovered": async (world, site) => {
     const { prng } = world;
     const source = randomPick(prng, [
       site.life.state,
@@ -126,7 +153,8 @@ export const CLUSTER_ACCIDENTS = {
     ]);
     const { clusterId, mark, ancestors } = site.life.lineage;
     const fork = { term: 1, index: source.index, revision: source.last.revision };
-    const nextRevision = site.life.state.last.revision + 1000;
+    const { manifests } = await new Operator(world).repository.list();
+    const nextRevision = jump(world, site, source, highestRevisionIn(manifests));
     const replaced = { clusterId, mark, fork, replacedAt: site.date(), nextRevision };
     const lineage = {
       clusterId: idLike(world, undefined),
@@ -139,8 +167,8 @@ export const CLUSTER_ACCIDENTS = {
     else replaceData(world, site, life);
   },
   "a backup is restored": async (world, site) => {
-    const { prng, ledger } = world;
-    const contents = await world.repository.list();
+    const [{ prng, ledger }, operator] = [world, new Operator(world)];
+    const contents = await operator.repository.list();
     if (contents.histories.length === 0) return;
     const { id: history, made } = randomPick(prng, contents.histories);
     const { revision } = randomPick(prng, made);
@@ -149,20 +177,18 @@ export const CLUSTER_ACCIDENTS = {
       { revision },
       { revision: Math.max(1, revision - 1) },
     ] as const);
-    const restored = await restore(world, contents, { target, history });
+    const restored = await operator.restore({ target, history }, "later");
     if (restored instanceof Error) return;
-    const { plan, last } = restored;
+    const { plan, last, access } = restored;
     const { state } = ledger.backups.get(plan.point.chain.at(-1)!.id)!;
     const clusterId = idLike(world, randomPick(prng, [state.life.lineage, undefined]));
-    const lineage = { clusterId, mark: world.draw(), ancestors: [], origin: originOf(plan) };
+    const hasJumped = randomChance(prng, 0.7); // otherwise with --keep-revisions
+    const origin = { ...originOf(plan), ...(hasJumped && { hasJumped }) };
     const compactRevision = Math.min(state.compactRevision, last.revision);
-    const life = begin(world, "restored", lineage, {
-      life: state.life,
-      last,
-      index: plan.point.index,
-      compactRevision,
-    });
-    if (randomChance(prng, 0.3)) world.write(life, 1000);
+    const source = { life: state.life, last, access, index: plan.point.index, compactRevision };
+    const life = begin(world, "restored", { clusterId, mark: world.draw(), ancestors: [], origin }, source);
+    if (hasJumped)
+      world.write(life, jump(world, site, source, highestRevisionIn(contents.manifests)) - last.revision);
     if (randomChance(prng, 0.5)) addSite(world, life);
     else replaceData(world, site, life);
   },

@@ -1,5 +1,5 @@
 /** Knows what each backup really holds, and which can be restored. It shares no code with the product's search for chains. */
-import { decodeManifest, partsOfName, type Manifest } from "@quorate/backup";
+import { decodeManifest, partsOfName, type BackupKey, type Manifest } from "@quorate/backup";
 import type { AgentFacts } from "./participants";
 import { folderOf, type Target } from "./target";
 import type { State } from "./truth";
@@ -15,7 +15,7 @@ export interface TrueBackup {
   readonly rollbacks: number;
   /** The ticked time at which it was complete. */
   readonly at: number;
-  /** The name of its agent. */
+  /** The id of its agent. */
   readonly maker: string;
   /** How far its agent's clock was ahead, in milliseconds. */
   readonly clockErrorMs: number;
@@ -32,10 +32,14 @@ export class Ledger {
   readonly #pieceEnds = new Map<string, State>();
   readonly #written = new Map<string, Uint8Array>();
 
-  constructor(private readonly target: Target) {}
+  constructor(private readonly world: { readonly target: Target; readonly key: BackupKey | undefined }) {}
+
+  private get target(): Target {
+    return this.world.target;
+  }
 
   /** Is told of each blob that an agent has written. @returns The backup that is complete with it. */
-  note({ site, name: maker }: AgentFacts, name: string, at: number): TrueBackup | undefined {
+  note({ site, id: maker }: AgentFacts, name: string, at: number): TrueBackup | undefined {
     this.#written.set(name, this.target.blobs.get(name)!.bytes);
     const { id = "", part } = partsOfName(name) ?? {};
     if (part !== "manifest") return undefined;
@@ -85,11 +89,22 @@ export class Ledger {
     return this.stored.every((backup) => ["manifest", "data"].every((part) => this.isWhole(backup, part)));
   }
 
+  /** Whether a blob can be read with the agents' key file. */
   isWhole(backup: TrueBackup, part: string): boolean {
-    const name = blobOf(backup, part);
+    const [name, keyId] = [blobOf(backup, part), backup.manifest.encryption?.keyId];
+    const blob = this.target.blobs.get(name);
+    const hasKey =
+      this.world.key?.withId(keyId ?? "") !== undefined || (keyId ?? this.world.key) === undefined;
     return (
-      this.target.blobs.get(name)?.bytes.length === backup.sizes.get(name) && !this.target.isRefused(name)
+      hasKey &&
+      blob?.bytes.length === backup.sizes.get(name) &&
+      blob?.rottedAt === undefined &&
+      !this.target.isRefused(name)
     );
+  }
+
+  hasRot({ blobs }: Target): boolean {
+    return blobs.values().some(({ rottedAt }) => rottedAt !== undefined);
   }
 }
 

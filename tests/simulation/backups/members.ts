@@ -5,6 +5,8 @@ import type { Transport } from "@quorate/transport";
 import {
   chainChunk,
   decodeBackupRequest,
+  decodeMaintenanceRequest,
+  decodeNodeQuestion,
   encodeLeaderNotice,
   encodeNodeAnswer,
   encodeSnapshotChunk,
@@ -30,6 +32,14 @@ export interface MemberViews {
   readonly voters: readonly MemberId[];
   readonly leader: MemberId | undefined;
   readonly memory: ScriptedMemory;
+  /** Counts the starts of the members on the same data. */
+  readonly incarnation: number;
+  /** The members have log entries that they have not applied yet. */
+  readonly isReplaying: boolean;
+  /** The members that serve too many other backups. */
+  readonly busy: ReadonlySet<MemberId>;
+  /** Is told of the status that an agent leaves with the first member. */
+  heard(json: string): void;
   /** `undefined`: the member doesn't answer. */
   stateOf(member: MemberId): State | undefined;
   /** Is told of each state that a member sends. */
@@ -44,8 +54,8 @@ export function serveMember(member: MemberId, transport: Transport, views: Membe
   ): void => {
     transport.subscribe(subject, ({ payload, reply }) => {
       const state = views.stateOf(member);
-      const bytes = state && reply !== undefined && answer(state, payload);
-      if (bytes) transport.publish(reply, bytes);
+      const bytes = state && answer(state, payload);
+      if (bytes && reply !== undefined) transport.publish(reply, bytes);
     });
   };
   transport.subscribe(SUBJECTS.leader, ({ payload }) => {
@@ -53,10 +63,16 @@ export function serveMember(member: MemberId, transport: Transport, views: Membe
     const notice = { sender: member, term: 1, leader: views.leader, member: undefined, lineage };
     if (lineage !== undefined) transport.publish(SUBJECTS.leader, encodeLeaderNotice(notice as LeaderNotice));
   });
-  serve(SUBJECTS.node(member, "status"), (state, payload) =>
-    views.memory.answer(payload, statusOf(member, state, views)),
-  );
-  serve(SUBJECTS.node(member, "maintenance"), ({ life, last: { revision, id }, compactRevision }) => {
+  serve(SUBJECTS.node(member, "status"), (state, payload) => {
+    const question = decodeNodeQuestion(Uint8Array.from(payload));
+    if (question.kind !== "leave-note") return views.memory.answer(payload, statusOf(member, state, views));
+    if (member === views.members[0]) views.heard(question.note.json);
+    return undefined;
+  });
+  serve(SUBJECTS.node(member, "maintenance"), ({ life, last, compactRevision }, payload) => {
+    const { query: request } = decodeMaintenanceRequest(Uint8Array.from(payload));
+    const wanted = request.kind === "hash-kv" ? request.revision : 0;
+    const { revision, id } = life.writeAt(Math.min(wanted || Infinity, last.revision));
     const encoder = new ResponseEncoder({ clusterId: life.lineage.clusterId, memberId: member });
     const hash = { revision, hash: id, compactRevision, upTo: revision };
     const bytes = encoder.hashKv(hash as Parameters<ResponseEncoder["hashKv"]>[0], 1);
@@ -66,7 +82,7 @@ export function serveMember(member: MemberId, transport: Transport, views: Membe
     const request = decodeBackupRequest(Uint8Array.from(payload));
     if (request.kind === "close") return undefined;
     const { transfer, sequence, since } = request;
-    if (sequence > 0) return encodeSnapshotGone(transfer, sequence);
+    if (sequence > 0 || views.busy.has(member)) return encodeSnapshotGone(transfer, sequence);
     views.sent(state);
     const columns = rowsOf(state, since);
     const rows = encodeSnapshotRows(columns);
@@ -78,12 +94,14 @@ export function serveMember(member: MemberId, transport: Transport, views: Membe
   });
 }
 
-function statusOf(memberId: MemberId, state: State, { voters, leader }: MemberViews): NodeStatus {
+function statusOf(memberId: MemberId, state: State, views: MemberViews): NodeStatus {
   const { life, last, index, compactRevision } = state;
+  const { voters, leader, incarnation, isReplaying } = views;
+  const lastIndex = isReplaying ? life.state.index : index;
   return {
     ...{ clusterId: life.lineage.clusterId, memberId, revision: last.revision, compactRevision, leader },
-    ...{ term: 1, lastIndex: index, commitIndex: index, appliedIndex: index, effectHash: last.id },
-    ...{ incarnation: 1, dbSizeBytes: 0, storedBytes: 0, quotaBytes: 0, alarms: [], unsafeOptions: [] },
+    ...{ term: 1, lastIndex, commitIndex: index, appliedIndex: index, effectHash: last.id },
+    ...{ incarnation, dbSizeBytes: 0, storedBytes: 0, quotaBytes: 0, alarms: [], unsafeOptions: [] },
     ...{ repairing: false, version: "0.1.0", clusterVersion: 2, clusterVersionMax: 2 },
     members: voters.map((id) => ({ id, name: `n${id}`, peerUrls: [], clientUrls: [], role: "voter" })),
     integrity: { stateScrubs: 0, logScrubs: 0, hashChecks: 0 },

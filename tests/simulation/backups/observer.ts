@@ -3,6 +3,7 @@ import type { AgentFacts, AgentObserver } from "./participants";
 import { checkBranch, checkFullBackup, checkRollbackWarning } from "./history-checks";
 import { checkDeletion } from "./removal-checks";
 import { RetentionChecks } from "./retention-checks";
+import { checkFailedVerification, checkVerified } from "./verification-checks";
 import type { World } from "./world";
 
 /** Checks what an agent does, at the moment at which it does it. */
@@ -39,7 +40,13 @@ export class Observer implements AgentObserver {
     this.#retention.expectRemoval(agent, "a full target is pruned");
   }
 
-  logged(agent: AgentFacts, message: string, facts: { readonly because?: string } = {}): void {
+  logged(
+    agent: AgentFacts,
+    message: string,
+    facts: { readonly because?: string; readonly backups?: readonly string[] } = {},
+  ): void {
+    if (message === "verified") checkVerified(this.world, agent, facts.backups!);
+    if (message === "the verification failed") checkFailedVerification(this.world, agent);
     if (facts.because?.startsWith("another cluster has begun")) this.#answersStranger(agent);
     if (message === "backed up") this.#retention.expectRemoval(agent, "expired backups are removed");
     if (message.startsWith("the cluster was rolled back")) checkRollbackWarning(this.world, agent);

@@ -1,11 +1,14 @@
 /** What the checks know of sites and agents. */
 import type { RetentionPolicy } from "@quorate/backup";
+import type { KnownBackups } from "@quorate/raft-node";
 import type { Life, State } from "./truth";
 
 export interface AgentSettings {
   readonly isContinuous: boolean;
   readonly fullSeconds: number;
   readonly incrementalSeconds: number;
+  /** 0: never. */
+  readonly verifySeconds: number;
   readonly retention: RetentionPolicy;
 }
 
@@ -16,14 +19,18 @@ export interface SiteFacts {
   readonly lives: readonly { readonly life: Life; readonly at: number }[];
   readonly sentStates: ReadonlyMap<string, State>;
   readonly writeChance: number;
+  readonly accessChance: number;
+  readonly knownBackups: readonly KnownBackups[];
+  readonly reportedBackup: string | undefined;
   readonly clockErrorMs: number;
   readonly partition: object | undefined;
-  readonly isRunning: boolean;
+  readonly isServing: boolean;
   date(): number;
 }
 
 /** See `AgentProcess`. */
 export interface AgentFacts {
+  readonly id: string;
   readonly name: string;
   readonly site: SiteFacts;
   readonly settings: AgentSettings;

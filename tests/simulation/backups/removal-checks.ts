@@ -59,7 +59,7 @@ function checkRemoval(world: World, agent: AgentFacts, backup: TrueBackup): void
   for (const other of before) {
     if (other === backup || after.has(other) || isLeftOver(other)) continue;
     // The target has no locks. What another agent has just added is to that agent a loss like any other.
-    if (other.maker !== name && other.at >= access.listedAt) {
+    if (other.maker !== agent.id && other.at >= access.listedAt) {
       world.damagedAt = world.disturbedAt = now;
       continue;
     }

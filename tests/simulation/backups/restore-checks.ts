@@ -1,156 +1,180 @@
-/** A restore gives the truth of the history that it names, and nobody gets another one unasked. */
-import { HistoryChoiceError, PointUnavailableError, type RestoreTarget } from "@quorate/backup";
-import { randomInteger, randomPick } from "@quorate/base";
-import { isSameCluster, supersedes } from "@quorate/lifecycle";
+/** Gives the operator's commands. Each must be exact, a refusal needs a reason, and each choice that it prints must work. */
+import { HistoryChoiceError, PointUnavailableError, type RestoreWish } from "@quorate/backup";
+import type { AgentStatus } from "@quorate/backup-agent";
+import { randomChance, randomInteger, randomPick } from "@quorate/base";
+import { checkExact } from "./exactness-checks";
 import { isMerged, newestRevisionOf, restorableOf, type TrueBackup } from "./ledger";
-import { carryOut, describe, restore, type Contents } from "./restoring";
-import { newestOf, type Life } from "./truth";
-import { Violation } from "./violation";
+import { describe, Operator, sidesIn, wishFor, type Outcome, type Restored } from "./operator";
+import type { SiteFacts } from "./participants";
 import { SECOND } from "./times";
-import type { World } from "./world";
+import { Violation } from "./violation";
 
-/** A history of the target, and the life of which its last backup truly is. */
+/** A history of the target, with the backups of the life of which its last one truly is. */
 interface Subject {
-  readonly world: World;
-  readonly contents: Contents;
+  readonly operator: Operator;
   readonly history: string;
-  readonly life: Life;
-  /** The backups of this life in the history, and those of them that can be restored. */
   readonly made: readonly TrueBackup[];
   readonly restorable: readonly TrueBackup[];
-  /** The backups of this life of which the target still has a manifest or data, whole or not. */
-  readonly traces: readonly TrueBackup[];
 }
 
-/** A date is taken when the members' answers have arrived, so a backup may lack a write of just before it. */
-const ANSWER_MS = 2 * SECOND;
-/** As the manual states it. */
-const PRECISION_MS = 2 * SECOND;
+/** What a command gave, and the states to which it leads with the choices that it prints. */
+interface Result {
+  readonly outcome: Outcome;
+  readonly states: readonly Restored[];
+}
 
-export async function checkRestores(world: World, contents: Contents): Promise<void> {
-  if (contents.histories.length === 0) return;
-  const { ledger, prng } = world;
-  const history = randomPick(prng, contents.histories);
-  const all = history.made.map(({ id }) => ledger.backups.get(id)!);
-  const { life } = all.at(-1)!.state;
-  const made = all.filter(({ state }) => state.life === life);
-  const sound = restorableOf(ledger.usable);
-  const restorable = made.filter((backup) => sound.has(backup));
-  const ids = new Set(
-    [...contents.manifests, ...contents.problems].map(({ id }) => id).concat(contents.unfinished),
-  );
-  const traces = [...ledger.backups.values()].filter(
-    ({ id, state, rollbacks }) =>
-      state.life === life && rollbacks === history.branch.rollbacks && ids.has(id),
-  );
-  const subject = { world, contents, history: history.id, life, made, restorable, traces };
-  await checkNewest(subject);
-  await checkNamed(subject, sound);
-  await checkRevision(subject);
-  if (!world.hadWrongClock) {
-    await checkTime(subject);
-    await checkChoice(world, contents);
+/** @param usual Has the agents' target and key. */
+export async function checkRestores(
+  usual: Operator,
+  statuses: ReadonlyMap<SiteFacts, AgentStatus | undefined>,
+): Promise<void> {
+  const { world } = usual;
+  const { ledger, checkPrng: prng } = world;
+  if (ledger.backups.size === 0) return;
+  const [site, status] = randomPick(prng, [...statuses]);
+  await checkAvailable(usual);
+  const isOutdated = world.formerMeans.length > 0 && randomChance(prng, 0.6);
+  const operator = isOutdated ? new Operator(world, randomPick(prng, world.formerMeans)) : usual;
+  if (isOutdated) world.count("a command has an old key or directory");
+  await give(randomChance(prng, 0.7) ? operator.at(site) : operator, { target: "newest" });
+  // `quorate backup verify` reads the newest state of the history that the agent names.
+  const verified = await give(operator.at(site, status), {
+    target: "newest",
+    history: status?.histories?.own,
+  });
+  world.count(verified.outcome instanceof Error ? "backup verify fails" : "backup verify passes");
+  const all = [...ledger.backups.values()];
+  const { id, manifest } = randomPick(prng, randomPick(prng, [all, all.slice(-3)]));
+  const target = randomPick(prng, [
+    { backup: id },
+    { revision: manifest.revision },
+    { time: timeNear(operator) },
+  ]);
+  await give(randomChance(prng, 0.15) ? operator.at(site).listingAnew() : operator.at(site), { target });
+  const started = await operator.startWith(id);
+  world.count(started instanceof Error ? "an initial backup is refused" : "an initial backup is taken");
+  if (!(started instanceof Error))
+    await checkExact(operator, { target: "newest" }, started, "an initial backup in place");
+}
+
+/** Gives a command, and then each one that its refusal prints. @throws {Violation} */
+async function give(operator: Operator, wish: RestoreWish, isOffered = false): Promise<Result> {
+  const { world, means } = operator;
+  const outcome = await operator.restore(wish);
+  if (!(outcome instanceof Error)) {
+    await checkExact(operator, wish, outcome);
+    return { outcome, states: [outcome] };
   }
-}
-
-function violation(
-  { history }: Subject,
-  target: RestoreTarget,
-  outcome: Parameters<typeof describe>[0],
-  why: string,
-): Violation {
-  return new Violation(`${why}: a restore of ${history} to ${JSON.stringify(target)} ${describe(outcome)}`);
-}
-
-async function checkNewest(subject: Subject): Promise<void> {
-  const { world, contents, history, life, restorable } = subject;
-  const outcome = await restore(world, contents, { target: "newest", history });
-  const offer = outcome instanceof PointUnavailableError ? outcome.offers.at(-1) : undefined;
-  if (offer !== undefined) world.count("an earlier state is offered");
-  const got = offer === undefined ? outcome : await carryOut(world, offer);
-  if (restorable.length === 0) return;
-  const seen = newestRevisionOf(subject.traces);
-  if (!(outcome instanceof Error) && outcome.last.revision < seen)
-    throw violation(subject, "newest", outcome, `the target shows revision ${seen}`);
-  const isTidy = world.ledger.isSound && contents.unfinished.length === 0;
-  if (outcome instanceof Error && isTidy && restorable.includes(subject.made.at(-1)!))
-    throw violation(subject, "newest", outcome, "a sound backup is refused");
-  if (got instanceof Error || !life.has(got.last) || got.last.revision < newestRevisionOf(restorable))
-    throw violation(subject, "newest", got, "the newest restorable state is not given or offered");
-}
-
-/** A bad item spoils only what depends on it. */
-async function checkNamed({ world, contents }: Subject, sound: ReadonlySet<TrueBackup>): Promise<void> {
-  if (sound.size === 0) return;
-  const backup = randomPick(world.prng, [...sound]);
-  if (isMerged(backup, world.ledger.usable)) return;
-  const outcome = await restore(world, contents, { target: { backup: backup.id } });
-  if (outcome instanceof Error || outcome.last !== backup.state.last)
-    throw new Violation(`a restore of the sound backup ${backup.id} ${describe(outcome)}`);
-}
-
-async function checkRevision(subject: Subject): Promise<void> {
-  const { world, contents, history, life, made, restorable } = subject;
-  const wanted = life.writeAt(randomInteger(world.prng, 1, newestRevisionOf(made)));
-  const target = { revision: wanted.revision };
-  const outcome = await restore(world, contents, { target, history });
-  if (outcome instanceof Error) {
-    if (restorable.some(({ state }) => state.last === wanted))
-      throw violation(subject, target, outcome, "a sound backup is refused");
-    return;
+  if (outcome instanceof HistoryChoiceError && wish.history === undefined) {
+    world.count("a restore asks for the history");
+    const history = randomPick(world.checkPrng, outcome.histories).id;
+    const chosen = await give(operator, { ...wish, history });
+    if (chosen.outcome instanceof HistoryChoiceError)
+      throw new Violation(`the choice of ${history} for ${JSON.stringify(wish)} ${describe(chosen.outcome)}`);
+    return { outcome, states: [] };
   }
-  world.count("a revision is restored");
-  if (outcome.last !== wanted)
-    throw violation(subject, target, outcome, "the revision is of another history");
-}
-
-async function checkTime(subject: Subject): Promise<void> {
-  const { world, contents, history, life, made, restorable } = subject;
-  const near = randomPick(world.prng, [...world.ledger.backups.values()]).manifest.createdAt;
-  const target = { time: near + randomInteger(world.prng, -60, 60) * SECOND };
-  const outcome = await restore(world, contents, { target, history });
-  const earlier = restorable.filter(({ manifest }) => manifest.createdAt <= target.time);
-  if (outcome instanceof Error) {
-    const offers = outcome instanceof PointUnavailableError ? outcome.offers : [];
-    for (const offer of offers) await carryOut(world, offer);
-    const offered = offers[0]?.point.revision ?? 0;
-    if (world.ledger.isSound && offered < newestRevisionOf(earlier))
-      throw violation(subject, target, outcome, "the last state before the time is not offered");
-    return;
+  // Only reading shows that a backup is rotten, or that it needs a key if none is given.
+  const mayFail = world.ledger.hasRot(means.target) || means.key?.id !== world.key?.id;
+  const states: Restored[] = [];
+  for (const side of sidesIn(outcome)) {
+    world.count("a restore asks for the users");
+    const chosen = await operator.restore(wish, side);
+    if (!(chosen instanceof Error)) states.push(chosen);
+    else if (!mayFail)
+      throw new Violation(`the choice of the ${side} users for ${JSON.stringify(wish)} ${describe(chosen)}`);
   }
-  world.count("a time is restored");
-  const { last } = outcome;
-  if (last.date > target.time) throw violation(subject, target, outcome, "the state is from after the time");
-  // Before its first backup, the history that it has replaced may be meant.
-  if (made[0]!.manifest.createdAt > target.time) return;
-  if (!life.has(last)) throw violation(subject, target, outcome, "the state is of another history");
-  const truth = newestOf(life.state.last, ({ date }) => date < target.time - ANSWER_MS - PRECISION_MS);
-  if (last.revision < newestRevisionOf(earlier) || last.revision < truth.revision)
-    throw violation(subject, target, outcome, "the state is older than the time");
-}
-
-/** If two unrelated clusters that still run have made backups at the same time, only a person can choose. */
-async function checkChoice(world: World, contents: Contents): Promise<void> {
-  const outcome = await restore(world, contents, { target: "newest" });
-  if (outcome instanceof HistoryChoiceError) world.count("a restore asks for the history");
-  if (outcome instanceof Error) return;
-  const { usable } = world.ledger;
-  const taken = world.ledger.backups.get(outcome.plan.point.chain.at(-1)!.id)!.state.life;
-  const datesOf = (life: Life): number[] =>
-    usable.filter(({ state }) => state.life === life).map(({ manifest }) => manifest.createdAt);
-  const own = datesOf(taken);
-  for (const { life } of world.sites) {
-    // The operator has given it up by a recovery.
-    if (usable.some(({ state }) => supersedes(state.life.lineage, life.lineage))) continue;
-    const others = datesOf(life);
-    const overlaps = Math.min(...own) < Math.max(...others) && Math.min(...others) < Math.max(...own);
-    if (overlaps && !isSameCluster(founderOf(life).lineage, founderOf(taken).lineage))
+  for (const offer of outcome instanceof PointUnavailableError && !isOffered ? outcome.offers : []) {
+    world.count("an earlier state is offered");
+    const chosen = await give(operator, wishFor(offer), true);
+    const [state] = chosen.states;
+    if (state === undefined ? !mayFail : state.last.revision !== offer.point.revision)
       throw new Violation(
-        `${life.name} ran at the same time, but a restore without a history ${describe(outcome)}`,
+        `the offer ${offer.point.id} for ${JSON.stringify(wish)} ${describe(chosen.outcome)}`,
       );
+    if (state !== undefined) states.push(state);
   }
+  return { outcome, states };
 }
 
-function founderOf(life: Life): Life {
-  return life.source === undefined ? life : founderOf(life.source.life);
+/** A time near a backup or a change, or in the future. */
+function timeNear({ world }: Operator): number {
+  const { checkPrng: prng } = world;
+  const { manifest, state } = randomPick(prng, [...world.ledger.backups.values()]);
+  const near = randomPick(prng, [
+    manifest.createdAt,
+    manifest.createdAt,
+    randomPick(prng, state.life.log).date,
+    world.date(),
+  ]);
+  return near + randomInteger(prng, -60, 60) * randomPick(prng, [SECOND / 10, SECOND]);
+}
+
+/** With the right key in the right directory, a bad item spoils only what depends on it. */
+async function checkAvailable(operator: Operator): Promise<void> {
+  const { ledger, checkPrng: prng } = operator.world;
+  const { histories } = await operator.repository.list();
+  if (histories.length === 0) return;
+  const history = randomPick(prng, histories);
+  const all = history.made.map(({ id }) => ledger.backups.get(id)!);
+  const made = all.filter(({ state }) => state.life === all.at(-1)!.state.life);
+  const sound = restorableOf(ledger.usable);
+  const subject = { operator, history: history.id, made, restorable: made.filter((one) => sound.has(one)) };
+  await checkNewest(subject);
+  await randomPick(prng, [checkNamed, checkRevision])(subject);
+  await checkTime(subject);
+}
+
+function violation(wish: RestoreWish, { outcome }: Result, why: string): Violation {
+  return new Violation(`${why}: a restore of ${JSON.stringify(wish)} ${describe(outcome)}`);
+}
+
+async function checkNewest({ operator, history, made, restorable }: Subject): Promise<void> {
+  const { ledger, target } = operator.world;
+  const wish = { target: "newest", history } as const;
+  const result = await give(operator, wish);
+  if (restorable.length === 0) return;
+  const isTidy = ledger.isSound && (await operator.repository.list()).unfinished.length === 0;
+  if (result.outcome instanceof Error && isTidy && restorable.includes(made.at(-1)!))
+    throw violation(wish, result, "a sound backup is refused");
+  const last = result.states.at(-1)?.last;
+  if (last === undefined && ledger.hasRot(target)) return;
+  if (last === undefined || !made[0]!.state.life.has(last) || last.revision < newestRevisionOf(restorable))
+    throw violation(wish, result, "the newest restorable state is not given or offered");
+}
+
+async function checkNamed({ operator, restorable }: Subject): Promise<void> {
+  const { ledger, checkPrng: prng } = operator.world;
+  if (restorable.length === 0) return;
+  const backup = randomPick(prng, restorable);
+  const wish = { target: { backup: backup.id } };
+  const result = await give(operator, wish);
+  if (result.outcome instanceof Error && !isMerged(backup, ledger.usable))
+    throw violation(wish, result, "a sound backup is refused");
+}
+
+async function checkRevision({ operator, history, made, restorable }: Subject): Promise<void> {
+  const { world } = operator;
+  const { life, last: newest } = made.at(-1)!.state;
+  const { last } = randomPick(
+    world.checkPrng,
+    life.ancestry.flatMap(({ log }) => log),
+  ).state;
+  const wanted = life.writeAt(Math.min(last.revision, newest.revision));
+  const wish = { target: { revision: wanted.revision }, history };
+  const result = await give(operator, wish);
+  if (!(result.outcome instanceof Error)) return world.count("a revision is restored");
+  if (sidesIn(result.outcome).length === 0 && restorable.some(({ state }) => state.last === wanted))
+    throw violation(wish, result, "a sound backup is refused");
+}
+
+async function checkTime({ operator, history, made, restorable }: Subject): Promise<void> {
+  const { world } = operator;
+  const wish = { target: { time: timeNear(operator) }, history };
+  const result = await give(operator, wish);
+  if (!(result.outcome instanceof Error)) return world.count("a time is restored");
+  // Once a clock was set back, nobody can tell which backups are from before a time.
+  const isOrdered = made[0]!.state.life.log.every(({ date }, at, log) => date >= (log[at - 1]?.date ?? 0));
+  const earlier = restorable.filter(({ manifest }) => manifest.createdAt <= wish.target.time);
+  if (world.ledger.isSound && isOrdered && (result.states[0]?.last.revision ?? 0) < newestRevisionOf(earlier))
+    throw violation(wish, result, "the last state before the time is not offered");
 }

@@ -4,7 +4,9 @@ import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { AGENT_ACCIDENTS, skipTime, type Accident } from "./agent-accidents";
 import { CLUSTER_ACCIDENTS, foundCluster } from "./cluster-accidents";
 import { Observer } from "./observer";
+import { Operator } from "./operator";
 import { checkRestores } from "./restore-checks";
+import { DIRECTORY_ACCIDENTS, drawKey, KEY_ACCIDENTS } from "./setup-accidents";
 import type { Site } from "./site";
 import { checkStatus } from "./status-checks";
 import { TARGET_ACCIDENTS } from "./target-accidents";
@@ -15,6 +17,8 @@ const ACCIDENTS = {
   ...CLUSTER_ACCIDENTS,
   ...AGENT_ACCIDENTS,
   ...TARGET_ACCIDENTS,
+  ...KEY_ACCIDENTS,
+  ...DIRECTORY_ACCIDENTS,
 };
 export type AccidentKind = keyof typeof ACCIDENTS;
 
@@ -46,6 +50,8 @@ export async function runBackups(seed: number, { focus, trace }: RunOptions = {}
   const all = Object.keys(ACCIDENTS) as AccidentKind[];
   const kinds =
     focus ?? Array.from({ length: randomPick(prng, [2, 3, 3, 5, 10]) }, () => randomPick(prng, all));
+  if (kinds.some((kind) => kind in DIRECTORY_ACCIDENTS)) world.address = "/mnt/backups";
+  if (randomChance(prng, kinds.some((kind) => kind in KEY_ACCIDENTS) ? 0.8 : 0.2)) world.key = drawKey(world);
   foundCluster(world);
   await watch(world, 30 * SECOND);
   for (let step = 0; step < STEPS_OF_A_KIND * Math.max(2, kinds.length); step += 1) {
@@ -57,7 +63,7 @@ export async function runBackups(seed: number, { focus, trace }: RunOptions = {}
     world.count(kind);
     const accident: Accident = ACCIDENTS[kind];
     await accident(world, site);
-    await watch(world, randomPick(prng, PAUSES_MS) + randomInteger(prng, 0, 500));
+    await watch(world, randomPick(prng, PAUSES_MS) + randomInteger(prng, 1, 500));
     await turn(); // lets the process see signals and deadlines
   }
   while (world.calmMs < CALM_MS + CHECK_MS) await watch(world, CHECK_MS);
@@ -72,8 +78,8 @@ async function watch(world: World<Site>, ms: number): Promise<void> {
     // No time passes during a check, so the statuses, the target and the truth are of one moment.
     const statuses = new Map<Site, AgentStatus | undefined>();
     for (const site of world.sites) statuses.set(site, await site.status());
-    const contents = await world.repository.list();
-    for (const [site, status] of statuses) await checkStatus(world, site, status, contents);
-    await checkRestores(world, contents);
+    const operator = new Operator(world);
+    for (const [site, status] of statuses) await checkStatus(operator, site, status);
+    await checkRestores(operator, statuses);
   } while (world.time.now() < end);
 }

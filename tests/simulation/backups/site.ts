@@ -1,12 +1,15 @@
-import type { AgentStatus } from "@quorate/backup-agent";
+import type { AgentStatus, BackupNotice } from "@quorate/backup-agent";
 import { EMPTY_BYTES, randomPick, textOf, utf8 } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
 import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import { ScriptedMemory } from "../../../services/backup-agent/testing/scripted-memory";
+import { withReport, type KnownBackups } from "../../../services/raft-node/src/disaster/known-sources";
 import { AgentProcess } from "./agent-process";
-import { serveMember, SUBJECTS, type MemberViews } from "./members";
+import { CLUSTER, serveMember, SUBJECTS, type MemberViews } from "./members";
 import type { AgentSettings, SiteFacts } from "./participants";
+import { checkRequested } from "./request-checks";
+import type { Target } from "./target";
 import type { Life, State } from "./truth";
 import type { World } from "./world";
 
@@ -29,10 +32,25 @@ export class Site implements MemberViews, SiteFacts {
   readonly sentStates = new Map<string, State>();
   /** The chance of a write in each second. */
   writeChance: number;
-  clockErrorMs = 0;
+  /** The same for a change of users or quotas. */
+  readonly accessChance: number;
+  /** What its first member remembers of the backups, and the id of the last one of which an agent has told that member. */
+  knownBackups: readonly KnownBackups[] = [];
+  reportedBackup: string | undefined;
+  /** Its agents run on the machine of this number, and on the next one. */
+  firstMachine = 1;
+  /** Set while the share is not mounted: the directory below the mount point. */
+  belowMount: Target | undefined;
+  readonly busy = new Set<MemberId>();
+  /** The operator has given `--begin-anew`, and has no answer yet. */
+  isBeginningAnew = false;
+  incarnation = 1;
+  /** The state at which all members are while they replay their logs. */
+  replaying: State | undefined;
+  #clockErrorMs = 0;
   /** Set while the agents reach no member, or only one that has stopped at `state`. The others take writes meanwhile. */
   partition: { readonly at: number; readonly state: State | undefined } | undefined;
-  /** When the last partition began and ended. */
+  /** When the last partition or replay began and ended. */
   lastPartition = { from: -Infinity, to: -Infinity };
   /** The state at which the last member hangs. */
   lagging: State | undefined;
@@ -53,6 +71,7 @@ export class Site implements MemberViews, SiteFacts {
       [1, 1, 3].map((count) => THREE.slice(0, count)),
     );
     this.writeChance = randomPick(prng, [0, 0.03, 0.1, 0.4]);
+    this.accessChance = randomPick(prng, [0, 0, 0.01, 0.05]);
     this.#begin(life);
     this.#client = this.network.connect("client");
     for (const member of this.members) serveMember(member, this.network.connect(`n${member}`), this);
@@ -74,6 +93,24 @@ export class Site implements MemberViews, SiteFacts {
     return this.world.time.now() >= this.#startsUntil;
   }
 
+  get isReplaying(): boolean {
+    return this.replaying !== undefined;
+  }
+
+  get isServing(): boolean {
+    return this.isRunning && !this.isReplaying;
+  }
+
+  /** How far the clocks of its machines are ahead. */
+  get clockErrorMs(): number {
+    return this.#clockErrorMs;
+  }
+
+  set clockErrorMs(ms: number) {
+    this.#clockErrorMs = ms;
+    this.life.setClock(ms);
+  }
+
   /** By the clocks of its machines. */
   date(): number {
     return this.world.date() + this.clockErrorMs;
@@ -82,11 +119,25 @@ export class Site implements MemberViews, SiteFacts {
   stateOf(member: MemberId): State | undefined {
     if (!this.isRunning) return undefined;
     if (this.partition !== undefined) return member === this.members[0] ? this.partition.state : undefined;
-    return (member === this.members[2] ? this.lagging : undefined) ?? this.life.state;
+    return (member === this.members[2] ? this.lagging : undefined) ?? this.replaying ?? this.life.state;
   }
 
   sent(state: State): void {
     this.sentStates.set(`${state.last.revision} ${state.index}`, state);
+  }
+
+  heard(json: string): void {
+    const status = JSON.parse(json) as AgentStatus;
+    this.knownBackups = withReport(this.knownBackups, CLUSTER, status);
+    this.reportedBackup = status.last?.id;
+  }
+
+  /** Starts all members again on their own data, of which they have applied only `state`. */
+  replayFrom(state: State): void {
+    this.replaying = state;
+    this.incarnation += 1;
+    this.memory.start(this.life.state.index);
+    this.#starts.set(this.life, this.memory.starts);
   }
 
   /** Stops all members, and starts them on other data. */
@@ -98,18 +149,31 @@ export class Site implements MemberViews, SiteFacts {
 
   #begin(life: Life): void {
     this.lives.push({ life, at: this.world.time.now() });
+    life.setClock(this.#clockErrorMs);
+    [this.knownBackups, this.reportedBackup] = [[], undefined];
     const isCopy = life.source?.life.lineage === life.lineage;
     this.memory.start(life.source?.index ?? 0, (isCopy && this.#starts.get(life.source?.life)) || []);
     this.#starts.set(life, this.memory.starts);
   }
 
   startAgent(isUnrelated = false): void {
-    this.agents.add(new AgentProcess(this.world, this, isUnrelated));
+    const isTaken = [...this.agents].some(({ machine }) => machine === this.firstMachine);
+    this.agents.add(new AgentProcess(this.world, this, this.firstMachine + Number(isTaken), isUnrelated));
   }
 
+  /** `quorate backup now`. */
   requestBackup(full: boolean, beginAnew = false): void {
-    const request = utf8(JSON.stringify({ full, beginAnew }));
-    this.#client.publish(SUBJECTS.api("backup", "now"), request, { reply: "nobody" });
+    const [request, reply] = [utf8(JSON.stringify({ full, beginAnew })), `backup-now.${this.world.draw()}`];
+    const { state } = this.life;
+    this.isBeginningAnew ||= beginAnew;
+    this.#client.subscribe(reply, ({ payload }) => {
+      // Without an active agent, the broker answers with an empty message.
+      if (payload.length === 0) return;
+      const notice = JSON.parse(textOf(payload)) as BackupNotice;
+      if (beginAnew && notice.kind !== "progress") this.isBeginningAnew = false;
+      checkRequested(this.world, this, state, notice);
+    });
+    this.#client.publish(SUBJECTS.api("backup", "now"), request, { reply });
   }
 
   /** Takes no virtual time. @returns `undefined` if no agent is active. */

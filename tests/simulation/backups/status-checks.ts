@@ -1,7 +1,7 @@
 /** Whenever the status says ok, a restore gives the truth. And a healthy cluster with a healthy target becomes ok. */
 import { HistoryChoiceError, partsOfId, PointUnavailableError } from "@quorate/backup";
 import type { AgentStatus } from "@quorate/backup-agent";
-import { carryOut, describe, restore, type Contents, type Restored } from "./restoring";
+import { describe, wishFor, type Operator, type Outcome, type Restored } from "./operator";
 import type { Site } from "./site";
 import { newestOf } from "./truth";
 import { Violation } from "./violation";
@@ -16,11 +16,11 @@ const SURVEY_MS = 2 * SECOND;
 const STALL_MS = 15 * SECOND;
 
 export async function checkStatus(
-  world: World,
+  operator: Operator,
   site: Site,
   status: AgentStatus | undefined,
-  contents: Contents,
 ): Promise<void> {
+  const { world } = operator;
   if (status?.loss !== undefined) return beginAnew(world, site);
   const isOk = status !== undefined && status.unconfirmed === undefined && !status.late;
   checkStalls(world, site, status);
@@ -35,7 +35,7 @@ export async function checkStatus(
     now - world.damagedAt > NOTICE_MS &&
     (site.lives.length === 1 || now - site.lives.at(-1)!.at > NOTICE_MS)
   )
-    await checkPromise(world, site, status, contents);
+    await checkPromise(operator, site, status);
 }
 
 /** The operator does what the status says. */
@@ -46,12 +46,8 @@ function beginAnew(world: World, site: Site): void {
   site.requestBackup(true, true);
 }
 
-async function checkPromise(
-  world: World,
-  site: Site,
-  status: AgentStatus,
-  contents: Contents,
-): Promise<void> {
+async function checkPromise(operator: Operator, site: Site, status: AgentStatus): Promise<void> {
+  const { world } = operator;
   const { life, name, partition, lastPartition } = site;
   const { lagMs, histories } = status;
   if (lagMs === undefined || histories === undefined)
@@ -59,7 +55,7 @@ async function checkPromise(
   world.count("an ok status is put to the test");
   const now = world.time.now();
   const blindSince = partition?.at ?? (now - lastPartition.to <= SURVEY_MS ? lastPartition.from : now);
-  const named = await newest(world, contents, histories.own);
+  const named = await newest(operator, histories.own);
   const knownLagMs = lagMs + (named instanceof Error ? 0 : hiddenAgeMs(world, site, status, named));
   const savedUntil = Math.min(now - knownLagMs, Math.max(blindSince, now - BLIND_MS)) - SURVEY_MS;
   const owed = newestOf(life.state.last, ({ at }) => at < savedUntil);
@@ -69,8 +65,11 @@ async function checkPromise(
     throw new Violation(
       `${name} is ok up to revision ${owed.revision}, but a restore of ${histories.own} ${describe(named)}`,
     );
-  const plain = await newest(world, contents, undefined);
+  const plain = await newest(operator, undefined);
   if (plain instanceof HistoryChoiceError || (!(plain instanceof Error) && plain.last === named.last)) return;
+  const contents = await operator.repository.list();
+  // Backups of another key may be those of another cluster.
+  if (plain instanceof Error && contents.problems.some(({ unverified }) => unverified)) return;
   const taken = contents.histories.at(-1)!;
   const firstAt = Math.min(...taken.made.map(({ id }) => world.ledger.backups.get(id)!.at));
   world.count("a restore takes a foreign history");
@@ -79,14 +78,11 @@ async function checkPromise(
 }
 
 /** Nobody can tell whose a lost or unreadable manifest is. If it may be a later one, a restore names it, and only offers the newest state. */
-async function newest(
-  world: World,
-  contents: Contents,
-  history: string | undefined,
-): ReturnType<typeof restore> {
-  const outcome = await restore(world, contents, { target: "newest", history });
+async function newest(operator: Operator, history: string | undefined): Promise<Outcome> {
+  const outcome = await operator.restore({ target: "newest", history });
   const offer = outcome instanceof PointUnavailableError ? outcome.offers.at(-1) : undefined;
   if (offer === undefined) return outcome;
+  const contents = await operator.repository.list();
   const listed = new Set(contents.manifests.map(({ id }) => id));
   const unread = [...contents.problems.map(({ id }) => id), ...contents.unfinished].filter(
     (id) => !listed.has(id),
@@ -95,13 +91,13 @@ async function newest(
     const { time, revision } = partsOfId(id)!;
     return time > offer.point.createdAt - SECOND || revision > offer.point.revision;
   };
-  return unread.some(isInDoubt) ? await carryOut(world, offer) : outcome;
+  return unread.some(isInDoubt) ? await operator.restore(wishFor(offer)) : outcome;
 }
 
 /** An agent knows the age of an earlier agent's backup only from its date. So the lag lacks what the clock was set back since. */
 function hiddenAgeMs({ ledger }: World, site: Site, { active }: AgentStatus, { plan }: Restored): number {
   const { maker, clockErrorMs } = ledger.backups.get(plan.point.chain.at(-1)!.id)!;
-  return maker === active.name ? 0 : Math.max(0, clockErrorMs - site.clockErrorMs);
+  return maker === active.id ? 0 : Math.max(0, clockErrorMs - site.clockErrorMs);
 }
 
 function checkStalls(world: World, site: Site, status: AgentStatus | undefined): void {
@@ -128,9 +124,7 @@ function checkRecovery(world: World, site: Site, status: AgentStatus | undefined
     return;
   world.count("a calm cluster must be ok");
   if (status === undefined) throw new Violation(`${site.name} has no active agent`);
-  const { isContinuous, incrementalSeconds } = agents.find(
-    ({ name }) => name === status.active.name,
-  )!.settings;
+  const { isContinuous, incrementalSeconds } = agents.find(({ id }) => id === status.active.id)!.settings;
   const periodMs = isContinuous ? 0 : incrementalSeconds * SECOND;
   // Lateness and the lag end with the next scheduled backup.
   const isBehind = calmMs > CALM_MS + periodMs && (status.late || status.lagMs! > periodMs + 30 * SECOND);

@@ -1,10 +1,12 @@
 import { BlobStoreError, type BlobInfo, type BlobStore } from "@quorate/backup";
 import { pause, type Clock } from "@quorate/base";
+import { ID_PREFIXES } from "../../../libs/backup/src/backup-names";
 import { CLUSTER } from "./members";
 import { joined, type Target } from "./target";
 
 export interface TargetAccessDependencies {
-  readonly target: Target;
+  /** Returns what its machine has under the address now. */
+  readonly target: () => Target;
   /** Its timers end with the process. */
   readonly clock: Clock;
   readonly drawDelayMs: () => number;
@@ -32,7 +34,7 @@ export class TargetAccess implements BlobStore {
   #listing = { at: -Infinity, waiting: new Set<string>() };
 
   constructor(private readonly dependencies: TargetAccessDependencies) {
-    this.place = dependencies.target.place;
+    this.place = dependencies.target().place;
   }
 
   get trouble(): string | undefined {
@@ -44,7 +46,7 @@ export class TargetAccess implements BlobStore {
     const bytes = await joined(content);
     return await this.#request(() => {
       try {
-        const info = target.put(name, bytes);
+        const info = target().put(name, bytes);
         wrote(name);
         return info;
       } catch (error) {
@@ -55,17 +57,17 @@ export class TargetAccess implements BlobStore {
   }
 
   async *read(name: string): AsyncGenerator<Uint8Array> {
-    yield* await this.#request(() => this.dependencies.target.read(name));
+    yield* await this.#request(() => this.dependencies.target().read(name));
   }
 
   async *list(...[prefix, skipped, hints]: Parameters<BlobStore["list"]>): AsyncGenerator<BlobInfo> {
     const { target, clock } = this.dependencies;
     const at = await this.#request(() => clock.now());
-    if (prefix === `${CLUSTER}/1`) this.#listing = { at, waiting: new Set([OPEN]) };
+    if (prefix === OPEN)
+      this.#listing = { at, waiting: new Set(ID_PREFIXES.map((one) => `${CLUSTER}/${one}`)) };
     const listing = this.#listing;
     let count = 0;
-    for (const blob of target.listNow(prefix, skipped, hints)) {
-      if (prefix === OPEN) listing.waiting.add(`${CLUSTER}/pieces/${blob.name.split("/")[2]}/`);
+    for (const blob of target().listNow(prefix, skipped, hints)) {
       yield blob;
       if ((count += 1) % PAGE === 0) await this.#request(() => undefined);
     }
@@ -75,8 +77,8 @@ export class TargetAccess implements BlobStore {
   delete(name: string): Promise<void> {
     const { target, deleting } = this.dependencies;
     return this.#request(() => {
-      if (target.blobs.has(name)) deleting(name);
-      target.remove(name);
+      if (target().blobs.has(name)) deleting(name);
+      target().remove(name);
     });
   }
 
@@ -90,12 +92,12 @@ export class TargetAccess implements BlobStore {
     const { target, clock, drawDelayMs, survives } = this.dependencies;
     await pause(drawDelayMs(), clock);
     const request = { at: clock.now() };
-    while (target.outage?.hangs === true && clock.now() - request.at < RETRIES_MS) {
+    while (target().outage?.hangs === true && clock.now() - request.at < RETRIES_MS) {
       this.retried.add(request);
       await pause(2000, clock);
     }
     this.retried.delete(request);
-    if (target.outage !== undefined) throw new BlobStoreError(this.place, "it is down");
+    if (target().outage !== undefined) throw new BlobStoreError(this.place, "it is down");
     if (!survives()) return NEVER;
     const result = effect();
     return survives() ? result : NEVER;

@@ -2,7 +2,9 @@
 import { partsOfName, planDiscard } from "@quorate/backup";
 import { randomChance, randomPick } from "@quorate/base";
 import { restartAgents, type Accident } from "./agent-accidents";
-import { isMerged, restorableOf } from "./ledger";
+import { blobOf, isMerged, restorableOf } from "./ledger";
+import { Operator } from "./operator";
+import { checkRestores } from "./restore-checks";
 import { folderOf } from "./target";
 import { Violation } from "./violation";
 import { SECOND } from "./times";
@@ -39,16 +41,45 @@ function refuse(world: World, name: string): void {
   });
 }
 
+/** Takes the whole backup of a blob. */
+function lose({ target }: World, name: string): void {
+  if (partsOfName(name) === undefined) return void target.blobs.delete(name);
+  for (const other of target.blobs.keys()) if (folderOf(other) === folderOf(name)) target.blobs.delete(other);
+}
+
+function truncate({ target }: World, name: string): void {
+  const blob = target.blobs.get(name)!;
+  target.blobs.set(name, { ...blob, bytes: blob.bytes.subarray(0, blob.bytes.length >> 1) });
+}
+
 export const TARGET_ACCIDENTS = {
   "a blob is lost": damage(({ target }, name) => target.blobs.delete(name)),
-  "a backup is lost": damage(({ target }, name) => {
-    if (partsOfName(name) === undefined) return void target.blobs.delete(name);
-    for (const other of target.blobs.keys())
-      if (folderOf(other) === folderOf(name)) target.blobs.delete(other);
-  }),
-  "a blob is truncated": damage(({ target }, name) => {
+  "a backup is lost": damage(lose),
+  "a blob is truncated": damage(truncate),
+  // Agents soon make up for this, so the operator looks at once.
+  "the newest chain breaks": async (world, site) => {
+    const { ledger, target, prng } = world;
+    const [newest, before] = ledger.stored.toReversed();
+    if (newest === undefined) return;
+    const name = blobOf(newest, "manifest");
+    const harms = {
+      "its last manifest is truncated": () => truncate(world, name),
+      "its last manifest is lost": () => target.blobs.delete(name),
+      "a backup in its middle is lost": () => lose(world, blobOf(before ?? newest, "manifest")),
+    };
+    const [what, harm] = randomPick(prng, Object.entries(harms));
+    world.trace(what);
+    world.damagedAt = world.time.now();
+    harm();
+    await checkRestores(new Operator(world), new Map([[site, await site.status()]]));
+  },
+  "a blob rots": damage(({ target, time }, name) => {
     const blob = target.blobs.get(name)!;
-    target.blobs.set(name, { ...blob, bytes: blob.bytes.subarray(0, blob.bytes.length >> 1) });
+    if (blob.rottedAt !== undefined) return;
+    const bytes = Uint8Array.from(blob.bytes, (byte, at) =>
+      at === blob.bytes.length >> 1 ? byte ^ 1 : byte,
+    );
+    target.blobs.set(name, { ...blob, bytes, rottedAt: time.now() });
   }),
   "a blob is refused": damage(refuse),
   "a folder is refused": damage((world, name) => refuse(world, folderOf(name))),
@@ -70,7 +101,7 @@ export const TARGET_ACCIDENTS = {
     restartAgents(site);
   },
   "the operator discards a history": async (world) => {
-    const { repository, ledger, target } = world;
+    const [{ ledger, target }, { repository }] = [world, new Operator(world)];
     const contents = await repository.list();
     if (contents.histories.length < 2 || target.refused.size > 0) return;
     const history = randomPick(world.prng, contents.histories);

@@ -11,6 +11,8 @@ import {
 export interface Blob {
   readonly bytes: Uint8Array;
   readonly modifiedAt: number;
+  /** The ticked time at which a byte of it has changed, while its size and date have not. */
+  readonly rottedAt?: number;
 }
 
 /** The target that all clusters share, with its damage. Its requests take no time: `target-access.ts` adds that for the agents. */

@@ -1,7 +1,6 @@
-import { BackupRepository } from "@quorate/backup";
+import type { BackupKey } from "@quorate/backup";
 import { everyBeat, randomChance, randomPick, seededPrng, VirtualTime, type Prng } from "@quorate/base";
 import { Ledger } from "./ledger";
-import { CLUSTER } from "./members";
 import type { AgentObserver, SiteFacts } from "./participants";
 import { Target } from "./target";
 import { SECOND } from "./times";
@@ -15,12 +14,18 @@ const FIRST_DATE = Date.UTC(2026, 10, 23, 12);
 /** The clusters, their target, and time. */
 export class World<Site extends SiteFacts = SiteFacts> {
   readonly prng: Prng;
+  /** For the choices of checks. So a new check doesn't change what happens in a seed. */
+  readonly checkPrng: Prng;
   /** The ticked time, which is also the monotonic clock of all agents. */
   readonly time = new VirtualTime();
   readonly target = new Target(() => this.date());
-  /** What the operator's commands use. */
-  readonly repository = new BackupRepository({ cluster: CLUSTER, key: undefined }, { store: this.target });
-  readonly ledger = new Ledger(this.target);
+  /** By which all machines know the target. */
+  address = "s3://backups";
+  /** What the key file of all agents holds. */
+  key: BackupKey | undefined;
+  /** The key files and directories of earlier times, which an operator may still use. */
+  readonly formerMeans: { readonly target: Target; readonly key: BackupKey | undefined }[] = [];
+  readonly ledger = new Ledger(this);
   readonly observer: AgentObserver;
   readonly sites = new Set<Site>();
   /** By their ids. */
@@ -33,7 +38,7 @@ export class World<Site extends SiteFacts = SiteFacts> {
   /** The times of the last accident, and of the last change of the target that no agent has made. */
   disturbedAt = 0;
   damagedAt = -Infinity;
-  /** Once a clock was wrong, the dates of backups prove nothing. */
+  /** A wrong clock may have put a jump of the revision anywhere. */
   hadWrongClock = false;
   #drawn = 0;
   #violation: Violation | undefined;
@@ -44,11 +49,16 @@ export class World<Site extends SiteFacts = SiteFacts> {
     private readonly print: Trace | undefined,
   ) {
     this.prng = seededPrng(seed);
+    this.checkPrng = seededPrng(seed + 1);
     this.observer = observe(this);
     this.requestMsMax = randomPick(this.prng, [0, 20, 300]);
     everyBeat(this.time, SECOND, () => {
       for (const site of this.sites)
-        if (site.isRunning && randomChance(this.prng, site.writeChance)) this.write(site.life);
+        if (site.isServing && randomChance(this.prng, site.writeChance)) this.write(site.life);
+      for (const site of this.sites)
+        if (site.isServing && randomChance(this.prng, site.accessChance)) this.changeAccess(site.life);
+      // No listing shows rot. So for the agents it stays as new as damage that they have not listed yet.
+      if (this.ledger.hasRot(this.target)) this.damagedAt = this.time.now();
     });
   }
 
@@ -75,11 +85,17 @@ export class World<Site extends SiteFacts = SiteFacts> {
       revision,
       before,
       hasEvent: jump === 0,
-      date: this.date(),
       at: this.time.now(),
     };
     this.writes.push(last);
     life.apply(jump === 0 ? { last } : { last, compactRevision: revision });
+  }
+
+  /** Changes users or a quota. */
+  changeAccess(life: Life): void {
+    life.apply({
+      access: { ...life.state.access, [randomPick(this.prng, ["users", "quota"])]: this.draw() },
+    });
   }
 
   disturb(): void {

@@ -35,6 +35,8 @@ export interface VerificationDependencies {
   readonly signal: AbortSignal;
   /** True if a full backup is urgent. The run then ends after its current chain. */
   readonly mustYield: () => boolean;
+  /** Default: a restore into RocksDB. */
+  readonly restore?: typeof scratchHash | undefined;
 }
 
 export interface Verified {
@@ -178,8 +180,8 @@ export class Verification {
   }
 
   #restore(point: Point, expected: MemberHash | undefined, progress: () => void): Promise<number> {
-    const { repository, signal } = this.dependencies;
-    return scratchHash({
+    const { repository, signal, restore = scratchHash } = this.dependencies;
+    return restore({
       scratchDirectory: this.scratchDirectory,
       backups: readChain(repository, point).map(({ kind, chunks }) => ({
         kind,

@@ -27,6 +27,14 @@ describe("the backups that a member remembers", () => {
   it("keep their revision when their agent starts again, and can't read its target", () => {
     expect(after(report("a", 30), report("a", undefined, false))).toEqual(["a 30"]);
   });
+
+  it("name the history of their revision", () => {
+    const known = withReport([], "prod", { ...report("a", 30), histories: { own: "c1" } });
+    const next = (isConfirmed: boolean) =>
+      withReport(known, "prod", { ...report("a", 20, isConfirmed), histories: { own: "c1-r1" } });
+    expect(next(false)).toMatchObject([{ revision: 30, history: "c1" }]);
+    expect(next(true)).toMatchObject([{ revision: 20, history: "c1-r1" }]);
+  });
 });
 
 describe("their file", () => {

@@ -34,6 +34,8 @@ const KNOWN_BACKUPS = z.object({
   s3Files: S3_FILES.optional(),
   /** The last revision that is known to be backed up there. */
   revision: z.int().optional(),
+  /** The id of the history of that backup. Another history in the target may have higher revisions. */
+  history: TEXT.optional(),
 });
 const SOURCES_JSON = {
   format: SOURCES_FORMAT,
@@ -57,6 +59,7 @@ const AGENT_REPORT = {
     lagMs: z.number().optional(),
     unconfirmed: z.string().optional(),
     last: z.object({ revision: z.int() }).optional(),
+    histories: z.object({ own: TEXT }).optional(),
   }),
 };
 
@@ -83,9 +86,16 @@ export function withReport(
   const isConfirmed = last !== undefined && lagMs !== undefined && unconfirmed === undefined;
   const own = known.find((one) => one.agent === active.name && one.target === target);
   const revision = isConfirmed ? last.revision : Math.max(own?.revision ?? 0, last?.revision ?? 0);
+  const history = revision === last?.revision ? report.histories?.own : own?.history;
   const others = known.filter((one) => one !== own && !(isConfirmed && (one.revision ?? 0) <= revision));
   const latest = {
-    ...{ agent: active.name, target, cluster, ...(revision > 0 && { revision }) },
+    ...{
+      agent: active.name,
+      target,
+      cluster,
+      ...(revision > 0 && { revision }),
+      ...(history && { history }),
+    },
     ...{ ...(encryptionKeyFile && { encryptionKeyFile }), ...(s3Files && { s3Files }) },
   };
   return [latest, ...others].slice(0, TARGETS_MAX);

@@ -16,6 +16,16 @@ export async function rememberedIn(
   { status, cluster }: { readonly status?: AgentStatus | undefined; readonly cluster?: string } = {},
 ): Promise<RememberedBackup[]> {
   const address = await addressOf(target, s3Files);
+  return rememberedAt(address, knownAt(dataDir ?? readableMember()?.dataDir), status, cluster);
+}
+
+/** @param known What a member remembers. */
+export function rememberedAt(
+  address: string,
+  known: readonly KnownBackups[],
+  status: AgentStatus | undefined,
+  cluster?: string,
+): RememberedBackup[] {
   const last = status?.targetAddress === address ? status.last : undefined;
   const ofAgent = last && {
     agent: status!.active.name,
@@ -24,12 +34,20 @@ export async function rememberedIn(
     revision: last.revision,
     createdAt: last.createdAt,
   };
-  const ofMember = knownAt(dataDir ?? readableMember()?.dataDir).filter((known) => known.target === address);
+  const ofMember = known.filter(({ target }) => target === address);
   return [...(ofAgent ? [ofAgent] : []), ...ofMember.flatMap(rememberedOf)];
 }
 
-export function rememberedOf({ agent, cluster, revision }: Partial<KnownBackups>): RememberedBackup[] {
-  return agent === undefined || revision === undefined ? [] : [{ agent, cluster, revision }];
+/** The first result holds whichever history a command reads, because the target may lack the remembered one altogether. */
+export function rememberedOf({
+  agent,
+  cluster,
+  revision,
+  history,
+}: Partial<KnownBackups>): RememberedBackup[] {
+  if (agent === undefined || revision === undefined) return [];
+  const backup = { agent, cluster, revision };
+  return history === undefined ? [backup] : [backup, { ...backup, history }];
 }
 
 /** Several clusters may share a target. */

@@ -1,15 +1,13 @@
 import {
-  BackupDamagedError,
   BackupKey,
   BackupRepository,
-  BackupUnreadableError,
   clustersIn,
   highestRevisionIn,
   judgeTarget,
   NoSuchBackupError,
   openBlobStore,
-  planRestore,
   readChain,
+  readJudged,
   type BlobStore,
   type History,
   type ListedTarget,
@@ -104,7 +102,8 @@ export async function findPoint(
   const refuse = (error: unknown): never => {
     throw explainedRefusal(error, commandFor);
   };
-  const { contents, wish, plan } = await judgeTarget(repository, wishFor, remembered).catch(refuse);
+  const judged = await judgeTarget(repository, wishFor, remembered).catch(refuse);
+  const { contents, wish, plan } = judged;
   const { histories } = contents;
   if (histories.length > 1 && !isNamed)
     process.stderr.write(
@@ -118,21 +117,22 @@ export async function findPoint(
     expected: point.chain.at(-1)!.hashKv,
   });
   let { problems } = contents;
-  const read: JudgedPoint["read"] = async (work) => {
-    for (let current = plan; ;) {
-      try {
-        return await work(current, stateOf(current));
-      } catch (error) {
-        if (!(error instanceof BackupDamagedError || error instanceof BackupUnreadableError)) throw error;
-        const manifest = current.point.chain.find(({ id }) => id === error.backup);
-        if (manifest === undefined) throw error;
-        process.stderr.write(textLine(error.message));
-        problems = [...problems, { id: manifest.id, error, manifest }];
-        current = await Promise.try(planRestore, { ...contents, problems }, wish, remembered).catch(refuse);
-        process.stderr.write(textLine("Other backups lead to the same state, so the restore begins again."));
-      }
-    }
-  };
+  const read: JudgedPoint["read"] = (work) =>
+    readJudged(
+      judged,
+      remembered,
+      (current) => {
+        if (current !== plan)
+          process.stderr.write(
+            textLine("Other backups lead to the same state, so the restore begins again."),
+          );
+        return work(current, stateOf(current));
+      },
+      (problem) => {
+        process.stderr.write(textLine(problem.error.message));
+        problems = [...problems, problem];
+      },
+    ).catch(refuse);
   const highestRevision = highestRevisionIn(contents.manifests);
   return {
     ...plan,

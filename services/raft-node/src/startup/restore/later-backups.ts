@@ -2,7 +2,16 @@
  * `--initial-backup` tends to stay in the flags. If all disks are lost months later, the old backup would be restored again, beside the
  * backups that the cluster has made since. So the named backup must be the newest state under the new cluster's own name.
  */
-import { judgeTarget, listedIdOf, NoSuchBackupError, type RestorePlan } from "@quorate/backup";
+import {
+  judgeTarget,
+  listedIdOf,
+  NoSuchBackupError,
+  type BackupRepository,
+  type ListedTarget,
+  type RestorePlan,
+  type RestoreWish,
+} from "@quorate/backup";
+import type { Clock } from "@quorate/base";
 import { areBackupsGivenUp, type Answers, type Flags, type ListedBackups } from "@quorate/lifecycle";
 import { lastBackupOf } from "./last-backup";
 import { openBackup, type BackupPlace } from "./open-backup";
@@ -14,12 +23,22 @@ export async function judgeInitialBackup(
   warn: (text: string) => void,
 ): Promise<Answers["initialBackup"]> {
   await using backup = await openBackup(place, warn);
-  const { plan } = backup;
+  return await judgeInitialPlan(backup.plan, backup.repositoryOf(cluster), ignoreBackupsUntil);
+}
+
+/** @param repository The backups under the name of the new cluster. */
+export async function judgeInitialPlan(
+  plan: RestorePlan,
+  repository: BackupRepository,
+  ignoreBackupsUntil: Flags["ignoreBackupsUntil"],
+  clock?: Clock,
+): Promise<Answers["initialBackup"]> {
   let last: ListedBackups["last"];
-  const newest = await judgeTarget(backup.repositoryOf(cluster), ({ manifests, problems, unfinished }) => {
+  const wish = ({ manifests, problems, unfinished }: ListedTarget): RestoreWish => {
     last = lastBackupOf([...[...manifests, ...problems].map(({ id }) => id), ...unfinished]);
     return { target: "newest" };
-  }).catch((error: unknown) => {
+  };
+  const newest = await judgeTarget(repository, wish, [], clock).catch((error: unknown) => {
     if (error instanceof NoSuchBackupError) return error;
     throw error;
   });

@@ -1,0 +1,146 @@
+/** The operator's commands, made of the product's own parts. Only the flags, the output and the restore into RocksDB are left out. */
+import {
+  BackupRepository,
+  judgeTarget,
+  readChain,
+  readJudged,
+  type BackupKey,
+  type ListedTarget,
+  type RememberedBackup,
+  type RestorePlan,
+  type RestoreWish,
+} from "@quorate/backup";
+import type { AgentStatus } from "@quorate/backup-agent";
+import type { Clock } from "@quorate/base";
+import { rememberedAt } from "../../../services/quorate/src/admin/restore/remembered-backups";
+import { isExpected } from "../../../services/quorate/src/admin/backup/target-access";
+import { withPointFlags } from "../../../services/quorate/src/admin/restore/refusal";
+import { restoredAccess } from "../../../services/quorate/src/admin/restore/restored-access";
+import { CommandError } from "../../../services/quorate/src/terminal/command-error";
+import { judgeInitialPlan } from "../../../services/raft-node/src/startup/restore/later-backups";
+import { CLUSTER } from "./members";
+import type { SiteFacts } from "./participants";
+import { replay, trueAccessOf } from "./rows";
+import type { Target } from "./target";
+import type { Data } from "./truth";
+import type { World } from "./world";
+
+export interface Restored extends Data {
+  readonly plan: RestorePlan;
+}
+
+/** With an error, the command exits with 1. */
+export type Outcome = Restored | Error;
+
+export type Side = "earlier" | "later";
+
+/** What the operator has at hand. */
+export interface Means {
+  readonly target: Target;
+  readonly key: BackupKey | undefined;
+  /** The site on whose first member the commands run. */
+  readonly site?: SiteFacts | undefined;
+  /** Of the agent of that site, if the commands ask it. */
+  readonly status?: AgentStatus | undefined;
+}
+
+/** No time passes during a command, so a backup that is being written stays unfinished. */
+const NO_WAIT: Clock = {
+  now: () => 0,
+  setTimer: (_, task) => {
+    queueMicrotask(task);
+    return { cancel: () => undefined };
+  },
+};
+
+/** Most of a command's time goes into its listing. So the commands of one moment share one, which has all marks. */
+class ListedOnce extends BackupRepository {
+  #listing: Promise<ListedTarget> | undefined;
+
+  override list(): Promise<ListedTarget> {
+    return (this.#listing ??= super.list());
+  }
+}
+
+/** Runs commands at one moment. */
+export class Operator {
+  readonly #remembered: readonly RememberedBackup[];
+
+  constructor(
+    readonly world: World,
+    readonly means: Means = world,
+    readonly repository: BackupRepository = new ListedOnce(
+      { cluster: CLUSTER, key: means.key },
+      { store: means.target },
+    ),
+  ) {
+    this.#remembered = rememberedAt(world.address, means.site?.knownBackups ?? [], means.status);
+  }
+
+  /** The same target and key, on another machine. */
+  at(site: SiteFacts, status?: AgentStatus): Operator {
+    const { target, key } = this.means;
+    return new Operator(this.world, { target, key, site, status }, this.repository);
+  }
+
+  /** Its commands list the target themselves, and so keep only the marks that they need. */
+  listingAnew(): Operator {
+    const { world, means } = this;
+    return new Operator(
+      world,
+      means,
+      new BackupRepository({ cluster: CLUSTER, key: means.key }, { store: means.target }),
+    );
+  }
+
+  /** `quorate restore`. */
+  restore(wish: RestoreWish, usersFrom?: Side): Promise<Outcome> {
+    return this.#run(wish, usersFrom).catch((error: unknown) => {
+      if (isExpected(error) || error instanceof CommandError) return error;
+      throw error;
+    });
+  }
+
+  /** The start of an empty member with `--initial-backup`. */
+  async startWith(backup: string): Promise<Outcome> {
+    const outcome = await this.restore({ target: { backup } });
+    if (outcome instanceof Error) return outcome;
+    const verdict = await judgeInitialPlan(outcome.plan, this.repository, undefined, NO_WAIT);
+    return verdict === "allowed" ? outcome : new Error("the member refuses to start");
+  }
+
+  async #run(wish: RestoreWish, usersFrom: Side | undefined): Promise<Restored> {
+    const { repository, world } = this;
+    const work = async (plan: RestorePlan): Promise<Restored> => {
+      const { point } = plan;
+      const chosen = await restoredAccess({ repository, wish }, plan, usersFrom);
+      const state = { backups: readChain(repository, point), revision: point.revision };
+      const { last, access } = await replay(state, world.writes);
+      return { plan, last, access: chosen === undefined ? access : trueAccessOf(chosen) };
+    };
+    const judged = await judgeTarget(repository, wish, this.#remembered, NO_WAIT);
+    return await readJudged(judged, this.#remembered, work, () =>
+      world.count("a restore reads a rotten backup"),
+    );
+  }
+}
+
+/** Reads the command line that a refusal prints for a state. */
+export function wishFor(offer: RestorePlan): RestoreWish {
+  const [, backup, history, revision] = /(?:--backup (\S+)|--history (\S+) --to-revision (\d+))$/.exec(
+    withPointFlags(offer),
+  )!;
+  return backup === undefined ? { history, target: { revision: Number(revision) } } : { target: { backup } };
+}
+
+/** The values of `--users-from` that a refusal prints. */
+export function sidesIn(outcome: Outcome): Side[] {
+  const text = outcome instanceof Error ? outcome.message : "";
+  return (["earlier", "later"] as const).filter((side) => text.includes(`--users-from ${side}`));
+}
+
+export function describe(outcome: Outcome): string {
+  if (outcome instanceof Error) return `is refused (${outcome.message})`;
+  const { last, access, plan } = outcome;
+  return `gives revision ${last.revision} of ${plan.history.id} with users ${access.users} and quota ${access.quota}, from ${plan.point.id}`;
+}

@@ -1,0 +1,76 @@
+/** What happens to the key, and to a target that is a directory. */
+import { BackupKey, partsOfName } from "@quorate/backup";
+import { randomChance, randomPick } from "@quorate/base";
+import { restartAgents, type Accident } from "./agent-accidents";
+import { Target } from "./target";
+import { NOTICE_MS, SECOND } from "./times";
+import { Violation } from "./violation";
+import type { World } from "./world";
+
+/** A backup that was under way when the share went ends within this time. */
+const UNDER_WAY_MS = 10 * SECOND;
+
+export function drawKey(world: World, former: readonly BackupKey[] = []): BackupKey {
+  return new BackupKey(Buffer.from(`${world.draw()}`.padStart(32)), former);
+}
+
+/** Without a key so far, this turns encryption on. */
+function rotate(keepsFormer: boolean): Accident {
+  return (world) => {
+    const { target, key: old } = world;
+    const former = old !== undefined && keepsFormer ? old.ids.map((id) => old.withId(id)!) : [];
+    const key = (world.key = drawKey(world, former));
+    world.formerMeans.push({ target, key: old });
+    if (former.length === 0) world.damagedAt = world.time.now();
+    for (const site of world.sites)
+      if (old === undefined || randomChance(world.prng, 0.3)) restartAgents(site);
+      else for (const agent of site.agents) agent.useKey(key);
+  };
+}
+
+export const KEY_ACCIDENTS = {
+  "the key is rotated": rotate(true),
+  "the key is replaced": rotate(false),
+} satisfies Record<string, Accident>;
+
+export const DIRECTORY_ACCIDENTS = {
+  // The world's target becomes the empty directory of the next machine. To other sites, that is a loss of all backups.
+  "the agent moves to a machine with a directory of its own": (world, site) => {
+    const stale = new Target(() => world.date());
+    for (const [name, blob] of world.target.blobs) stale.blobs.set(name, blob);
+    world.formerMeans.push({ target: stale, key: world.key });
+    world.target.blobs.clear();
+    world.damagedAt = world.time.now();
+    for (const agent of site.agents) agent.kill();
+    site.firstMachine += 2;
+    site.startAgent();
+  },
+  "the share is not mounted": async (world, site) => {
+    const { prng, time } = world;
+    // Nobody can tell the mount point from a new target, unless the members have heard from that machine that it has seen backups there.
+    const isKnown = (machine: number): boolean =>
+      site.memory.targets.some(({ host }) => host === `${site.name}-machine${machine}`);
+    if (![site.firstMachine, ...[...site.agents].map(({ machine }) => machine)].every(isKnown)) return;
+    // The agent would take the empty directory for what the operator has allowed.
+    if (site.isBeginningAnew) return;
+    const below = (site.belowMount = new Target(() => world.date()));
+    world.damagedAt = time.now();
+    if (randomChance(prng, 0.5)) restartAgents(site);
+    await world.pass(UNDER_WAY_MS);
+    const begun = new Set(below.blobs.keys());
+    // A continuous backup stores this without a listing, whereas a request begins with one.
+    world.write(site.life);
+    await world.pass(5 * SECOND);
+    site.requestBackup(randomChance(prng, 0.5));
+    await world.pass(randomPick(prng, [20 * SECOND, NOTICE_MS]));
+    world.count("a share is missed");
+    const stored = below.blobs.keys().find((name) => !begun.has(name) && partsOfName(name) !== undefined);
+    if (stored !== undefined) throw new Violation(`${stored} is written below the mount point`);
+    const status = await site.status();
+    if (status !== undefined && status.unconfirmed === undefined)
+      throw new Violation(`${site.name} is ok, though its share is not mounted`);
+    world.trace("the share is mounted again");
+    site.belowMount = undefined;
+    world.damagedAt = world.disturbedAt = time.now();
+  },
+} satisfies Record<string, Accident>;

@@ -1,0 +1,41 @@
+/** An agent's verification passes only backups that can be restored, and fails only for a reason. */
+import type { scratchHash } from "@quorate/restore";
+import { blobOf } from "./ledger";
+import type { AgentFacts } from "./participants";
+import { replay } from "./rows";
+import { CALM_MS } from "./times";
+import { Violation } from "./violation";
+import type { World } from "./world";
+
+/** Stands in for `scratchHash`. The hash of a state is the id of its last write. */
+export async function scratchRestore(
+  world: World,
+  request: Parameters<typeof scratchHash>[0],
+): Promise<number> {
+  const { last } = await replay(request, world.writes).catch((error: unknown) => {
+    if (error instanceof Violation) world.report(`in a verification, ${error.message}`);
+    throw error;
+  });
+  const { expected } = request;
+  if (expected?.revision === last.revision && expected.hash !== last.id)
+    throw Object.assign(new Error("the hash differs"), { code: "hash-mismatch" });
+  return last.id;
+}
+
+/** @param ids The chain that has passed. */
+export function checkVerified(world: World, { name }: AgentFacts, ids: readonly string[]): void {
+  world.count("a verification passes");
+  const rotten = ids.find((id) => {
+    const rottedAt = world.target.blobs.get(blobOf(world.ledger.backups.get(id)!, "data"))?.rottedAt;
+    // Later rot may have come after the reading.
+    return world.time.now() - (rottedAt ?? Infinity) > CALM_MS / 2;
+  });
+  if (rotten !== undefined) world.report(`${name} passes the rotten backup ${rotten}`);
+}
+
+export function checkFailedVerification(world: World, { name, site }: AgentFacts): void {
+  world.count("a verification fails");
+  const isWell = world.ledger.isSound && world.damagedAt === -Infinity && world.target.outage === undefined;
+  if (isWell && site.partition === undefined && world.calmMs > CALM_MS / 2)
+    world.report(`${name} fails to verify sound backups`);
+}
