@@ -68,6 +68,8 @@ export interface RepositoryContents {
   readonly problems: readonly RepositoryProblem[];
   /** The ids of data without a manifest: of a backup that is being written or removed, has failed, or has lost its manifest. */
   readonly unfinished: readonly string[];
+  /** The folders that were opened for a piece, and show no trace of one. */
+  readonly emptyFolders?: readonly string[] | undefined;
 }
 
 /** How a backup is stored. */
@@ -202,6 +204,7 @@ export class BackupRepository {
       histories,
       covered: [...covered],
       unfinished: all.unfinished,
+      emptyFolders: all.emptyFolders,
     };
   }
 
@@ -218,7 +221,10 @@ export class BackupRepository {
   ): Promise<RepositoryContents & { readonly listing: ReadonlyMap<string, ListedBackup> }> {
     const [loaded, tried] = [new Array<Loaded>(), new Set<string>()];
     for (;;) {
-      const { backups: listing } = await this.#folders.list();
+      const { backups: listing, folders } = await this.#folders.list();
+      const emptyFolders = folders.flatMap(({ name, floor, backups }) =>
+        floor + backups.length === 0 ? name : [],
+      );
       const unfinished = [...listing].flatMap(([id, { manifest, refusal }]) =>
         manifest || refusal ? [] : id,
       );
@@ -237,7 +243,7 @@ export class BackupRepository {
       if (failures > 0 || round.some(({ manifest, problem }) => !manifest && !problem)) continue;
       const manifests = loaded.flatMap(({ manifest }) => manifest ?? []).filter(({ id }) => listing.has(id));
       const problems = loaded.flatMap(({ problem }) => problem ?? []).filter(({ id }) => listing.has(id));
-      return { listing, manifests, problems, unfinished };
+      return { listing, manifests, problems, unfinished, emptyFolders };
     }
   }
 

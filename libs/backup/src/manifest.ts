@@ -139,12 +139,12 @@ export function backupId(kind: BackupKind, createdAt: number, revision: number, 
 
 /** The second and the revision in the id of a backup. */
 export function partsOfId(text: string): { readonly time: number; readonly revision: number } | undefined {
-  const [time = "", revision] = text.split("-");
-  if (!isBackupId(text)) return undefined;
-  return {
-    time: Date.parse(time.replace(/(....)(..)(..)t(..)(..)(..)z/, "$1-$2-$3T$4:$5:$6Z")),
-    revision: Number(revision),
-  };
+  return isBackupId(text) ? { time: secondOfName(text), revision: Number(text.split("-")[1]) } : undefined;
+}
+
+/** The time with which an id, or the name of a folder of pieces, begins. In milliseconds since 1970. */
+export function secondOfName(name: string): number {
+  return Date.parse(name.replace(/^(....)(..)(..)t(..)(..)(..)z.*/, "$1-$2-$3T$4:$5:$6Z"));
 }
 
 /** True if {@link backupId} could have made this id. Only such ids become part of a name. */

@@ -3,7 +3,7 @@ import { maxOf } from "@quorate/base";
 import { clockJumps } from "./backup-order";
 import { linksOf, type RestorePoint } from "./chain";
 import { historiesOf, type History } from "./histories";
-import { partsOfId, type BackupRecord, type Manifest } from "./manifest";
+import { partsOfId, secondOfName, type BackupRecord, type Manifest } from "./manifest";
 import type { TargetContents } from "./removal-plan";
 
 /** All that a listing of the target has shown. */
@@ -15,6 +15,8 @@ export interface TargetEvidence extends TargetContents<Manifest> {
   })[];
   /** The ids of data without a manifest. */
   readonly unfinished?: readonly string[];
+  /** The names of folders without their pieces. Like an id, each begins with the time of the first one. */
+  readonly emptyFolders?: readonly string[] | undefined;
 }
 
 /** The last backup that an agent or a member knows of. */
@@ -94,6 +96,15 @@ export function doubtOfNewest(
     const why = `Backup ${stranger.id} has another key, and is of an unrelated cluster of this name. The newest cluster may have begun on an emptied disk`;
     return { reach: Math.max(reach, stranger.revision), why };
   }
+  const emptied = knowsLast
+    ? undefined
+    : evidence.emptyFolders?.find((name) => secondOfName(name) > point.createdAt);
+  if (emptied !== undefined)
+    return {
+      reach,
+      why: `The later pieces of the folder ${emptied} are lost, or were never finished`,
+      mayPass: true,
+    };
   if (incomplete.length === 0) return undefined;
   const why = `The later backup ${incomplete.at(-1)!} has no manifest: that is lost, or the backup is unfinished`;
   return { reach, why, mayPass: true };
@@ -156,7 +167,7 @@ export function doubtOfTime(
     return `No backup covers ${wanted}: the backups know nothing after ${timeText(point.time)}`;
   if (next.revision === revision || (time - point.time <= TIME_PRECISION_MS && isLeaderless !== true))
     return undefined;
-  return `The backups have a gap at ${wanted}: the revisions ${revision + 1} to ${next.revision} were written between ${timeText(point.time)} and ${timeText(next.time)}`;
+  return `The backups have a gap at ${wanted}: the revision rose from ${revision} to ${next.revision} between ${timeText(point.time)} and ${timeText(next.time)}`;
 }
 
 /** The histories that neither came before this one nor after it. One of them is the real cluster if this one began on an emptied disk. */

@@ -143,6 +143,16 @@ describe("evidence of a later state", () => {
     ],
     ["such a manifest has the same revision", targetOf(all, [], [ofA(30, 12)]), "offer 30"],
     ["the newest manifest is gone", { ...targetOf(all), unfinished: [last.id] }, "offer 30"],
+    [
+      "later pieces are gone",
+      { ...targetOf(all), emptyFolders: [`${last.id.slice(0, 16)}-single-0`] },
+      "offer 30",
+    ],
+    [
+      "an earlier folder has got no piece",
+      { ...targetOf(all), emptyFolders: [`${old.id.slice(0, 16)}-single-0`] },
+      "a 30",
+    ],
     ["a later backup has another key", ofOtherKey(last), "offer 30"],
     ["a fuller cluster had another key", ofOtherKey(backupsOf({ clusterId: 0xbn })(99, -5)), "offer 30"],
     ["an unrelated cluster had another key", ofOtherKey(backupsOf({ clusterId: 0xbn })(5, -5)), "offer 30"],

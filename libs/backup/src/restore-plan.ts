@@ -87,7 +87,9 @@ export function planRestore(
   if (own !== undefined) throw own.error;
   const isChosen = wish.history !== undefined;
   const lacking = lackingIn(contents, remembered, isChosen ? head : undefined);
-  const explained = (why: string): string => (lacking === undefined ? why : `${why}. ${lacking.why}`);
+  const needsKey = problems.some(({ error }) => error.code === "backup-key");
+  const explained = (why: string): string =>
+    [why, lacking?.why ?? [], needsKey ? "Some backups need another key" : []].flat().join(". ");
   if (head === undefined)
     throw new NoSuchBackupError(
       explained(isNamed ? `There is no backup ${target.backup}` : "There are no backups"),

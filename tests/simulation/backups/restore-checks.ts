@@ -133,7 +133,8 @@ async function checkNewest({ operator, history, made, restorable }: Subject): Pr
   const wish = { target: "newest", history } as const;
   const result = await give(operator, wish);
   if (restorable.length === 0) return;
-  const isTidy = ledger.isSound && (await operator.repository.list()).unfinished.length === 0;
+  const { unfinished, emptyFolders = [] } = await operator.repository.list();
+  const isTidy = ledger.isSound && unfinished.length + emptyFolders.length === 0;
   if (result.outcome instanceof Error && isTidy && restorable.includes(made.at(-1)!))
     throw violation(wish, result, "a sound backup is refused");
   const last = result.states.at(-1)?.last;

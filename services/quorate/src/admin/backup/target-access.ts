@@ -52,7 +52,7 @@ export async function withRepository<T>(
   using _settings = await useS3Settings(from, found?.s3Files);
   if (found !== undefined && isAbsolute(from) && !existsSync(from))
     throw new CommandError(
-      `The backups are in ${from} on the agent's machine, and this machine has no such directory. Run the command there, or give --from.`,
+      `The backups are in ${from} on the agent's machine, and this machine has no such directory. Mount the share, run the command there, or give --from.`,
     );
   await using store = await openBlobStore(from, { warn: printWarning });
   const cluster = found?.cluster ?? (await clusterOf(store, flags));

@@ -1,5 +1,6 @@
 import {
   BackupKey,
+  BackupKeyError,
   BackupRepository,
   clustersIn,
   highestRevisionIn,
@@ -88,9 +89,12 @@ export async function findPoint(
   const isNamed = typeof target === "object" && "backup" in target;
   const told = new Set<string>();
   const wishFor = ({ histories, problems }: ListedTarget): RestoreWish => {
-    for (const { error } of problems.filter(({ id }) => !told.has(id)))
-      process.stderr.write(textLine(error.message));
-    for (const { id } of problems) told.add(id);
+    for (const { id, error } of problems.toReversed()) {
+      // A key may have thousands of backups, and the newest stands for all.
+      const topic = error instanceof BackupKeyError ? error.why : id;
+      if (!told.has(topic)) process.stderr.write(textLine(error.message));
+      told.add(topic);
+    }
     if (histories.length === 0 && problems.length > 0 && !isNamed)
       throw new NoReadableBackupError("There are no backups that can be read");
     return {
