@@ -175,6 +175,7 @@ describe.each([
       problems: [],
       histories: [],
       covered: [],
+      emptyFolders: [],
       unfinished: [],
     });
     const names: string[] = [];
@@ -264,6 +265,7 @@ describe("BackupRepository", () => {
       problems: [],
       histories: [],
       covered: [],
+      emptyFolders: [],
       unfinished: [manifest.id],
     });
     await expect(repository.find(manifest.id)).rejects.toThrow(NoSuchBackupError);
@@ -291,6 +293,7 @@ describe("BackupRepository", () => {
       problems: [],
       histories: [],
       covered: [],
+      emptyFolders: [],
       unfinished: [],
     });
     await expect(other.find(manifest.id)).rejects.toThrow(NoSuchBackupError);

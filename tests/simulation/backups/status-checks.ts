@@ -91,7 +91,8 @@ async function newest(operator: Operator, history: string | undefined): Promise<
     const { time, revision } = partsOfId(id)!;
     return time > offer.point.createdAt - SECOND || revision > offer.point.revision;
   };
-  return unread.some(isInDoubt) ? await operator.restore(wishFor(offer)) : outcome;
+  const hasEmptyFolder = (contents.emptyFolders ?? []).length > 0;
+  return hasEmptyFolder || unread.some(isInDoubt) ? await operator.restore(wishFor(offer)) : outcome;
 }
 
 /** An agent knows the age of an earlier agent's backup only from its date. So the lag lacks what the clock was set back since. */
