@@ -206,7 +206,7 @@ export class QuorateSource implements AsyncDisposable {
     await this.backUp("chain", "--full");
     for (const step of steps) {
       await stage.copy("restore to a revision", step, () =>
-        this.#restore("chain", ["--to-revision", `${step.revision}`]),
+        this.#restore("chain", ["--to-revision", `${step.revision}`, "--users-from=later"]),
       );
       await stage.copy("restore to a time", step, () => this.#restore("chain", ["--to-time", step.time]));
     }

@@ -104,7 +104,7 @@ describe("an undo", () => {
     );
   });
 
-  it("overwrites only what is certain if the backups end before the time, unless its plan was seen", async () => {
+  it("writes nothing if the backups end before the time, and names the revision that they have", async () => {
     for (const key of ["password", "mode", "token"]) await put(`app/${key}`, "first");
     await backUp(own, "early");
     await put("app/password", "second");
@@ -112,17 +112,11 @@ describe("an undo", () => {
     const time = await distinctTime();
     await client.compact({ revision: await put("app/mode", "wrong") });
     const asOf = ["--prefix", "app/", "--as-of", time, "--from", join(folder, "early")];
-    expect(await undelete(...asOf, "--yes")).toMatchObject({
-      exitCode: 1,
-      stdout: "overwrite app/mode\nskip-uncertain app/password\ncreate app/token\n",
-      stderr: expect.stringMatching(
-        /1 key to create may have been changed or deleted .*app\/token/,
-      ) as string,
-    });
-    expect([await valueOf("app/mode"), await valueOf("app/password")]).toEqual(["first", "second"]);
-    expect(await undelete(...asOf, "--yes", "--plan", planIn(await undelete(...asOf)))).toMatchObject({
-      exitCode: 0,
-    });
+    const refused = await undelete(...asOf, "--yes");
+    expect(refused).toMatchObject({ exitCode: 1, stdout: "" });
+    expect([await valueOf("app/mode"), await valueOf("app/password")]).toEqual(["wrong", "second"]);
+    const [, revision] = /--yes --as-of (\d+)$/m.exec(refused.stderr)!;
+    expect(await undelete(...asOf.with(3, revision!), "--yes")).toMatchObject({ exitCode: 0 });
     expect(await valueOf("app/password")).toBe("first");
   });
 

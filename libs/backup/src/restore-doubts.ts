@@ -34,7 +34,7 @@ export interface RememberedBackup {
 export interface Doubt {
   /** A sentence without its period. */
   readonly why: string;
-  /** The highest revision that the evidence names. */
+  /** The highest revision that the missing state can have; `Infinity` if that is unknown. */
   readonly reach: number;
   /** The evidence may be a backup that is being written. */
   readonly mayPass?: boolean;
@@ -101,7 +101,7 @@ export function doubtOfNewest(
     : evidence.emptyFolders?.find((name) => secondOfName(name) > point.createdAt);
   if (emptied !== undefined)
     return {
-      reach,
+      reach: Infinity,
       why: `The later pieces of the folder ${emptied} are lost, or were never finished`,
       mayPass: true,
     };
@@ -147,7 +147,8 @@ export function lackingIn(
   if (lacked === undefined) return undefined;
   const { agent, revision } = lacked;
   const why = `The agent ${agent} has backed up revision ${revision}, but this target lacks that backup. Look on the machine of that agent, or mount the share`;
-  return { why, reach: revision };
+  // The agent may have gone on since a member last heard of it.
+  return { why, reach: lacked.createdAt === undefined ? Infinity : revision };
 }
 
 /** Says why `point` may not be the state at `time`. @param backups Of one history, oldest first. */
