@@ -102,7 +102,7 @@ export function doubtOfNewest(
   if (emptied !== undefined)
     return {
       reach: Infinity,
-      why: `The later pieces of the folder ${emptied} are lost, or were never finished`,
+      why: `The later pieces in ${emptied} are lost, or were never finished`,
       mayPass: true,
     };
   if (incomplete.length === 0) return undefined;
