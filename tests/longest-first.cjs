@@ -10,7 +10,6 @@ const LONGEST = [
   "tests/simulation/cluster.spec.ts",
   "tests/drill/",
   "tests/chaos/witness.spec.ts",
-  "tests/upgrade/commit-10c51d1d.spec.ts",
   "tests/copies/",
   "tests/clients/kubernetes/undo/",
   "tests/e2e/walk-throughs.spec.ts",

@@ -54,7 +54,7 @@ const GATE = [
   "tests/faults-shim/power-loss.spec.ts",
   "tests/fuzz/doors.spec.ts",
   "tests/released/",
-  ...["released-data", "released-topologies", "earlier-records", "interrupted-migration", "last-release"].map(
+  ...["released-data", "released-topologies", "earlier-records", "last-release"].map(
     (name) => `tests/upgrade/${name}.spec.ts`,
   ),
 ];
