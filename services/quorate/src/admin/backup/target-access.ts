@@ -62,7 +62,9 @@ export async function withRepository<T>(
   const running = found ?? (isNamed ? await runningTarget(flags) : undefined);
   const remembered = await rememberedIn({ target: from, s3Files: found?.s3Files }, flags.dataDir, running);
   const own = ofCluster(remembered, cluster);
-  const history = found?.status?.histories?.own ?? own.find((one) => one.history)?.history;
+  // Only a running agent tells `createdAt`. The history that a stopped member remembers may have been replaced since.
+  const ofAgent = own.find(({ createdAt }) => createdAt !== undefined);
+  const history = found?.status?.histories?.own ?? ofAgent?.history;
   return await work(repository, { remembered: own, history });
 }
 
