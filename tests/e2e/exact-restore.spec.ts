@@ -107,4 +107,27 @@ describe("backups of a member whose users, quotas and key have changed", () => {
     });
     expect(await quorate("backup", "verify", "--from", pathOf("rotated"))).toMatchObject({ exitCode: 1 });
   });
+
+  it("are rehearsed at their newest state, also beside a stopped member that remembers a replaced history", async () => {
+    const listed = await quorate("backup", "list", ...from("target"), "-w", "json");
+    const [{ history }] = JSON.parse(listed.stdout) as [{ history: string }];
+    expect(await restore(...from("target"))).toMatchObject({ exitCode: 0 });
+    members.start("m1");
+    await members.leader();
+    const made = await atMember(
+      "backup",
+      "now",
+      "--target",
+      pathOf("target"),
+      "--encryption-key-file",
+      pathOf("old"),
+    );
+    const [, revision] = /revision (\d+)/.exec(made.stdout)!;
+    await members.stop("m1");
+    const remembered = { agent: "m1", target: pathOf("target"), cluster: members.name, revision: 3, history };
+    writeFileSync(join(dataDir, "sources.json"), JSON.stringify({ format: 1, backups: [remembered] }));
+    expect((await atMember("backup", "verify", ...from("target"))).stdout).toContain(
+      `Revision ${revision} can be restored`,
+    );
+  });
 });
