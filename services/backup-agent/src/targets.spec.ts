@@ -219,6 +219,14 @@ describe.each(Object.entries(MODES))("a %s agent", (_, mode) => {
     expect((await bed.status())?.lastVerification?.hasPassed).toBe(false);
   });
 
+  it("reports the lost chain although the verification was the first thing that it did", async () => {
+    const { bed, agent, start } = await begun();
+    await agent.stop();
+    const verify = { after: (time: number) => (bed.spans.includes("verify failed") ? undefined : time) };
+    await start({ schedules: { full: off, incremental: cronSchedule("@daily", "UTC"), verify } });
+    expect((await bed.status())?.lastFailure?.reason).toContain("its verification failed: another hash");
+  });
+
   it("knows its branch and a stranger, although their backups have other keys", async () => {
     const { bed, agent, start, moveTo } = await begun();
     bed.cluster.rollbacks.push(6);

@@ -102,6 +102,8 @@ export class ContinuousBackup {
     const lineage = { ...own.lineage, ancestors: [], outlived: [], ...last.lineage };
     const place = { stream: last.stream.id, lineage, branch: own.branch };
     this.#end = { ...place, revision, appliedIndex, endDigest, starts, checkedIndex: appliedIndex };
+    // A verification may break the chain before the first step has seen it whole.
+    if (chainToEnd(catalog.backups, this.#end) !== undefined) this.#restorableStream = place.stream;
   }
 
   /** Gives up the stream. A full backup then begins another one. */
