@@ -764,7 +764,7 @@ export class QuorateClient implements AsyncDisposable {
    * @throws {QuorateError} INVALID_ARGUMENT: the prefix is empty, or the schema can't check values.
    */
   bucket<S extends Schema>(prefix: string, schema: S): Bucket<S> {
-    return new Bucket(prefix, schema, this.namespace(prefix), this.#keys);
+    return new Bucket(prefix, schema, this.namespace(prefix), { root: this.#root, keys: this.#keys });
   }
 
   /**
@@ -865,6 +865,8 @@ export class QuorateClient implements AsyncDisposable {
   } {
     return {
       client: this,
+      root: this.#root,
+      mustBeOpen: () => this.#mustBeOpen(),
       keys: this.#keys,
       keySpace: this.#keys,
       expiring: this.#shared.expiring,

@@ -4,13 +4,13 @@ import { everyKey, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { CallOptions } from "../calls/pending-call";
 import { absoluteGuard, type GuardOptions } from "../kv/guard";
-import { KeySpace } from "../kv/key-space";
 import type { ListOptions } from "../kv/range-pages";
 import type { ReadOptions } from "../kv/requests";
 import type { DeleteResult, PutResult } from "../values/results";
 import {
   during,
-  checkNamespace,
+  transactionAt,
+  type KeyHome,
   type Transaction,
   type TransactionPutOptions,
 } from "../transact/transaction-scope";
@@ -68,7 +68,7 @@ export interface BucketTransaction<S extends Schema> {
 export class Bucket<S extends Schema> {
   readonly #client: BucketClient;
   readonly #codec: ValueCodec<S>;
-  readonly #outer: KeySpace;
+  readonly #outer: KeyHome;
 
   /**
    * @param client Sees the keys without the prefix.
@@ -78,7 +78,7 @@ export class Bucket<S extends Schema> {
     private readonly prefix: string,
     schema: S,
     client: BucketClient,
-    outer: KeySpace = KeySpace.whole,
+    outer: KeyHome,
   ) {
     this.#outer = outer;
     this.#client = client;
@@ -146,14 +146,19 @@ export class Bucket<S extends Schema> {
   }
 
   /**
-   * Reads and writes this bucket in a transaction of the client that made it:
+   * Reads and writes this bucket in a transaction of any namespace of this connection:
    * `client.transact(async (tx) => { const job = await jobs.in(tx).get("7"); … })`.
    */
-  in(tx: Transaction): BucketTransaction<S> {
-    checkNamespace(tx, this.#outer, `the bucket ${this.prefix}`);
+  in(transaction: Transaction): BucketTransaction<S> {
+    const { root, keys } = this.#outer;
+    const tx = transactionAt(
+      { root, keys: keys.within(this.prefix) },
+      transaction,
+      `the bucket ${this.prefix}`,
+    );
     return {
       get: async (key) => {
-        const keyValue = await tx.get(this.prefix + key);
+        const keyValue = await tx.get(key);
         return keyValue === undefined ? undefined : this.#codec.decode(keyValue);
       },
       put: (key, value, options?: unknown) =>
@@ -161,18 +166,18 @@ export class Bucket<S extends Schema> {
           // Programs give this call to `map`, which adds an index.
           const known =
             typeof options === "object" && options !== null ? checkOptions("bucket.put", options) : {};
-          tx.put(this.prefix + key, await this.#codec.encode(key, value), known);
+          tx.put(key, await this.#codec.encode(key, value), known);
         }),
       delete: (key, options?: unknown) => {
         checkNoOptions("bucket.delete", options);
-        tx.delete(this.prefix + key);
+        tx.delete(key);
       },
     };
   }
 
   /** The key of a guard is not in the bucket. */
   #guarded<Options extends GuardOptions>(options: Options): Options {
-    const guard = absoluteGuard(options?.guard, this.#outer);
+    const guard = absoluteGuard(options?.guard, this.#outer.keys);
     return guard === undefined ? options : { ...options, guard };
   }
 

@@ -14,8 +14,10 @@ import type { QueueKeys } from "./queue-keys";
 
 export interface QueueDependencies extends CommitDependencies {
   readonly schema?: Schema | undefined;
-  /** @internal The namespace of `client`. */
-  readonly keySpace?: KeySpace | undefined;
+  /** The namespace of `client`. */
+  readonly keySpace: KeySpace;
+  /** The client that has the connection. */
+  readonly root: object;
   readonly admission?: Admission | undefined;
   readonly client: RecipeClient & {
     transact<T>(run: (tx: Transaction) => T | Promise<T>, options?: InnerTransactOptions): Promise<T>;

@@ -8,7 +8,7 @@ import type { GuardOptions } from "../kv/guard";
 import { rangePages } from "../kv/range-pages";
 import type { WaitOptions } from "../recipes/recipe-dependencies";
 import { SharedCommits } from "../transact/shared-commits";
-import { during, checkNamespace, type Transaction } from "../transact/transaction-scope";
+import { during, transactionAt, type Transaction } from "../transact/transaction-scope";
 import { between } from "../values/key-range";
 import type { Bytes } from "../values/bytes";
 import { JobAdder, type AddResult, type JobOptions } from "./add-jobs";
@@ -123,9 +123,10 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     return resultOf(await this.#traced((span) => this.#adder.add(encoded, options, span)), options);
   }
 
-  /** Adds jobs in a transaction of the client that made this queue: `job.finish((tx) => mails.in(tx).add(mail))`. */
-  in(tx: Transaction): QueueTransaction<Added> {
-    checkNamespace(tx, this.#context.keySpace, `the queue ${this.#context.keys.name}`);
+  /** Adds jobs in a transaction of any namespace of this connection: `job.finish((tx) => mails.in(tx).add(mail))`. */
+  in(transaction: Transaction): QueueTransaction<Added> {
+    const { root, keySpace, keys } = this.#context;
+    const tx = transactionAt({ root, keys: keySpace }, transaction, `the queue ${keys.name}`);
     const add = async (
       payload: Added,
       options: AddOptions,

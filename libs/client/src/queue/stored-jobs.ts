@@ -102,7 +102,7 @@ export class StoredJobs {
       if (!isRefusal(error, "too-large") || moved?.dead === undefined) throw error;
     }
     const { signal, timeoutMs } = options;
-    const guard = keySpace && absoluteGuard(options.guard, keySpace);
+    const guard = absoluteGuard(options.guard, keySpace);
     const copy = keys.copy(moved.dead, "jobs", moved.id);
     const conditions = [...copy.conditions, ...(guard ? [guard] : [])];
     if (!(await commit(client, { ...copy, conditions }, { signal, timeoutMs })).succeeded) {

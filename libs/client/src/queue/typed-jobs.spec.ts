@@ -27,19 +27,30 @@ describe("a queue with a schema", () => {
     expect([copies, ...seen]).toEqual([1, "bob 2", "eve 1"]);
   });
 
-  it("refuses, as a bucket does, a transaction of another namespace", async () => {
-    const { bench, client, mails } = setUp();
-    const uses: Record<string, (tx: Transaction) => Promise<unknown>> = {
-      "the queue mails": (tx) => mails.in(tx).add({ to: "" }),
-      "the bucket b/": (tx) => client.bucket("b/", MAIL).in(tx).put("k", { to: "" }),
+  it("uses its own keys, as a bucket does, in a transaction of any namespace", async () => {
+    const { bench, client } = setUp();
+    const [ann, bob] = [client.namespace("ann/"), client.namespace("bob/")];
+    const [cards, mails] = [ann.bucket("cards/", MAIL), ann.queue("mails", MAIL)];
+    await bench.settled(cards.put("1", { to: "ann", copies: 0 }));
+    const use = async (tx: Transaction): Promise<void> => {
+      const { copies } = (await cards.in(tx).get("1"))!;
+      await cards.in(tx).put("1", { to: "ann", copies: copies + 1 });
+      await mails.in(tx).add({ to: "ann" });
+      tx.put("seen", (await tx.get("seen"))?.keyText ?? "");
     };
-    for (const [what, use] of Object.entries(uses)) {
-      await bench.settled(client.transact(use));
-      await expect(bench.settled(client.namespace("app/").transact(use))).rejects.toThrow(
-        `Cannot use ${what} in a transaction of another namespace`,
+    await bench.settled(Promise.all([ann, bob, bob, client].map((each) => each.transact(use))));
+    expect((await bench.settled(cards.get("1")))?.value.copies).toBe(4);
+    expect(await bench.settled(mails.counts())).toMatchObject({ waiting: 4 });
+    expect((await bench.settled(bob.get("seen")))?.text).toBe("seen");
+    expect(bench.cluster.keys.filter((key) => !/^(ann|quorate)\//.test(key))).toEqual(["bob/seen", "seen"]);
+  });
+
+  it("refuses, as a bucket does, a transaction of another connection", async () => {
+    const { bench, client, mails } = setUp();
+    for (const own of [mails, client.bucket("b/", MAIL)])
+      await expect(bench.settled(bench.client("other").transact((tx) => own.in(tx)))).rejects.toThrow(
+        "in a transaction of another connection",
       );
-    }
-    expect(bench.cluster.keys.filter((key) => key.startsWith("app/"))).toEqual([]);
   });
 
   it("stores a text as JSON", async () => {

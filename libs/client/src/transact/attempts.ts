@@ -14,7 +14,6 @@ import type { RangeOptions } from "../kv/requests";
 import { operation } from "../kv/transaction";
 import {
   commitWithKnownOutcome,
-  type CommitClient,
   type CommitDependencies,
   type Decision,
   type PlanOf,
@@ -24,13 +23,17 @@ import type { KeyTurns, Turn } from "./key-turns";
 import { Reservation, type ReservationKeys } from "./reservation";
 import { Forecast, SentWrite } from "./sent-write";
 import type { Sharing } from "./shared-commits";
-import { TransactionScope, type Transaction } from "./transaction-scope";
+import { outside, TransactionScope, type Transaction } from "./transaction-scope";
 
 export interface TransactDependencies extends CommitDependencies {
-  readonly client: CommitClient & {
+  /** The client that has the connection. It sees the keys of all namespaces. */
+  readonly root: {
     range(range: KeyRange, options?: RangeOptions & CallOptions): Promise<RangeResult>;
   };
+  /** The namespace of `client`. */
   readonly keys: KeySpace;
+  /** @throws {QuorateError} CANCELLED: `client` was closed. */
+  readonly mustBeOpen: () => void;
   readonly turns: KeyTurns;
   readonly contention: Contention;
   readonly expiring: Pick<ExpiringLeases, "leaseFor" | "forget">;
@@ -118,14 +121,14 @@ export class Attempts<T> {
   async #attempt(isLast: boolean): Promise<AttemptResult<T> | undefined> {
     const scope: TransactionScope = new TransactionScope({
       read: (...what) => this.#readInTurn(scope, ...what),
-      keys: this.dependencies.keys,
+      root: this.dependencies.root,
     });
     let value: T;
     this.#compacted = undefined;
     this.#startClock();
     try {
       try {
-        value = await this.run(scope);
+        value = await this.run(scope.in(this.dependencies.keys));
         scope.finish();
       } finally {
         scope.end();
@@ -174,7 +177,7 @@ export class Attempts<T> {
     const check = this.dependencies.client
       .txn()
       .if(...scope.plan.conditions)
-      .then(operation.get(forecast.keyValue.key, { countOnly: true }));
+      .then(outside(operation.get(forecast.keyValue.key, { countOnly: true })));
     const answer = await check.commit({ ...step(), signal: this.options.signal }).catch(() => undefined);
     if (answer?.succeeded === true) scope.header = answer.header;
     return answer?.succeeded === true;
@@ -224,11 +227,12 @@ export class Attempts<T> {
   }
 
   async #read(range: KeyRange, revision: number, limit: number): Promise<RangeResult> {
-    const { client, clock } = this.dependencies;
+    const { root, clock, mustBeOpen } = this.dependencies;
+    mustBeOpen();
     const { signal, turn } = this.options;
     // On a slow link a large range needs long, and only the caller knows how long is too long.
     const attempt = (attempts: number): Promise<RangeResult> =>
-      client.range(range, {
+      root.range(range, {
         revision,
         limit,
         signal,
@@ -372,8 +376,7 @@ export class Attempts<T> {
   }
 
   /** Returns a name for a key or a range that is the same in all namespaces and clients. */
-  #nameOf(range: KeyRange): string {
-    const { start, end } = this.dependencies.keys.range(range);
+  #nameOf({ start, end }: KeyRange): string {
     return `${start.length}:${binaryString(start)}${end === undefined ? "" : `:${binaryString(end)}`}`;
   }
 }

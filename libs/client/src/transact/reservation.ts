@@ -3,6 +3,7 @@ import { maxOf } from "@quorate/base";
 import { compare, operation, type Condition, type Operation, type TransactionPlan } from "../kv/transaction";
 import type { TransactionResult } from "../values/results";
 import type { Marker } from "./markers";
+import { outside } from "./transaction-scope";
 
 /** The most keys of a call that it reserves, or whose reservations it respects. */
 const KEYS_MAX = 4;
@@ -81,8 +82,4 @@ function reservationsOf(keys: readonly string[], prefix: string): string[] {
   return [...new Set(keys)].slice(0, KEYS_MAX).map((key) => {
     return `${prefix}reserved/${createHash("sha256").update(key, "latin1").digest("hex").slice(0, 16)}`;
   });
-}
-
-function outside<T extends Condition | Operation>(step: T): T {
-  return { ...step, isOutsideNamespace: true };
 }

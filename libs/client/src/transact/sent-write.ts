@@ -53,7 +53,7 @@ export class Forecast {
   /** Set if the write has happened although its outcome was unknown. */
   foundRevision: number | undefined;
 
-  /** @param line The name of the key's line. @param key As the function names it. */
+  /** @param line The name of the key's line. @param key With the prefix of its namespace. */
   constructor(
     readonly line: string,
     key: Uint8Array,

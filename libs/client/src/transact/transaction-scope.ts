@@ -1,12 +1,13 @@
 import { binaryString, bytesOfBinaryString, compareBytes, concatBytes, textOf } from "@quorate/base";
 import { invalidArgument, QuorateError } from "../errors";
-import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
+import { bytesOf, copyIfBytes, described, type Bytes } from "../values/bytes";
 import { between, exactly, isUnbounded, rangeOf, type KeyRange } from "../values/key-range";
 import { KeyValue } from "../values/key-value";
 import type { RangeResult, ResponseHeader } from "../values/results";
 import { wholeNumber } from "../values/whole-number";
 import { checkNoOptions, checkOptions } from "../calls/options";
 import { checkTtl, type TimeToLiveOptions } from "../kv/expiring-leases";
+import { absoluteGuard } from "../kv/guard";
 import type { KeySpace } from "../kv/key-space";
 import { compare, operation, type Condition, type Operation, type TransactionPlan } from "../kv/transaction";
 
@@ -50,14 +51,26 @@ interface Write {
   readonly keepsLease?: true;
 }
 
-/** One attempt of a function: what it has read, and what it wants to write. */
+/** Where the keys of a bucket or a queue are. */
+export interface KeyHome {
+  /** The client that has the connection. */
+  readonly root: object;
+  readonly keys: KeySpace;
+}
+
+/**
+ * One attempt of a function: what it has read, and what it wants to write. Its keys are those of the whole cluster, so one transaction can
+ * span several namespaces. Each of them sees it through {@link in}.
+ */
 export class TransactionScope implements Transaction {
   /** The header of the first read. Its revision is that of all reads. */
   header: ResponseHeader | undefined;
   /** True if a put has a TTL or keeps one. {@link keepLeases} and {@link attachLeases} must then precede the commit. */
   hasExpiries = false;
-  /** The namespace of the client that runs it. */
-  readonly keys: KeySpace | undefined;
+  /** The client that has the connection. */
+  readonly root: object;
+  /** By the prefix of the namespace, as a binary string. */
+  #views: Map<string, Transaction> | undefined;
   readonly #read: SnapshotRead;
   /** The first read, which finds the revision for the others. */
   #first: Promise<RangeResult> | undefined;
@@ -72,9 +85,16 @@ export class TransactionScope implements Transaction {
   #pending = 0;
   #isOver = false;
 
-  constructor(dependencies: { readonly read: SnapshotRead; readonly keys?: KeySpace }) {
-    this.keys = dependencies.keys;
+  constructor(dependencies: { readonly read: SnapshotRead; readonly root: object }) {
+    this.root = dependencies.root;
     this.#read = dependencies.read;
+  }
+
+  /** Returns this transaction as a namespace sees it: the same object for the same prefix. */
+  in(keys: KeySpace): Transaction {
+    if (keys.prefix.length === 0) return this;
+    this.#views ??= new Map();
+    return this.#views.getOrInsertComputed(binaryString(keys.prefix), () => new NamespaceView(this, keys));
   }
 
   get hasPendingSteps(): boolean {
@@ -215,6 +235,12 @@ export class TransactionScope implements Transaction {
     return this.#writes.size > 0;
   }
 
+  /** Returns the key as the function has last written or read it, without a read. */
+  known(key: Bytes): KeyValue | undefined {
+    const id = binaryString(bytesOf(key, "key"));
+    return this.#writes.has(id) ? this.#writes.get(id)!.after : this.#found.get(id);
+  }
+
   hasWritten(key: Bytes): boolean {
     return this.#writes.has(binaryString(bytesOf(key, "key")));
   }
@@ -274,9 +300,9 @@ export class TransactionScope implements Transaction {
   }
 
   writesIf(conditions: readonly Condition[]): TransactionPlan {
-    const then = [...this.#writes.values()].map((write) => write.operation);
+    const then = [...this.#writes.values()].map((write) => outside(write.operation));
     const assumed = this.#assumed.flatMap((one) => (typeof one === "function" ? one() : one));
-    return { conditions: [...assumed, ...conditions], then, otherwise: [] };
+    return { conditions: [...assumed, ...conditions].map(outside), then, otherwise: [] };
   }
 
   #write(key: Uint8Array, write: Write): void {
@@ -303,6 +329,52 @@ export class TransactionScope implements Transaction {
   }
 }
 
+/** A transaction as a namespace sees it: it adds the prefix to keys, and strips it from those that it returns. */
+class NamespaceView implements Transaction {
+  constructor(
+    readonly scope: TransactionScope,
+    readonly keys: KeySpace,
+  ) {}
+
+  get(key: Bytes, options?: unknown): Promise<KeyValue | undefined> {
+    return this.scope.during(async () => {
+      const found = await this.scope.get(this.outer(key), options);
+      return found && this.#inner(found);
+    });
+  }
+
+  range(...[range, options]: Parameters<Transaction["range"]>): Promise<KeyValue[]> {
+    return this.scope.during(async () => {
+      const found = await this.scope.range(this.keys.range(rangeOf(range)), options);
+      return found.map((keyValue) => this.#inner(keyValue));
+    });
+  }
+
+  put(key: Bytes, value: Bytes, options?: TransactionPutOptions): void {
+    this.scope.put(this.outer(key), value, options);
+  }
+
+  delete(key: Bytes, options?: unknown): void {
+    this.scope.delete(this.outer(key), options);
+  }
+
+  outer(key: Bytes): Uint8Array {
+    return this.keys.request({ key: bytesOf(key, "key") }).key;
+  }
+
+  /** Copies the getters without calling them, because a forecast notices who reads its revision. */
+  #inner(keyValue: KeyValue): KeyValue {
+    const fields = Object.getOwnPropertyDescriptors(keyValue);
+    const key = { ...fields.key, value: keyValue.key.subarray(this.keys.prefix.length) };
+    return Object.create(KeyValue.prototype, { ...fields, key }) as KeyValue;
+  }
+}
+
+/** Keeps the client that sends a step from adding its prefix. */
+export function outside<T extends Condition | Operation>(step: T): T {
+  return { ...step, isOutsideNamespace: true };
+}
+
 function putOf(key: Uint8Array, value: Uint8Array, options: { readonly lease?: bigint | undefined }): Write {
   const after = { key, value, createRevision: 0, modRevision: 0, version: 0, lease: options.lease ?? 0n };
   return { operation: operation.put(key, value, options), after: new KeyValue(after) };
@@ -313,15 +385,40 @@ function includes({ start, end }: KeyRange, key: Uint8Array): boolean {
   return compareBytes(key, start) >= 0 && (isUnbounded(end) || compareBytes(key, end) < 0);
 }
 
+function scopeOf(tx: Transaction): TransactionScope | undefined {
+  if (tx instanceof NamespaceView) return tx.scope;
+  return tx instanceof TransactionScope ? tx : undefined;
+}
+
+function outerKey(tx: Transaction, key: Bytes): Bytes {
+  return tx instanceof NamespaceView ? tx.outer(key) : key;
+}
+
+/**
+ * Returns a transaction with the keys of a bucket or a queue, whichever namespace has begun it.
+ *
+ * @throws {QuorateError} INVALID_ARGUMENT: the transaction is of another connection, and so perhaps of another cluster or user.
+ */
+export function transactionAt({ root, keys }: KeyHome, tx: Transaction, what: string): Transaction {
+  const scope = scopeOf(tx);
+  if (scope?.root === root) return scope.in(keys);
+  throw invalidArgument(
+    `Cannot use ${what} in ${scope === undefined ? described(tx) : "a transaction of another connection"}. Give it the transaction of the client that has made it, or of a namespace of that client`,
+  );
+}
+
 /** Does a step in a transaction, which fails if its function doesn't await the step. */
 export function during<T>(tx: Transaction, step: () => Promise<T>): Promise<T> {
-  return tx instanceof TransactionScope ? tx.during(step) : step();
+  return scopeOf(tx)?.during(step) ?? step();
 }
 
 /** Lets a transaction of `transact` depend on a condition that is likely to hold, without the round trip of a read. */
 export function assume(tx: Transaction, condition: Assumption): void {
-  if (!(tx instanceof TransactionScope)) throw new TypeError("A condition must never be dropped");
-  tx.assume(condition);
+  if (tx instanceof TransactionScope) return tx.assume(condition);
+  if (!(tx instanceof NamespaceView)) throw new TypeError("A condition must never be dropped");
+  tx.scope.assume(() =>
+    (typeof condition === "function" ? condition() : [condition]).map((one) => absoluteGuard(one, tx.keys)!),
+  );
 }
 
 /** A transaction has 128 operations by default, and one of them writes the marker. */
@@ -329,23 +426,19 @@ export const WRITES_MAX = 127;
 
 /** Returns whether a transaction may write so many more keys. */
 export function hasRoomFor(tx: Transaction, writes: number): boolean {
-  return !(tx instanceof TransactionScope) || tx.writeCount + writes <= WRITES_MAX;
+  return (scopeOf(tx)?.writeCount ?? 0) + writes <= WRITES_MAX;
 }
 
 export function hasWritten(tx: Transaction, key: Bytes): boolean {
-  return tx instanceof TransactionScope && tx.hasWritten(key);
+  return scopeOf(tx)?.hasWritten(outerKey(tx, key)) === true;
+}
+
+/** Returns the value that the function of a transaction has last written to a key, or read from it. */
+export function knownText(tx: Transaction, key: Bytes): string | undefined {
+  return scopeOf(tx)?.known(outerKey(tx, key))?.text;
 }
 
 /** Whether the function of a transaction waits for one of its reads. */
 export function isReading(tx: Transaction): boolean {
-  return tx instanceof TransactionScope && tx.hasPendingSteps;
-}
-
-/** @throws {QuorateError} INVALID_ARGUMENT: a bucket or a queue would use the keys of another namespace than its own. */
-export function checkNamespace(tx: Transaction, own: KeySpace | undefined, what: string): void {
-  const keys = tx instanceof TransactionScope ? tx.keys : undefined;
-  if (keys === undefined || own === undefined || compareBytes(keys.prefix, own.prefix) === 0) return;
-  throw invalidArgument(
-    `Cannot use ${what} in a transaction of another namespace. Make both with the same client`,
-  );
+  return scopeOf(tx)?.hasPendingSteps === true;
 }
