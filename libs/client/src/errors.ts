@@ -1,3 +1,4 @@
+import type { Failure } from "./failure";
 import { JsonError } from "./json";
 
 /** The names of the gRPC status codes, by number. */
@@ -50,19 +51,22 @@ export type QuorateErrorCode = Exclude<(typeof CODES)[number], "OK">;
 export type Outcome = "definite" | "unknown";
 
 /**
- * The error of a failed call. Match on `code`. To tell apart errors with the same code, match on `message`, which is etcd's
- * text.
+ * The error of a failed call. Match on `code`. To tell apart errors with the same code, match on `failure`. The
+ * `message` is for people.
  */
 export class QuorateError extends JsonError {
   override readonly name = "QuorateError";
+  /** The cause by its name. If a call has timed out while it was being repeated, this is why it was repeated. `undefined`: `code` says all. */
+  readonly failure: Failure | undefined;
 
   constructor(
     readonly code: QuorateErrorCode,
     message: string,
     readonly outcome: Outcome,
-    options?: ErrorOptions,
+    options?: ErrorOptions & { readonly failure?: Failure | undefined },
   ) {
     super(message, options);
+    this.failure = options?.failure;
   }
 }
 
@@ -88,10 +92,10 @@ export function invalidArgument(message: string): QuorateError {
  * Returns the error of a call that has timed out before it was sent. Under overload there are thousands a second. Their stack traces would
  * cost more CPU time than the calls that succeed, and would show only this library.
  */
-export function timedOutUnsent(message: string): QuorateError {
+export function timedOutUnsent(message: string, failure?: Failure): QuorateError {
   const { stackTraceLimit } = Error;
   Reflect.set(Error, "stackTraceLimit", 0); // it fails quietly if the application has frozen `Error`
-  const error = new QuorateError("DEADLINE_EXCEEDED", message, "definite");
+  const error = new QuorateError("DEADLINE_EXCEEDED", message, "definite", { failure });
   Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
   return error;
 }

@@ -42,7 +42,8 @@ export type { Bytes } from "./values/bytes";
 export { between, everyKey, exactly, prefix, startingAt, type KeyRange } from "./values/key-range";
 export { KeyValue, type KeyValueFields } from "./values/key-value";
 export { Lease, LeaseLostError, type LeaseCalls, type LeaseFields } from "./kv/lease";
-export { AccessError, failureOf, type AccessErrorReason, type Failure } from "./calls/access-error";
+export { AccessError, type AccessErrorReason } from "./calls/access-error";
+export { failureOf, type Failure } from "./failure";
 export type { Credentials, CredentialsSource } from "./login/login";
 export {
   ClusterMembership,

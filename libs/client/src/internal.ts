@@ -9,6 +9,7 @@ export {
   type WatchConnectionOptions,
 } from "./calls/watch-connection";
 export { clustersHeard, type ListenOptions } from "./connection/clusters-heard";
+export { failureNamed } from "./failure";
 export { rangeRequest } from "./kv/requests";
 export { transactionRequest } from "./kv/transaction";
 export {

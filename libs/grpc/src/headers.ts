@@ -9,16 +9,30 @@ export const RESPONSE_HEADERS: OutgoingHttpHeaders = {
   "grpc-accept-encoding": ACCEPTED_ENCODINGS,
 };
 
+const NAME = "quorate-error";
+const DETAILS = "quorate-error-details";
+
 const OK_TRAILERS: OutgoingHttpHeaders = { "grpc-status": "0" };
 
 /** Returns the trailers of an answer. Most answers share one object, so don't change it. */
-export function trailersOf({ code, message, retryMs }: GrpcStatus): OutgoingHttpHeaders {
-  if (message !== "") {
-    const trailers = { "grpc-status": `${code}`, "grpc-message": encodeStatusMessage(message) };
+export function trailersOf(status: GrpcStatus): OutgoingHttpHeaders {
+  const { code, message, retryMs } = status;
+  if (code === GrpcCode.OK && message === "") return OK_TRAILERS;
+  return {
+    "grpc-status": `${code}`,
+    ...(message !== "" && { "grpc-message": encodeStatusMessage(message) }),
     // gRPC's name for it, which its clients obey when they repeat calls.
-    return retryMs === undefined ? trailers : { ...trailers, "grpc-retry-pushback-ms": `${retryMs}` };
-  }
-  return code === GrpcCode.OK ? OK_TRAILERS : { "grpc-status": `${code}` };
+    ...(retryMs !== undefined && { "grpc-retry-pushback-ms": `${retryMs}` }),
+    ...failureHeaders(status),
+  };
+}
+
+/** Returns the headers that identify a failure for programs. */
+export function failureHeaders({
+  name,
+  details,
+}: Pick<GrpcStatus, "name" | "details">): Record<string, string> {
+  return { ...(name && { [NAME]: name }), ...(details && { [DETAILS]: details }) };
 }
 
 /**
@@ -50,8 +64,11 @@ const CODE_OF_HTTP_STATUS: Readonly<Record<number, number>> = {
 /** Reads the status in the headers or trailers of an answer. `undefined`: it comes later. */
 export function statusIn(headers: IncomingHttpHeaders): GrpcStatus | undefined {
   const code = headers["grpc-status"];
-  if (code !== undefined)
-    return { code: Number(code), message: decodeStatusMessage(String(headers["grpc-message"] ?? "")) };
+  if (code !== undefined) {
+    const message = decodeStatusMessage(String(headers["grpc-message"] ?? ""));
+    const [name, details] = [firstValue(headers[NAME]), firstValue(headers[DETAILS])];
+    return { code: Number(code), message, ...(name && { name }), ...(details && { details }) };
+  }
   const http = headers[":status"];
   if (http === undefined || Number(http) === 200) return undefined;
   const message = `the server answers with HTTP status ${String(http)}`;

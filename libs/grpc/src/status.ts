@@ -22,6 +22,10 @@ export const GrpcCode = {
 export interface GrpcStatus {
   readonly code: number;
   readonly message: string;
+  /** Quorate's name of the failure, such as "no-space". etcd sends none. */
+  readonly name?: string;
+  /** The fields of the failure as JSON in ASCII, if it has any. */
+  readonly details?: string;
   /** After how many milliseconds the client may repeat the request. */
   readonly retryMs?: number;
   /** True if the server has certainly not begun the call, so that even a write may be repeated. */

@@ -21,6 +21,6 @@ export { secureContextOf } from "./secure-context";
 export { hasSelfSignedFiles, selfSignedFiles } from "./self-signed-files";
 export { TlsDialer, type TlsDialerOptions } from "./tls-dialer";
 export { readTlsFiles, type TlsFiles, TlsFileWatch } from "./tls-files";
-export { withoutMapping, type TlsGuardDependencies } from "./tls-guard";
+export { lacksTrustedCa, withoutMapping, type TlsGuardDependencies } from "./tls-guard";
 export { TlsTermination, type TlsDependencies, type TlsOptions, HANDSHAKE_MS } from "./tls-termination";
 export { trialHandshake } from "./trial-handshake";

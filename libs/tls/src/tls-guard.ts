@@ -69,6 +69,11 @@ const CHAIN_ERRORS: Readonly<Record<string, string>> = {
   UNABLE_TO_VERIFY_LEAF_SIGNATURE: UNTRUSTED,
 };
 
+/** True if OpenSSL's verdict on a chain says that no trusted CA has signed it. */
+export function lacksTrustedCa(chainError: string): boolean {
+  return CHAIN_ERRORS[chainError] === UNTRUSTED;
+}
+
 /**
  * Keeps the certificates of a listener or of outgoing connections, and judges the other side. Replaced files count within a second, and
  * connections end when their certificate is revoked.

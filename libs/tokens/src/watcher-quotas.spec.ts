@@ -4,14 +4,14 @@ import { Subjects } from "@quorate/wire";
 import { MemoryNetwork } from "../../transport/testing/memory-network";
 import { WatcherQuotas } from "./watcher-quotas";
 
-const REFUSAL = 'quorate: quota exceeded: user "ann" has a limit of 5 watchers and uses 5';
+const REFUSAL = { user: "ann", name: "watchers", limit: 5, use: 5 };
 
 /** Two gateways and a fan-out. */
 function build(limits = new Map([["ann", 5]])) {
   const clock = new VirtualTime();
   const network = new MemoryNetwork({}, { clock, scheduler: clock, prng: seededPrng(1) });
   const subjects = new Subjects(parseClusterName("c1"));
-  const refusals: string[] = [];
+  const refusals: unknown[] = [];
   const start = (id: string) => {
     const held = new Map<string, number>();
     const dependencies = { transport: network.connect(id), subjects, clock, held: () => held };
@@ -42,7 +42,7 @@ describe("WatcherQuotas", () => {
     for (const { open } of all) open("bob", 4);
     clock.advance(50);
     expect([total("ann"), total("bob"), refusals.length]).toEqual([5, 12, 7]);
-    expect(refusals.at(-1)).toContain(REFUSAL);
+    expect(refusals.at(-1)).toMatchObject(REFUSAL);
     expect(all[0].quotas.used().get("ann")).toBe(5);
   });
 

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, type Clock, type Timer } from "@quorate/base";
-import { decodeMessage, quorate, quotaRefusalText, tryDecode } from "@quorate/protocol";
+import { decodeMessage, quorate, tryDecode, type QuotaRefusal } from "@quorate/protocol";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 
@@ -19,8 +19,8 @@ export interface WatcherQuotasDependencies {
 interface Claim {
   readonly user: string;
   readonly count: number;
-  /** Gets the text of the refusal, if there is one. */
-  readonly done: (refusal: string | undefined) => void;
+  /** Gets the refusal, if there is one. */
+  readonly done: (refusal: QuotaRefusal | undefined) => void;
 }
 
 interface Round {
@@ -147,11 +147,7 @@ export class WatcherQuotas {
       }
       // Claims of others beyond the limit will be refused too, so they are no use.
       const use = Math.min(used, Math.max(limit, held.get(user) ?? 0));
-      done(
-        fits
-          ? undefined
-          : quotaRefusalText({ prefix: EMPTY_BYTES, user, name: "watchers", limit, use }, count),
-      );
+      done(fits ? undefined : { prefix: EMPTY_BYTES, user, name: "watchers", limit, use });
     }
     this.#round = undefined;
     this.#waiting = new Set([...undecided.filter((claim) => claims.has(claim)), ...this.#waiting]);

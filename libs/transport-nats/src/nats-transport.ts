@@ -15,7 +15,7 @@ import {
   type NatsTransportOptions,
 } from "./options";
 import { readRefusal } from "./refused-connections";
-import { tlsErrorOf, withTlsHint, type BrokerTlsError } from "./tls-advice";
+import { NoAnswerError, tlsErrorOf, withTlsHint, type BrokerTlsError } from "./tls-advice";
 
 export interface NatsTransportDependencies {
   readonly clock: Clock;
@@ -99,7 +99,7 @@ export async function dial(
   const firstDeadline = clock.now() + withinMs;
   // The time starts again when the brokers turn out to have `handshake_first`.
   let deadline = firstDeadline;
-  let cause: unknown = "no answer";
+  let cause: unknown = new NoAnswerError("no answer");
   let tlsError: BrokerTlsError | undefined;
   let wasRefused = false;
   for (;;) {
@@ -115,7 +115,7 @@ export async function dial(
     const unlessWrong = logins.hasWrongOrder().then((isWrong) => {
       if (!isWrong) return dialled;
       deadline = Math.min(clock.now(), firstDeadline) + withinMs;
-      throw new Error("no answer in time");
+      throw new NoAnswerError();
     });
     try {
       const connection = await within(leftMs, Promise.race([dialled, unlessWrong]), clock);
@@ -151,7 +151,7 @@ async function refusalOf(servers: readonly string[]): Promise<BrokerClosedError 
 async function within<T>(limitMs: number, result: Promise<T>, clock: Clock): Promise<T> {
   let timer: Timer | undefined;
   const late = new Promise<never>((_resolve, reject) => {
-    timer = clock.setTimer(limitMs, () => reject(new Error("no answer in time")));
+    timer = clock.setTimer(limitMs, () => reject(new NoAnswerError()));
   });
   try {
     return await Promise.race([result, late]);

@@ -1,4 +1,3 @@
-import { messageOf } from "@quorate/base";
 import { ErrorCode, NatsError } from "nats";
 
 /** What Node reports about a certificate that no trusted CA has signed. */
@@ -18,12 +17,19 @@ export function tlsErrorOf(cause: unknown): BrokerTlsError | undefined {
   return advice === undefined ? undefined : new BrokerTlsError(advice, { cause });
 }
 
+/** The broker has said nothing for too long. */
+export class NoAnswerError extends Error {
+  constructor(message = "no answer in time") {
+    super(message);
+  }
+}
+
 /** Explains silence. With TLS 1.3 a broker refuses a certificate after the handshake. The library misses that, and waits until its timeout. */
 export function withTlsHint(cause: unknown, hasTls: boolean): unknown {
   const advice = hasTls
     ? CLIENT_CERTIFICATE_ADVICE
     : "the broker hangs, or has handshake_first and needs a tls:// address";
-  if (/no answer|TIMEOUT/.test(messageOf(cause)))
+  if (cause instanceof NoAnswerError || (cause instanceof NatsError && cause.code === ErrorCode.Timeout))
     return new Error(`no answer in time; perhaps ${advice}; or the account is at its limit of connections`, {
       cause,
     });

@@ -51,7 +51,9 @@ export interface ServiceError {
   /** True for a write that may have taken effect despite the error. */
   readonly unknownOutcome?: boolean;
   /** Names the failure for programs, such as "no-space". */
-  readonly name?: string;
+  readonly name?: string | undefined;
+  /** The fields of the failure as JSON, if it has any. */
+  readonly details?: string | undefined;
 }
 
 /** The refusal of a request for which there is no memory. It has etcd's words, and gRPC's code RESOURCE_EXHAUSTED. */
@@ -66,13 +68,15 @@ const ERROR_CODE = "Nats-Service-Error-Code";
 const ERROR_TEXT = "Nats-Service-Error";
 const OUTCOME = "Quorate-Outcome";
 const NAME = "Quorate-Error";
+const DETAILS = "Quorate-Error-Details";
 
-export function serviceErrorHeaders({ code, message, unknownOutcome, name }: ServiceError): Headers {
+export function serviceErrorHeaders({ code, message, unknownOutcome, name, details }: ServiceError): Headers {
   return {
     [ERROR_CODE]: `${code}`,
     [ERROR_TEXT]: message,
     ...(unknownOutcome && { [OUTCOME]: "unknown" }),
     ...(name && { [NAME]: name }),
+    ...(details && { [DETAILS]: details }),
   };
 }
 
@@ -87,5 +91,6 @@ export function serviceErrorOf(
     message: headers![ERROR_TEXT] ?? "",
     unknownOutcome: headers![OUTCOME] === "unknown",
     ...(headers![NAME] && { name: headers![NAME] }),
+    ...(headers![DETAILS] && { details: headers![DETAILS] }),
   };
 }

@@ -193,6 +193,8 @@ export type RequestResult =
   | {
       readonly kind: "not-sent";
       readonly reason?: string;
+      /** Names the reason for programs. */
+      readonly name?: string;
       readonly isHeld?: boolean;
       readonly brokerError?: string;
     }

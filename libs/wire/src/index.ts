@@ -18,7 +18,7 @@ export {
 } from "./etcd-api/etcd-responses";
 export * from "./feed/publisher-election";
 export * from "./feed/feed";
-export { ACCESS_STATUS, failureOf, mayFollowEffect, type Failure, type LeaderRefusal } from "./node/failures";
+export { failureOf, mayFollowEffect, type Failure, type LeaderRefusal } from "./node/failures";
 export {
   decodeApplyReport,
   encodeApplyReport,

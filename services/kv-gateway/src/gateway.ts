@@ -404,10 +404,9 @@ function newWatchApi(
       return watchers.isOn;
     },
     claim: (user, count, done) =>
-      watchers.claim(user, count, (detail) => {
-        if (detail !== undefined)
-          contained("metrics", () => refusals.add({ code: "quota-exceeded", detail }));
-        done(detail);
+      watchers.claim(user, count, (quota) => {
+        if (quota !== undefined) contained("metrics", () => refusals.add({ code: "quota-exceeded", quota }));
+        done(quota);
       }),
   };
   return new WatchApi(

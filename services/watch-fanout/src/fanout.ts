@@ -48,7 +48,7 @@ import {
   WATCH_COMMAND_LISTS,
   WATCH_CONTROLS,
 } from "@quorate/protocol";
-import type { Application } from "./watch-permissions";
+import { type Refusal, type Application } from "./watch-permissions";
 import { FanoutActor, type FanoutMessage } from "./streams/fanout-actor";
 import { FeedFollower, type FeedFollowerDependencies } from "./feed/feed-follower";
 import { HistoryReader } from "./feed/history-reader";
@@ -187,7 +187,7 @@ export class Fanout {
         publish: (subject, payload, headers) =>
           void publishPayload(transport, subject, payload, { headers, lasting: true }),
         flush: () => this.#flush(),
-        refuse: (reply, { code, text }) => this.#refuse(reply, text, code),
+        refuse: (reply, { text, ...failure }) => this.#refuse(reply, text, failure),
         publishWhole: (subject, payload) => this.#publishWhole(subject, payload),
         publishJson: (inbox, payload, encoding) =>
           this.#publishWhole(inbox, payload, { "Content-Type": encoding }),
@@ -394,7 +394,10 @@ export class Fanout {
       } catch (error) {
         logRequestBug(this.dependencies.logger, error);
         if (message.reply !== undefined)
-          this.#refuse(message.reply, "the request has met a bug", GrpcCode.INTERNAL);
+          this.#refuse(message.reply, "the request has met a bug", {
+            code: GrpcCode.INTERNAL,
+            name: "internal",
+          });
       }
     };
   }
@@ -462,8 +465,12 @@ export class Fanout {
     });
   };
 
-  #refuse(reply: string, text: string, code: number = GrpcCode.INVALID_ARGUMENT): void {
-    const headers = serviceErrorHeaders({ code, message: text });
+  #refuse(
+    reply: string,
+    text: string,
+    failure: Omit<Refusal, "text"> = { code: GrpcCode.INVALID_ARGUMENT, name: "malformed" },
+  ): void {
+    const headers = serviceErrorHeaders({ ...failure, message: text });
     this.dependencies.transport.publish(reply, EMPTY_BYTES, { headers });
   }
 }

@@ -10,9 +10,9 @@ import { equalBytes } from "@quorate/base";
 import type { KeyRange } from "@quorate/mvcc";
 import { callerOfToken, type TokenProvider } from "@quorate/tokens";
 import type { StreamShare } from "@quorate/watch";
-import { ACCESS_STATUS, type FeedPosition } from "@quorate/wire";
+import type { FeedPosition } from "@quorate/wire";
 import { GrpcCode } from "@quorate/grpc";
-import { inboxOf, shareOfSender, type AuthStamp } from "@quorate/protocol";
+import { FAILURES, type FailureName, inboxOf, shareOfSender, type AuthStamp } from "@quorate/protocol";
 
 /** The sender of a watch that no gateway has checked. */
 export interface Application {
@@ -34,15 +34,20 @@ export interface Refusal {
   /** A code of gRPC. */
   readonly code: number;
   readonly text: string;
+  readonly name: FailureName;
+  /** The fields of the failure as JSON, if it has any. */
+  readonly details?: string;
 }
 
 export const TOO_MANY_STREAMS: Refusal = {
   code: GrpcCode.UNAVAILABLE,
+  name: "too-many-streams",
   text: "too many watches: ask again in a moment",
 };
 
 const UNKNOWN_USERS: Refusal = {
   code: GrpcCode.UNAVAILABLE,
+  name: "no-fanout",
   text: "authentication is on, and the leader does not tell the users: ask again, or watch over gRPC or HTTP",
 };
 
@@ -143,6 +148,6 @@ export class WatchPermissions {
 
 function refusalFor(error: AccessErrorCode | undefined): Refusal | undefined {
   if (error === undefined) return undefined;
-  const [code, text] = ACCESS_STATUS[error];
-  return { code, text };
+  const [code, text] = FAILURES[error];
+  return { code, text, name: error };
 }

@@ -127,5 +127,5 @@ function sharedContext(batch: readonly QueuedCall[]): string | undefined {
 function attemptResultOfAnswer(answer: BatchAnswer | undefined): AttemptResult {
   if (answer === undefined) return failed("INTERNAL", "Cannot read the gateway's answer", true);
   if (answer.ok) return { kind: "ok", payload: answer.bytes };
-  return failed(errorCodeOf(answer.code), answer.message, answer.unknownOutcome, answer.name);
+  return failed(errorCodeOf(answer.code), answer.message, answer.unknownOutcome, answer);
 }

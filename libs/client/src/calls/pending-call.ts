@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "@quorate/base";
-import { refusalOf } from "@quorate/protocol";
 import { timedOutUnsent, type QuorateError, type QuorateErrorCode } from "../errors";
-import { callError, needsLogin } from "./access-error";
+import { failureNamed } from "../failure";
+import { callError, needsLogin, type FailureReport } from "./access-error";
 import { ANONYMOUS, type LoginSession, type RequestLogin } from "./login-session";
 import type { CallKind, CallPolicy } from "../policy/call-policy";
 import type { AttemptEnd } from "../policy/lane";
@@ -27,6 +27,8 @@ export type AttemptResult =
       readonly unknownOutcome: boolean;
       /** What the gateway calls the failure. */
       readonly name?: string | undefined;
+      /** Its fields as JSON. */
+      readonly details?: string | undefined;
       readonly cause?: unknown;
       /** The request has not left this process, so even a write may be sent again. */
       readonly isUnsent?: boolean;
@@ -77,11 +79,11 @@ export class PendingCall<T> {
   #retryTimer: Timer | undefined;
   #attempts = 0;
   /** The failure after which the call waits for its next attempt. It tells more than the timeout. */
-  #whyRepeated = "";
+  #whyRepeated: FailureReport | undefined;
   /** Why and when a read was last sent again. */
-  #retried: { readonly why: string; readonly at: number } | undefined;
+  #retried: { readonly why: FailureReport; readonly at: number } | undefined;
   /** Why a write has found no connection. It stays when the write is tried again, because that attempt may meet the deadline. */
-  #whyUnsent: string | undefined;
+  #whyUnsent: FailureReport | undefined;
   #sent = false;
   /** The session of the last attempt. */
   #session = ANONYMOUS;
@@ -109,14 +111,14 @@ export class PendingCall<T> {
     return this.#done;
   }
 
-  /** Why the call, or the login that it waits for, must be repeated. It is empty, or the end of a message. */
-  get whyRepeated(): string {
-    if (this.#whyRepeated !== "") return `: ${this.#whyRepeated}`;
+  /** Why the call, or the login that it waits for, must be repeated. */
+  get whyRepeated(): FailureReport | undefined {
+    if (this.#whyRepeated !== undefined) return this.#whyRepeated;
     // An attempt that has only just begun says less than the failure before it.
     const retried = this.#retried;
     if (retried !== undefined && this.#dependencies.clock.now() - retried.at < BACK_OFF.maxMs)
-      return `: ${retried.why}`;
-    return this.#sent ? "" : (this.#dependencies.login?.whyRepeated ?? "");
+      return retried.why;
+    return this.#sent ? undefined : this.#dependencies.login?.whyRepeated;
   }
 
   get writes(): boolean {
@@ -133,13 +135,13 @@ export class PendingCall<T> {
 
   /** Called when the call has to wait in its lane. */
   markWaiting(why: string): void {
-    this.#whyRepeated = why;
+    this.#whyRepeated = { message: why };
   }
 
   /** Called before the request is sent. From then on, the outcome of a write is unknown until the answer. */
   markSent(session: LoginSession = ANONYMOUS): void {
     this.#sent = true;
-    this.#whyRepeated = "";
+    this.#whyRepeated = undefined;
     this.#session = session;
   }
 
@@ -151,13 +153,13 @@ export class PendingCall<T> {
     if (result.kind === "failed") {
       if (end === "no-leader" || result.isHeld === true) {
         this.#sent = false;
-        return this.#retryLater(result.message);
+        return this.#retryLater(result);
       }
       if (result.isUnsent === true && this.#options.writes) {
         this.#sent = false;
-        this.#whyUnsent = result.message;
+        this.#whyUnsent = result;
       }
-      if (this.#mayRetry(result)) this.#retryLater(result.message);
+      if (this.#mayRetry(result)) this.#retryLater(result);
       else if (this.#mayRenew(result)) this.#renew();
       else this.#fail(result.code, result.message, result.unknownOutcome, result);
       return;
@@ -180,7 +182,7 @@ export class PendingCall<T> {
     if (code === "DEADLINE_EXCEEDED") return "overloaded";
     if (unknownOutcome) return "other";
     if (REFUSALS_OF_THE_STORE.has(code)) return "answered";
-    const refusal = refusalOf(name, message);
+    const refusal = failureNamed(name, message);
     if (refusal === "too-many-requests") return "overloaded";
     const waits = refusal === "no-leader" && this.#dependencies.policy?.waitsHereForLeader(this.#options);
     return waits === true ? "no-leader" : "other";
@@ -188,20 +190,20 @@ export class PendingCall<T> {
 
   #attempt(): void {
     this.#attempts += 1;
-    this.#whyRepeated = "";
+    this.#whyRepeated = undefined;
     const { login, transmit, policy } = this.#dependencies;
     policy?.attemptBegins(this.#options);
     if (login === undefined || login.isReady) transmit(this as PendingCall<unknown>);
     else this.#logIn(login);
   }
 
-  #mayRenew({ code, message, unknownOutcome, name }: Failure): boolean {
+  #mayRenew(failure: Failure): boolean {
     const { login } = this.#dependencies;
     return (
       login !== undefined &&
       this.#renewals < (login.renewalsMax ?? 1) &&
-      !unknownOutcome &&
-      needsLogin(callError(code, message, "definite", {}, name))
+      !failure.unknownOutcome &&
+      needsLogin(callError(failure.code, failure, "definite"))
     );
   }
 
@@ -217,8 +219,8 @@ export class PendingCall<T> {
         if (!this.#done) this.#dependencies.transmit(this as PendingCall<unknown>);
       },
       (error: unknown) => {
-        const { code, message, cause } = error as QuorateError;
-        this.settle({ kind: "failed", code, message, unknownOutcome: false, cause });
+        const { code, message, failure: name, cause } = error as QuorateError;
+        this.settle({ kind: "failed", code, message, name, unknownOutcome: false, cause });
       },
     );
   }
@@ -242,14 +244,17 @@ export class PendingCall<T> {
   }
 
   expire(): void {
-    if (this.#whyUnsent !== undefined) return this.#fail("UNAVAILABLE", this.#whyUnsent);
-    const message = `context deadline exceeded${this.whyRepeated}`;
-    if (this.#sent || this.#done) return this.#fail("DEADLINE_EXCEEDED", message);
+    const unsent = this.#whyUnsent;
+    if (unsent !== undefined) return this.#fail("UNAVAILABLE", unsent.message, this.#sent, unsent);
+    const why = this.whyRepeated;
+    const message = `context deadline exceeded${why === undefined ? "" : `: ${why.message}`}`;
+    const name = why && failureNamed(why.name, why.message);
+    if (this.#sent || this.#done) return this.#fail("DEADLINE_EXCEEDED", message, this.#sent, { name });
     this.#finish();
-    this.#reject(timedOutUnsent(message));
+    this.#reject(timedOutUnsent(message, name));
   }
 
-  #retryLater(why: string): void {
+  #retryLater(why: FailureReport): void {
     this.#whyRepeated = why;
     const delayMs = retryDelayMs(this.#attempts);
     this.#retryTimer = this.#dependencies.clock.setTimer(delayMs, () => {
@@ -268,12 +273,12 @@ export class PendingCall<T> {
     code: QuorateErrorCode,
     message: string,
     unknownOutcome = this.#sent,
-    { cause, name }: { cause?: unknown; name?: string | undefined } = {},
+    { cause, name, details }: Pick<Failure, "cause" | "name" | "details"> = {},
   ): void {
     if (this.#done) return;
     this.#finish();
     const outcome = this.#options.writes && unknownOutcome ? "unknown" : "definite";
-    this.#reject(callError(code, message, outcome, cause === undefined ? {} : { cause }, name));
+    this.#reject(callError(code, { message, name, details }, outcome, cause));
   }
 
   #finish(): void {

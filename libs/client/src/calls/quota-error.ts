@@ -1,4 +1,4 @@
-import { quotaRefusalOf } from "@quorate/protocol";
+import { quotaRefusalInText, quotaRefusalOf } from "@quorate/protocol";
 import { QuorateError } from "../errors";
 
 /** A quota refuses the call. Nothing was changed, and the library doesn't repeat the call. */
@@ -17,7 +17,7 @@ export class QuotaError extends QuorateError {
     message: string,
     refusal: Pick<QuotaError, "prefix" | "user" | "resource" | "limit" | "used" | "retryMs">,
   ) {
-    super("RESOURCE_EXHAUSTED", message, "definite");
+    super("RESOURCE_EXHAUSTED", message, "definite", { failure: "quota-exceeded" });
     this.prefix = refusal.prefix;
     this.user = refusal.user;
     this.resource = refusal.resource;
@@ -27,9 +27,17 @@ export class QuotaError extends QuorateError {
   }
 }
 
-/** Returns `undefined` if the text is that of another error. */
-export function quotaErrorOf(message: string): QuotaError | undefined {
-  const refusal = quotaRefusalOf(message);
+/** Returns `undefined` for another failure. @param message That of the error, if it says more than the server's. */
+export function quotaErrorOf(
+  report: {
+    readonly message: string;
+    readonly name?: string | undefined;
+    readonly details?: string | undefined;
+  },
+  message = report.message,
+): QuotaError | undefined {
+  if (report.name !== undefined && report.name !== "quota-exceeded") return undefined;
+  const refusal = quotaRefusalOf(report.details) ?? quotaRefusalInText(report.message);
   if (refusal === undefined) return undefined;
   const { prefix, user, name: resource, limit, use: used, retryMs } = refusal;
   const owner = user === "" ? { prefix, user: undefined } : { prefix: undefined, user };

@@ -8,6 +8,7 @@ import {
   serviceErrorOf,
 } from "@quorate/transport";
 import { errorCodeOf, statusOfCode, type QuorateErrorCode } from "../errors";
+import type { FailureReport } from "./access-error";
 import type { AttemptResult } from "./pending-call";
 
 /** Sends a request of calls to a gateway. Every failure goes to `settle`, also that of a request which is too large to be sent. */
@@ -89,7 +90,7 @@ function plainResultOf(result: RequestResult, subject: string | undefined): Atte
       }
       const error = serviceErrorOf(result.headers);
       if (error === undefined) return { kind: "ok", payload: result.payload };
-      return failed(errorCodeOf(error.code), error.message, error.unknownOutcome, error.name);
+      return failed(errorCodeOf(error.code), error.message, error.unknownOutcome, error);
     }
     case "no-responders": {
       const question =
@@ -102,6 +103,7 @@ function plainResultOf(result: RequestResult, subject: string | undefined): Atte
         code: "UNAVAILABLE",
         message: result.reason ?? "not connected to the broker",
         unknownOutcome: false,
+        name: result.name,
         isUnsent: true,
         isHeld: result.isHeld,
       };
@@ -123,7 +125,7 @@ export function failed(
   code: QuorateErrorCode,
   message: string,
   unknownOutcome: boolean,
-  name?: string,
+  { name, details }: Omit<FailureReport, "message"> = {},
 ): AttemptResult {
-  return { kind: "failed", code, message, unknownOutcome, name };
+  return { kind: "failed", code, message, unknownOutcome, name, details };
 }

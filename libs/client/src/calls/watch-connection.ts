@@ -269,7 +269,13 @@ export class WatchConnection {
   /** The broker doesn't say which subscription it has refused. It is this one if its stream has missed all deliveries. */
   #recoverFromGap(): void {
     if (this.#hasDelivery || this.#refusals === this.#refusalsBefore) return this.#reopen();
-    this.#fail(callError("RESOURCE_EXHAUSTED", `Cannot watch, because ${SUBSCRIPTION_REFUSED}`, "definite"));
+    this.#fail(
+      callError(
+        "RESOURCE_EXHAUSTED",
+        { message: `Cannot watch, because ${SUBSCRIPTION_REFUSED}` },
+        "definite",
+      ),
+    );
   }
 
   get #hasRoom(): boolean {
@@ -362,7 +368,7 @@ export class WatchConnection {
     if (refused === undefined || failure.kind === "ok") return false;
     // A watch that has worked waits until the operator has corrected the stream.
     if (this.#hasWorked && answeringStreamOf(result) !== undefined) return false;
-    const error = callError(failure.code, failure.message, "definite");
+    const error = callError(failure.code, failure, "definite");
     const isLasting = result.kind === "answer" && !isTemporary(error) && this.#isLastAttempt(error);
     if (!(error instanceof AccessError) && !isLasting) return false;
     if (login !== undefined && this.#renewals < (login.renewalsMax ?? 1) && needsLogin(error)) {

@@ -108,6 +108,11 @@ export class ServiceRequests implements Requests {
       : `no ${service}'s answer arrives at the inbox ${this.#inboxPrefix}.>, although the broker takes the requests. ` +
         "Another NATS account must import this inbox as a stream (quorate broker-config --importers), and the user of a leaf node must be " +
         `allowed to subscribe to it. A connection of your own needs the inboxPrefix of its user. If all that holds, the ${service}s hang or are down`;
-    return { kind: "not-sent", reason, isHeld: this.#isInboxProven };
+    return {
+      kind: "not-sent",
+      reason,
+      isHeld: this.#isInboxProven,
+      ...(!this.#isInboxProven && { name: "answers-lost" }),
+    };
   };
 }

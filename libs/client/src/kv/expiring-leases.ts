@@ -97,7 +97,10 @@ export class ExpiringLeases {
         if (this.#current.get(ttlSeconds)?.id === id) this.#current.delete(ttlSeconds);
         // A lease without keys changes nothing for the caller.
         if (!(error instanceof QuorateError)) throw error;
-        throw new QuorateError(error.code, error.message, "definite", { cause: error });
+        throw new QuorateError(error.code, error.message, "definite", {
+          cause: error,
+          failure: error.failure,
+        });
       },
     );
     this.#current.set(ttlSeconds, { id, joinUntil: this.clock.now() + joinSeconds * 1000, keys: 1 });

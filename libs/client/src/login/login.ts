@@ -1,3 +1,4 @@
+import { type FailureReport } from "../calls/access-error";
 import type { Clock } from "@quorate/base";
 import { decodeMessage, etcdserverpb, HEALTH_IS_ENOUGH } from "@quorate/protocol";
 import type { Headers } from "@quorate/transport";
@@ -112,8 +113,8 @@ export class Login implements RequestLogin {
     return this.#isReady && this.secrecy?.() === undefined;
   }
 
-  get whyRepeated(): string {
-    return this.#call?.isDone === false ? this.#call.whyRepeated : "";
+  get whyRepeated(): FailureReport | undefined {
+    return this.#call?.isDone === false ? this.#call.whyRepeated : undefined;
   }
 
   /** If no token has ever worked, or the token is fixed, more logins would not help. */

@@ -40,7 +40,7 @@ export class UnknownAddError extends QuorateError {
     /** The id that the job has if it was added. */
     readonly jobId: string,
   ) {
-    super(cause.code, cause.message, "unknown", { cause });
+    super(cause.code, cause.message, "unknown", { cause, failure: cause.failure });
   }
 }
 

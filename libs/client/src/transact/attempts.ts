@@ -389,5 +389,8 @@ function headerIfApplied(decision: Decision): ResponseHeader | undefined {
 function tooLarge({ plan }: TransactionScope, cause: QuorateError): QuorateError {
   const size = `it depends on ${plan.conditions.length} keys and ranges and writes ${plan.then.length} keys`;
   const limit = "At most 127 of each are allowed, or one less than the cluster's --max-txn-ops";
-  return new QuorateError(cause.code, `${cause.message}: ${size}. ${limit}`, "definite", { cause });
+  return new QuorateError(cause.code, `${cause.message}: ${size}. ${limit}`, "definite", {
+    cause,
+    failure: cause.failure,
+  });
 }

@@ -89,7 +89,10 @@ function givenUp(attempts: number, result: FailedAttempt): QuorateError {
   const gaveUp = `the transaction gave up after ${attempts} ${attempts === 1 ? "attempt" : "attempts"}`;
   if (result.kind === "failed") {
     const { error } = result;
-    return new QuorateError(error.code, `${gaveUp}: ${error.message}`, "definite", { cause: error });
+    return new QuorateError(error.code, `${gaveUp}: ${error.message}`, "definite", {
+      cause: error,
+      failure: error.failure,
+    });
   }
   const named = result.keys.slice(0, NAMED_KEYS).map((key) => JSON.stringify(key));
   if (result.keys.length > NAMED_KEYS) named.push("…");

@@ -49,6 +49,8 @@ export interface WatchEvent extends Traced {
 export class WatchCompactedError extends JsonError {
   override readonly name = "WatchCompactedError";
   readonly code = "compacted";
+  /** As in the error of a read at a compacted revision. */
+  readonly failure = "compacted";
 
   /** Set if the store was restored or replaced. Events that the watch has delivered may be undone, and revisions may have gone back. */
   declare readonly isRestored?: true;

@@ -24,7 +24,9 @@ export type BatchAnswer =
       /** True if the call was a write that may or may not have been applied. */
       readonly unknownOutcome: boolean;
       /** The name of the failure, such as "no-space". */
-      readonly name?: string;
+      readonly name?: string | undefined;
+      /** Its fields as JSON, if it has any. */
+      readonly details?: string | undefined;
     };
 
 export function encodeBatchRequest(calls: readonly BatchCall[]): Uint8Array {
@@ -59,6 +61,7 @@ export function encodeBatchResponse(answers: readonly BatchAnswer[]): Uint8Array
               message: answer.message,
               unknownOutcome: answer.unknownOutcome,
               name: answer.name ?? null,
+              details: answer.details ?? null,
             },
           },
     ),
@@ -87,13 +90,14 @@ export function decodeBatchResponse(bytes: Uint8Array): BatchAnswer[] {
   return decodeMessage("BatchResponse", wire.BatchResponse, bytes).answers.map((answer) => {
     if (answer.ok) return { ok: true, bytes: answer.ok };
     if (answer.error) {
-      const { code, message, unknownOutcome, name } = answer.error;
+      const { code, message, unknownOutcome, name, details } = answer.error;
       return {
         ok: false,
         code: code ?? 0,
         message: message ?? "",
         unknownOutcome: unknownOutcome ?? false,
         ...(name && { name }),
+        ...(details && { details }),
       };
     }
     throw new DecodeError("Answer", "it is neither a response nor an error");

@@ -1,4 +1,4 @@
-import { bytesOfBinaryString, EMPTY_BYTES, textOf, binaryString, utf8 } from "@quorate/base";
+import { binaryString, utf8 } from "@quorate/base";
 
 /** What a quota is for. Exactly one of the two is not empty. */
 interface QuotaSubject {
@@ -6,9 +6,9 @@ interface QuotaSubject {
   readonly user: string;
 }
 
-type QuotaLimitName = keyof typeof UNITS;
+type QuotaLimitName = keyof typeof QUOTA_UNITS;
 
-/** What a refusal by a quota tells. It travels as the text of the error, which every protocol passes on. */
+/** What a refusal by a quota tells. It travels as the details of the failure "quota-exceeded". */
 export interface QuotaRefusal extends QuotaSubject {
   readonly name: QuotaLimitName;
   readonly limit: number;
@@ -17,7 +17,7 @@ export interface QuotaRefusal extends QuotaSubject {
   readonly retryMs?: number | undefined;
 }
 
-const UNITS = {
+export const QUOTA_UNITS = {
   bytes: "bytes",
   keys: "keys",
   historyBytes: "bytes of history",
@@ -26,35 +26,51 @@ const UNITS = {
   leases: "leases",
   watchers: "watchers",
 };
-const TEXT =
-  /quorate: quota exceeded: (prefix|user) "([^"]*)" has a limit of (\d+) ([a-z ]+?) and uses (\d+)(?:\. Try again in (\d+) ms)?/;
 
 /** The text of a refusal by a rate or by the limit of watchers. `quotaErrorText` has those that members decide. */
 export function quotaRefusalText(refusal: QuotaRefusal, added = 1): string {
-  const { name, limit, use, retryMs } = refusal;
+  const { use, retryMs } = refusal;
   const more = added > 1 ? `; the request would add ${added}` : "";
   const advice = retryMs === undefined ? "Close watches, or raise the quota" : `Try again in ${retryMs} ms`;
-  return `quorate: quota exceeded: ${quotaSubjectText(refusal)} has a limit of ${limit} ${UNITS[name]} and uses ${use}${more}. ${advice}`;
+  return `quorate: quota exceeded: ${quotaLimitText(refusal)} and uses ${use}${more}. ${advice}`;
 }
 
-/** Reads the text of any refusal by a quota. @returns `undefined` for that of another error. */
-export function quotaRefusalOf(text: string): QuotaRefusal | undefined {
-  const [, kind, spelled = "", limit, unit, use, retryMs] = TEXT.exec(text) ?? [];
-  const name = (Object.keys(UNITS) as QuotaLimitName[]).find((each) => UNITS[each] === unit);
-  if (name === undefined) return undefined;
-  const bytes = bytesOfBinaryString(
-    spelled.replace(/\\x([0-9a-f]{2})/g, (_, digits: string) =>
-      String.fromCharCode(Number.parseInt(digits, 16)),
-    ),
+/** `prefix "/a/" has a limit of 5 keys`. It is the same for all refusals by one limit. */
+export function quotaLimitText(refusal: QuotaRefusal): string {
+  return `${quotaSubjectText(refusal)} has a limit of ${refusal.limit} ${QUOTA_UNITS[refusal.name]}`;
+}
+
+interface QuotaDetails {
+  /** In base64. */
+  readonly prefix?: string;
+  readonly user?: string;
+  readonly resource: QuotaLimitName;
+  readonly limit: number;
+  readonly used: number;
+  readonly retryMs?: number | undefined;
+}
+
+/** Returns the fields of a refusal as JSON. It is ASCII, because it travels in headers. */
+export function quotaDetails({ prefix, user, name, limit, use, retryMs }: QuotaRefusal): string {
+  const subject = user === "" ? { prefix: Buffer.from(prefix).toString("base64") } : { user };
+  const details: QuotaDetails = { ...subject, resource: name, limit, used: use, retryMs };
+  return JSON.stringify(details).replace(
+    /[^ -~]/g,
+    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
-  return {
-    prefix: kind === "prefix" ? bytes : EMPTY_BYTES,
-    user: kind === "user" ? textOf(bytes) : "",
-    name,
-    limit: Number(limit),
-    use: Number(use),
-    retryMs: retryMs === undefined ? undefined : Number(retryMs),
-  };
+}
+
+/** Reads {@link quotaDetails}. @returns `undefined` if there are none, or they can't be read. */
+export function quotaRefusalOf(details: string | undefined): QuotaRefusal | undefined {
+  if (details === undefined || details === "") return undefined;
+  try {
+    const { prefix = "", user = "", resource, limit, used, retryMs } = JSON.parse(details) as QuotaDetails;
+    if (!Number.isFinite(limit) || !Number.isFinite(used)) return undefined;
+    const bytes = new Uint8Array(Buffer.from(prefix, "base64"));
+    return { prefix: bytes, user, name: resource, limit, use: used, retryMs };
+  } catch {
+    return undefined;
+  }
 }
 
 /** `prefix "/a/"` or `user "ann"`, in ASCII, because the text travels in headers. */

@@ -1,15 +1,15 @@
 import { EMPTY_BYTES } from "@quorate/base";
-import { quotaRefusalOf } from "@quorate/protocol";
+import { quotaRefusalInText } from "@quorate/protocol";
 import { quotaErrorText } from "./quota-texts";
 
-describe("quotaRefusalOf", () => {
+describe("quotaRefusalInText", () => {
   it.each(["bytes", "keys", "historyBytes", "leases"] as const)("reads a member's refusal by %s", (name) => {
     const subject =
       name === "leases"
         ? { prefix: EMPTY_BYTES, user: 'ä"' }
         : { prefix: Uint8Array.of(0, 34, 92, 255), user: "" };
     const text = quotaErrorText({ code: "quota-exceeded", ...subject, name, limit: 10, use: 9, added: 2 });
-    const { prefix, ...rest } = quotaRefusalOf(text)!;
+    const { prefix, ...rest } = quotaRefusalInText(text)!;
     expect([[...prefix], rest]).toEqual([
       [...subject.prefix],
       { user: subject.user, name, limit: 10, use: 9 },
@@ -17,6 +17,6 @@ describe("quotaRefusalOf", () => {
   });
 
   it("takes no other error for one", () => {
-    expect(quotaRefusalOf("etcdserver: mvcc: database space exceeded")).toBeUndefined();
+    expect(quotaRefusalInText("etcdserver: mvcc: database space exceeded")).toBeUndefined();
   });
 });

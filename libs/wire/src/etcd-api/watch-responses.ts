@@ -44,6 +44,8 @@ export interface WatchResponse {
   readonly canceled?: boolean;
   readonly compactRevision?: number;
   readonly cancelReason?: string;
+  /** Identifies a refusal that etcd doesn't have. */
+  readonly failure?: { readonly name: string; readonly details?: string } | undefined;
   readonly fragment?: boolean;
   /** Encoded mvccpb.Event messages. */
   readonly events?: readonly Uint8Array[];
@@ -112,6 +114,11 @@ function writeHead(response: WatchResponse): Writer {
   if (compactRevision !== 0) writer.uint32(tag(5, VARINT)).int64(compactRevision);
   if (cancelReason !== "") writer.uint32(tag(6, BYTES)).string(cancelReason);
   if (response.fragment === true) writer.uint32(tag(7, VARINT)).bool(true);
+  if (response.failure !== undefined) {
+    const { name, details } = response.failure;
+    writer.uint32(tag(100, BYTES)).string(name);
+    if (details !== undefined) writer.uint32(tag(101, BYTES)).string(details);
+  }
   return writer;
 }
 

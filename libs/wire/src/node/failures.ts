@@ -1,7 +1,6 @@
 import type { RangeTooLargeError } from "@quorate/mvcc";
 import type { StateError } from "@quorate/state-machine";
-import type { AccessErrorCode } from "@quorate/auth";
-import { quorate } from "@quorate/protocol";
+import { quorate, quotaDetails, quotaRefusalOf, type QuotaRefusal } from "@quorate/protocol";
 import { quotaErrorText } from "../etcd-api/quota-texts";
 
 const { Code } = quorate.internal.v1.Failure;
@@ -14,6 +13,8 @@ export interface Failure {
   readonly detail: string;
   /** Only with "internal": no member could apply the request, so it changed nothing. */
   readonly isVoided?: true;
+  /** Only with "quota-exceeded". A member of 0.4.0 doesn't send it. */
+  readonly quota?: QuotaRefusal;
 }
 
 /** Reasons of a leader to refuse a membership change or a leadership transfer. */
@@ -34,7 +35,10 @@ export function failureOf(error: StateError | RangeTooLargeError): Failure {
   switch (error.code) {
     case "voided":
       return { code: "internal", detail: voidedText(error.index), isVoided: true };
-    case "quota-exceeded":
+    case "quota-exceeded": {
+      const { code, prefix, user, name, limit, use } = error;
+      return { code, detail: quotaErrorText(error), quota: { prefix, user, name, limit, use } };
+    }
     case "quota-not-found":
     case "quota-invalid":
     case "too-many-quotas":
@@ -53,8 +57,18 @@ export function mayFollowEffect({ code, isVoided }: Failure): boolean {
   return code === "internal" && isVoided !== true;
 }
 
-export function wireFailure({ code, detail, isVoided }: Failure): quorate.internal.v1.Failure.$Properties {
-  return { code: WIRE_CODES[code], detail, isVoided: isVoided ?? null };
+export function wireFailure({
+  code,
+  detail,
+  isVoided,
+  quota,
+}: Failure): quorate.internal.v1.Failure.$Properties {
+  return {
+    code: WIRE_CODES[code],
+    detail,
+    isVoided: isVoided ?? null,
+    quota: quota ? quotaDetails(quota) : null,
+  };
 }
 
 /** Codes that this gateway doesn't know become "internal". */
@@ -63,7 +77,8 @@ export function failureFromWire(wire: quorate.internal.v1.Failure.$Properties): 
   if (code === undefined)
     return { code: "internal", detail: `unknown failure code ${wire.code}: ${wire.detail ?? ""}` };
   const detail = wire.detail ?? "";
-  return { code, detail, ...(wire.isVoided === true && { isVoided: true }) };
+  const quota = quotaRefusalOf(wire.quota ?? undefined);
+  return { code, detail, ...(wire.isVoided === true && { isVoided: true }), ...(quota && { quota }) };
 }
 
 const WIRE_CODES: Readonly<Record<Failure["code"], quorate.internal.v1.Failure.Code>> = {
@@ -115,15 +130,3 @@ const WIRE_CODES: Readonly<Record<Failure["code"], quorate.internal.v1.Failure.C
 const CODES: ReadonlyMap<number, Failure["code"]> = new Map(
   Object.entries(WIRE_CODES).map(([code, wire]) => [wire, code as Failure["code"]]),
 );
-
-/**
- * The gRPC status and the text with which a caller without permission is refused. Gateways and fan-outs send the same, and etcd's clients
- * recognise errors by their text.
- */
-export const ACCESS_STATUS: Readonly<Record<AccessErrorCode, readonly [code: number, text: string]>> = {
-  "user-name-empty": [3, "etcdserver: user name is empty"],
-  "user-not-found": [9, "etcdserver: user name not found"],
-  "permission-denied": [7, "etcdserver: permission denied"],
-  "auth-revision-old": [3, "etcdserver: revision of auth store is old"],
-  "invalid-auth-token": [16, "etcdserver: invalid auth token"],
-};

@@ -13,7 +13,7 @@ import type { Transport } from "@quorate/transport";
 import type { LeaderTracker } from "../routing/leader-tracker";
 import type { MemberDirectory } from "../routing/member-directory";
 import type { ApiMethod } from "../call/api-method";
-import { definite, statusOf } from "../call/request-failure";
+import { statusOf, type FailureCode } from "../call/request-failure";
 
 /** An active alarm, `NOSPACE` or `CORRUPT`. */
 export type AlarmName = string;
@@ -44,7 +44,6 @@ export interface HealthChecksDependencies {
 
 /** The read of the health checks. The key need not exist. */
 const PROBE = { key: utf8("health"), limit: 1, keysOnly: true };
-const OVERLOADED = statusOf(definite("too-many-requests")).message;
 
 /**
  * Checks whether the gateway can serve clients. A check reads a key as a client would, so it fails when clients' requests fail, and takes
@@ -117,22 +116,23 @@ export class HealthChecks {
       runChecks(memberLife.canRead, (faults) => (faults.some(Boolean) ? verdict(undefined) : next()));
     };
     unlessExcused(() =>
-      this.#read(true, (fault) =>
-        fault === undefined || fault === OVERLOADED
+      this.#read(true, (fault, code) =>
+        fault === undefined || code === "too-many-requests"
           ? verdict(undefined)
           : unlessExcused(() => verdict(fault)),
       ),
     );
   }
 
-  #read(serializable: boolean, verdict: HealthVerdict): void {
+  #read(serializable: boolean, verdict: (fault: string | undefined, code?: FailureCode) => void): void {
     // Fails at once. A request would wait for the broker, longer than health probes wait for an answer.
     if (this.dependencies.transport.status !== "connected") return verdict("no connection to a broker");
     const request = etcdserverpb.RangeRequest.encode({ ...PROBE, serializable }).finish();
     // Probes of liveness must pass without a majority, also at a member that lags.
     const context = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM, mayLag: true } as const;
     this.dependencies.range(request, context, (outcome) => {
-      verdict(outcome.kind === "ok" ? undefined : statusOf(outcome.failure).message);
+      if (outcome.kind === "ok") verdict(undefined);
+      else verdict(statusOf(outcome.failure).message, outcome.failure.code);
     });
   }
 

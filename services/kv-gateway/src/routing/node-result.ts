@@ -36,10 +36,11 @@ export function settleFromResult(
   else if (result.ok)
     call.succeed(result.bytes, result.next, isLasting && result.bytes.length > COPIED_BYTES_MAX);
   else {
-    const { code, detail } = result.failure;
+    const { code, detail, quota } = result.failure;
     // Only for a write is `lost` an unknown outcome.
     call.fail({
       ...definite(code, detail),
+      ...(quota && { quota }),
       unknownOutcome: mayFollowEffect(result.failure) && source.lost.unknownOutcome,
     });
   }

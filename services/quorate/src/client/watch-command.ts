@@ -50,7 +50,7 @@ export async function printEvents(range: KeyRange, flags: WatchFlags): Promise<v
         process.stdout.write(renderEvent(shown(event), format));
       }
     } catch (error) {
-      if (error instanceof WatchCompactedError) throw new CommandError(error.message, 1, { cause: error });
+      if (error instanceof WatchCompactedError) throw new CommandError(error.message);
       throw error;
     }
   });

@@ -1,3 +1,4 @@
+import { QuorateError } from "@quorate/client";
 import { adviceOn, needsLook } from "./error-advice";
 
 describe("the advice on errors of the cluster", () => {
@@ -8,12 +9,21 @@ describe("the advice on errors of the cluster", () => {
     ["etcdserver: can only promote a learner member", /votes already/],
     ["etcdserver: mvcc: database space exceeded", /compact REVISION/],
   ])("on %s", (message, advice) => {
-    expect(adviceOn({ message })).toMatch(advice);
+    expect(adviceOn(new Error(message))).toMatch(advice);
+  });
+
+  it("follows the name of the failure, also through an error that wraps it", () => {
+    const cause = new QuorateError("NOT_FOUND", "reworded", "definite", { failure: "member-not-found" });
+    expect(adviceOn(new Error("Cannot remove it", { cause }))).toMatch(/shows the ids/);
+  });
+
+  it("is not given for a text that quotes another error", () => {
+    expect(adviceOn(new Error('Cannot read "etcdserver: member not found"'))).toBeUndefined();
   });
 
   it("needs a look at the cluster after a timeout", () => {
-    const previousLeader = "etcdserver: request timed out, possibly due to previous leader failure";
-    expect(needsLook({ code: "UNAVAILABLE", message: previousLeader })).toBe(true);
-    expect(needsLook({ code: "NOT_FOUND", message: "etcdserver: member not found" })).toBe(false);
+    expect(needsLook({ code: "UNAVAILABLE", failure: "timeout" })).toBe(true);
+    expect(needsLook({ code: "NOT_FOUND", failure: "member-not-found" })).toBe(false);
+    expect(needsLook({ code: "DEADLINE_EXCEEDED", failure: "answers-lost" })).toBe(false);
   });
 });

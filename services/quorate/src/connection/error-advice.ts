@@ -1,9 +1,9 @@
-import { type QuorateError, type Failure, type AccessErrorReason, failureOf } from "@quorate/client";
-import { accessReasonOf } from "@quorate/client/internal";
+import type { QuorateError, Failure } from "@quorate/client";
+import { failureNamed } from "@quorate/client/internal";
 import { commandName } from "../terminal/command-name";
 
 /** What to do after an error of the cluster. `quorate` stands for the name of this command. */
-const ADVICE: Partial<Record<Failure | AccessErrorReason, string>> = {
+const ADVICE: Partial<Record<Failure, string>> = {
   compacted: "That history is deleted. Leave out --rev, or choose a later revision.",
   "future-revision":
     "The cluster has not reached that revision yet: `quorate status` shows its newest revision.",
@@ -26,7 +26,8 @@ const ADVICE: Partial<Record<Failure | AccessErrorReason, string>> = {
   "too-large": "A request has at most 1.5 MiB, unless --max-request-bytes of the members allows more.",
   "too-many-operations":
     "Divide the transaction: each list has at most 128 operations, unless --max-txn-ops allows more.",
-  "user-needed": "This cluster requires authentication: --user NAME:PASSWORD, or the variable QUORATE_USER.",
+  "user-name-empty":
+    "This cluster requires authentication: --user NAME:PASSWORD, or the variable QUORATE_USER.",
   "invalid-password": "Check --user and its password.",
   "permission-denied":
     "`quorate user get NAME --detail` shows what a user may do. Only a user with the role root may change users, roles, quotas and members.",
@@ -35,20 +36,21 @@ const ADVICE: Partial<Record<Failure | AccessErrorReason, string>> = {
   "key-not-found": "--ignore-value and --ignore-lease need a key that exists.",
 };
 
+/** Returns the name of the cluster's failure behind an error, also if a command has wrapped it, or has used etcd's text itself. */
+export function failureBehind(error: unknown): Failure | undefined {
+  if (!(error instanceof Error)) return undefined;
+  const { failure } = error as Partial<QuorateError>;
+  return failure ?? failureNamed(undefined, error.message) ?? failureBehind(error.cause);
+}
+
 /** Returns what to do after an error, or `undefined` if its text says enough. */
-export function adviceOn({ message }: Pick<QuorateError, "message">): string | undefined {
-  const failure = failureOf(message) ?? accessReasonOf(message);
+export function adviceOn(error: Error): string | undefined {
+  const failure = failureBehind(error);
   return failure && ADVICE[failure]?.replaceAll("`quorate ", `\`${commandName()} `);
 }
 
-/** Returns the client library's explanation of why no answer arrives, if the message has one. */
-export function lostAnswersIn(message: string): string | undefined {
-  return /no gateway's answer arrives .*/.exec(message)?.[0];
-}
-
 /** True if only a look at the cluster tells why the call failed. */
-export function needsLook({ code, message }: Pick<QuorateError, "code" | "message">): boolean {
-  if (lostAnswersIn(message) !== undefined) return false;
-  const failure = failureOf(message);
+export function needsLook({ code, failure }: Pick<QuorateError, "code" | "failure">): boolean {
+  if (failure === "answers-lost") return false; // the message explains it
   return code === "DEADLINE_EXCEEDED" || failure === "timeout" || failure === "no-leader";
 }

@@ -5,7 +5,7 @@ import { clustersHeard } from "./clusters-heard";
 import type { ConnectionFlags } from "./cluster-address";
 import { clusterAddressOf, endpointFlagsOf } from "./cluster-resolver";
 import { withClient } from "./connection";
-import { lostAnswersIn } from "./error-advice";
+import { failureBehind } from "./error-advice";
 import { silentMembers } from "./silent-home";
 
 const STATUS_MS = 2000;
@@ -19,7 +19,7 @@ export async function reasonForNoAnswer(given: ConnectionFlags): Promise<string>
   const flags = { ...given, healthIsEnough: true, isOverviewOptional: true };
   const [leaderId, silent] = await Promise.all([
     leaderOf(flags).catch((error: unknown) =>
-      error instanceof AccessError ? "refused" : lostAnswersIn(messageOf(error)),
+      error instanceof AccessError ? "refused" : lostAnswersIn(error),
     ),
     withClient(flags, (client) => silentMembers(client, { timeoutMs: OVERVIEW_MS })).catch(() => undefined),
   ]);
@@ -49,6 +49,12 @@ export async function reasonForNoAnswer(given: ConnectionFlags): Promise<string>
   return heard.length === 0
     ? `${missing} Start the cluster, or choose another with --cluster or --nats-url.`
     : `${missing} These clusters do: ${heard.join(", ")}. Choose one with --cluster.`;
+}
+
+/** Returns the client library's explanation of why no answer arrives, if it has one. */
+function lostAnswersIn(error: unknown): string | undefined {
+  if (failureBehind(error) !== "answers-lost") return undefined;
+  return messageOf(error).replace("context deadline exceeded: ", "");
 }
 
 function leaderOf(flags: ConnectionFlags): Promise<bigint> {

@@ -51,7 +51,6 @@ function developmentText({ flags }: ClusterAddress, where: string): string {
 
 function reasonOf({ cause }: Error): string {
   if (cause === undefined) return "";
-  const text = messageOf(cause);
-  // The code also follows the advice for a broker that listens, but closes the connection.
-  return text.startsWith("CONNECTION_REFUSED") ? ": nothing listens there" : `: ${text}`;
+  const { code } = cause as { code?: unknown };
+  return code === "CONNECTION_REFUSED" ? ": nothing listens there" : `: ${messageOf(cause)}`;
 }

@@ -82,14 +82,18 @@ export class ManagedProcess {
   }
 
   #launch(): Launch {
-    const { service, command, args } = this.plan;
+    const { service, command, args, presentId } = this.plan;
     this.#command = [command, ...args];
     // One address can't serve all processes. The gateways have the metrics of the cluster.
     const { QUORATE_LISTEN_METRICS_URLS: _shared, ...inherited } = process.env;
     const env = service === "nats-server" ? brokerEnvironment() : inherited;
+    let memberId = presentId?.();
     const output = (line: string): void => {
       this.log.write(line);
-      if (line.includes("healing: ")) this.dependencies.changed(); // the id may be new
+      // Healing may give the member a new id. The member logs something after it has stored that.
+      const before = memberId;
+      memberId = presentId?.();
+      if (memberId !== before) this.dependencies.changed();
     };
     return { command: this.#command, env, output, isDetached: true };
   }

@@ -6,6 +6,7 @@ import {
   decodeBatchRequest,
   encodeBatchResponse,
   type BatchAnswer,
+  failureWithText,
   grpcPathOf,
   batchOperation,
   operationAt,
@@ -23,19 +24,11 @@ const UNSURE: ReadonlySet<number> = new Set([
 ]);
 /** After these codes, the next call goes to another address. */
 const TRY_ELSEWHERE: ReadonlySet<number> = new Set([GrpcCode.UNAVAILABLE, GrpcCode.DEADLINE_EXCEEDED]);
-/** etcd tells these errors apart only by their texts. */
-const REASONS: ReadonlyMap<string, Answer["reason"]> = new Map([
-  ["etcdserver: no leader", "no-leader"],
-  ["etcdserver: not leader", "not-leader"],
-]);
 
-export const LEADER_NOT_NAMED =
+const LEADER_NOT_NAMED =
   "none of --endpoints is the leader's: name all members, as `quorate members` lists them";
 
-type Answer = BatchAnswer & {
-  readonly reason?: "no-leader" | "not-leader" | undefined;
-  readonly wasNotSent?: boolean;
-};
+type Answer = BatchAnswer & { readonly wasNotSent?: boolean };
 
 /** Answers the requests of a client, which are made for a broker, by gRPC calls to a client address. */
 export class EndpointTransport implements EndpointConnection {
@@ -75,7 +68,7 @@ export class EndpointTransport implements EndpointConnection {
     }
     const path = grpcPathOf(name);
     const answer = await this.#call(path, payload, options);
-    const mustFindLeader = operation === "maintenance.moveleader" && answer.reason === "not-leader";
+    const mustFindLeader = operation === "maintenance.moveleader" && isNotLeader(answer);
     return resultOf(mustFindLeader ? await this.#callLeader(path, payload, options) : answer);
   }
 
@@ -98,9 +91,9 @@ export class EndpointTransport implements EndpointConnection {
       if (connection === undefined) continue;
       using opened = connection;
       const answer = await this.#callAt(opened, path, request, options);
-      if (answer.reason !== "not-leader") return answer;
+      if (!isNotLeader(answer)) return answer;
     }
-    return failed(GrpcCode.FAILED_PRECONDITION, LEADER_NOT_NAMED, false);
+    return { ...failed(GrpcCode.FAILED_PRECONDITION, LEADER_NOT_NAMED, false), name: "not-leader" };
   }
 
   #callAt(
@@ -119,20 +112,31 @@ export class EndpointTransport implements EndpointConnection {
 }
 
 function answerOf(
-  { code, message, wasNotSent = false, wasAnswered = false }: GrpcStatus,
+  {
+    code,
+    message,
+    name = failureWithText(message),
+    details,
+    wasNotSent = false,
+    wasAnswered = false,
+  }: GrpcStatus,
   bytes: Uint8Array | undefined,
 ): Answer {
   // A stream that ends without an answer is a success without content.
   if (code === 0) return { ok: true, bytes: bytes ?? EMPTY_BYTES };
-  const reason = REASONS.get(message);
   return {
-    ...failed(code, message, (UNSURE.has(code) || wasAnswered) && !wasNotSent && reason !== "no-leader"),
-    reason,
+    ...failed(code, message, (UNSURE.has(code) || wasAnswered) && !wasNotSent && name !== "no-leader"),
+    name,
+    details,
     wasNotSent,
   };
 }
 
-function failed(code: number, message: string, unknownOutcome: boolean): BatchAnswer {
+function isNotLeader(answer: Answer): boolean {
+  return !answer.ok && answer.name === "not-leader";
+}
+
+function failed(code: number, message: string, unknownOutcome: boolean): BatchAnswer & { ok: false } {
   return { ok: false, code, message, unknownOutcome };
 }
 

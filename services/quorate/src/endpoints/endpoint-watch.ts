@@ -2,6 +2,7 @@ import { startTimer, type Timer, BackOff } from "@quorate/base";
 import { AccessError, QuorateError } from "@quorate/client";
 import {
   accessReasonOf,
+  failureNamed,
   quotaErrorOf,
   type LoginSession,
   type RequestLogin,
@@ -49,6 +50,9 @@ interface Watcher {
 
 /** A pause of the stream lets the server wait while this many bytes are not consumed. */
 const UNCONSUMED_BYTES_MAX = 1024 * 1024;
+
+/** What etcd puts before the text of an error in `cancel_reason`. */
+const GO_STATUS = /^rpc error: code = \w+ desc = /;
 
 /** A watch stream at a client address. When it breaks, it is opened again, and goes on after the last event. */
 export class EndpointWatch implements WatchStream {
@@ -153,26 +157,29 @@ export class EndpointWatch implements WatchStream {
     this.#timer = startTimer(this.#backOff.next(), () => void this.#open());
   }
 
-  #ended(connection: GrpcConnection, { code, message }: GrpcStatus): void {
+  #ended(connection: GrpcConnection, status: GrpcStatus): void {
     this.#stream = undefined;
     if (this.#isClosed) return;
-    if (code !== 0 && code !== GrpcCode.UNAVAILABLE) return this.#fail(message);
-    // A gateway gives up a watch that no fan-out serves. Its other texts are etcd's, and tell of a stop or an election.
-    if (message.startsWith("quorate: ")) this.listener.interrupted?.();
+    if (status.code !== 0 && status.code !== GrpcCode.UNAVAILABLE) return this.#fail(status);
+    // Other failures tell of a stop or an election, which pass soon.
+    if (status.name === "no-fanout" || status.name === "audit-log-behind") this.listener.interrupted?.();
     this.pool.leave(connection);
     this.#openLater();
   }
 
-  #fail(reason: string): void {
-    const message = `the watch was refused: ${reason}`;
-    const overQuota = quotaErrorOf(message);
+  #fail(refusal: Omit<GrpcStatus, "code">): void {
+    const message = `the watch was refused: ${refusal.message}`;
+    const overQuota = quotaErrorOf(refusal, message);
     if (overQuota !== undefined) return this.#end(overQuota);
-    const access = accessReasonOf(reason);
-    if (access === undefined) return this.#end(new QuorateError("UNKNOWN", message, "definite"));
+    const failure = failureNamed(refusal.name, refusal.message.replace(GO_STATUS, ""));
+    const access = accessReasonOf(failure);
+    if (access === undefined) return this.#end(new QuorateError("UNKNOWN", message, "definite", { failure }));
     if (access === "permission-denied" && this.#isUnfiltered)
-      return this.#end(new AccessError(access, "PERMISSION_DENIED", `${message}. ${UNFILTERED_ADVICE}`));
+      return this.#end(
+        new AccessError(access, "PERMISSION_DENIED", `${message}. ${UNFILTERED_ADVICE}`, { failure }),
+      );
     if (this.#session === undefined || this.#hasRenewed || access === "permission-denied")
-      return this.#end(new AccessError(access, "PERMISSION_DENIED", message));
+      return this.#end(new AccessError(access, "PERMISSION_DENIED", message, { failure }));
     this.#hasRenewed = true;
     const refused = this.#stream;
     this.#stream = undefined;
@@ -189,10 +196,13 @@ export class EndpointWatch implements WatchStream {
   #receive(message: Uint8Array): void {
     if (this.#isClosed) return;
     const response = decodeMessage("WatchResponse", etcdserverpb.WatchResponse, message);
-    const { canceled, compactRevision, cancelReason } = response;
+    const { canceled, compactRevision, cancelReason, failure: name, failureDetails: details } = response;
     if (canceled === true && this.#canceling.delete(watcherOf(response))) return;
     if (canceled === true && !(saturatingNumber(compactRevision ?? 0) > 0)) {
-      return this.#fail(cancelReason || "the server gives no reason");
+      return this.#fail({
+        message: cancelReason || "the server gives no reason",
+        ...(name && { name, details }),
+      });
     }
     this.#backOff.reset();
     this.#hasRenewed = false;

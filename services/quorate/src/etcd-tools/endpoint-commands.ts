@@ -153,7 +153,8 @@ async function askEach<T>(
       all.push({ endpoint: address.text, answer: await ask(endpoint, address.text) });
     } catch (error) {
       if (!(error instanceof EndpointError)) throw error;
-      if (accessReasonOf(error.message) === "wrong-password") throw new CommandError(error.message);
+      if (accessReasonOf(error.failure) === "wrong-password")
+        throw new CommandError(error.message, 1, { cause: error });
       process.stderr.write(textLine(`Failed to ${purpose(address.text)} (${error.message})`));
       hasFailed = true;
     }

@@ -1,5 +1,6 @@
+import { failureNamed } from "@quorate/client/internal";
 import { EMPTY_BYTES, messageOf } from "@quorate/base";
-import type { Credentials } from "@quorate/client";
+import { type Failure, type Credentials } from "@quorate/client";
 import { GrpcCode, GrpcConnection, type GrpcAddress, type GrpcStatus } from "@quorate/grpc";
 import { decodeMessage, etcdserverpb, grpcPathOf } from "@quorate/protocol";
 import type { ConnectionFlags } from "../connection/cluster-address";
@@ -20,14 +21,14 @@ export interface EndpointAccess extends EndpointSettings {
 export class EndpointError extends Error {
   override readonly name = "EndpointError";
   readonly code: number;
+  readonly failure: Failure | undefined;
 
-  constructor({ code, message }: GrpcStatus) {
+  constructor({ code, message, name }: GrpcStatus) {
     super(message);
     this.code = code;
+    this.failure = failureNamed(name, message);
   }
 }
-
-const NO_USERS = "etcdserver: authentication is not enabled";
 
 /** @throws {CommandError} A flag or a variable has an invalid value. */
 export async function accessOf(
@@ -111,7 +112,7 @@ export class SingleEndpoint implements Disposable {
       const answer = await this.call(grpcPathOf("etcdserverpb.Auth/Authenticate"), request);
       this.#token = decodeMessage("AuthenticateResponse", AuthenticateResponse, answer).token;
     } catch (error) {
-      if (messageOf(error) !== NO_USERS) throw error;
+      if (!(error instanceof EndpointError) || error.failure !== "auth-not-enabled") throw error;
     }
   }
 }

@@ -1,7 +1,7 @@
 // Scripts branch on the exit codes of etcd's tools. These follow from the place in the tool where a failure shows, and have no simpler rule.
 import { accessReasonOf } from "@quorate/client/internal";
 import type { Command } from "commander";
-import { LEADER_NOT_NAMED } from "../endpoints/endpoint-transport";
+import { failureBehind } from "../connection/error-advice";
 import { CommandError, ToolExit, UsageError } from "../terminal/command-error";
 
 const ABOUT_ARGUMENTS = ["commander.missingArgument", "commander.excessArguments"];
@@ -19,11 +19,12 @@ export function toolExitCode(error: Error, command: Command | undefined): number
   // Only this command takes an invalid argument for an ordinary failure.
   if (error instanceof UsageError)
     return command?.name() === "compact" ? ToolExit.FAILED : error.toolExitCode;
-  if (accessReasonOf(error.message) === "wrong-password" && command?.name() !== "save")
+  const failure = failureBehind(error);
+  if (accessReasonOf(failure) === "wrong-password" && command?.name() !== "save")
     return ToolExit.BAD_CONNECTION;
   if (error instanceof CommandError && error.exitCode !== 1)
     return error.exitCode === 2 ? ToolExit.BAD_ARGUMENTS : error.exitCode;
-  if (error.message.includes(LEADER_NOT_NAMED)) return ToolExit.BAD_ARGUMENTS;
+  if (failure === "not-leader") return ToolExit.BAD_ARGUMENTS;
   const name = `${command?.parent?.name()} ${command?.name()}`;
   return BLAME_THE_CONNECTION.includes(name) ? ToolExit.BAD_CONNECTION : ToolExit.FAILED;
 }

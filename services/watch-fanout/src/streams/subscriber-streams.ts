@@ -14,6 +14,8 @@ import {
 } from "@quorate/watch";
 import { GrpcCode } from "@quorate/grpc";
 import {
+  quotaDetails,
+  quotaRefusalText,
   encodeWatchOpened,
   packDelivery,
   type RevisionTraces,
@@ -118,14 +120,17 @@ interface PositionRequest {
 
 const NO_NODE: Refusal = {
   code: GrpcCode.UNAVAILABLE,
+  name: "no-fanout",
   text: "no node is followed yet: ask again in a moment",
 };
 const CUT_OFF: Refusal = {
   code: GrpcCode.UNAVAILABLE,
+  name: "no-fanout",
   text: "the fan-out reaches no member that knows a leader: ask again, from next_revision on",
 };
 const TAKEN_STREAM: Refusal = {
   code: GrpcCode.UNAVAILABLE,
+  name: "no-fanout",
   text: "the id of the stream is taken: use another one",
 };
 
@@ -456,8 +461,13 @@ export class SubscriberStreams {
     const user =
       forbidden === undefined && quotas?.isOn === true ? permissions.userOf(application) : undefined;
     if (user === undefined || ranges.length === 0) return done(forbidden);
-    quotas!.claim(user, ranges.length, (text) => {
-      const overQuota = text === undefined ? undefined : { code: GrpcCode.RESOURCE_EXHAUSTED, text };
+    quotas!.claim(user, ranges.length, (quota) => {
+      const overQuota: Refusal | undefined = quota && {
+        code: GrpcCode.RESOURCE_EXHAUSTED,
+        text: quotaRefusalText(quota, ranges.length),
+        name: "quota-exceeded",
+        details: quotaDetails(quota),
+      };
       guard(id, () => done(refusal() ?? overQuota));
       tell({ kind: "watchers-counted" });
     });
@@ -465,7 +475,9 @@ export class SubscriberStreams {
 
   #refusalForMemory(share: Share, ranges: readonly KeyRange[]): Refusal | undefined {
     const text = this.dependencies.clientMemory?.refusalOf(share, bytesOf(ranges));
-    return text === undefined ? undefined : { code: GrpcCode.RESOURCE_EXHAUSTED, text };
+    return text === undefined
+      ? undefined
+      : { code: GrpcCode.RESOURCE_EXHAUSTED, text, name: "too-many-streams" };
   }
 
   /** @param revision Watches of new events start after it. */

@@ -1,7 +1,14 @@
 import { Deque } from "@quorate/base";
 import { WatchCompactedError, type KeyRange, type ResponseHeader } from "@quorate/client";
 import { keyValueOf, responseHeader, type LeaderEvent } from "@quorate/client/internal";
-import { decodeMessage, etcdserverpb, mvccpb, saturatingNumber, signedId } from "@quorate/protocol";
+import {
+  decodeMessage,
+  quotaRefusalOf,
+  etcdserverpb,
+  mvccpb,
+  saturatingNumber,
+  signedId,
+} from "@quorate/protocol";
 import { failureFor } from "../../middleware/auth/permissions";
 import type { CallContext, WatchableRanges } from "../../call/api-method";
 import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
@@ -89,7 +96,11 @@ export class LeaderWatch {
       return false;
     }
     if (response.created && response.canceled) {
-      this.failed(definite("quota-exceeded", response.cancelReason));
+      const quota = quotaRefusalOf(response.failureDetails);
+      this.failed({
+        ...definite(quota ? "quota-exceeded" : "too-many-streams", response.cancelReason),
+        quota,
+      });
       return false;
     }
     if (signedId(response.watchId) !== this.#watchId) return true; // of a cancelled watcher

@@ -16,11 +16,14 @@ import {
   encodeWatchResponse,
   type AnswerAs,
   type WatchRequest,
+  type WatchResponse,
 } from "@quorate/wire";
 import { SharedMessages } from "@quorate/grpc";
-import type { Share, WatchOrigin } from "@quorate/protocol";
+import type { QuotaRefusal, Share, WatchOrigin } from "@quorate/protocol";
 import {
   goErrorText,
+  identityOf,
+  quotaExceeded,
   statusOf,
   definite,
   type FailureCode,
@@ -114,7 +117,7 @@ interface ClientWatcher {
 /** A create request without an answer yet. Answers come in the order of the requests. */
 type PendingCreate =
   | { readonly kind: "watcher"; readonly watcher: ClientWatcher }
-  | { readonly kind: "refused"; readonly reason: string };
+  | { readonly kind: "refused"; readonly refusal: Refusal };
 
 /** An entry of the output queue: an answer, or an action for when everything before it was written. */
 type Outgoing =
@@ -148,16 +151,26 @@ const STREAM_BYTES = 6 * 1024;
  */
 const UNREAD_MS = 30_000;
 
-const REFUSED_REVISION = "etcdserver: mvcc: required revision has been compacted";
-const REFUSED_RANGE = "mvcc: watcher range is empty";
-/** etcd has no such limit. */
-const REFUSED_NUMBER = "quorate: too many watchers on this stream";
-const REFUSED_ID = "mvcc: duplicate watch ID provided on the WatchStream";
+const REFUSED_REVISION = inEtcdsWords(definite("compacted"));
+const REFUSED_RANGE = inEtcdsWords(definite("malformed", "mvcc: watcher range is empty"));
+const REFUSED_ID = inEtcdsWords(
+  definite("malformed", "mvcc: duplicate watch ID provided on the WatchStream"),
+);
+const REFUSED_NUMBER = withName(definite("too-many-streams", "quorate: too many watchers on this stream"));
 
-/** Clients get only the text of a watcher's refusal. Its span needs a code. */
-function codeOfRefusal(reason: string): FailureCode {
-  if (reason === REFUSED_REVISION) return "compacted";
-  return reason === REFUSED_RANGE || reason === REFUSED_ID ? "malformed" : "too-many-streams";
+/** Why a watcher is not created, and the fields of the response that say so. */
+interface Refusal {
+  readonly failure: RequestFailure;
+  readonly fields: Pick<WatchResponse, "cancelReason" | "failure">;
+}
+
+function inEtcdsWords(failure: RequestFailure): Refusal {
+  return { failure, fields: { cancelReason: statusOf(failure).message } };
+}
+
+/** Only a refusal that etcd doesn't have carries its name. All other responses stay as etcd's are. */
+function withName(failure: RequestFailure): Refusal {
+  return { failure, fields: { ...inEtcdsWords(failure).fields, failure: identityOf(failure) } };
 }
 
 /**
@@ -249,7 +262,7 @@ export class WatchStream {
 
   receive(request: WatchRequest): void {
     if (this.#isEnded) return;
-    let overQuota: string | undefined;
+    let overQuota: QuotaRefusal | undefined;
     const turn = untilTurn(this.dependencies.turns.requests, this.options.share, bytesOf(request));
     const wait =
       request.kind === "create"
@@ -257,7 +270,7 @@ export class WatchStream {
             this.#untilCurrent(undefined),
             inSequence(
               turn,
-              this.#untilCounted((reason) => (overQuota = reason)),
+              this.#untilCounted((refusal) => (overQuota = refusal)),
             ),
           )
         : turn;
@@ -275,7 +288,7 @@ export class WatchStream {
   }
 
   /** Waits for room in the user's quota of watchers. */
-  #untilCounted(refused: (reason: string) => void): Wait {
+  #untilCounted(refused: (refusal: QuotaRefusal) => void): Wait {
     const { watchable, quotas } = this.dependencies;
     return (done) => {
       const user = quotas?.isOn === true ? watchable?.user() : undefined;
@@ -298,13 +311,13 @@ export class WatchStream {
     this.dependencies.sink.busy?.(isBusy);
   }
 
-  #handle(request: WatchRequest, overQuota: string | undefined): void {
+  #handle(request: WatchRequest, overQuota: QuotaRefusal | undefined): void {
     this.#countWaiting(-bytesOf(request));
     this.#carryOut(request, overQuota);
     if (this.#requests.size === 0 && !this.#isEnded) this.#setBusy(false);
   }
 
-  #carryOut(request: WatchRequest, overQuota: string | undefined): void {
+  #carryOut(request: WatchRequest, overQuota: QuotaRefusal | undefined): void {
     switch (request.kind) {
       case "create":
         return this.#create(request, overQuota);
@@ -359,13 +372,16 @@ export class WatchStream {
     this.dependencies.sink.fail(failure);
   }
 
-  #create(request: CreateRequest, overQuota: string | undefined): void {
+  #create(request: CreateRequest, overQuota: QuotaRefusal | undefined): void {
     const forbidden = this.dependencies.watchable?.refusalOfNew(request.range);
-    const reason = this.#refusal(request, forbidden) ?? overQuota ?? this.#refusalForMemory(request);
+    const refusal =
+      this.#refusal(request, forbidden) ??
+      (overQuota && withName(quotaExceeded(overQuota))) ??
+      this.#refusalForMemory(request);
     const span = this.dependencies.startSpan?.(request.range);
-    if (reason !== undefined) {
-      span?.end(definite(forbidden ?? (reason === overQuota ? "quota-exceeded" : codeOfRefusal(reason))));
-      this.#creates.push({ kind: "refused", reason });
+    if (refusal !== undefined) {
+      span?.end(refusal.failure);
+      this.#creates.push({ kind: "refused", refusal });
       this.#connection.open();
       return this.#answerCreates();
     }
@@ -400,17 +416,19 @@ export class WatchStream {
   #refusal(
     { startRevision, range, watchId }: CreateRequest,
     forbidden: FailureCode | undefined,
-  ): string | undefined {
+  ): Refusal | undefined {
     if (startRevision < 0) return REFUSED_REVISION;
-    if (forbidden !== undefined) return reasonOf(forbidden);
+    if (forbidden !== undefined)
+      return { failure: definite(forbidden), fields: { cancelReason: reasonOf(forbidden) } };
     if (isEmptyRange(range)) return REFUSED_RANGE;
     if (watchId !== 0n && this.#byId.has(watchId)) return REFUSED_ID;
     return this.#byId.size >= this.options.watchersMax ? REFUSED_NUMBER : undefined;
   }
 
-  #refusalForMemory(request: CreateRequest): string | undefined {
+  #refusalForMemory(request: CreateRequest): Refusal | undefined {
     const { isOwn, share } = this.options;
-    return isOwn ? undefined : this.dependencies.memory?.refusalOf(share, bytesOf(request));
+    const text = isOwn ? undefined : this.dependencies.memory?.refusalOf(share, bytesOf(request));
+    return text === undefined ? undefined : withName(definite("too-many-streams", text));
   }
 
   #count(bytes: number): void {
@@ -537,13 +555,12 @@ export class WatchStream {
       if (next.kind === "watcher" && next.watcher.createdAt === undefined) break;
       this.#creates.shift();
       if (next.kind === "refused") {
-        const { reason } = next;
         this.#answerWith({
           watchId: NO_WATCH_ID,
           revision: this.#newestRevision,
           created: true,
           canceled: true,
-          cancelReason: reason,
+          ...next.refusal.fields,
         });
         continue;
       }
@@ -592,7 +609,12 @@ export class WatchStream {
     if (cancelReason !== undefined) {
       this.#connection.cancel(number);
       this.#forget(watcher);
-      return this.#answerWith({ watchId, revision: part.revision, canceled: true, cancelReason });
+      return this.#answerWith({
+        watchId,
+        revision: part.revision,
+        canceled: true,
+        ...withName(definite("message-too-large", cancelReason)).fields,
+      });
     }
     large.isComplete = part.nextSub === undefined;
     this.#outgoing.push({ part, watcher, large });
@@ -689,7 +711,7 @@ export class WatchStream {
     });
   }
 
-  #answerWith(answer: Omit<Parameters<typeof encodeWatchResponse>[0], "origin">): void {
+  #answerWith(answer: Omit<WatchResponse, "origin">): void {
     this.dependencies.newest.note(answer.revision);
     this.#outgoing.push({ answer: encodeWatchResponse({ origin: this.#origin, ...answer }) });
   }

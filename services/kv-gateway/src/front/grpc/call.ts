@@ -26,6 +26,7 @@ import {
   definite,
   type RequestFailure,
   grpcStatusOf,
+  identityOf,
   tooManyRequests,
   type FailureListener,
 } from "../../call/request-failure";
@@ -170,7 +171,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     if (failure !== undefined) {
       const status = grpcStatusOf(failure);
       this.dependencies.failed(this.options.name, status, failure.unknownOutcome, failure.traceparent);
-      return this.#finish(status, undefined);
+      return this.#finish({ ...status, ...identityOf(failure) }, undefined);
     }
     this.#finish(this.#status, last);
   }

@@ -21,6 +21,7 @@ import {
   definite,
   type RequestFailure,
   grpcStatusOf,
+  identityOf,
   type FailureListener,
 } from "../../call/request-failure";
 import type { CallMeter, CallMeters } from "../../middleware/metrics/call-meters";
@@ -222,6 +223,9 @@ function certifiedNameOf(socket: Duplex): string | undefined {
 }
 
 function refuseCall(stream: Http2Stream, failure: RequestFailure): void {
-  stream.respond({ ...RESPONSE_HEADERS, ...trailersOf(grpcStatusOf(failure)) }, { endStream: true });
+  stream.respond(
+    { ...RESPONSE_HEADERS, ...trailersOf({ ...grpcStatusOf(failure), ...identityOf(failure) }) },
+    { endStream: true },
+  );
   stream.resume();
 }

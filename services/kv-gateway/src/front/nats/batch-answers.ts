@@ -18,7 +18,7 @@ import {
   type AnswerCallback,
   type CallContext,
 } from "../../call/api-method";
-import { definite, statusOf, type RequestFailure } from "../../call/request-failure";
+import { definite, identityOf, statusOf, type RequestFailure } from "../../call/request-failure";
 import type { AnswerHold, CallOutcome } from "../../call/routed-call";
 import { shareOf } from "../../call/shares";
 
@@ -204,5 +204,5 @@ function lengthOf(piece: Piece): number {
 }
 
 export function failedAnswer(failure: RequestFailure): BatchAnswer {
-  return { ok: false, ...statusOf(failure), unknownOutcome: failure.unknownOutcome, name: failure.code };
+  return { ok: false, ...statusOf(failure), unknownOutcome: failure.unknownOutcome, ...identityOf(failure) };
 }

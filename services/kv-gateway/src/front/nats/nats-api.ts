@@ -23,6 +23,7 @@ import {
   type RequestFailure,
   publicTextOf,
   statusOf,
+  identityOf,
   type FailureListener,
 } from "../../call/request-failure";
 import { isBudgeted, type CallOutcome } from "../../call/routed-call";
@@ -239,7 +240,7 @@ export class NatsApi {
         code: status.code,
         message: headerText(status.message),
         unknownOutcome: failure.unknownOutcome,
-        name: failure.code,
+        ...identityOf(failure),
       }),
       ...(status.retryMs !== undefined && { "Retry-After": retryAfter(status.retryMs) }),
     };

@@ -1,7 +1,6 @@
 import type { AccessControl } from "@quorate/auth";
 import { EMPTY_BYTES, utf8, VirtualTime } from "@quorate/base";
 import type { PutRequest, RequestOp } from "@quorate/mvcc";
-import { quotaRefusalOf } from "@quorate/protocol";
 import type { QuotaLimits } from "@quorate/state-machine";
 import { QuotaView } from "./quota-view";
 import { RateQuotas } from "./rate-quotas";
@@ -74,13 +73,13 @@ describe("RateQuotas", () => {
     expect([refusalOf(put("ä/1", 900)), refusalOf(put("ä/1", 5000))]).toEqual([undefined, undefined]);
     const refusal = refusalOf(put("ä/1", 10))!;
     expect(refusal).toMatchObject({ code: "quota-exceeded", unknownOutcome: false, retryMs: 4901 });
-    expect(quotaRefusalOf(refusal.detail!)).toMatchObject({
+    expect(refusal.quota).toMatchObject({
       user: "",
       name: "writeRate",
       limit: 1000,
       use: 5900,
     });
-    expect([...quotaRefusalOf(refusal.detail!)!.prefix]).toEqual([...utf8("ä/")]);
+    expect([...refusal.quota!.prefix]).toEqual([...utf8("ä/")]);
     clock.advance(4900);
     expect(refusalOf(put("ä/1", 10))?.retryMs).toBe(1);
     clock.advance(1);

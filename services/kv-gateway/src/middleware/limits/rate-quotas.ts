@@ -2,9 +2,8 @@ import type { AccessControl, Caller } from "@quorate/auth";
 import { binaryString, type Clock, type Timer } from "@quorate/base";
 import { RateLimit } from "@quorate/fair";
 import type { KeptValue, RequestOp } from "@quorate/mvcc";
-import { quotaRefusalText } from "@quorate/protocol";
 import type { QuotaDefinition, QuotaSubject } from "@quorate/state-machine";
-import { definite, type RequestFailure } from "../../call/request-failure";
+import { quotaExceeded, type RequestFailure } from "../../call/request-failure";
 import type { QuotaView } from "./quota-view";
 
 type RateName = "writeRate" | "requestRate";
@@ -213,8 +212,7 @@ class Rate {
     const waitMs = this.waitMs(now);
     const use = Math.max(limit, limit - 1 + Math.round((waitMs * limit) / 1000));
     const retryMs = Math.ceil(waitMs);
-    const text = quotaRefusalText({ prefix: subject.prefix, user: subject.user, name, limit, use, retryMs });
-    return { ...definite("quota-exceeded", text), retryMs };
+    return quotaExceeded({ prefix: subject.prefix, user: subject.user, name, limit, use, retryMs });
   }
 
   #moveTo(now: number): void {

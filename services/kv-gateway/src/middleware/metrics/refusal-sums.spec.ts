@@ -1,10 +1,11 @@
+import { utf8 } from "@quorate/base";
 import { eventsOf, mergedRecords, SUM_MS } from "@quorate/inspection";
 import { RefusalSums, SUMMED_QUOTAS_MAX } from "./refusal-sums";
 
 const refusal = (prefix: string, use = 5) =>
   ({
     code: "quota-exceeded",
-    detail: `quorate: quota exceeded: prefix "${prefix}" has a limit of 5 keys and uses ${use}. Delete keys`,
+    quota: { prefix: utf8(prefix), user: "", name: "keys", limit: 5, use },
   }) as const;
 
 describe("RefusalSums", () => {

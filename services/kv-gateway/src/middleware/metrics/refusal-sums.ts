@@ -1,4 +1,5 @@
 import { SUM_MS, type EventRecord } from "@quorate/inspection";
+import { quotaLimitText } from "@quorate/protocol";
 import type { RequestFailure } from "../../call/request-failure";
 
 /** Further quotas of the same period share one sum. */
@@ -22,7 +23,7 @@ export class RefusalSums {
   constructor(private readonly wallClock: () => number) {}
 
   /** Ignores other failures. */
-  add(failure: Pick<RequestFailure, "code" | "detail">): void {
+  add(failure: Pick<RequestFailure, "code" | "quota">): void {
     const given = reasonOf(failure);
     if (given === undefined) return;
     const now = this.wallClock();
@@ -64,11 +65,10 @@ function periodOf(time: number): number {
   return Math.floor(time / SUM_MS);
 }
 
-function reasonOf({ code, detail = "" }: Pick<RequestFailure, "code" | "detail">): string | undefined {
+function reasonOf({ code, quota }: Pick<RequestFailure, "code" | "quota">): string | undefined {
   if (code === "no-space") return "the store is full";
   if (code === "too-much-history") return "its client would fill the store with history";
   if (code !== "quota-exceeded") return undefined;
-  // The use differs from one refusal to the next.
-  const reason = /^quorate: quota exceeded: (.*) and uses \d/.exec(detail)?.[1] ?? OTHERS;
+  const reason = quota === undefined ? OTHERS : quotaLimitText(quota);
   return reason.length <= 200 ? reason : `${reason.slice(0, 140)}…${reason.slice(-59)}`;
 }

@@ -1,14 +1,14 @@
 // A member logs a warning for each client that breaks a TLS handshake off. A healthy run of `doctor` must leave none.
 import type { X509Certificate } from "node:crypto";
 import { parseListenUrl, withoutZone } from "@quorate/service";
-import { TlsDialer, TlsFilesError, type CertificateFiles } from "@quorate/tls";
+import { lacksTrustedCa, TlsDialer, TlsFilesError, type CertificateFiles } from "@quorate/tls";
 
 const ANSWER_MS = 2000;
 
 export interface Handshake {
   readonly certificate: X509Certificate | undefined;
-  /** Why the command would refuse the server, if `expects` is "server". */
-  readonly refusal: string | undefined;
+  /** True if no trusted CA has signed the server's certificate. */
+  readonly isUntrusted: boolean;
 }
 
 /** Makes a whole handshake with the user's client certificate, and closes. Returns `undefined` if that fails. */
@@ -27,8 +27,9 @@ export async function shakeHands(
   const { host } = parseListenUrl(url);
   const { port } = new URL(withoutZone(url));
   return await new Promise((resolve) => {
-    const socket = dialer.inspect({ host, port: Number(port || 443) }, (refusal) => {
-      resolve({ certificate: socket.getPeerX509Certificate(), refusal });
+    const socket = dialer.inspect({ host, port: Number(port || 443) }, () => {
+      const isUntrusted = lacksTrustedCa(String(socket.authorizationError));
+      resolve({ certificate: socket.getPeerX509Certificate(), isUntrusted });
       socket.resume().end();
     });
     socket.setTimeout(ANSWER_MS, () => socket.destroy());

@@ -59,7 +59,7 @@ async function whyUntrusted(urls: string, flags: ConnectionFlags): Promise<strin
   if (cacert !== undefined || insecureSkipTlsVerify === true) return undefined;
   for (const url of urls.split(",")) {
     const handshake = url.startsWith("https:") ? await shakeHands(url, { cert, key }, "server") : undefined;
-    if (handshake?.refusal?.includes("not signed by a trusted CA") !== true) return undefined;
+    if (handshake?.isUntrusted !== true) return undefined;
   }
   return `the certificate of ${urls} is not signed by a trusted CA: give that CA with --cacert`;
 }

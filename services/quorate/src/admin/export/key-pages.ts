@@ -5,7 +5,6 @@ import {
   type KeyValue,
   type QuorateClient,
   type RangeResult,
-  failureOf,
 } from "@quorate/client";
 import { successorOf } from "@quorate/base";
 import { CommandError } from "../../terminal/command-error";
@@ -76,9 +75,9 @@ async function pageOf(
     if (error.code === "RESOURCE_EXHAUSTED" && options.limit > 1) return undefined;
     if (error.code !== "OUT_OF_RANGE") throw error;
     const why =
-      failureOf(error.message) === "compacted"
+      error.failure === "compacted"
         ? "has been compacted. Start again, and pause compaction during the export."
         : "does not exist yet. Leave out --rev for the newest one.";
-    throw new CommandError(`Revision ${options.revision} ${why}`, 1, { cause: error });
+    throw new CommandError(`Revision ${options.revision} ${why}`);
   }
 }

@@ -7,7 +7,6 @@ import {
   type QuorateClient,
   type Operation,
   type TransactionResult,
-  failureOf,
 } from "@quorate/client";
 import { CommandError } from "../../terminal/command-error";
 import { leaseText } from "../../output/lease-output";
@@ -33,7 +32,7 @@ export class ImportTarget {
     try {
       await withRetries((options) => this.client.grantLease(Number(ttlSeconds), { ...options, id }));
     } catch (error) {
-      if (!(error instanceof QuorateError) || failureOf(error.message) !== "lease-exists") throw error;
+      if (!(error instanceof QuorateError) || error.failure !== "lease-exists") throw error;
     }
   }
 

@@ -206,8 +206,6 @@ function explainCompaction(error: unknown): never {
   if (!(error instanceof QuorateError) || error.code !== "OUT_OF_RANGE") throw error;
   throw new CommandError(
     "The history was compacted while it was read. Nothing was changed. Repeat the command.",
-    1,
-    { cause: error },
   );
 }
 

@@ -1,4 +1,4 @@
-import { QuorateError, type ClusterAuth, type Failure, failureOf } from "@quorate/client";
+import { QuorateError, type ClusterAuth, type Failure } from "@quorate/client";
 import { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
@@ -58,5 +58,5 @@ async function enable(auth: ClusterAuth): Promise<void> {
 }
 
 function isFailure(error: unknown, failure: Failure): boolean {
-  return error instanceof QuorateError && failureOf(error.message) === failure;
+  return error instanceof QuorateError && error.failure === failure;
 }
