@@ -206,16 +206,16 @@ it("applications work in another account and behind a leaf node, and one that ca
 });
 
 it("services work behind a leaf node, and the library names a service import and a leaf node's permissions", async () => {
-  const warned = jest.spyOn(process, "emitWarning").mockReturnValue();
+  jest.spyOn(process, "emitWarning").mockReturnValue();
   const narrow = `{ publish: "quorate.prod.>", subscribe: "quorate.prod.inbox.till.>" }`;
   const hub = await startBroker(
     "hub",
     `${block("Leaf nodes")} accounts {
       QUORATE {
         users: [{ user: site, password: CHANGE-ME }, { user: store-7, password: CHANGE-ME, permissions: ${narrow} }]
-        exports: [{ service: "quorate.prod.kv.*" }]
+        exports: [{ service: "quorate.prod.>" }]
       }
-      SHOP { users: [{ user: billing, password: CHANGE-ME }], imports: [{ service: { account: QUORATE, subject: "quorate.prod.kv.*" } }] }
+      SHOP { users: [{ user: billing, password: CHANGE-ME }], imports: [{ service: { account: QUORATE, subject: "quorate.prod.>" } }] }
     }`,
   );
   const site = await startBroker(
@@ -236,5 +236,5 @@ it("services work behind a leaf node, and the library names a service import and
   await expect(other.put("small", "lost")).rejects.toThrow("the user of a leaf node");
   const importer = await clientOf({ servers: urlOf(hub, "billing") });
   expect((await importer.get("small"))?.text).toBe("v");
-  expect(warned).toHaveBeenCalledWith(expect.any(String), { code: "QUORATE_SERVICE_IMPORT" });
+  await expect(importer.watch("small").next()).rejects.toThrow("imports the cluster as a service");
 });

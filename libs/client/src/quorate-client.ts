@@ -33,6 +33,7 @@ import {
   type SharedConnectionOptions,
 } from "./connection/connect";
 import { checkConnectOptions } from "./connection/connect-options";
+import { failureOfClosed } from "./connection/closed-connection";
 import { ServiceRequests } from "./connection/service-requests";
 import { connectToCluster } from "./connection/find-cluster";
 import { withJson } from "./json";
@@ -248,6 +249,8 @@ export class QuorateClient implements AsyncDisposable {
   readonly #keys: KeySpace;
   readonly #shared: SharedParts;
   #closed = false;
+  /** Set in the root if its connection has given up. */
+  #failure: QuorateError | undefined;
 
   constructor(
     options: ClientOptions,
@@ -326,8 +329,14 @@ export class QuorateClient implements AsyncDisposable {
       },
     );
     // Its loops over watches would wait for ever.
+    let wasConnected = transport.status === "connected";
     transport.onStatus((status) => {
-      if (status === "closed") void client.close();
+      if (status !== "closed") return void (wasConnected = status === "connected");
+      const shared = "connection" in options ? options.connection : undefined;
+      void failureOfClosed(shared, wasConnected).then((failure) => {
+        if (!client.#closed) client.#failure = failure;
+        return client.close();
+      });
     });
     if (transport.status === "closed") await client.close();
     return client;
@@ -634,8 +643,7 @@ export class QuorateClient implements AsyncDisposable {
 
   /**
    * Returns a lock that all clients of the cluster share by its name:
-   * `await using lock = await client.mutex("locks/nightly").lock()`. Clients of etcd's lock recipe can take part. No other keys
-   * may start with the name and a slash.
+   * `await using lock = await client.mutex("locks/nightly").lock()`. Clients of etcd's lock recipe can take part.
    */
   mutex(name: Bytes, options: RecipeOptions = {}): Mutex {
     return new Mutex(name, options, { client: this, clock: this.#clock, keySpace: this.#keys });
@@ -643,7 +651,7 @@ export class QuorateClient implements AsyncDisposable {
 
   /** Returns an election, which has one leader at a time. Its name has the same rules as that of a mutex. */
   election(name: Bytes, options: RecipeOptions = {}): Election {
-    return new Election(name, options, { client: this, clock: this.#clock, keySpace: this.#keys });
+    return new Election(name, options, this.#transactDependencies());
   }
 
   /** Returns a queue of JSON payloads that a schema checks, as in a bucket. A worker finds the payload in `job.data`. */
@@ -861,11 +869,13 @@ export class QuorateClient implements AsyncDisposable {
   #transactDependencies(): TransactDependencies & {
     readonly client: QuorateClient;
     readonly keySpace: KeySpace;
+    readonly failure: () => Error | undefined;
     readonly expiring: ExpiringLeases;
   } {
     return {
       client: this,
       root: this.#root,
+      failure: () => this.#root.#failure,
       mustBeOpen: () => this.#mustBeOpen(),
       keys: this.#keys,
       keySpace: this.#keys,
@@ -918,6 +928,7 @@ export class QuorateClient implements AsyncDisposable {
       login: this.#shared.login,
       keys: this.#keys,
       mustBeOpen: () => this.#mustBeOpen(),
+      failure: () => this.#root.#failure,
       ended: (ended) => {
         this.#open.delete(ended);
         this.#root.#open.delete(ended);

@@ -1,6 +1,8 @@
 import type { KeyValue } from "../values/key-value";
 import { QuorateError } from "../errors";
-import { parseWith, type InputOf, type OutputOf, type Schema } from "./schema";
+import { exactJson } from "./exact-json";
+import type { OutputOf, Schema } from "./schema";
+import { readJson, storedJson } from "./schema-json";
 import { withJson } from "../json";
 
 /** A key of a bucket with its value. */
@@ -47,6 +49,28 @@ export class InvalidValueError extends QuorateError {
   }
 }
 
+/** Returns the JSON to store. It is a promise only if the schema is asynchronous. @param replaced The stored JSON that the value is a changed copy of. */
+export type Encoder = (replaced?: string) => string | Promise<string>;
+
+/** Converts the value at once, because the caller may change it after the call. The schema checks that JSON, as a reader will get it. */
+export function encoderOf(schema: Schema, value: unknown, refusal: (cause: unknown) => Error): Encoder {
+  const refuse = (cause: unknown): never => {
+    throw refusal(cause);
+  };
+  const orRefuse = <T>(step: () => T): T => {
+    try {
+      return step();
+    } catch (cause) {
+      return refuse(cause);
+    }
+  };
+  const json = orRefuse(() => exactJson(value));
+  return (replaced) => {
+    const stored = orRefuse(() => storedJson(schema, json, replaced));
+    return typeof stored === "string" ? stored : stored.catch(refuse);
+  };
+}
+
 /** Converts the values of a bucket to JSON and back. Both ways the schema checks them. */
 export class ValueCodec<S extends Schema> {
   constructor(
@@ -56,25 +80,22 @@ export class ValueCodec<S extends Schema> {
   ) {}
 
   /**
-   * Checks what a reader will get, not the given value: JSON makes a text of a `Date`, and `null` of `NaN`.
+   * Takes the value as it is now, and returns the step that makes the JSON to store: see `storedJson`.
    *
-   * @throws {InvalidValueError}
+   * @throws {InvalidValueError} So does the step.
    */
-  async encode(key: string, value: InputOf<S>): Promise<string> {
-    try {
-      const json = JSON.stringify(value) as string | undefined;
-      if (json === undefined) throw new TypeError(`there is no JSON for ${typeof value}`);
-      await parseWith(this.schema, JSON.parse(json));
-      return json;
-    } catch (cause) {
-      throw new InvalidValueError(this.prefix + key, 0, cause);
-    }
+  encoder(key: string, value: unknown): Encoder {
+    return encoderOf(
+      this.schema,
+      value,
+      (cause) => new InvalidValueError(this.prefix + String(key), 0, cause),
+    );
   }
 
   /** @throws {InvalidValueError} */
   async decode(keyValue: KeyValue): Promise<OutputOf<S>> {
     try {
-      return await parseWith(this.schema, keyValue.json());
+      return await readJson(this.schema, keyValue.text);
     } catch (cause) {
       throw new InvalidValueError(this.prefix + keyValue.keyText, keyValue.modRevision, cause);
     }

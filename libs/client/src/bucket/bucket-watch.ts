@@ -6,6 +6,7 @@ import { withJson } from "../json";
 
 /** A change in a bucket. */
 export type BucketEvent<T> = Traced &
+  Pick<WatchEvent, "resumeRevision"> &
   (
     | ({
         readonly type: "put";
@@ -80,8 +81,14 @@ export class BucketWatch<S extends Schema>
     await this.return();
   }
 
-  async #eventOf({ type, revision, keyValue, isNew }: WatchEvent): Promise<BucketEvent<OutputOf<S>>> {
-    if (type === "delete") return { type, key: keyValue.keyText, revision };
-    return withJson({ type, isNew, ...entryOf(keyValue, await this.codec.decode(keyValue)) });
+  async #eventOf({
+    type,
+    revision,
+    keyValue,
+    isNew,
+    resumeRevision,
+  }: WatchEvent): Promise<BucketEvent<OutputOf<S>>> {
+    if (type === "delete") return { type, key: keyValue.keyText, revision, resumeRevision };
+    return withJson({ type, isNew, resumeRevision, ...entryOf(keyValue, await this.codec.decode(keyValue)) });
   }
 }

@@ -136,6 +136,54 @@ describe("Bucket", () => {
     await expect(bench.settled(wrong)).rejects.toBeInstanceOf(InvalidValueError);
   });
 
+  it("keeps the fields of a newer schema in update and in a transaction that has read them, and not in put", async () => {
+    const { bench, client, jobs } = await bucketOfJobs();
+    const stored = async (): Promise<unknown> => (await bench.settled(client.get("jobs/7")))?.json();
+    const { revision } = await bench.settled(client.put("jobs/7", '{"state":"new","owner":"ann"}'));
+    await bench.settled(jobs.update("7", { state: "done" }, revision));
+    expect(await stored()).toEqual({ state: "done", owner: "ann" });
+    await bench.settled(
+      client.transact(async (tx) => jobs.in(tx).put("7", { ...(await jobs.in(tx).get("7")), state: "new" })),
+    );
+    expect(await stored()).toEqual({ state: "new", owner: "ann" });
+    await bench.settled(jobs.put("7", { state: "new", password: "p" } as never));
+    expect(await stored()).toEqual({ state: "new" });
+  });
+
+  it("writes a key in the order of the calls, also with a slow schema", async () => {
+    const { bench, client } = await bucketOfJobs();
+    const validate = (value: unknown) =>
+      new Promise<{ value: unknown }>((resolve) =>
+        bench.time.setTimer(Number(value), () => resolve({ value })),
+      );
+    const slow = client.bucket("slow/", { "~standard": { validate } });
+    const numbers = client.bucket("numbers/", numberSchema);
+    const writes = [slow.put("a", 50), slow.put("a", 5), slow.put("b", 5), slow.delete("b")];
+    await bench.settled(Promise.all([...writes, numbers.put("n", 1), client.put("numbers/n", "2")]));
+    const read = await bench.settled(
+      Promise.all(["slow/a", "slow/b", "numbers/n"].map((key) => client.get(key))),
+    );
+    expect(read.map((keyValue) => keyValue?.text)).toEqual(["5", undefined, "2"]);
+  });
+
+  it("refuses a key that is no text in a transaction", async () => {
+    const { bench, client, jobs } = await bucketOfJobs();
+    const put = client.transact((tx) => jobs.in(tx).put(undefined as never, { state: "new" }));
+    await expect(bench.settled(put)).rejects.toThrow("Cannot use undefined as key");
+  });
+
+  it("shares no keys with a queue of its connection", () => {
+    const client = new RecipeBench().client("a");
+    client.bucket("app/inv/", numberSchema);
+    expect(() => client.namespace("app/").queue("inv")).toThrow(
+      'would share keys with the bucket "app/inv/"',
+    );
+    client.queue("mails");
+    for (const taken of ["mails/", "mails/jobs/x/"])
+      expect(() => client.bucket(taken, numberSchema)).toThrow('would share keys with the queue "mails"');
+    expect(() => client.bucket("mails/templates/", numberSchema)).not.toThrow();
+  });
+
   it("refuses a schema that can't check anything, and a prefix that is no text", () => {
     const client = new RecipeBench().client("a");
     expect(() => client.bucket("jobs/", {} as typeof numberSchema)).toThrow("needs a schema");

@@ -1,3 +1,4 @@
+import { binaryString, utf8 } from "@quorate/base";
 import { checkNoOptions, checkOptions } from "../calls/options";
 import { invalidArgument } from "../errors";
 import { everyKey, type KeyRange } from "../values/key-range";
@@ -9,6 +10,7 @@ import type { ReadOptions } from "../kv/requests";
 import type { DeleteResult, PutResult } from "../values/results";
 import {
   during,
+  knownText,
   transactionAt,
   type KeyHome,
   type Transaction,
@@ -17,6 +19,7 @@ import {
 import type { Watch, WatchOptions } from "../watch/watch";
 import { entryOf, type BucketEntry, InvalidValueError, ValueCodec } from "./bucket-entry";
 import { BucketWatch } from "./bucket-watch";
+import { claimKeys } from "./key-owners";
 import { checkSchema, type InputOf, type OutputOf, type Schema } from "./schema";
 
 /** The calls of a client that a bucket makes. */
@@ -59,11 +62,14 @@ export interface BucketTransaction<S extends Schema> {
   delete(key: string): void;
 }
 
+/** For each connection, the last write of each key that a bucket has not handed to its client yet. */
+const WAITING = new WeakMap<object, Map<string, Promise<unknown>>>();
+
 /**
  * Keys after a prefix whose values are JSON of one type. Made by `QuorateClient.bucket`.
  *
  * The schema checks each value when it is written and when it is read. Both reject with an {@link InvalidValueError}, which
- * names the key.
+ * names the key. What is stored is the schema's result: with its defaults, and without the fields that it strips.
  */
 export class Bucket<S extends Schema> {
   readonly #client: BucketClient;
@@ -84,6 +90,7 @@ export class Bucket<S extends Schema> {
     this.#client = client;
     if (typeof prefix !== "string") throw invalidArgument("The prefix of a bucket must be a string");
     checkSchema(schema);
+    claimKeys(outer, "bucket", prefix, [prefix]);
     this.#codec = new ValueCodec(prefix, schema);
   }
 
@@ -97,26 +104,37 @@ export class Bucket<S extends Schema> {
   }
 
   async put(key: string, value: InputOf<S>, options: BucketPutOptions = {}): Promise<PutResult> {
-    return this.#client.put(key, await this.#codec.encode(key, value), this.#guarded(options));
+    const json = this.#codec.encoder(key, value)();
+    return this.#inOrder(key, json, (text) => this.#client.put(key, text, this.#guarded(options)));
   }
 
   /** Writes a key that doesn't exist yet. @throws {KeyConflictError} ALREADY_EXISTS */
   async create(key: string, value: InputOf<S>, options: BucketPutOptions = {}): Promise<PutResult> {
-    return this.#client.create(key, await this.#codec.encode(key, value), this.#guarded(options));
+    const json = this.#codec.encoder(key, value)();
+    return this.#inOrder(key, json, (text) => this.#client.create(key, text, this.#guarded(options)));
   }
 
-  /** Writes a key whose value still has the given revision: that of an entry. @throws {KeyConflictError} ABORTED */
+  /**
+   * Writes a key whose value still has the given revision: that of an entry. Stored fields that the schema doesn't know are kept.
+   *
+   * @throws {KeyConflictError} ABORTED
+   */
   async update(
     key: string,
     value: InputOf<S>,
     revision: number,
     options: BucketPutOptions = {},
   ): Promise<PutResult> {
-    return this.#client.update(key, await this.#codec.encode(key, value), revision, this.#guarded(options));
+    const encode = this.#codec.encoder(key, value);
+    const read = this.#client.get(key, { signal: options?.signal, timeoutMs: options?.timeoutMs });
+    const json = read.then((stored) => encode(stored?.modRevision === revision ? stored.text : undefined));
+    return this.#inOrder(key, json, (text) =>
+      this.#client.update(key, text, revision, this.#guarded(options)),
+    );
   }
 
   delete(key: string, options: BucketDeleteOptions = {}): Promise<DeleteResult> {
-    return this.#client.delete(key, this.#guarded(options));
+    return this.#inOrder(key, "", () => this.#client.delete(key, this.#guarded(options)));
   }
 
   /** Reads all keys, one, or a range of them, at one revision: `for await (const job of jobs.list())`. */
@@ -166,13 +184,32 @@ export class Bucket<S extends Schema> {
           // Programs give this call to `map`, which adds an index.
           const known =
             typeof options === "object" && options !== null ? checkOptions("bucket.put", options) : {};
-          tx.put(key, await this.#codec.encode(key, value), known);
+          const json = this.#codec.encoder(key, value)(knownText(tx, key));
+          if (typeof json !== "string") return tx.put(key, await json, known);
+          tx.put(key, json, known);
+          // A function that doesn't await this call fails with every schema, not only with an asynchronous one.
+          await Promise.resolve();
         }),
       delete: (key, options?: unknown) => {
         checkNoOptions("bucket.delete", options);
         tx.delete(key);
       },
     };
+  }
+
+  /** Hands the writes of a key to the client in the order of their calls, although some must wait for their JSON. */
+  #inOrder<T>(key: string, json: string | Promise<string>, write: (json: string) => Promise<T>): Promise<T> {
+    const { root, keys } = this.#outer;
+    const lines = WAITING.getOrInsertComputed(root, () => new Map());
+    if (typeof json === "string" && lines.size === 0) return write(json);
+    const name = binaryString(keys.prefix) + binaryString(utf8(this.prefix + String(key)));
+    const before = lines.get(name);
+    if (typeof json === "string" && before === undefined) return write(json);
+    const handed = Promise.allSettled([before, json]).then(async () => ({ result: write(await json) }));
+    const leave = (): void => void (lines.get(name) === handed && lines.delete(name));
+    lines.set(name, handed);
+    handed.then(leave, leave);
+    return handed.then(({ result }) => result);
   }
 
   /** The key of a guard is not in the bucket. */

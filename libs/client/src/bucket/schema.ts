@@ -1,3 +1,4 @@
+import { types } from "node:util";
 import { invalidArgument } from "../errors";
 
 /** The part of the Standard Schema interface (standardschema.dev) that a bucket uses. Zod, Valibot and ArkType have it. */
@@ -47,11 +48,15 @@ export function checkSchema(schema: Schema): void {
     throw invalidArgument("A bucket needs a schema: an object with a parse function, or a Standard Schema");
 }
 
-/** Checks a value. @throws An error that says what is wrong. */
-export async function parseWith<S extends Schema>(schema: S, value: unknown): Promise<OutputOf<S>> {
-  if (!("~standard" in schema)) return schema.parse(value) as OutputOf<S>;
-  const result = await schema["~standard"].validate(value);
-  if (result.issues === undefined) return result.value as OutputOf<S>;
+/** Checks a value. The result is a promise only if the schema is asynchronous. @throws An error that says what is wrong. */
+export function parseWith(schema: Schema, value: unknown): unknown {
+  if (!("~standard" in schema)) return schema.parse(value);
+  const result = schema["~standard"].validate(value);
+  return types.isPromise(result) ? result.then(valueOf) : valueOf(result);
+}
+
+function valueOf(result: StandardResult<unknown>): unknown {
+  if (result.issues === undefined) return result.value;
   throw new TypeError(result.issues.map(lineOf).join("; "));
 }
 

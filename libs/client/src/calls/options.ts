@@ -71,6 +71,7 @@ const CHECKS = {
   reuseId: BOOLEAN,
   skipAhead: BOOLEAN,
   onDead: FUNCTION,
+  onNoLeader: FUNCTION,
   onError: FUNCTION,
   since: NUMBER,
   from: ["a key", (value) => typeof value === "string" || typeof value === "object"],
@@ -137,7 +138,7 @@ const OPTIONS = {
   lock: ["signal", "timeoutMs"],
   usage: ["from", ...CALL],
   events: ["since", ...CALL],
-  observe: ["signal"],
+  observe: ["signal", "onNoLeader"],
   waitFor: ["signal", "timeoutMs"],
 } as const satisfies Record<string, readonly OptionName[]>;
 

@@ -1,3 +1,5 @@
+import { AsyncLocalStorage } from "node:async_hooks";
+
 // Uses the application's own OpenTelemetry without importing it. Every copy of `@opentelemetry/api` 1.x finds the registered context
 // manager and tracer provider, and the span of a context, under these two symbols.
 const API = Symbol.for("opentelemetry.js.api.1");
@@ -130,7 +132,9 @@ export async function handleEach<E extends Traced>(
   events: AsyncIterable<E>,
   handler: (event: E) => unknown,
 ): Promise<void> {
-  for await (const event of events) await inTraceOf(event, () => handler(event));
+  // Otherwise a handler that calls `enterWith` would leave its context to the next event.
+  const inCallersContext = AsyncLocalStorage.snapshot();
+  for await (const event of events) await inCallersContext(() => inTraceOf(event, () => handler(event)));
 }
 
 /** A span of another process. Like OpenTelemetry's own, it ignores all changes. */

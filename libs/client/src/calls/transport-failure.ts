@@ -43,6 +43,8 @@ export function refusal(code: QuorateErrorCode, message: string): RequestResult 
 export interface Requests extends Pick<Transport, "request"> {
   /** Counts the subscriptions of this connection that the broker has refused at its limit. */
   readonly refusedSubscriptions?: number;
+  /** Set if this connection can't get all events of a watch. */
+  readonly whyWatchesFail?: string | undefined;
 }
 
 export interface AttemptRequest {

@@ -81,6 +81,28 @@ describe.each(Object.entries(PACKAGES))("a client on a connection of %s", (_name
     await expect(other.put("k", "v")).rejects.toMatchObject({ code: "UNAVAILABLE", outcome: "definite" });
   });
 
+  it.each([{ reconnect: false }, { maxReconnectAttempts: 1 }])(
+    "fails its loops when a connection with %j gives up",
+    async (options) => {
+      const weak = await connectTo({ servers: broker.url, reconnectTimeWait: 10, ...options });
+      const other = await QuorateClient.connect({ connection: weak, cluster: "test" });
+      const [watch, informer] = [other.watch("k"), other.informer("k", { decode: String })];
+      const ends = Promise.allSettled([
+        watch.next(),
+        other.queue("q").work(() => undefined),
+        other.election("e").observe().next(),
+      ]);
+      await Promise.all([watch.started, informer.synced]);
+      await broker.kill();
+      const results = await ends;
+      await broker.restart();
+      await client.get("k", { timeoutMs: 20_000 });
+      const reason = { code: "UNAVAILABLE", message: expect.stringContaining("has given up") as string };
+      expect(results).toMatchObject([{ reason }, { reason }, { reason }]);
+      expect(() => informer.get("k")).toThrow("has given up");
+    },
+  );
+
   it("ends its watches when the application closes the connection", async () => {
     const watch = client.watch("k");
     await watch.started;

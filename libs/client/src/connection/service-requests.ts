@@ -28,6 +28,8 @@ export class ServiceRequests implements Requests {
   /** The inbox that an answer has reached. The next login may have another one. */
   #provenInbox: string | undefined;
   #hasWaitedInVain = false;
+  /** True if the last probe has come through a service import. */
+  #isImportedAsService = false;
 
   constructor(
     private readonly connected: Pick<Connected, "transport" | "inboxPrefix" | "denials">,
@@ -57,6 +59,14 @@ export class ServiceRequests implements Requests {
 
   get refusedSubscriptions(): number {
     return this.connected.denials.refusedSubscriptions;
+  }
+
+  get whyWatchesFail(): string | undefined {
+    if (!this.#isImportedAsService) return undefined;
+    return (
+      "this NATS account imports the cluster as a service, which loses watch events. " +
+      `Import it as streams, with the inbox ${this.#inboxPrefix}.> (quorate broker-config --importers)`
+    );
   }
 
   request(...[subject, payload, options, callback]: Parameters<Transport["request"]>): void {
@@ -90,12 +100,7 @@ export class ServiceRequests implements Requests {
 
   readonly #probed = (headers: Headers | undefined): void => {
     this.#provenInbox = this.#inboxPrefix;
-    if (headers?.[IMPORTED_HEADER] !== undefined)
-      warnOnce(
-        "QUORATE_SERVICE_IMPORT",
-        "This NATS account imports the cluster as a service, which can lose watch events and the answers of calls above 512 KiB. " +
-          `Import it as streams, with the inbox ${this.#inboxPrefix}.> (quorate broker-config --importers).`,
-      );
+    this.#isImportedAsService = headers?.[IMPORTED_HEADER] !== undefined;
   };
 
   readonly #resultOfHeld = (subject: string): RequestResult => {

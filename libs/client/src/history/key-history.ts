@@ -21,7 +21,7 @@ export interface HistoryOptions {
 }
 
 /** A version of a key: a put, or a delete, whose `keyValue` has no value. */
-export type KeyVersion = Omit<WatchEvent, "previous"> & { readonly time?: RevisionTime };
+export type KeyVersion = Omit<WatchEvent, "previous" | "resumeRevision"> & { readonly time?: RevisionTime };
 
 /** The versions of a key that are still kept. */
 export interface KeyHistory {

@@ -320,6 +320,15 @@ describe("Informer.events", () => {
     bench.store.put("/c", "1");
     expect(await bench.next(events)).toBe("+/c=1@4");
     await expect(bench.next(events)).rejects.toBeInstanceOf(InformerFullError);
+    for (const read of [
+      () => informer.get("/a"),
+      () => informer.size,
+      () => contentOf(informer),
+      () => [...informer.invalid()],
+    ])
+      expect(read).toThrow(InformerFullError);
+    for (const read of [informer.waitFor(1), informer.events().next()])
+      await expect(read).rejects.toBeInstanceOf(InformerFullError);
     expect(await bench.next(events)).toBe("end");
   });
 });

@@ -65,6 +65,7 @@ const PROGRESS_MS = 100;
  * 2. A listener first gets an `added` event for each cached key, then every change once, in order for each key.
  * 3. Changes found by reading the range again are normal events. A key that was created and deleted in between has none.
  * 4. Neither a slow listener nor an invalid value delays the cache.
+ * 5. After a failure, each read throws that error.
  *
  * Memory: the decoded keys, twice while the range is read again; 1 MiB of events; for each listener up to `pendingMax` changes
  * plus one for each key.
@@ -129,7 +130,7 @@ export class Informer<T> implements AsyncDisposable {
 
   /** The number of keys, including invalid ones. */
   get size(): number {
-    return this.#cache.size;
+    return this.#readable.size;
   }
 
   /** Returns `undefined` if the key doesn't exist or is invalid. */
@@ -140,17 +141,17 @@ export class Informer<T> implements AsyncDisposable {
 
   /** Like {@link get}, but also returns invalid keys. */
   look(key: Bytes): InformerEntry<T> | InvalidEntry | undefined {
-    return this.#cache.get(bytesOf(key, "key"));
+    return this.#readable.get(bytesOf(key, "key"));
   }
 
   /** Yields the valid keys in any order. Changes during the iteration may be visible or not. */
   *entries(): IterableIterator<InformerEntry<T>> {
-    for (const entry of this.#cache.values()) if (entry.isValid) yield entry;
+    for (const entry of this.#readable.values()) if (entry.isValid) yield entry;
   }
 
   /** Yields the keys whose value couldn't be decoded. */
   *invalid(): IterableIterator<InvalidEntry> {
-    for (const entry of this.#cache.values()) if (!entry.isValid) yield entry;
+    for (const entry of this.#readable.values()) if (!entry.isValid) yield entry;
   }
 
   /** Starts a listener, which first gets an `added` event for each cached key. There may be any number of listeners. */
@@ -159,7 +160,7 @@ export class Informer<T> implements AsyncDisposable {
       { pendingMax: this.options.pendingMax ?? PENDING_MAX },
       { ended: (events) => void this.#listeners.delete(events) },
     );
-    for (const entry of this.#cache.values()) {
+    for (const entry of this.#failure === undefined ? this.#cache.values() : []) {
       listener.push({ key: entry.key, before: undefined, after: entry, revision: entry.modRevision });
     }
     if (this.isEnded) listener.finish(this.#failure);
@@ -179,8 +180,9 @@ export class Informer<T> implements AsyncDisposable {
   ): Promise<void> {
     givenWholeNumber("revision", revision);
     checkOptions("waitFor", options);
-    if (revision <= this.#revision) return Promise.resolve();
-    if (this.isEnded) return Promise.reject(this.#failure ?? closedError());
+    if (this.#failure !== undefined) throw this.#failure;
+    if (revision <= this.#revision) return;
+    if (this.isEnded) throw closedError();
     return withDeadline(options, this.dependencies, (signal) => {
       const waiting = this.#waiters.wait(revision, signal);
       if (this.#progressTimer === undefined) this.#askProgress();
@@ -190,7 +192,7 @@ export class Informer<T> implements AsyncDisposable {
 
   /** Ends the informer and all loops over its events. The cache stays readable. Idempotent. */
   close(): Promise<void> {
-    this.#finish(undefined);
+    this.#finish(this.dependencies.failure?.());
     return Promise.resolve();
   }
 
@@ -199,6 +201,12 @@ export class Informer<T> implements AsyncDisposable {
   }
 
   readonly #abort = (): void => void this.close();
+
+  /** Nothing keeps the cache of a failed informer up to date. */
+  get #readable(): InformerCache<T> {
+    if (this.#failure !== undefined) throw this.#failure;
+    return this.#cache;
+  }
 
   get #keysMax(): number {
     return this.options.keysMax ?? KEYS_MAX;
@@ -275,7 +283,7 @@ export class Informer<T> implements AsyncDisposable {
         if (item.nextSub !== undefined) return; // the rest of the revision follows
         this.#notify(this.#received.splice(0).map((bytes) => this.#apply(bytes)));
         this.#traces = undefined;
-        if (this.size > this.#keysMax) return this.#finish(new InformerFullError(this.#keysMax));
+        if (this.#cache.size > this.#keysMax) return this.#finish(new InformerFullError(this.#keysMax));
         return this.#reached(item.next - 1);
       case "progress":
         if (item.watchers.some((watcher) => watcher === this.#watcher)) this.#reached(item.revision);

@@ -19,7 +19,7 @@ import type { StoredJobs } from "./stored-jobs";
 export interface JobOptions {
   /** The job's id. Until the job is finished or dead, and for at least an hour, a second `add` with the same id adds nothing. So the call is safe to repeat. Default: a new id. */
   readonly id?: string | undefined;
-  /** Frees the `id` as soon as the job is finished or dead, as for one pending job for each user. A repeated call may then add the job again. Default: false. */
+  /** Frees the `id` as soon as a worker has the job, as for one waiting job for each user. The next job with the id begins when that one is finished or dead. A repeated call may add the job again. Default: false. */
   readonly reuseId?: boolean | undefined;
   /** Milliseconds before which no worker takes the job. A negative delay means now. */
   readonly delayMs?: number | undefined;
@@ -69,7 +69,7 @@ export class JobAdder {
 
   /** @throws {UnknownAddError} */
   async add(
-    { value, check }: EncodedPayload,
+    { size, bytes }: EncodedPayload,
     options: JobOptions & GuardOptions & WaitOptions,
     span: ClientSpan | undefined,
   ): Promise<AddResult> {
@@ -77,12 +77,14 @@ export class JobAdder {
     const { timeoutMs = ADD_MS, id, guard } = options;
     const deadline = clock.now() + timeoutMs;
     // Under overload most calls never get a place. So all that costs time comes after the wait, except what fixes the order of the jobs.
-    using ticket = this.#ids.ticket(value.length);
+    using ticket = this.#ids.ticket(size);
     // A schema is the application's code, which may itself wait for a place.
-    if (check !== undefined)
-      await withDeadline({ timeoutMs, signal: options.signal }, this.context, (signal) =>
-        untilAborted(check(), signal),
-      );
+    const value =
+      bytes instanceof Promise
+        ? await withDeadline({ timeoutMs, signal: options.signal }, this.context, (signal) =>
+            untilAborted(bytes, signal),
+          )
+        : bytes;
     const leftMs = (): number => Math.max(0, deadline - clock.now());
     using place = await admission?.enter({ timeoutMs: leftMs(), signal: options.signal, keepsPlace: true });
     let storedId = "";
@@ -118,12 +120,12 @@ export class JobAdder {
 
   async addIn(
     tx: Transaction,
-    { value, check }: EncodedPayload,
+    { size, bytes }: EncodedPayload,
     options: JobOptions,
     span: ClientSpan | undefined,
   ): Promise<AddResult> {
-    const storedId = withChosenId(await this.#ids.next(value.length), options.id);
-    if (check !== undefined) await check();
+    const storedId = withChosenId(await this.#ids.next(size), options.id);
+    const value = await bytes;
     const lease = isRemembered(options) ? await this.#leaseForId(options) : undefined;
     const added = await this.#write(tx, { ...options, value, storedId, lease, span });
     return { id: options.id ?? storedId, added };
@@ -147,15 +149,17 @@ export class JobAdder {
     { id, reuseId, delayMs, value, storedId, lease, span }: NewJob,
   ): Promise<boolean> {
     const { keys, spans } = this.context;
+    let after: string | undefined;
     if (id !== undefined) {
-      const finished = reuseId === true ? FINISHED_BY.get(tx) : undefined;
+      const holder = await this.stored.holderOf(tx, id, reuseId === true ? FINISHED_BY.get(tx) : undefined);
+      after = reuseId === true && holder !== undefined ? await this.stored.ifRunning(tx, holder) : undefined;
       // Another call in this transaction may have added the id while this one was reading.
-      if ((await this.stored.isUsed(tx, id, finished)) || hasWritten(tx, keys.nameOf(storedId)!))
+      if ((holder !== undefined && after === undefined) || hasWritten(tx, keys.nameOf(storedId)!))
         return false;
       if (lease !== undefined) tx.put(keys.of("ids", id), storedId, { lease });
     }
     spans.nameJob(span, storedId, id ?? storedId);
-    this.stored.write(tx, storedId, value, { delayMs, traceparent: span?.traceparent });
+    this.stored.write(tx, storedId, value, { delayMs, after, traceparent: span?.traceparent });
     return true;
   }
 }

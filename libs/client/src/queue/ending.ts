@@ -145,7 +145,7 @@ function revival(
 
 /** @returns `undefined` if the take is excused already, or if `retry` has reset the attempts since. */
 function withExcuse(
-  { takes, revisions, since, wasClosed, traceparent }: Excused,
+  { takes, revisions, since, wasClosed, traceparent, after }: Excused,
   { revision }: Take,
   isClose = false,
 ): Excused | undefined {
@@ -156,6 +156,7 @@ function withExcuse(
     since,
     wasClosed: isClose || wasClosed,
     traceparent,
+    after,
   };
 }
 

@@ -7,7 +7,7 @@ import type { ClientSpan } from "../calls/client-spans";
 import { isSampled } from "../calls/traces";
 import { invalidArgument, QuorateError } from "../errors";
 import { guardIn } from "../kv/guard";
-import type { Condition, TransactionPlan } from "../kv/transaction";
+import { compare, type Condition, type TransactionPlan } from "../kv/transaction";
 import { ClaimLostError } from "../recipes/claim";
 import { RepeatingStore } from "../recipes/repeating-store";
 import type { TransactOptions } from "../transact/transact";
@@ -21,7 +21,7 @@ import type { QueueContext } from "./queue-context";
 import { shownIdOf } from "./chosen-ids";
 import { reasonOf } from "./reason";
 import { traceIn } from "./job-trace";
-import { attemptsOf, CRASH_SUSPECT, excusedOf } from "./queue-keys";
+import { attemptsOf, CRASH_SUSPECT, excusedOf, type Excused } from "./queue-keys";
 import { jsonOf } from "../json";
 import type { WorkerLease } from "./worker-lease";
 
@@ -86,15 +86,14 @@ export class Job extends StoredJob implements AsyncDisposable {
   declare readonly traceparent?: string | undefined;
   /** The id in the job's keys. */
   readonly #storedId: string;
-  /** True if the key in `names` may lead to another job, which got the same id while this one was dead. */
-  readonly #mayShareId: boolean;
+  /** True if the key in `names` led to this job when it was taken. A job that is added with the same id takes that key over. */
+  readonly #wasNamed: boolean;
+  readonly #excused: Excused;
   /** The trace context of the `add`, also if it is not sampled. */
   readonly #trace: string | undefined;
   /** The span of a job from `take`. */
   #span: ClientSpan | undefined;
   readonly #isSuspect: boolean;
-  /** True if an earlier take has ended with the close of its client, and used up no attempt. */
-  readonly #wasClosed: boolean;
   readonly #lease: WorkerLease;
   readonly #use: Disposable;
   readonly #context: QueueContext;
@@ -123,13 +122,12 @@ export class Job extends StoredJob implements AsyncDisposable {
     const storedId = context.keys.idOf("jobs", stored)!;
     super(shownIdOf(storedId), stored);
     this.#storedId = storedId;
-    this.#mayShareId = context.keys.nameOf(storedId) !== undefined && name?.text !== storedId;
+    this.#wasNamed = name?.text === storedId;
     this.attempt = Math.max(1, attemptsOf(stored, excused));
     this.#isSuspect = mark === CRASH_SUSPECT;
-    const { wasClosed, traceparent } = excusedOf(stored, excused);
-    this.#wasClosed = wasClosed === true;
+    this.#excused = excusedOf(stored, excused);
     this.fencingToken = stored.modRevision;
-    this.#trace = traceIn(mark) ?? traceIn(traceparent);
+    this.#trace = traceIn(mark) ?? traceIn(this.#excused.traceparent);
     if (isSampled(this.#trace)) this.traceparent = this.#trace;
     this.#lease = lease;
     this.#use = lease.use();
@@ -173,7 +171,11 @@ export class Job extends StoredJob implements AsyncDisposable {
     const claim = keys.of("taken", this.#storedId);
     // Only a refused commit waits for room. An error of `run` goes to the caller, also if its reason is a full store.
     let isCommitting = true;
-    const notes = [keys.of("excused", this.#storedId), keys.nameOf(this.#storedId) ?? []].flat();
+    const name = keys.nameOf(this.#storedId);
+    const notes = [keys.of("excused", this.#storedId), name ?? []].flat();
+    const sharing = { commits, ownConditionsMax: 1 };
+    // A wrong assumption costs an attempt.
+    let isNameAssumed = this.#wasNamed && options?.attemptsMax === undefined;
     let deletesNotes = true;
     let isRunning = false;
     // A function of the caller must not run for a job that is lost. Without one, the first attempt needs no read.
@@ -196,7 +198,13 @@ export class Job extends StoredJob implements AsyncDisposable {
       this.#finishWaitsFor = "cluster";
       tx.delete(claim);
       tx.delete(keys.of("jobs", this.#storedId));
-      deletesNotes = !this.#mayShareId && hasRoomFor(tx, notes.length);
+      const deletesName = name !== undefined && !hasWritten(tx, name);
+      deletesNotes = (!deletesName || isNameAssumed) && hasRoomFor(tx, notes.length);
+      isNameAssumed = false;
+      if (deletesNotes && deletesName) {
+        assume(tx, compare.value(name, "=", this.#storedId));
+        sharing.ownConditionsMax = 2;
+      }
       if (deletesNotes) for (const key of notes) if (!hasWritten(tx, key)) tx.delete(key);
       isCommitting = true;
       return result;
@@ -205,8 +213,7 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#inTurn(async () => {
       this.#hasTriedToFinish = true;
       this.#finishWaitsFor = "cluster";
-      const commit = (): Promise<unknown> =>
-        client.transact(finish, { ...options, [SHARING]: { commits, ownConditionsMax: 1 } });
+      const commit = (): Promise<unknown> => client.transact(finish, { ...options, [SHARING]: sharing });
       const result = await this.#whenRoom(commit, () => isCommitting && !hasOwnLimit)
         .catch((error: unknown) => {
           // A timeout inside `run` is the job's own failure.
@@ -260,6 +267,12 @@ export class Job extends StoredJob implements AsyncDisposable {
   /** @internal True if the job may have crashed an earlier worker. */
   get isSuspect(): boolean {
     return this.#isSuspect;
+  }
+
+  /** @internal The job that must end before this one begins, and how often this one was put back without an attempt. */
+  get predecessor(): { readonly id: string; readonly waits: number } | undefined {
+    const { after, takes } = this.#excused;
+    return after === undefined ? undefined : { id: after, waits: Math.max(0, takes) };
   }
 
   /** @internal */
@@ -450,7 +463,8 @@ export class Job extends StoredJob implements AsyncDisposable {
     if (this.#state === "held") {
       this.#end("lost");
       const isClose = this.#isHandedOut && this.#mayHaveCausedClose;
-      const isToBlame = (isClose && this.#wasClosed) || (this.#isHandedOut && this.#lease.hasFrozen);
+      const isToBlame =
+        (isClose && this.#excused.wasClosed === true) || (this.#isHandedOut && this.#lease.hasFrozen);
       const excused = { kind: "excused", delayMs: 0, isSuspect: this.#isSuspect, isClose } as const;
       if (this.#failure !== undefined || !isToBlame) void this.#write(this.#failure ?? excused);
       this.#lost.abort(error);

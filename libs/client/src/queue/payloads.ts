@@ -1,14 +1,18 @@
 /** Turns payloads into bytes, and checks them with the schema of a typed queue. */
-import { InvalidValueError } from "../bucket/bucket-entry";
-import { parseWith } from "../bucket/schema";
+import { messageOf } from "@quorate/base";
+import { encoderOf, InvalidValueError } from "../bucket/bucket-entry";
+import { exactJson, hasFields } from "../bucket/exact-json";
+import { readJson } from "../bucket/schema-json";
+import { invalidArgument } from "../errors";
 import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
 import type { Job } from "./job";
 import type { QueueContext } from "./queue-context";
 
 export interface EncodedPayload {
-  readonly value: Uint8Array;
-  /** Set in a typed queue. @throws {InvalidValueError} */
-  readonly check?: () => Promise<void>;
+  /** Roughly the size of the bytes. */
+  readonly size: number;
+  /** A promise only with an asynchronous schema. It rejects with an {@link InvalidValueError}. */
+  readonly bytes: Uint8Array | Promise<Uint8Array>;
 }
 
 type Context = Pick<QueueContext, "schema" | "keys">;
@@ -16,32 +20,31 @@ type Context = Pick<QueueContext, "schema" | "keys">;
 /** The bytes are made at once, because the caller may change its object after the call. @throws {QuorateError} INVALID_ARGUMENT */
 export function encodePayload(payload: unknown, { schema, keys }: Context): EncodedPayload {
   if (schema === undefined) {
-    // JSON would make `{}` of a Map or of a promise, so these are refused.
-    const isJson = Array.isArray(payload) || Object.prototype.toString.call(payload) === "[object Object]";
-    return { value: bytesOf(isJson ? JSON.stringify(payload) : copyIfBytes(payload as Bytes)) };
+    const isJson = Array.isArray(payload) || hasFields(payload);
+    const bytes = bytesOf(isJson ? untypedJson(payload, keys.name) : copyIfBytes(payload as Bytes));
+    return { size: bytes.length, bytes };
   }
   const refusal = (cause: unknown): Error =>
     new InvalidValueError(keys.of("jobs"), 0, cause, `The payload for the queue ${keys.name}`);
+  const json = encoderOf(schema, payload, refusal)();
+  if (typeof json === "string") return encodePayload(json, { keys });
+  const bytes = json.then(bytesOf);
+  bytes.catch(() => undefined); // the call may fail for another reason before it waits for them
+  return { size: Buffer.byteLength(JSON.stringify(payload)), bytes };
+}
+
+function untypedJson(payload: unknown, queue: string): string {
   try {
-    const json = JSON.stringify(payload) as string | undefined;
-    if (json === undefined) throw new TypeError(`there is no JSON for ${typeof payload}`);
-    const value = bytesOf(json);
-    // The schema checks what a worker will get: JSON makes a text of a `Date`.
-    const check = (): Promise<void> =>
-      parseWith(schema, JSON.parse(json)).then(
-        () => undefined,
-        (cause: unknown) => Promise.reject(refusal(cause)),
-      );
-    return { value, check };
-  } catch (cause) {
-    throw refusal(cause);
+    return exactJson(payload);
+  } catch (error) {
+    throw invalidArgument(`Cannot store the payload for the queue ${queue}: ${messageOf(error)}`);
   }
 }
 
 /** Gives a job of a typed queue its `data`. @throws {InvalidValueError} */
 export async function decodePayload(job: Job, { schema, keys }: Context): Promise<void> {
   try {
-    Object.assign(job, { data: await parseWith(schema!, JSON.parse(job.text)) });
+    Object.assign(job, { data: await readJson(schema!, job.text) });
   } catch (cause) {
     throw new InvalidValueError(keys.of("jobs", job.id), job.fencingToken, cause, "The payload");
   }

@@ -18,6 +18,8 @@ export interface QueueDependencies extends CommitDependencies {
   readonly keySpace: KeySpace;
   /** The client that has the connection. */
   readonly root: object;
+  /** Returns the error of a connection that has given up. */
+  readonly failure: () => Error | undefined;
   readonly admission?: Admission | undefined;
   readonly client: RecipeClient & {
     transact<T>(run: (tx: Transaction) => T | Promise<T>, options?: InnerTransactOptions): Promise<T>;

@@ -14,15 +14,26 @@ import type { OperationResult } from "../values/results";
  * - `dead` holds its payload, in place of `jobs`, after the last attempt, and `causes` tells why.
  * - `delayed/TIME` exists while it waits for that time. `taken` exists then too, without a lease, so that the job
  *   doesn't count as abandoned. It holds TIME, by which the other key is found.
- * - `excused` exists if some takes don't count as attempts: see {@link Excused}.
+ * - `excused` exists if some takes don't count as attempts, or if it waits for another job: see {@link Excused}.
  * - `names` leads from an id that the caller of `add` has chosen to the newest job with that id, as long as that exists. Its ID is the
- *   chosen one. Older jobs with the id are dead, or were dead when the newest was added.
+ *   chosen one. Older jobs with the id were dead or running when the newest was added.
  * - `ids` remembers a chosen id for an hour, also after the job is finished.
  *
  * A job that is neither ready nor taken is abandoned: the lease of its worker has ended. Delays, excuses and causes need room, so
  * workers do without them when a quota is full. No other step replaces a key by a larger one.
  */
-export type Part = "jobs" | "ready" | "taken" | "dead" | "causes" | "delayed" | "excused" | "names" | "ids";
+export const PARTS = [
+  "jobs",
+  "ready",
+  "taken",
+  "dead",
+  "causes",
+  "delayed",
+  "excused",
+  "names",
+  "ids",
+] as const;
+export type Part = (typeof PARTS)[number];
 
 /**
  * In the name of a queue, this would put its keys among those of the queue whose name stands before it. Names such as `app/jobs` are too common to
@@ -68,6 +79,8 @@ export interface Excused {
   readonly wasClosed?: true | undefined;
   /** The trace context of the `add`, once the job was a {@link CRASH_SUSPECT}. */
   readonly traceparent?: string | undefined;
+  /** The job with the same chosen id that was running when this one was added. This one begins when that is finished or dead. */
+  readonly after?: string | undefined;
 }
 
 /** The digits of a time in milliseconds since 1970. Times of equal length sort as text. */
@@ -227,7 +240,7 @@ export function timeText(ms: number): string {
 
 /** Reads a job's key in `excused`. That key may be left from before the job was written anew, so an older key doesn't count. */
 export function excusedOf(job: KeyValue, excused: KeyValue | undefined): Excused {
-  const { takes, revisions, since, wasClosed, traceparent } =
+  const { takes, revisions, since, wasClosed, traceparent, after } =
     excused && excused.modRevision >= job.createRevision ? fieldsOf<Excused>(excused) : {};
   return {
     takes: Number.isSafeInteger(takes) ? takes! : 0,
@@ -235,6 +248,7 @@ export function excusedOf(job: KeyValue, excused: KeyValue | undefined): Excused
     since: since ?? job.createRevision,
     wasClosed,
     traceparent,
+    after: typeof after === "string" ? after : undefined,
   };
 }
 

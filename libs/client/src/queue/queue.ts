@@ -1,3 +1,4 @@
+import { claimKeys } from "../bucket/key-owners";
 import type { InputOf, OutputOf, Schema } from "../bucket/schema";
 import { untilAborted, withDeadline } from "../calls/abort";
 import type { ClientSpan } from "../calls/client-spans";
@@ -19,7 +20,7 @@ import { shownIdOf } from "./chosen-ids";
 import { LooseEnds } from "./loose-ends";
 import { encodePayload } from "./payloads";
 import type { QueueContext, QueueDependencies } from "./queue-context";
-import { countOf, QueueKeys } from "./queue-keys";
+import { countOf, PARTS, QueueKeys } from "./queue-keys";
 import { StoredJobs } from "./stored-jobs";
 import { Takers } from "./takers";
 import { fitsSchema, work, type WorkOptions } from "./work";
@@ -78,6 +79,13 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   constructor(name: string, options: QueueOptions, dependencies: QueueDependencies) {
     checkOptions("queue", options);
     const keys = new QueueKeys(name);
+    const home = { root: dependencies.root, keys: dependencies.keySpace };
+    claimKeys(
+      home,
+      "queue",
+      name,
+      PARTS.map((part) => keys.of(part)),
+    );
     const warn = (id: string, attempts: number): void =>
       process.emitWarning(
         `A job was given up after ${attempts} ${attempts === 1 ? "attempt" : "attempts"}. It is kept as ${keys.of("dead", id)}`,
@@ -192,7 +200,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
    * Calls `handler` with each job, until the signal is aborted or the client is closed. When the handler returns, its job is
    * finished, unless it has ended the job itself. If it throws, the job is tried again later.
    *
-   * @throws {QuorateError} The cluster refuses to hand out jobs, for example to this user.
+   * @throws {QuorateError} The cluster refuses to hand out jobs, for example to this user. UNAVAILABLE: the connection has given up.
    */
   async work(handler: (job: Taken) => unknown, options: WorkOptions = {}): Promise<void> {
     if (typeof handler !== "function")

@@ -126,14 +126,33 @@ describe("a job with an id", () => {
     expect(await done(queue.cancel("7"))).toBe(true);
   });
 
-  it.each(["finish", "giveUp"] as const)("frees its id at %s with reuseId, and not before", async (end) => {
-    const add = async (): Promise<boolean> =>
-      (await done(queue.add("x", { id: "7", reuseId: true, details: true }))).added;
-    expect([await add(), await add()]).toEqual([true, false]);
-    const job = await done(queue.take());
-    expect(await add()).toBe(false);
-    await done(job[end]());
-    expect([await add(), await add()]).toEqual([true, false]);
+  const addReused = async (text: string): Promise<boolean> =>
+    (await done(queue.add(text, { id: "7", reuseId: true, details: true }))).added;
+
+  it.each(["finish", "giveUp"] as const)(
+    "gets one successor while it runs with reuseId, which begins after its %s",
+    async (end) => {
+      expect([await addReused("first"), await addReused("x")]).toEqual([true, false]);
+      const job = await done(queue.take());
+      expect([await addReused("second"), await addReused("x")]).toEqual([true, false]);
+      const taking = bench.client("other").queue("q").take();
+      await bench.pass(500);
+      expect(await done(queue.counts())).toMatchObject({ waiting: 1, taken: 1 });
+      await done(job[end]());
+      expect([(await done(queue.get("7")))?.text, await addReused("x")]).toEqual(["second", false]);
+      const next = await done(taking);
+      expect(next).toMatchObject({ id: "7", text: "second", attempt: 1 });
+      await done(next.finish());
+      expect(keys().filter((key) => !/dead|causes/.test(key))).toEqual([]);
+    },
+  );
+
+  it("has its id again when its successor is cancelled", async () => {
+    await addReused("first");
+    await done(queue.take());
+    await addReused("second");
+    expect(await done(queue.cancel("7"))).toBe(true);
+    expect(await done(queue.get("7"))).toMatchObject({ text: "first", state: "running" });
   });
 
   it("adds the next job with its id while it finishes, with reuseId", async () => {

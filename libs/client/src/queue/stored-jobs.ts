@@ -14,7 +14,7 @@ import { FoundJob, stateOf } from "./found-job";
 import { chosenPartOf, escapedId, shownIdOf } from "./chosen-ids";
 import { traceIn } from "./job-trace";
 import type { QueueContext } from "./queue-context";
-import { causeOf, keysRead, timeText } from "./queue-keys";
+import { causeOf, excusedOf, keysRead, timeText } from "./queue-keys";
 
 /** The keys of a job, with the one in `delayed`. */
 interface Stored extends JobKeys {
@@ -28,6 +28,13 @@ type ChangeOptions = WaitOptions & GuardOptions;
 interface NewJob {
   readonly delayMs?: number | undefined;
   readonly traceparent: string | undefined;
+  /** See `Excused.after`. */
+  readonly after?: string | undefined;
+}
+
+/** What keeps a chosen id in use. `liveId` is missing if the id is remembered, or is the unique id of a job. */
+interface IdHolder {
+  readonly liveId?: string;
 }
 
 /** Writes new jobs, and finds and changes jobs by the id that the application knows. */
@@ -35,21 +42,27 @@ export class StoredJobs {
   constructor(private readonly context: QueueContext) {}
 
   /** @param id The id in the job's keys. */
-  write(tx: Transaction, id: string, value: Uint8Array, { delayMs = 0, traceparent = "" }: NewJob): void {
+  write(
+    tx: Transaction,
+    id: string,
+    value: Uint8Array,
+    { delayMs = 0, traceparent = "", after }: NewJob,
+  ): void {
     const { keys } = this.context;
     const name = keys.nameOf(id);
     tx.put(keys.of("jobs", id), value);
     if (name !== undefined) tx.put(name, id);
+    if (after !== undefined) tx.put(keys.of("excused", id), JSON.stringify({ takes: 0, after }));
     this.#letWait(tx, id, delayMs, traceparent);
   }
 
   /**
-   * Returns whether a live job has this id, or any job had it lately. A dead job holds a chosen id no longer than a finished one, or a
+   * Returns `undefined` unless a live job has this id, or any job had it lately. A dead job holds a chosen id no longer than a finished one, or a
    * nightly job that has died once would never run again.
    *
    * @param finished The key in `jobs` of a job that doesn't count.
    */
-  async isUsed(tx: Transaction, id: string, finished: string | undefined): Promise<boolean> {
+  async holderOf(tx: Transaction, id: string, finished: string | undefined): Promise<IdHolder | undefined> {
     const { keys } = this.context;
     // The id may also be the `jobId` of a failed `add`, which means that very job.
     const [job, dead, remembered, name] = await Promise.all([
@@ -58,8 +71,15 @@ export class StoredJobs {
       tx.get(keys.of("ids", id)),
       tx.get(keys.of("names", escapedId(id))),
     ]);
-    if ((job ?? dead ?? remembered) !== undefined) return true;
-    return keys.of("jobs", name?.text) !== finished && this.#leadsToLiveJob(tx, name);
+    if ((job ?? dead ?? remembered) !== undefined) return {};
+    const isLive = keys.of("jobs", name?.text) !== finished && (await this.#leadsToLiveJob(tx, name));
+    return isLive ? { liveId: name!.text } : undefined;
+  }
+
+  /** Returns the id in the keys of the job, if a worker has it. The key in `taken` of a delayed job has no lease. */
+  async ifRunning(tx: Transaction, { liveId }: IdHolder): Promise<string | undefined> {
+    const taken = liveId === undefined ? undefined : await tx.get(this.context.keys.of("taken", liveId));
+    return (taken?.lease ?? 0n) === 0n ? undefined : liveId;
   }
 
   get(id: string, options: WaitOptions): Promise<FoundJob | undefined> {
@@ -146,7 +166,7 @@ export class StoredJobs {
     tx.put(keys.delayedUntil(time, id), mark);
   }
 
-  /** Also frees the job's id, so that the application can add it again, unless a newer job has got that id. */
+  /** Also frees the job's id, so that the application can add it again, unless another live job has that id. */
   async #delete(tx: Transaction, stored: Stored): Promise<true> {
     const { keys } = this.context;
     for (const part of [...ENDING_PARTS, "delayed"] as const) if (stored[part]) tx.delete(stored[part].key);
@@ -157,7 +177,9 @@ export class StoredJobs {
       tx.get(keys.of("ids", shownIdOf(stored.id))),
     ]);
     if (named !== undefined && named.text !== stored.id) return true;
-    tx.delete(name);
+    const after = stored.jobs && excusedOf(stored.jobs, stored.excused).after;
+    if (after !== undefined && (await tx.get(keys.of("jobs", after))) !== undefined) tx.put(name, after);
+    else tx.delete(name);
     if (remembered !== undefined && (remembered.text === stored.id || isWithoutValue(remembered)))
       tx.delete(remembered.key);
     return true;

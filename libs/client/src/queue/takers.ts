@@ -1,5 +1,5 @@
 import { setMaxListeners } from "node:events";
-import { maxOf } from "@quorate/base";
+import { backOffMs, maxOf } from "@quorate/base";
 import { cancelled } from "../errors";
 import { untilAborted } from "../calls/abort";
 import { OutageWarning } from "../calls/outage-warning";
@@ -7,7 +7,7 @@ import { isExhausted } from "../calls/refusals";
 import { delay, isTemporary } from "../calls/repeat";
 import { operation } from "../kv/transaction";
 import { retryDelayMs, step } from "../policy/retries";
-import { between } from "../values/key-range";
+import { between, exactly } from "../values/key-range";
 import type { TransactionResult } from "../values/results";
 import { abandonedCount, returnAbandoned } from "./abandoned-jobs";
 import { DELAYED_PAGE_JOBS, wakeDueJobs } from "./delayed-jobs";
@@ -31,6 +31,9 @@ const ROUNDS_AHEAD = 4;
 const SUSPECTS_APART_MS = 60_000;
 /** After an outage, the other workers get this time to excuse their takes, before their jobs count as abandoned. */
 const EXCUSES_MS = 5000;
+
+/** The delays of a job whose predecessor with the same id has not ended yet. */
+const SUCCESSOR_BACK_OFF = { firstMs: 100, maxMs: 10_000 };
 
 /** The call that wants a job. "work" waits like "take", and tells when its handler is done. */
 export type TakerKind = "take" | "tryTake" | "work";
@@ -73,6 +76,30 @@ export class Takers {
 
   /** @returns `undefined` if no job is ready and the caller may not wait. */
   async take(kind: TakerKind, signal: AbortSignal | undefined): Promise<Job | undefined> {
+    for (;;) {
+      const job = await this.#next(kind, signal);
+      if (job?.predecessor === undefined || !(await this.#putBackIfEarly(job, signal))) return job;
+      this.workedOn(job);
+    }
+  }
+
+  /** Two jobs with one id must neither run at once nor overtake each other. @returns False if the job may begin. */
+  async #putBackIfEarly(job: Job, signal: AbortSignal | undefined): Promise<boolean> {
+    const { client, clock, keys } = this.context;
+    const { id, waits } = job.predecessor!;
+    const read = client.range(exactly(keys.of("jobs", id)), { countOnly: true, signal });
+    if ((await read.catch(() => undefined))?.count === 0) return false;
+    const delayMs = backOffMs(SUCCESSOR_BACK_OFF, waits + 1);
+    if (await job.excuse(delayMs)) return true;
+    // A quota has no room for the delay, so the job is held meanwhile.
+    void delay(clock, delayMs, job.lost).then(
+      () => job.excuse(0),
+      () => undefined,
+    );
+    return true;
+  }
+
+  async #next(kind: TakerKind, signal: AbortSignal | undefined): Promise<Job | undefined> {
     if (signal?.aborted === true) {
       if (this.#takers.size === 0) this.#watch.close();
       throw cancelled(signal);

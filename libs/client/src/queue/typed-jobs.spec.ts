@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import { z } from "zod";
 import { RecipeBench } from "../../testing/recipe-bench";
 import { collectWarnings } from "../../testing/warnings";
@@ -51,6 +52,34 @@ describe("a queue with a schema", () => {
       await expect(bench.settled(bench.client("other").transact((tx) => own.in(tx)))).rejects.toThrow(
         "in a transaction of another connection",
       );
+  });
+
+  it("stores the schema's result, and refuses what JSON can't hold, also without a schema", async () => {
+    const { bench, mails, untyped } = setUp();
+    await bench.settled(mails.add({ to: "ann", password: "p" } as never));
+    expect((await bench.settled(untyped.take())).json()).toEqual({ to: "ann", copies: 1 });
+    await expect(mails.add({ to: "ann", copies: NaN })).rejects.toThrow("copies is NaN");
+    await expect(untyped.add({ to: new Set() })).rejects.toThrow("to is an object of the class Set");
+  });
+
+  it("runs each handler in the context of the call of work, and of forEach", async () => {
+    const { bench, client, untyped } = setUp();
+    const [storage, seen] = [new AsyncLocalStorage<string>(), [] as unknown[]];
+    const handler = (): void => (seen.push(storage.getStore()), storage.enterWith("handler"));
+    storage.run(
+      "caller",
+      () => void Promise.all([untyped.work(handler), client.watch("k").forEach(handler)]),
+    );
+    for (const text of ["a", "b"])
+      await bench.settled(Promise.all([untyped.add(text), client.put("k", text)]));
+    await bench.pass(100);
+    expect(seen).toEqual(["caller", "caller", "caller", "caller"]);
+  });
+
+  it("refuses to work with no time for the handler", async () => {
+    await expect(setUp().mails.work(() => undefined, { timeoutMs: 0 })).rejects.toThrow(
+      /timeoutMs.* above 0/,
+    );
   });
 
   it("stores a text as JSON", async () => {

@@ -1,9 +1,10 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import { setMaxListeners } from "node:events";
 import { type Timer, backOffMs } from "@quorate/base";
 import { FirstAbort } from "../calls/abort";
 import { delay } from "../calls/repeat";
 import type { ClientSpan } from "../calls/client-spans";
-import { QuorateError } from "../errors";
+import { invalidArgument, QuorateError } from "../errors";
 import type { Job } from "./job";
 import { decodePayload } from "./payloads";
 import type { QueueContext } from "./queue-context";
@@ -43,6 +44,10 @@ export async function work(
   const { clock, keys, looseEnds, ttlSeconds, schema } = context;
   const warn = (error: unknown, job: Job): void => warnOfFailure(error, job, keys);
   const { concurrency = 1, retryDelayMs, timeoutMs, signal, onError = warn } = options;
+  if (timeoutMs === 0)
+    throw invalidArgument("The option timeoutMs of work must be above 0. For no limit, leave it out");
+  // Otherwise a handler that calls `enterWith` would leave its context to the loop, and so to the next job.
+  const inCallersContext = AsyncLocalStorage.snapshot();
   const handleTyped = async (job: Job): Promise<unknown> => {
     await decodePayload(job, context);
     job.lost.throwIfAborted(); // a schema may be slow
@@ -107,15 +112,19 @@ export async function work(
     try {
       for (;;) {
         const job = (await takers.take("work", stop.signal))!;
-        const span = job.startRun();
-        await (span?.around(() => workOn(job, span)) ?? workOn(job)).finally(() => {
-          span?.end(job.errorType);
-          takers.workedOn(job);
+        await inCallersContext(() => {
+          const span = job.startRun();
+          return (span?.around(() => workOn(job, span)) ?? workOn(job)).finally(() => {
+            span?.end(job.errorType);
+            takers.workedOn(job);
+          });
         });
       }
     } catch (error) {
       // The signal was aborted, or the client was closed.
-      if (!(error instanceof QuorateError && error.code === "CANCELLED")) failed.abort(error);
+      const isCancelled = error instanceof QuorateError && error.code === "CANCELLED";
+      const failure = isCancelled ? context.failure() : error;
+      if (!isCancelled || failure !== undefined) failed.abort(failure);
     }
   }
 

@@ -5,6 +5,7 @@ import type { KeyValue } from "../values/key-value";
 import type { RangeOptions } from "../kv/requests";
 import type { OperationResult, ResponseHeader, TransactionResult } from "../values/results";
 import { compare, operation, type Condition, type TransactionPlan } from "../kv/transaction";
+import { isContender, type Contenders } from "./contenders";
 
 /** The calls that a {@link ContenderQueue} makes. */
 export interface ContenderStore {
@@ -17,6 +18,8 @@ export interface ContenderStore {
    * the queue reads the keys again.
    */
   untilDeleted(keys: readonly Uint8Array[], fromRevision: number): Promise<unknown>;
+  /** Reads the contenders among the keys of a range. Default: every key is a contender, as in etcd. */
+  contenders?(keys: KeyRange): Promise<Contenders>;
 }
 
 /** One key in a queue. */
@@ -88,8 +91,10 @@ export class ContenderQueue {
     });
     const existing = succeeded ? undefined : onlyKeyOf(results[0]);
     const createRevision = existing?.createRevision ?? header.revision;
-    const isFirst = onlyKeyOf(results[1])?.createRevision === createRevision;
-    return { contender: { key, createRevision, lease }, header, existing, isFirst };
+    const oldest = onlyKeyOf(results[1]);
+    const listed = this.#isOtherKey(oldest) ? await this.store.contenders!(this.#keys) : undefined;
+    const isFirst = (listed === undefined ? oldest : listed.keyValues[0])?.createRevision === createRevision;
+    return { contender: { key, createRevision, lease }, header: listed?.header ?? header, existing, isFirst };
   }
 
   /**
@@ -106,16 +111,27 @@ export class ContenderQueue {
       order: "descending",
       maxCreateRevision: contender.createRevision - 1,
       limit: 1,
-      keysOnly: true,
+      // The lease is needed to tell a contender.
+      keysOnly: this.store.contenders === undefined,
     });
     const plan = { conditions: [isQueued(contender)], then: [predecessor], otherwise: [] };
     for (;;) {
-      const { header, succeeded, results } = await this.store.read(plan);
-      if (!succeeded) return undefined;
-      const before = onlyKeyOf(results[0]);
+      const read = await this.store.read(plan);
+      if (!read.succeeded) return undefined;
+      let [header, before] = [read.header, onlyKeyOf(read.results[0])];
+      if (this.#isOtherKey(before)) {
+        const listed = await this.store.contenders!(this.#keys);
+        const at = listed.keyValues.findIndex((one) => one.createRevision === contender.createRevision);
+        if (at < 0) return undefined;
+        [header, before] = [listed.header, listed.keyValues[at - 1]];
+      }
       if (before === undefined) return header;
       await this.store.untilDeleted([before.key, contender.key], header.revision + 1);
     }
+  }
+
+  #isOtherKey(found: KeyValue | undefined): boolean {
+    return found !== undefined && this.store.contenders !== undefined && !isContender(this.#keys, found);
   }
 }
 

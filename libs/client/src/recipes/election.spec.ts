@@ -77,12 +77,33 @@ describe("Election", () => {
     const abort = new AbortController();
     const { seen, end } = observe(bench.client("two").election("head"), abort.signal);
     await bench.pass(100);
-    await bench.settled(Promise.all([client.put("head/1", "short"), client.delete("head/1")]));
+    const { id: lease } = await bench.settled(client.grantLease(60));
+    await bench.settled(Promise.all([client.put("head/a1", "short", { lease }), client.delete("head/a1")]));
     await bench.settled(client.election("head").campaign("next"));
     await bench.pass(100);
-    expect(seen).toEqual(["head/1=short", "head/a1=next"]);
+    expect(seen).toEqual(["head/a1=short", "head/a2=next"]);
     abort.abort();
     await bench.settled(end);
+  });
+
+  it("tells observers when nobody leads, and takes neither data nor a nested election for a leader", async () => {
+    const bench = new RecipeBench();
+    const [client, seen] = [bench.client("one"), [] as string[]];
+    const election = client.election("head");
+    void (async () => {
+      for await (const { text } of election.observe({ onNoLeader: () => seen.push("nobody") }))
+        seen.push(text);
+    })();
+    await bench.pass(50);
+    await bench.settled(client.put("head/1", "data"));
+    await bench.settled(client.election("head/eu").campaign("nested"));
+    expect(await bench.settled(election.leader())).toBeUndefined();
+    const leadership = await bench.settled(election.campaign("own"));
+    expect((await bench.settled(election.leader()))?.text).toBe("own");
+    await bench.pass(50);
+    await bench.settled(leadership.resign());
+    await bench.pass(50);
+    expect(seen).toEqual(["nobody", "own", "nobody"]);
   });
 
   it("continues to observe after a compaction, and shows no value twice", async () => {

@@ -7,6 +7,7 @@ import { repeat } from "../calls/repeat";
 import { acquireClaim } from "./acquire-claim";
 import { Claim } from "./claim";
 import { contenderKeys, FIRST_CONTENDER, valueChange } from "./contender-queue";
+import { isContender, readContenders, type Contenders } from "./contenders";
 import { leaderEvents, type LeaderEvent, type LeaderEventSource } from "./leader-events";
 import type { RecipeDependencies, RecipeOptions, WaitOptions } from "./recipe-dependencies";
 import { commit } from "./repeating-store";
@@ -48,32 +49,43 @@ export class Election {
    * Yields the current leader, then every new leader and every proclaimed value:
    * `for await (const leader of election.observe())`. After a compaction, values in between may be missing. It ends with the
    * loop, the signal or the client.
+   *
+   * @param options.onNoLeader Called when nobody leads: at the start, or after the last leader has left.
    */
-  async *observe(options: Pick<WaitOptions, "signal"> = {}): AsyncGenerator<KeyValue, undefined> {
+  async *observe(
+    options: Pick<WaitOptions, "signal"> & { readonly onNoLeader?: (() => void) | undefined } = {},
+  ): AsyncGenerator<KeyValue, undefined> {
     checkOptions("observe", options);
-    const { client, clock } = this.dependencies;
+    const { client, clock, failure } = this.dependencies;
+    const { signal, onNoLeader } = options;
+    const keys = contenderKeys(this.#name);
     const source: LeaderEventSource<LeaderEvent> = {
       first: async () => {
-        const { revision, keyValues } = await repeat(() => this.#first(options), { clock, ...options });
+        const { header, keyValues } = await repeat(() => this.#first({ signal }), { clock, signal });
         const [keyValue] = keyValues;
-        return { revision, leader: keyValue === undefined ? undefined : { type: "put", keyValue } };
+        return {
+          revision: header.revision,
+          leader: keyValue === undefined ? undefined : { type: "put", keyValue },
+        };
       },
-      watch: (range, fromRevision) => client.watch(range, { fromRevision, ...options }),
+      watch: (range, fromRevision) => client.watch(range, { fromRevision, signal }),
+      isContender: (keyValue) => isContender(keys, keyValue),
+      onNoLeader,
     };
     try {
-      for await (const { keyValue } of leaderEvents(contenderKeys(this.#name), source)) yield keyValue;
+      for await (const { keyValue } of leaderEvents(keys, source)) yield keyValue;
     } catch (error) {
       if (!(error instanceof QuorateError && error.code === "CANCELLED")) throw error;
     }
+    const lost = failure?.();
+    if (lost !== undefined) throw lost;
   }
 
-  #first({ signal, timeoutMs, onHeader }: CallOptions): ReturnType<RecipeDependencies["client"]["range"]> {
-    return this.dependencies.client.range(contenderKeys(this.#name), {
-      ...FIRST_CONTENDER,
-      signal,
-      timeoutMs,
-      onHeader,
-    });
+  async #first({ signal, timeoutMs, onHeader }: CallOptions): Promise<Contenders> {
+    const [{ client }, keys] = [this.dependencies, contenderKeys(this.#name)];
+    const oldest = await client.range(keys, { ...FIRST_CONTENDER, signal, timeoutMs, onHeader });
+    const isFound = oldest.keyValues.every((keyValue) => isContender(keys, keyValue));
+    return isFound ? oldest : readContenders(client, keys, { signal, timeoutMs });
   }
 }
 

@@ -14,6 +14,10 @@ export interface LeaderEventSource<Event extends LeaderEvent> {
   first(): Promise<{ readonly revision: number; readonly leader: Event | undefined }>;
   /** Ends only when nobody observes any more. @throws {WatchCompactedError} */
   watch(range: KeyRange, fromRevision: number): AsyncIterable<Event>;
+  /** Default: every key is a contender, as in etcd. */
+  readonly isContender?: (keyValue: KeyValue) => boolean;
+  /** Called when there is no leader, once until the next one. */
+  readonly onNoLeader?: (() => void) | undefined;
 }
 
 /**
@@ -27,12 +31,17 @@ export async function* leaderEvents<Event extends LeaderEvent>(
   contenders: KeyRange,
   source: LeaderEventSource<Event>,
 ): AsyncGenerator<Event, undefined> {
-  let lastRevision = 0;
+  /** The revision of the last value that was yielded, or 0 if the last news was that nobody leads. */
+  let lastRevision: number | undefined;
   for (;;) {
     try {
       const found = await source.first();
+      if (found.leader === undefined && lastRevision !== 0) {
+        lastRevision = 0;
+        source.onNoLeader?.();
+      }
       // Without a leader, the next key that is created is the first one.
-      const leader = found.leader ?? (await firstPut(source.watch(contenders, found.revision + 1)));
+      const leader = found.leader ?? (await firstPut(source.watch(contenders, found.revision + 1), source));
       if (leader === undefined) return;
       const { key, modRevision } = leader.keyValue;
       if (modRevision !== lastRevision) {
@@ -54,7 +63,11 @@ export async function* leaderEvents<Event extends LeaderEvent>(
   }
 }
 
-async function firstPut<Event extends LeaderEvent>(events: AsyncIterable<Event>): Promise<Event | undefined> {
-  for await (const event of events) if (event.type === "put") return event;
+async function firstPut<Event extends LeaderEvent>(
+  events: AsyncIterable<Event>,
+  { isContender }: LeaderEventSource<Event>,
+): Promise<Event | undefined> {
+  for await (const event of events)
+    if (event.type === "put" && isContender?.(event.keyValue) !== false) return event;
   return undefined;
 }

@@ -104,6 +104,25 @@ describe("Mutex", () => {
     expect(holder.isHeld).toBe(true);
   });
 
+  it("passes over other keys under its name, and refuses one that may be a contender", async () => {
+    const bench = new RecipeBench();
+    const client = bench.client("one");
+    const mutex = client.mutex("orders/7");
+    await bench.settled(client.put("orders/7/items", ""));
+    const first = (await bench.settled(mutex.tryLock()))!;
+    await bench.settled(client.mutex("orders/7/payment").lock());
+    expect(await bench.settled(mutex.tryLock())).toBeUndefined();
+    const got = jest.fn();
+    const waiting = mutex.lock().then(got);
+    await bench.pass(100);
+    expect(got).not.toHaveBeenCalled();
+    await bench.settled(Promise.all([first.unlock(), waiting]));
+    await bench.settled(client.put("orders/8/cart", "", { ttlSeconds: 60 }));
+    await expect(bench.settled(client.mutex("orders/8").lock())).rejects.toThrow(
+      '"orders/8/cart" has a lease',
+    );
+  });
+
   it("deletes the key of a contender that gives up", async () => {
     const bench = new RecipeBench();
     const client = bench.client("a");

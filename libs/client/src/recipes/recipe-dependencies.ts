@@ -37,6 +37,8 @@ export interface RecipeDependencies {
   readonly clock: Clock;
   /** @internal The namespace of `client`. */
   readonly keySpace?: KeySpace | undefined;
+  /** @internal Returns the error of a connection that has given up. */
+  readonly failure?: (() => Error | undefined) | undefined;
   /** Default: each claim gets a lease of its own. */
   readonly claims?: ClaimSource;
 }

@@ -1,11 +1,12 @@
 import { cancelled, clientClosed } from "../errors";
-import { exactly } from "../values/key-range";
+import { exactly, type KeyRange } from "../values/key-range";
 import type { CallOptions } from "../calls/pending-call";
 import { repeat } from "../calls/repeat";
 import type { TransactionResult } from "../values/results";
 import type { TransactionPlan } from "../kv/transaction";
 import { WatchCompactedError } from "../watch/watch";
 import type { ContenderStore } from "./contender-queue";
+import { readContenders, type Contenders } from "./contenders";
 import type { RecipeClient, RecipeDependencies } from "./recipe-dependencies";
 
 /**
@@ -26,6 +27,12 @@ export class RepeatingStore implements ContenderStore {
 
   read(plan: TransactionPlan): Promise<TransactionResult> {
     return this.write(plan);
+  }
+
+  contenders(keys: KeyRange): Promise<Contenders> {
+    const { client, clock } = this.dependencies;
+    const { signal } = this;
+    return repeat(() => readContenders(client, keys, { signal }), { clock, signal });
   }
 
   /**

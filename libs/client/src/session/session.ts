@@ -22,8 +22,8 @@ export class Session implements AsyncDisposable {
   constructor(lease: Lease, dependencies: SessionDependencies) {
     this.#lease = lease;
     const claims = new SessionClaims(lease, this.#over.signal, dependencies);
-    const { client, clock, keySpace } = dependencies;
-    this.#dependencies = { client, clock, keySpace, claims };
+    const { client, clock, keySpace, failure } = dependencies;
+    this.#dependencies = { client, clock, keySpace, failure, claims };
     setMaxListeners(0, this.#over.signal); // each lock listens
     const lost = (): void => this.#over.abort(lease.lost.reason);
     lease.lost.addEventListener("abort", lost, { once: true });

@@ -39,6 +39,8 @@ export interface WatchPorts {
   readonly randomId: () => bigint;
   /** @throws {QuorateError} CANCELLED: the client was closed. */
   readonly mustBeOpen: () => void;
+  /** Returns the error of a connection that has given up. */
+  readonly failure?: (() => Error | undefined) | undefined;
 }
 
 /** The stream of a watch or informer that was refused before it began. */

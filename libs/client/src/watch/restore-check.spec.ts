@@ -59,17 +59,18 @@ it("notices a restore between a read and the watch that follows it", async () =>
   await expect(bench.settled(watch.next())).rejects.toMatchObject(RESTORED);
 });
 
-it("takes neither a fan-out that lags nor a start in the future for a restore", async () => {
+it("takes neither a fan-out that lags nor a start in the future for a restore, and refuses that start", async () => {
   const bench = new InformerBench();
   const lagging = bench.store.fanout(1);
   bench.store.forget(lagging);
   bench.store.put("/a", "1");
   const { revision } = await bench.settled(bench.client.range(prefix("/")));
-  const watches = [revision + 1, 1000].map((fromRevision) =>
+  const watches = [revision + 1, revision + 2].map((fromRevision) =>
     bench.client.watch(prefix("/"), { fromRevision }),
   );
 
   await bench.pass(10_000);
 
-  expect(watches.map(({ isEnded }) => isEnded)).toEqual([false, false]);
+  expect(watches.map(({ isEnded }) => isEnded)).toEqual([false, true]);
+  await expect(watches[1]!.next()).rejects.toMatchObject({ code: "OUT_OF_RANGE" });
 });

@@ -53,7 +53,7 @@ export class RestoreCheck {
     private readonly restored: (revision: number) => void,
   ) {}
 
-  /** Called for each new watcher. A start in the future is allowed, so it counts only as far as this client has seen the store get. */
+  /** Called for each new watcher. Its start may lie in the future by mistake, so it counts only as far as this client has seen the store get. */
   watchesFrom(next: number): void {
     const { last } = this.store;
     if (next === 0 || last === undefined) return;

@@ -5,6 +5,7 @@ import { serviceErrorHeaders } from "@quorate/transport";
 import { MemoryNetwork } from "../../../transport/testing/memory-network";
 import { Subjects } from "@quorate/wire";
 import { statusOfCode } from "../errors";
+import { operation } from "../kv/transaction";
 import { prefix } from "../values/key-range";
 import { QuorateClient } from "../quorate-client";
 import { RecipeBench } from "../../testing/recipe-bench";
@@ -52,6 +53,18 @@ class Bench {
 
 describe("QuorateClient.watch", () => {
   collectWarnings();
+
+  it("gives each event a revision to resume from that misses nothing of its transaction", async () => {
+    const bench = new RecipeBench();
+    const client = bench.client("client");
+    const { revision } = await bench.settled(
+      client.txn().then(operation.put("k/1", ""), operation.put("k/2", "")).commit(),
+    );
+    await bench.settled(client.put("k/3", ""));
+    const watch = client.watch(prefix("k/"), { fromRevision: revision });
+    for (const ahead of [0, 1, 2])
+      expect((await bench.settled(watch.next())).value?.resumeRevision).toBe(revision + ahead);
+  });
 
   it("yields new events, and earlier ones with fromRevision", async () => {
     const bench = new Bench();

@@ -5,7 +5,8 @@ import type { WatchItem } from "@quorate/watch";
 import type { WatchStream } from "../calls/client-transport";
 import { handleEach, type Traced } from "../calls/traces";
 import type { Bytes } from "../values/bytes";
-import { invalidArgument } from "../errors";
+import { isTemporary, repeat } from "../calls/repeat";
+import { invalidArgument, QuorateError } from "../errors";
 import { rangeOf, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { KeySpace } from "../kv/key-space";
@@ -21,7 +22,7 @@ import { EventReader } from "../calls/event-reader";
 export type WatchedRanges = Bytes | KeyRange | readonly (Bytes | KeyRange)[];
 
 export interface WatchOptions {
-  /** The first revision to watch, such as that of a `range` plus one. Default: new events, which include all later writes of this client. */
+  /** The first revision to watch, such as that of a `range` plus one, or the `resumeRevision` of an event. One beyond the next is refused. Default: new events, which include all later writes of this client. */
   readonly fromRevision?: number | undefined;
   /** Adds the previous key-value to each event. */
   readonly previous?: boolean | undefined;
@@ -37,6 +38,8 @@ export interface WatchOptions {
 export interface WatchEvent extends Traced {
   readonly type: "put" | "delete";
   readonly revision: number;
+  /** The `fromRevision` that misses nothing after this event. In the middle of a transaction, it repeats that transaction's events. */
+  readonly resumeRevision: number;
   /** The new key-value. For a deleted key, only `key` and `modRevision` are set. */
   readonly keyValue: KeyValue;
   /** True if the key didn't exist before. */
@@ -78,7 +81,11 @@ interface Delivery {
   readonly number: number;
   readonly events: readonly Uint8Array[];
   readonly traces: RevisionTraces | undefined;
+  /** False if more events of the last revision may follow. */
+  readonly isComplete: boolean;
   next: number;
+  /** The event at `next`, if it is decoded already. */
+  ahead?: WatchEvent | undefined;
 }
 
 /**
@@ -96,6 +103,7 @@ export class Watch
   #connection: WatchStream;
   /** Set for a watch of new events until its first revision is known. */
   #starting: WatchRequest | undefined;
+  #hasEvents = false;
   readonly #settled = Promise.withResolvers<void>();
   readonly #deliveries = new Deque<Delivery>();
   readonly #started = Promise.withResolvers<number>();
@@ -121,6 +129,7 @@ export class Watch
       return;
     }
     if (request.next === 0) this.#starting = request;
+    else void this.#refuseFuture(request.next);
     options.signal?.addEventListener("abort", this.#abort, { once: true });
     if (options.signal?.aborted === true) this.#abort();
   }
@@ -156,7 +165,7 @@ export class Watch
 
   /** Ends the watch. A loop calls it when it is left. */
   return(): Promise<IteratorResult<WatchEvent, undefined>> {
-    this.#finish(undefined);
+    this.#finish(this.dependencies.failure?.());
     this.#deliveries.drain();
     return Promise.resolve({ done: true, value: undefined });
   }
@@ -188,6 +197,19 @@ export class Watch
     return connection;
   }
 
+  /** Such a watch would be silent, and then skip all changes before its revision. A fan-out may lag, so the leader is asked. */
+  async #refuseFuture(next: number): Promise<void> {
+    const { store, clock } = this.dependencies;
+    if (store === undefined || next <= (store.last?.revision ?? 1) + 1) return;
+    const after = (error: unknown): boolean => !this.isEnded && !this.#hasEvents && isTemporary(error);
+    // The watch itself reports an outage.
+    const patience = { clock, after, forMs: Number.MAX_SAFE_INTEGER };
+    const revision = await repeat(() => store.revision(), patience).catch(() => Infinity);
+    if (next <= revision + 1) return;
+    const message = `Cannot watch from revision ${next}: it is a future revision, and the store is at ${revision}. Read the keys, and watch from the revision of that read plus one`;
+    this.#finish(new QuorateError("OUT_OF_RANGE", message, "definite"));
+  }
+
   /** No event has arrived yet, so the stream can be replaced. */
   #beginAfter(revision: number): void {
     const request = this.#starting;
@@ -206,14 +228,18 @@ export class Watch
   #receive(items: readonly WatchItem[], delivery: number, traces: RevisionTraces | undefined): void {
     const events: Uint8Array[] = [];
     let compacted: number | undefined;
+    let isComplete = true;
     for (const item of items) {
       if (item.kind === "created") {
         this.#started.resolve(item.next - 1);
         this.#settle();
-      } else if (item.kind === "events") pushAll(events, item.events);
-      else if (item.kind === "compacted") compacted = item.compactRevision;
+      } else if (item.kind === "events") {
+        pushAll(events, item.events);
+        isComplete = item.nextSub === undefined;
+        this.#hasEvents = true;
+      } else if (item.kind === "compacted") compacted = item.compactRevision;
     }
-    this.#deliveries.push({ number: delivery, events, traces, next: 0 });
+    this.#deliveries.push({ number: delivery, events, traces, isComplete, next: 0 });
     this.#reader.wake();
     this.#skipEmpty();
     if (compacted !== undefined) this.#finish(new WatchCompactedError(compacted));
@@ -224,8 +250,14 @@ export class Watch
     this.#skipEmpty();
     const delivery = this.#deliveries.peek();
     if (delivery === undefined) return undefined;
-    const event = watchEvent(delivery.events[delivery.next]!, this.dependencies.keys);
+    const { keys } = this.dependencies;
+    const event = delivery.ahead ?? watchEvent(delivery.events[delivery.next]!, keys);
     delivery.next += 1;
+    const following = delivery.events[delivery.next];
+    delivery.ahead = following && watchEvent(following, keys);
+    const isLast =
+      delivery.ahead === undefined ? delivery.isComplete : delivery.ahead.revision > event.revision;
+    if (isLast) (event as { resumeRevision: number }).resumeRevision += 1;
     const traceparent = delivery.traces?.get(event.revision);
     return traceparent === undefined ? event : Object.assign(event, { traceparent });
   }
@@ -272,6 +304,7 @@ export function eventOf({ type, kv, prevKv }: mvccpb.Event.$Properties): WatchEv
   return {
     type: type === mvccpb.Event.EventType.DELETE ? "delete" : "put",
     revision: keyValue.modRevision,
+    resumeRevision: keyValue.modRevision,
     keyValue,
     isNew: keyValue.createRevision === keyValue.modRevision,
     previous: prevKv == null ? undefined : keyValueOf(prevKv),

@@ -1,0 +1,67 @@
+/**
+ * Tells the contenders of a lock or an election from other keys under its name.
+ *
+ * etcd counts every key under `NAME/`. So the key `orders/7/items` would hold the lock `orders/7` for ever, and the leader of `sched/eu` would
+ * also lead `sched`. All clients still agree on the order of the real contenders, so they can share a lock.
+ */
+import { textOf } from "@quorate/base";
+import type { CallOptions } from "../calls/pending-call";
+import { QuorateError } from "../errors";
+import { rangePages } from "../kv/range-pages";
+import type { KeyRange } from "../values/key-range";
+import type { KeyValue } from "../values/key-value";
+import type { ResponseHeader } from "../values/results";
+import type { RecipeClient } from "./recipe-dependencies";
+
+/** All contenders at the header's revision, the first one first. */
+export interface Contenders {
+  readonly header: ResponseHeader;
+  readonly keyValues: readonly KeyValue[];
+}
+
+/** A lease in hexadecimal or decimal, and the number of a session's claim. */
+const CONTENDER_NAME = /^(-?[0-9a-f]+)(?:-\d+)?$/;
+/** The ids that a cluster chooses are longer. A key keeps its name if `proclaim` gives it another lease. */
+const LEASE_DIGITS_MIN = 12;
+
+/**
+ * @param keys The range of all contenders.
+ * @throws {QuorateError} FAILED_PRECONDITION: the key may be data with a TTL, or the contender of a client that names its keys in another way.
+ * To ignore it could let two clients hold the lock.
+ */
+export function isContender(keys: KeyRange, { key, keyText, lease }: KeyValue): boolean {
+  const name = textOf(key.subarray(keys.start.length));
+  if (lease === 0n || name.includes("/")) return false;
+  const id = CONTENDER_NAME.exec(name)?.[1] ?? "";
+  if (id === lease.toString(16) || id === lease.toString() || id.length >= LEASE_DIGITS_MIN) return true;
+  throw new QuorateError(
+    "FAILED_PRECONDITION",
+    `Cannot use the lock or election ${JSON.stringify(textOf(keys.start.subarray(0, -1)))}: the key ${JSON.stringify(keyText)} has a lease, so it may be a contender, but it isn't named after that lease. Choose a name that no other keys begin with`,
+    "definite",
+  );
+}
+
+/** Reads all keys under the name, so it is only for names that have other keys. */
+export async function readContenders(
+  client: RecipeClient,
+  keys: KeyRange,
+  options: CallOptions,
+): Promise<Contenders> {
+  const found: KeyValue[] = [];
+  let header: ResponseHeader | undefined;
+  try {
+    for await (const page of rangePages(keys, options, (part, more) => client.range(part, more))) {
+      header ??= page.header;
+      found.push(...page.keyValues.filter((keyValue) => isContender(keys, keyValue)));
+    }
+  } catch (error) {
+    const isCompacted =
+      header !== undefined && error instanceof QuorateError && error.code === "OUT_OF_RANGE";
+    if (isCompacted) return readContenders(client, keys, options);
+    throw error;
+  }
+  return {
+    header: header!,
+    keyValues: found.sort((one, other) => one.createRevision - other.createRevision),
+  };
+}
