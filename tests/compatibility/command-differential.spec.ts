@@ -29,14 +29,14 @@ function printedBy(program: readonly string[], { args, input }: GeneratedCommand
   return status === 0 ? stdout.toString("latin1") : REFUSED;
 }
 
-/** Runs `quorate` in this process, because starting it costs ten times as much. */
+/** Runs a command of `quorate` under etcdctl's name in this process, because starting it costs ten times as much. */
 async function printedHere(address: string, { args, input }: GeneratedCommand): Promise<string> {
   const words = etcdctlWords([
     "--endpoints",
     address,
     ...args.map((word) => wordOf(Buffer.from(word, "latin1"))),
   ]);
-  const command = kvCommands()
+  const command = kvCommands("etcdctl")
     .find((one) => one.name() === words[0])!
     .exitOverride();
   const printed: Buffer[] = [];

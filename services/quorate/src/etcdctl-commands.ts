@@ -15,9 +15,10 @@ import {
 } from "./admin/members/member-commands";
 import { watchCommand } from "./client/watch-command";
 import { compactCommand, delCommand, getCommand, putCommand, txnCommand } from "./client/key-commands";
+import type { Dialect } from "./client/dialect";
 import { ETCDCTL_COMMANDS, type EtcdctlCommand } from "./choose-start";
 
-const MAKERS: Readonly<Record<EtcdctlCommand, () => Command>> = {
+const MAKERS: Readonly<Record<EtcdctlCommand, (dialect: Dialect) => Command>> = {
   put: putCommand,
   get: getCommand,
   del: delCommand,
@@ -32,13 +33,13 @@ const MAKERS: Readonly<Record<EtcdctlCommand, () => Command>> = {
   members: () => memberListCommand("members"),
   member: memberCommand,
   "move-leader": moveLeaderCommand,
-  alarm: alarmCommand,
+  alarm: () => alarmCommand(),
   user: userCommand,
   role: roleCommand,
   auth: authCommand,
 };
 
 /** Returns the commands for a running cluster. Their names and flags are those of etcdctl. */
-export function kvCommands(): Command[] {
-  return ETCDCTL_COMMANDS.map((name) => MAKERS[name]());
+export function kvCommands(dialect: Dialect = "quorate"): Command[] {
+  return ETCDCTL_COMMANDS.map((name) => MAKERS[name](dialect));
 }

@@ -22,7 +22,7 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     "quorate get --prefix jobs/ --keys-only",
     "quorate get --prefix jobs/ --sort-by MODIFY --order DESCEND --limit 1",
   ],
-  del: ["quorate del jobs/2 --prev-kv", "quorate del --prefix jobs/"],
+  del: ["quorate del jobs/2 --prev-kv", "quorate del --prefix jobs/", "quorate del --range jobs/1 jobs/5"],
   txn: [String.raw`printf 'version("a") = "0"\n\nput a 1\n\nget a\n\n' | quorate txn`],
   watch: ["quorate watch greeting", "quorate watch --prefix jobs/ --rev 2"],
   history: ["quorate history jobs/1", "quorate history jobs/1 --limit 1"],

@@ -44,8 +44,8 @@ export function historyCommand(): Command {
       if (period !== undefined)
         process.stderr.write(`Written ${period}. -w table and -w json have the time of each version.\n`);
       const end = endOf(history);
-      // Not on standard output, which scripts read.
-      if (format === "simple" && end !== undefined) process.stderr.write(`${end}\n`);
+      // Not on standard output, which scripts read. The other formats have fields for it.
+      if ((format === "simple" || format === "table") && end !== undefined) process.stderr.write(`${end}\n`);
     });
 }
 

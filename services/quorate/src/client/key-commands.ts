@@ -4,6 +4,7 @@ import { wordBytes } from "../terminal/word-bytes";
 import {
   clusterCommand,
   consistencyOption,
+  exactOption,
   keyOptions,
   type OutputFlags,
   rangeArguments,
@@ -11,8 +12,17 @@ import {
 import { withClient } from "../connection/connection";
 import { renderDelete, renderPut, renderRange, renderTransaction } from "../output/kv-output";
 import { printCall } from "../connection/printed-call";
-import { putOptions, type PutFlags } from "./put-flags";
-import { keyRange, rangeOptions, type GetFlags, type KeyFlags } from "./range-flags";
+import type { Dialect } from "./dialect";
+import { keepingLeases } from "./kept-leases";
+import { keepsLeaseByDefault, putOptions, type PutFlags } from "./put-flags";
+import {
+  deletedRange,
+  keyRange,
+  rangeOptions,
+  refusePrefixAsKey,
+  type DeleteFlags,
+  type GetFlags,
+} from "./range-flags";
 import { hexOption, resultEscaper, valueLines, type HexFlags } from "../output/simple-text";
 import { readTransaction, readValue } from "./standard-input";
 import { parseTransaction } from "./txn-text";
@@ -23,12 +33,23 @@ interface KvFlags extends OutputFlags, HexFlags {
   readonly printValueOnly?: boolean;
 }
 
-export function putCommand(): Command {
+interface TxnFlags extends KvFlags {
+  readonly interactive?: boolean;
+  readonly elseOnly?: boolean;
+}
+
+/** The exit code of a transaction whose conditions don't hold. After 1, a script can't know which branch has run. */
+const CONDITIONS_FAILED = 3;
+
+export function putCommand(dialect: Dialect): Command {
   return hexOption(clusterCommand("put"))
     .description("write a key; without a value, read it from standard input")
     .argument("<key>", "", wordBytes)
     .argument("[value]", "", wordBytes)
-    .option("--lease <hex>", "attach the key to this lease")
+    .option(
+      "--lease <hex>",
+      `attach the key to this lease; 0: to none${dialect === "quorate" ? " (default: it keeps its lease)" : ""}`,
+    )
     .option("--prev-kv", "also print the previous key and value")
     .option("--ignore-value", "keep the value of the key; only its lease changes")
     .option("--ignore-lease", "keep the lease of the key; only its value changes")
@@ -37,14 +58,18 @@ export function putCommand(): Command {
       const content = flags.ignoreValue === true ? "" : (value ?? (await readValue()));
       await printCall(
         flags,
-        (client, call) => client.put(key, content, { ...options, ...call }),
+        (client, call) =>
+          keepingLeases(client, keepsLeaseByDefault(flags, dialect) ? [key] : [], (keepsLease) =>
+            client.put(key, content, { ...options, ...(keepsLease(key) && { ignoreLease: true }), ...call }),
+          ),
         (result, format) => renderPut(resultEscaper(flags, format)(result), format),
       );
     });
 }
 
-export function getCommand(): Command {
+export function getCommand(dialect: Dialect): Command {
   return rangeArguments(hexOption(clusterCommand("get")), keyOptions)
+    .addOption(exactOption().hideHelp(dialect === "etcdctl"))
     .description("read a key or a range of keys")
     .option("--rev <revision>", "read the state at this revision")
     .option("--limit <count>", "largest number of keys")
@@ -65,10 +90,15 @@ export function getCommand(): Command {
       if (onlyValues && flags.countOnly === true)
         throw usageError("--print-value-only and --count-only exclude one another.");
       const range = keyRange(key, flags, end);
-      const options = rangeOptions(flags);
+      const options = rangeOptions(flags, dialect);
       await printCall(
         flags,
-        (client, call) => client.range(range, { ...options, ...call }),
+        async (client, call) => {
+          const result = await client.range(range, { ...options, ...call });
+          // A key that exists is most likely the one that was meant.
+          if (dialect === "quorate" && result.count === 0) refusePrefixAsKey(range, flags);
+          return result;
+        },
         (result, format) => {
           const shown = resultEscaper(flags, format)(result);
           return onlyValues ? valueLines(shown) : renderRange(shown, format, options.countOnly === true);
@@ -77,39 +107,62 @@ export function getCommand(): Command {
     });
 }
 
-export function delCommand(): Command {
-  return rangeArguments(hexOption(clusterCommand("del")), keyOptions)
+export function delCommand(dialect: Dialect): Command {
+  const command = hexOption(clusterCommand("del"))
+    .argument(dialect === "quorate" ? "[key]" : "<key>", "", wordBytes)
+    .argument("[range-end]", "", wordBytes);
+  keyOptions(command).option("--range", "all keys from <key> up to, but without, <range-end>");
+  if (dialect === "quorate") command.addOption(exactOption()).option("--all", "every key of the store");
+  return command
     .description("delete a key or a range of keys")
     .option("--prev-kv", "also print the deleted keys and values")
-    .addOption(new Option("--range", "etcdctl warns of a range without this flag").hideHelp())
-    .action(async (key: Uint8Array, end: Uint8Array | undefined, flags: KeyFlags & KvFlags) => {
-      const range = keyRange(key, flags, end);
-      await printCall(
-        flags,
-        (client, call) => client.deleteRange(range, { previous: flags.prevKv ?? false, ...call }),
-        (result, format) => renderDelete(resultEscaper(flags, format)(result), format),
-      );
-    });
+    .action(
+      async (key: Uint8Array | undefined, end: Uint8Array | undefined, flags: DeleteFlags & KvFlags) => {
+        if (key === undefined && flags.all !== true)
+          command.error("error: missing required argument 'key'", { code: "commander.missingArgument" });
+        const range = deletedRange(key, flags, end, dialect);
+        await printCall(
+          flags,
+          (client, call) => client.deleteRange(range, { previous: flags.prevKv ?? false, ...call }),
+          (result, format) => renderDelete(resultEscaper(flags, format)(result), format),
+        );
+      },
+    );
 }
 
-export function txnCommand(render: typeof renderTransaction = renderTransaction): Command {
+export function txnCommand(dialect: Dialect, render: typeof renderTransaction = renderTransaction): Command {
   return hexOption(clusterCommand("txn"))
     .description(
       "run a transaction from standard input: conditions, operations if they hold, operations if not; an empty line after each part",
     )
     .option("-i, --interactive", "print a title before each part")
     .addOption(new Option("--no-interactive").hideHelp())
-    .action(async (flags: KvFlags & { readonly interactive?: boolean }) => {
-      const plan = parseTransaction(await readTransaction(flags.interactive ?? false));
+    .addOption(
+      new Option("--else-only", "allow writes in the third part although the second is empty").hideHelp(
+        dialect === "etcdctl",
+      ),
+    )
+    .action(async (flags: TxnFlags) => {
+      const text = await readTransaction(flags.interactive ?? false);
+      const rules = { dialect, elseOnly: flags.elseOnly ?? false };
+      // The first pass checks the text, and collects the keys whose leases are to be kept.
+      const keys: Uint8Array[] = [];
+      parseTransaction(text, { ...rules, keepsLease: (key) => keys.push(key) > 0 });
       await printCall(
         flags,
-        (client, call) =>
-          client
-            .txn()
-            .if(...plan.conditions)
-            .then(...plan.then)
-            .else(...plan.otherwise)
-            .commit(call),
+        async (client, call) => {
+          const result = await keepingLeases(client, keys, (keepsLease) => {
+            const { conditions, then, otherwise } = parseTransaction(text, { ...rules, keepsLease });
+            return client
+              .txn()
+              .if(...conditions)
+              .then(...then)
+              .else(...otherwise)
+              .commit(call);
+          });
+          if (!result.succeeded && dialect === "quorate") process.exitCode = CONDITIONS_FAILED;
+          return result;
+        },
         (result, format) => render(resultEscaper(flags, format)(result), format),
       );
     });

@@ -1,6 +1,7 @@
 import type { PutOptions } from "@quorate/client";
 import { ToolExit, usageError } from "../terminal/command-error";
 import { leaseIdOf } from "../connection/cluster-command";
+import type { Dialect } from "./dialect";
 
 export interface PutFlags {
   readonly lease?: string;
@@ -17,5 +18,13 @@ export function putOptions(flags: PutFlags, value: Uint8Array | undefined): PutO
   const lease = flags.lease === undefined ? 0n : leaseIdOf("--lease", flags.lease);
   if (ignoreLease && lease !== 0n)
     throw usageError("--ignore-lease and --lease exclude one another.", ToolExit.FAILED);
-  return { lease, previous, ignoreValue, ignoreLease };
+  return { ...(lease !== 0n && { lease }), previous, ignoreValue, ignoreLease };
+}
+
+/** Whether a put keeps the lease of its key, because no flag says what becomes of it. etcdctl makes the key permanent. */
+export function keepsLeaseByDefault(
+  { lease, ignoreValue, ignoreLease }: PutFlags,
+  dialect: Dialect,
+): boolean {
+  return dialect === "quorate" && lease === undefined && ignoreValue !== true && ignoreLease !== true;
 }

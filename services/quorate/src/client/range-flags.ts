@@ -1,5 +1,6 @@
 import {
   between,
+  everyKey,
   exactly,
   prefix,
   startingAt,
@@ -9,12 +10,21 @@ import {
   type SortTarget,
 } from "@quorate/client";
 import { ToolExit, usageError } from "../terminal/command-error";
+import { shellWord } from "../terminal/command-name";
 import { wholeNumber } from "../terminal/whole-number";
+import { wordOf } from "../terminal/word-bytes";
+import type { Dialect } from "./dialect";
 
 export interface KeyFlags {
   readonly prefix?: boolean;
   readonly fromKey?: boolean;
   readonly rangeEnd?: Bytes;
+  readonly exact?: boolean;
+}
+
+export interface DeleteFlags extends KeyFlags {
+  readonly range?: boolean;
+  readonly all?: boolean;
 }
 
 export interface GetFlags extends KeyFlags {
@@ -53,15 +63,57 @@ export function keyRange(key: Bytes, flags: KeyFlags, end?: Bytes): KeyRange {
   const rangeEnd = end ?? flags.rangeEnd;
   const ways = [flags.prefix === true, flags.fromKey === true, rangeEnd !== undefined].filter(Boolean);
   if (ways.length > 1) throw usageError("--prefix, --from-key and --range-end exclude one another.");
-  if (flags.prefix === true) return prefix(key);
+  if (flags.exact === true && ways.length > 0) throw usageError("--exact means one key, and not a range.");
+  if (flags.prefix === true) return key.length === 0 ? everyKey() : prefix(key);
   if (flags.fromKey === true) return startingAt(key);
   if (key.length === 0) throw usageError("The key is empty. Use --prefix for all keys.", ToolExit.FAILED);
   // An empty end is no end, as in etcdctl. To the cluster it would mean all keys from this one on.
   return rangeEnd?.length ? between(key, rangeEnd) : exactly(key);
 }
 
+/** @throws {CommandError} The range is one key that looks like a prefix or a pattern, and `--exact` doesn't confirm it. */
+export function refusePrefixAsKey({ start, end }: KeyRange, { exact }: KeyFlags): void {
+  const key = wordOf(Buffer.from(start));
+  if (end !== undefined || exact === true || !/[/*>]$/.test(key)) return;
+  const meant = key.replace(/[*>]$/, "");
+  const advice =
+    meant === ""
+      ? "There are no wildcards."
+      : `For all keys that begin with it, write --prefix ${shellWord(meant)}.`;
+  throw usageError(`${shellWord(key)} means one key. ${advice} For this one key, add --exact.`);
+}
+
+/** Returns the keys of `del`. @param end The argument after the key. @throws {CommandError} More keys would go than the words name. */
+export function deletedRange(
+  key: Bytes | undefined,
+  flags: DeleteFlags,
+  end: Bytes | undefined,
+  dialect: Dialect,
+): KeyRange {
+  if (flags.all === true) {
+    if ((key ?? flags.rangeEnd ?? flags.prefix ?? flags.fromKey ?? flags.range ?? flags.exact) !== undefined)
+      throw usageError("--all deletes every key. It takes no key and no range.");
+    return everyKey();
+  }
+  if (key === undefined) throw usageError("The key is missing.");
+  if (dialect === "etcdctl") return keyRange(key, flags, end);
+  if (key.length === 0) throw usageError("The key is empty. To delete every key, give only --all.");
+  const rangeEnd = end ?? flags.rangeEnd;
+  if (rangeEnd?.length === 0)
+    throw usageError("The end of the range is empty. To delete a key and all after it, use --from-key.");
+  const range = keyRange(key, flags, end);
+  if (end !== undefined && flags.range !== true)
+    throw usageError(
+      "del takes one key. Delete each key by a del of its own, or add --range to delete all keys from the first up to the second.",
+    );
+  if (flags.range === true && range.end === undefined)
+    throw usageError("--range needs the end of the range.");
+  refusePrefixAsKey(range, flags);
+  return range;
+}
+
 /** @throws {CommandError} A flag has an invalid value. */
-export function rangeOptions(flags: GetFlags): RangeOptions {
+export function rangeOptions(flags: GetFlags, dialect: Dialect = "quorate"): RangeOptions {
   if (flags.keysOnly === true && flags.countOnly === true) {
     throw usageError("--keys-only and --count-only exclude one another.");
   }
@@ -74,18 +126,24 @@ export function rangeOptions(flags: GetFlags): RangeOptions {
   }
   const order = orderOf(flags.order);
   return {
-    revision: wholeNumber("--rev", flags.rev),
-    limit: wholeNumber("--limit", flags.limit),
+    revision: unlessZero("--rev", flags.rev),
+    // To etcdctl a limit of 0 means none.
+    limit: unlessZero("--limit", flags.limit, dialect === "etcdctl" ? 0 : 1),
     keysOnly: flags.keysOnly ?? false,
     countOnly: flags.countOnly ?? false,
     serializable: isSerializable(flags.consistency),
-    minModRevision: wholeNumber("--min-mod-rev", flags.minModRev),
-    maxModRevision: wholeNumber("--max-mod-rev", flags.maxModRev),
-    minCreateRevision: wholeNumber("--min-create-rev", flags.minCreateRev),
-    maxCreateRevision: wholeNumber("--max-create-rev", flags.maxCreateRev),
+    minModRevision: unlessZero("--min-mod-rev", flags.minModRev),
+    maxModRevision: unlessZero("--max-mod-rev", flags.maxModRev),
+    minCreateRevision: unlessZero("--min-create-rev", flags.minCreateRev),
+    maxCreateRevision: unlessZero("--max-create-rev", flags.maxCreateRev),
     sortBy,
     order,
   };
+}
+
+/** Returns `undefined` for a flag that is missing or 0. @throws {CommandError} */
+export function unlessZero(flag: string, text: string | undefined, min = 0): number | undefined {
+  return text === undefined ? undefined : wholeNumber(flag, text, { min }) || undefined;
 }
 
 function orderOf(text: string | undefined): RangeOptions["order"] {

@@ -1,12 +1,12 @@
-import { compare, operation, prefix } from "@quorate/client";
+import { compare, everyKey, operation, prefix } from "@quorate/client";
 import { parseTransaction, transactionText } from "./txn-text";
 
 describe("parseTransaction", () => {
   it("reads conditions and both branches", () => {
-    const text = `mod("key1") > "0"\nvalue("key 2") = "a \\"b\\""\n\nput key1 "over written"\nget key2\n\ndel key1 key9\n`;
+    const text = `mod("key1") > "0"\nvalue("key 2") = "a \\"b\\""\n\nput key1 "over written"\nget key2\n\ndel --range key1 key9\n`;
     expect(parseTransaction(text)).toEqual({
       conditions: [compare.modRevision("key1", ">", 0), compare.value("key 2", "=", 'a "b"')],
-      then: [operation.put("key1", "over written"), operation.get("key2", { limit: 0, revision: 0 })],
+      then: [operation.put("key1", "over written"), operation.get("key2")],
       otherwise: [
         operation.deleteRange({
           start: new TextEncoder().encode("key1"),
@@ -32,7 +32,7 @@ describe("parseTransaction", () => {
   it("reads flags of operations", () => {
     const { then } = parseTransaction("\nget --prefix jobs/ --limit 5\nput k v --lease=1f --prev-kv\n");
     expect(then).toEqual([
-      operation.range(prefix("jobs/"), { limit: 5, revision: 0 }),
+      operation.range(prefix("jobs/"), { limit: 5 }),
       operation.put("k", "v", { lease: 0x1fn, previous: true }),
     ]);
   });
@@ -60,7 +60,33 @@ describe("parseTransaction", () => {
 
   it("reads missing blocks as empty ones", () => {
     expect(parseTransaction("")).toEqual({ conditions: [], then: [], otherwise: [] });
-    expect(parseTransaction("\n\nput a b").otherwise).toHaveLength(1);
+    expect(parseTransaction("\n\nget a").otherwise).toHaveLength(1);
+  });
+
+  it.each([{ dialect: "quorate", elseOnly: true }, { dialect: "etcdctl" }] as const)(
+    "takes a write after an empty second block with %j",
+    (rules) => {
+      expect(parseTransaction('mod("a") = "0"\n\n\nput a b', rules).otherwise).toEqual([
+        operation.put("a", "b"),
+      ]);
+    },
+  );
+
+  it("deletes every key with --all, or as etcdctl does under its name", () => {
+    const all = [operation.deleteRange(everyKey())];
+    expect(parseTransaction("\ndel --all").then).toEqual(all);
+    expect(parseTransaction('\ndel --prefix ""', { dialect: "etcdctl" }).then).toEqual(all);
+  });
+
+  it("keeps the lease of a key, unless a flag or etcdctl's name says otherwise", () => {
+    const [text, keepsLease] = ["\nput a 1\nput b 2 --lease 0", () => true];
+    expect(parseTransaction(text, { dialect: "quorate", keepsLease }).then).toEqual([
+      operation.put("a", "1", { ignoreLease: true }),
+      operation.put("b", "2"),
+    ]);
+    expect(parseTransaction(text, { dialect: "etcdctl", keepsLease }).then[0]).toEqual(
+      operation.put("a", "1"),
+    );
   });
 
   it.each([
@@ -72,6 +98,11 @@ describe("parseTransaction", () => {
     ["\ndel k --prefix=no", /neither true nor false/],
     ['\nput k "\\ud800"', /not a valid escape/],
     ['\nput k {"a": "b"}', /too many words/],
+    ["\ndel a b", /add --range/],
+    ['\ndel --prefix ""', /--all/],
+    ["\ndel --prefix", /The key is missing/],
+    ["\nget jobs/", /means one key/],
+    ['mod("a") = "0"\n\n\nget a\ndel a', /"del a" follows two empty lines/],
     ["\nfetch k", /does not begin with put, get or del/],
     ["\nput k", /names no value/],
     ["\nget", /names no key/],

@@ -11,10 +11,28 @@ import { CommandError, ToolExit, usageError } from "../terminal/command-error";
 import { goBoolean } from "@quorate/member";
 import { wordBytes, wordOf } from "../terminal/word-bytes";
 import { leaseIdOf } from "../connection/cluster-command";
-import { putOptions, type PutFlags } from "./put-flags";
-import { keyRange, rangeOptions, REVISION_BOUNDS, type GetFlags } from "./range-flags";
+import type { Dialect } from "./dialect";
+import type { KeepsLease } from "./kept-leases";
+import { keepsLeaseByDefault, putOptions, type PutFlags } from "./put-flags";
+import {
+  deletedRange,
+  keyRange,
+  rangeOptions,
+  refusePrefixAsKey,
+  REVISION_BOUNDS,
+  type DeleteFlags,
+  type GetFlags,
+} from "./range-flags";
 import { trimmed, unquoted, words } from "./txn-words";
 import { wholeNumber } from "../terminal/whole-number";
+
+export interface TransactionRules {
+  readonly dialect: Dialect;
+  /** Allows writes in the third block although the second is empty. */
+  readonly elseOnly?: boolean;
+  /** Asked for each put that keeps the lease of its key by default. */
+  readonly keepsLease?: KeepsLease;
+}
 
 /** Decodes a file as editors save it. Unless it is UTF-16, its bytes are kept, and so is a CR in a file whose lines end with LF. */
 export function transactionText(bytes: Buffer): string {
@@ -37,7 +55,10 @@ export function transactionText(bytes: Buffer): string {
  *
  * @throws {CommandError} A line is invalid. The message quotes it.
  */
-export function parseTransaction(text: string): TransactionPlan {
+export function parseTransaction(
+  text: string,
+  rules: TransactionRules = { dialect: "quorate" },
+): TransactionPlan {
   const blocks: string[][] = [[]];
   for (const line of text
     .replace(/^\ufeff/, "")
@@ -54,11 +75,17 @@ export function parseTransaction(text: string): TransactionPlan {
       ToolExit.INVALID_INPUT,
     );
   }
-  return {
+  const plan = {
     conditions: parseLines(conditions, parseCondition),
-    then: parseLines(then, parseOperation),
-    otherwise: parseLines(otherwise, parseOperation),
+    then: parseLines(then, (line) => parseOperation(line, rules)),
+    otherwise: parseLines(otherwise, (line) => parseOperation(line, rules)),
   };
+  const write = then.length === 0 ? otherwise.find((line) => words(line)[0] !== "get") : undefined;
+  if (write !== undefined && rules.dialect === "quorate" && rules.elseOnly !== true)
+    throw usageError(
+      `txn: "${write}" follows two empty lines, so it would run only if a condition fails. Remove one of them, or add --else-only.`,
+    );
+  return plan;
 }
 
 function parseLines<T>(lines: readonly string[], parse: (line: string) => T): T[] {
@@ -132,29 +159,43 @@ const OPERATION_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
   ],
   ["del", ["prefix", "from-key", "prev-kv", "range"]],
 ]);
+/** The flags that etcdctl lacks. */
+const OWN_FLAGS: ReadonlyMap<string, readonly string[]> = new Map([
+  ["get", ["exact"]],
+  ["del", ["exact", "all"]],
+]);
 
-function parseOperation(line: string): Operation {
+function parseOperation(line: string, { dialect, keepsLease }: TransactionRules): Operation {
   const [verb = "", ...rest] = words(line);
-  const allowed = OPERATION_FLAGS.get(verb);
-  if (allowed === undefined) throw usageError("It does not begin with put, get or del.");
+  const shared = OPERATION_FLAGS.get(verb);
+  if (shared === undefined) throw usageError("It does not begin with put, get or del.");
+  const allowed = [...shared, ...((dialect === "quorate" && OWN_FLAGS.get(verb)) || [])];
   const { flags, positional, dashed } = split(rest, allowed);
   const [key, second, ...surplus] = positional.map(wordBytes);
-  if (key === undefined) throw usageError("It names no key.");
   if (surplus.length > 0) throw usageError("It has too many words. Put text with spaces in quotes.");
+  // A misspelt flag must not become the start of a range.
+  if (verb !== "put" && second !== undefined && dashed !== undefined)
+    throw usageError(`${dashed} is not a flag. If it is a key, write -- before it.`);
+  if (verb === "del")
+    return operation.deleteRange(deletedRange(key, flags, second, dialect), {
+      previous: flags.prevKv ?? false,
+    });
+  if (key === undefined) throw usageError("It names no key.");
   if (verb === "put") {
     if (second === undefined && flags.ignoreValue !== true) throw usageError("It names no value.");
-    return operation.put(key, second ?? "", putOptions(flags, second));
+    const isKept = keepsLeaseByDefault(flags, dialect) && keepsLease?.(key) === true;
+    return operation.put(key, second ?? "", {
+      ...putOptions(flags, second),
+      ...(isKept && { ignoreLease: true }),
+    });
   }
-  // A misspelt flag must not become the start of a range.
-  if (second !== undefined && dashed !== undefined)
-    throw usageError(`${dashed} is not a flag. If it is a key, write -- before it.`);
   const range = keyRange(key, flags, second);
-  if (verb === "del") return operation.deleteRange(range, { previous: flags.prevKv ?? false });
-  return operation.range(range, rangeOptions(flags));
+  if (dialect === "quorate") refusePrefixAsKey(range, flags);
+  return operation.range(range, rangeOptions(flags, dialect));
 }
 
 interface SplitWords {
-  readonly flags: PutFlags & GetFlags;
+  readonly flags: PutFlags & GetFlags & DeleteFlags;
   readonly positional: readonly string[];
   /** The first positional word before `--` that begins with a dash. */
   readonly dashed: string | undefined;

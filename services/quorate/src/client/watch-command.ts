@@ -1,7 +1,13 @@
 import { WatchCompactedError, type KeyRange, type WatchEvent } from "@quorate/client";
 import { Command } from "commander";
-import { CommandError } from "../terminal/command-error";
-import { type OutputFlags, rangeArguments, clusterCommand, keyOptions } from "../connection/cluster-command";
+import { CommandError, usageError } from "../terminal/command-error";
+import {
+  type OutputFlags,
+  rangeArguments,
+  clusterCommand,
+  exactOption,
+  keyOptions,
+} from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
 import { requireReachable } from "../connection/retries";
 import { keyValueFields } from "../output/kv-fields";
@@ -16,10 +22,8 @@ import {
   type JsonObject,
   type OutputFormat,
 } from "../output/output-format";
-import { printWarning } from "../output/print-warning";
-import { keyRange, type KeyFlags } from "./range-flags";
+import { keyRange, refusePrefixAsKey, unlessZero, type KeyFlags } from "./range-flags";
 import { hexOption, resultEscaper, type HexFlags } from "../output/simple-text";
-import { wholeNumber } from "../terminal/whole-number";
 
 export interface WatchFlags extends OutputFlags, KeyFlags, HexFlags {
   readonly rev?: string;
@@ -31,17 +35,22 @@ export function watchCommand(): Command {
     .description("print changes of a key or a range of keys as they happen, until Ctrl-C")
     .option("--rev <revision>", "start at this revision")
     .option("--prev-kv", "also print the key and value before each change")
+    .addOption(exactOption())
     .action((key: Uint8Array, end: Uint8Array | undefined, flags: WatchFlags) => {
       if (end !== undefined && process.argv.at(-2) === "--")
-        printWarning("the word after -- is the end of the range. Only `etcdctl watch` runs a command");
-      return printEvents(keyRange(key, flags, end), flags);
+        throw usageError(
+          "watch runs no command: pipe its output into one, or use `etcdctl watch`. For the end of a range, write --range-end=KEY.",
+        );
+      const range = keyRange(key, flags, end);
+      refusePrefixAsKey(range, flags);
+      return printEvents(range, flags);
     });
 }
 
 export async function printEvents(range: KeyRange, flags: WatchFlags): Promise<void> {
   const format = parseOutputFormat(flags.writeOut);
   const shown = resultEscaper(flags, format);
-  const fromRevision = wholeNumber("--rev", flags.rev?.trim() || "0");
+  const fromRevision = unlessZero("--rev", flags.rev?.trim() || undefined);
   const options = { fromRevision, previous: flags.prevKv ?? false, onInterrupted: warnOfInterruption };
   await withClient({ ...flags, isOverviewOptional: true, followsQuorum: true }, async (client) => {
     await requireReachable(client);

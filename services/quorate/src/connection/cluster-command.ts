@@ -50,6 +50,10 @@ export function consistencyOption(): Option {
   ).default("l");
 }
 
+export function exactOption(): Option {
+  return new Option("--exact", "only this key, although it ends in /, * or >");
+}
+
 /** Adds the flags that select a range of keys. */
 export function keyOptions(of: Command): Command {
   return rangeSwitches(of).option("--range-end <key>", "up to, but without, this key", wordBytes);

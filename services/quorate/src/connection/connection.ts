@@ -90,6 +90,7 @@ async function connect(
   try {
     return await withFoundLogin(address, ({ servers, cluster, timeoutMs, flags }) => {
       const { brokerCredentials, brokerTrustedCaFile, brokerCertFile, brokerKeyFile } = flags;
+      const tls = { trustedCaFile: brokerTrustedCaFile, certFile: brokerCertFile, keyFile: brokerKeyFile };
       return QuorateClient.connect(
         {
           servers: servers.split(","),
@@ -99,7 +100,7 @@ async function connect(
           timeoutMs,
           credentials,
           credentialsFile: brokerCredentials,
-          tls: { trustedCaFile: brokerTrustedCaFile, certFile: brokerCertFile, keyFile: brokerKeyFile },
+          ...(Object.values(tls).some((file) => file !== undefined) && { tls }),
           onDenied: (subject) => {
             const isOptional = flags.isOverviewOptional === true && subject.endsWith(".maintenance.overview");
             if (!isOptional) denied.notice(subject);

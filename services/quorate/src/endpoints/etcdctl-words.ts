@@ -20,7 +20,7 @@ const GROUPS: ReadonlySet<string> = new Set([
 const SWITCHES: ReadonlySet<string> = new Set([
   ...["--prefix", "--from-key", "--keys-only", "--count-only", "--print-value-only", "--prev-kv"],
   ...["--ignore-value", "--ignore-lease", "--hex", "--physical", "--keys", "--once", "--learner", "--listen"],
-  ...["--insecure-skip-tls-verify", "--no-password", "--detail", "--interactive"],
+  ...["--insecure-skip-tls-verify", "--no-password", "--detail", "--interactive", "--range"],
 ]);
 /** The switch that is on unless it is turned off. */
 const ON_BY_DEFAULT = "--interactive";

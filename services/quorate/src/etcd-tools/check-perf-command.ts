@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { maxOf, messageOf, pause } from "@quorate/base";
-import { prefix, type QuorateClient } from "@quorate/client";
+import { type QuorateClient } from "@quorate/client";
+import { keyRange } from "../client/range-flags";
 import { Command } from "commander";
 import { withClient } from "../connection/connection";
 import { withRetries } from "../connection/retries";
@@ -69,7 +70,7 @@ async function check(
   flags: PerfFlags,
   signal: AbortSignal,
 ): Promise<number> {
-  const range = prefix(flags.prefix);
+  const range = keyRange(flags.prefix, { prefix: true });
   if ((await client.range(range, { countOnly: true })).count > 0)
     throw usageError(
       `prefix "${flags.prefix}" has keys. Delete them, or give another --prefix.`,

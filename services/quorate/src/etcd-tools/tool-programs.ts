@@ -84,8 +84,8 @@ function clusterCommands(given: readonly string[]): Command[] {
     .addCommand(needlessCommand("datascale"));
   return [
     ...[endpointCommand(), defragCommand(), member, alarmCommand(renderEtcdctlAlarms)],
-    ...kvCommands().filter((command) => SHARED.includes(command.name())),
-    ...[txnCommand(renderEtcdctlTransaction), etcdctlWatchCommand(given), makeMirrorCommand()],
+    ...kvCommands("etcdctl").filter((command) => SHARED.includes(command.name())),
+    ...[txnCommand("etcdctl", renderEtcdctlTransaction), etcdctlWatchCommand(given), makeMirrorCommand()],
     ...[check, needlessCommand("downgrade")],
   ];
 }

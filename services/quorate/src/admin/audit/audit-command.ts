@@ -80,6 +80,6 @@ function queryOf({ key, prefix, user, operation, denied, since, limit }: Flags, 
     ...(operation !== undefined && { operation }),
     ...(denied === true && { denied }),
     ...(since !== undefined && { since: new Date(sinceTime(since, now)).toISOString() }),
-    limit: Math.max(1, wholeNumber("--limit", limit)),
+    limit: wholeNumber("--limit", limit, { min: 1 }),
   };
 }
