@@ -1,3 +1,4 @@
+import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
@@ -91,7 +92,7 @@ export class QuorateSource implements AsyncDisposable {
       await stage.copy("export and import", facts, async () => {
         const file = stage.path("export.jsonl");
         await quorate("export", "--output", file, "--force", ...server.flags);
-        return await stage.imported(file);
+        return withGrantedTtls(await stage.imported(file), await readFile(file, "utf8"));
       });
     }
     await this.#restoreEarlierPoints();
@@ -222,4 +223,14 @@ async function idOf(name: string, server: Server): Promise<bigint> {
   type Answer = { readonly members: { readonly ID: string; readonly name?: string }[] };
   const { members } = await server.call<Answer>("cluster/member/list");
   return BigInt(members.find((member) => member.name === name)!.ID);
+}
+
+/** An imported lease has the TTL that was left at the export. This puts the granted one in its place, if it is exactly that. */
+function withGrantedTtls(contents: Contents, exported: string): Contents {
+  let text = JSON.stringify(contents.get("leases with keys"));
+  for (const [, id, granted, remaining] of exported.matchAll(
+    /^\{"lease":"(\w+)","grantedTtl":(\d+),"remainingTtl":(\d+)/gm,
+  ))
+    text = text.replace(`["${BigInt(`0x${id}`)}","${remaining}"`, `["${BigInt(`0x${id}`)}","${granted}"`);
+  return new Map(contents).set("leases with keys", JSON.parse(text));
 }

@@ -80,7 +80,8 @@ describe("export and import", () => {
     expect(await quorate(target, "import", file)).toMatchObject({ exitCode: 0 });
     expect(await contentsOf(to!)).toEqual(await contentsOf(from!, revision));
     const { grantedTTL, TTL } = await to!.call(etcdMethods.leaseTimeToLive, { ID: LEASE });
-    expect(Number(grantedTTL)).toBe(TTL_SECONDS);
+    const exportedTtl = /"remainingTtl":(\d+)/.exec(await readFile(file, "utf8"))![1];
+    expect(String(grantedTTL)).toBe(exportedTtl);
     expect(Number(TTL)).toBeGreaterThan(TTL_SECONDS - 100);
     const { stdout } = await quorate(source, "export", "a", "--prefix", "--rev", String(revision));
     expect(stdout.trimEnd().split("\n").at(-1)).toMatch(
@@ -94,5 +95,31 @@ describe("export and import", () => {
     });
     from!.close();
     to!.close();
+  }, 120_000);
+
+  it("refuse a value that is too large, before anything is written", async () => {
+    await using folder = await temporaryFolder("import");
+    await using cluster = await QuorateCluster.start({ members: 1 });
+    const client = new EtcdClient({ address: cluster.address() });
+    await client.deleteRange(EVERYTHING);
+    const file = join(folder.path, "keys.jsonl");
+    const small = Array.from({ length: 300 }, (_, at) => ({ key: `a${at}`, value: "v" }));
+    for (const bytes of [1_600_000, 9_000_000]) {
+      const lines = [...small, { key: "large", value: "v".repeat(bytes) }].map((line) =>
+        JSON.stringify(line),
+      );
+      await writeFile(file, lines.join("\n"));
+      const atAddress = [serviceMain("quorate"), "import", file, "--endpoints", cluster.address()];
+      for (const refused of [
+        await quorate(cluster, "import", file),
+        await run(nodeExecutable, atAddress, { timeoutMs: 60_000 }),
+      ])
+        expect(refused).toMatchObject({
+          exitCode: 1,
+          stderr: expect.stringContaining(`"large" has 5 bytes and a value of ${bytes} bytes`) as string,
+        });
+      expect(await contentsOf(client)).toEqual([]);
+    }
+    client.close();
   }, 120_000);
 });

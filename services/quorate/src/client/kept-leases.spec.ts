@@ -3,7 +3,9 @@ import { AccessError, QuorateError } from "@quorate/client";
 import { keepingLeases } from "./kept-leases";
 
 const KEY = utf8("k");
-const MISSING = new QuorateError("INVALID_ARGUMENT", "etcdserver: key not found", "definite");
+const MISSING = new QuorateError("INVALID_ARGUMENT", "etcdserver: key not found", "definite", {
+  failure: "key-not-found",
+});
 const DENIED = new AccessError("permission-denied", "PERMISSION_DENIED", "etcdserver: permission denied");
 
 /** Returns for each put whether it had `ignoreLease`. @param reads The count or the error of each read. */

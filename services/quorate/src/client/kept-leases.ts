@@ -1,5 +1,5 @@
 import { binaryString } from "@quorate/base";
-import { AccessError, exactly, failureOf, QuorateError, type QuorateClient } from "@quorate/client";
+import { AccessError, exactly, QuorateError, type QuorateClient } from "@quorate/client";
 
 /** Tells whether a put of this key needs `ignoreLease`. */
 export type KeepsLease = (key: Uint8Array) => boolean;
@@ -23,7 +23,7 @@ export async function keepingLeases<T>(
       return await write((key) => existing.has(binaryString(key)));
     } catch (error) {
       // A key is gone since the read, and nothing was written.
-      const isGone = error instanceof QuorateError && failureOf(error.message) === "key-not-found";
+      const isGone = error instanceof QuorateError && error.failure === "key-not-found";
       if (!isGone || existing.size === 0 || attempt === ATTEMPTS) throw error;
     }
   }

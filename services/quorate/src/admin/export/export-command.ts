@@ -5,10 +5,11 @@ import type { Command } from "commander";
 import { requireQuorum, withRetries, forEachConcurrently } from "../../connection/retries";
 import { wordBytes } from "../../terminal/word-bytes";
 import { ProgressLine } from "../../terminal/progress-line";
-import { clusterCommand, keyOptions, type OutputFlags } from "../../connection/cluster-command";
+import { clusterCommand, exactOption, keyOptions, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { parseOutputFormat, renderCounts } from "../../output/output-format";
-import { keyRange, type KeyFlags } from "../../client/range-flags";
+import { keyRange, refusePrefixAsKey, type KeyFlags } from "../../client/range-flags";
+import { CommandError, usageError } from "../../terminal/command-error";
 import {
   lacksPasswords,
   encodeHeader,
@@ -43,11 +44,12 @@ interface Exported {
 export function exportCommand(): Command {
   return keyOptions(clusterCommand("export").argument("[key]", "", wordBytes))
     .description("write all keys or a range of keys at one revision as lines of JSON")
+    .addOption(exactOption())
     .option("--rev <revision>", "the revision; default: the newest")
     .option("--output <file>", "the file to write; default: standard output")
     .option("--force", "replace an existing file")
     .action(async (key: Uint8Array | undefined, flags: ExportFlags) => {
-      const range = key === undefined ? everyKey() : keyRange(key, flags);
+      const range = exportedRange(key, flags);
       const revision = wholeNumber("--rev", flags.rev);
       await withClient(flags, (client) =>
         exportTo(flags, async (output) => {
@@ -63,6 +65,19 @@ export function exportCommand(): Command {
         }),
       );
     });
+}
+
+/** @throws {CommandError} The words look like those of another range, as after an unset variable. */
+function exportedRange(key: Uint8Array | undefined, flags: KeyFlags): KeyRange {
+  if (key === undefined && (flags.prefix ?? flags.fromKey ?? flags.rangeEnd ?? flags.exact) === undefined)
+    return everyKey();
+  if (!key?.length)
+    throw usageError("The key is missing or empty. To export all keys, give no key and no range.");
+  if (flags.rangeEnd?.length === 0)
+    throw usageError("The end of the range is empty. To export a key and all after it, use --from-key.");
+  const range = keyRange(key, flags);
+  refusePrefixAsKey(range, flags);
+  return range;
 }
 
 async function exportTo(flags: ExportFlags, work: (output: Output) => Promise<Exported>): Promise<void> {
@@ -103,7 +118,9 @@ async function exportKeys(
   for await (const page of keyPages(client, wanted.range, wanted.revision)) {
     if (revision === 0) {
       ({ revision, left: total } = page);
-      const { users, quotas } = wanted;
+      const { range, users, quotas } = wanted;
+      if (range.end === undefined && total === 0)
+        throw new CommandError("That key doesn't exist. For all keys that begin with it, add --prefix.");
       const header = { cluster: page.clusterId, revision, time: new Date().toISOString() };
       await write(encodeHeader(header));
       if (users !== undefined) await write(encodeUsers(users));

@@ -1,16 +1,9 @@
 import { binaryString } from "@quorate/base";
-import {
-  type DatabaseReader,
-  type EtcdLease,
-  etcdAuthRows,
-  etcdChanges,
-  etcdLeases,
-  quotasIn,
-} from "@quorate/etcd-data";
+import { type DatabaseReader, etcdAuthRows, etcdChanges, etcdLeases, quotasIn } from "@quorate/etcd-data";
 import { signedId } from "@quorate/protocol";
 import { decodeEtcdAuth } from "@quorate/wire";
 import type { ExportedQuota, ExportedUsers } from "../export/export-format";
-import type { CurrentKey, ImportSource } from "./import-source";
+import { importedLease, type CurrentKey, type ImportedLease, type ImportSource } from "./import-source";
 
 /**
  * Reads the newest revision of an etcd database. The database has the changes in the order of revisions, so they are read twice:
@@ -19,7 +12,7 @@ import type { CurrentKey, ImportSource } from "./import-source";
 export class EtcdContents implements ImportSource {
   /** The newest revision in the database. */
   readonly revision: number;
-  readonly leases: readonly EtcdLease[];
+  readonly leases: readonly ImportedLease[];
   readonly users: ExportedUsers | undefined;
   readonly quotas: readonly ExportedQuota[];
   /** Index of the last change of each existing key. */
@@ -36,7 +29,9 @@ export class EtcdContents implements ImportSource {
       revision = main;
     }
     this.revision = revision;
-    this.leases = etcdLeases(reader);
+    this.leases = etcdLeases(reader).map(({ id, ttlSeconds, remainingSeconds }) =>
+      importedLease(id, Number(ttlSeconds), Number(remainingSeconds || ttlSeconds)),
+    );
     this.users = usersIn(reader);
     this.quotas = quotasIn(reader).map(({ prefix, user, limits }) => ({
       quota: user === "" ? { prefix } : { user },

@@ -52,7 +52,7 @@ describe("ExportedContents", () => {
       exportOf(
         [
           keyLine(Uint8Array.of(0, 0xff), Uint8Array.of(0xfe)),
-          encodeLease({ id: -1n, grantedTtl: 90, remainingTtl: 3 }),
+          encodeLease({ id: -1n, grantedTtl: 90, remainingTtl: 21 }),
           encodeLease({ id: 7n, grantedTtl: 0, remainingTtl: 0 }),
           keyLine("a", "ü\n\u0000", -1n),
           keyLine("b", "", 7n),
@@ -68,8 +68,8 @@ describe("ExportedContents", () => {
     expect(source).toMatchObject({ revision: 12, keyCount: 3, users: undefined });
     // A lease that ended during the export gets a short TTL, so that its keys end too.
     expect(source.leases).toEqual([
-      { id: -1n, ttlSeconds: 90 },
-      { id: 7n, ttlSeconds: 60 },
+      { id: -1n, ttlSeconds: 21 },
+      { id: 7n, ttlSeconds: 5 },
     ]);
   });
 

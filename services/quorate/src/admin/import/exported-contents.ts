@@ -13,11 +13,8 @@ import {
   type ExportTrailer,
 } from "../export/export-format";
 import { linesOf, reasonOf, type NumberedLine } from "./file-lines";
-import type { CurrentKey, ImportedLease, ImportSource } from "./import-source";
+import { importedLease, type CurrentKey, type ImportedLease, type ImportSource } from "./import-source";
 import type { InputFile } from "@quorate/etcd-data";
-
-/** TTL for a lease that ended during the export. It is short, because the lease's keys must end here too. */
-const ENDED_LEASE_TTL_SECONDS = 60;
 
 /**
  * Reads a file of `quorate export`. The file is read twice: first to check it, then for its keys. That takes memory for all leases and one
@@ -57,8 +54,8 @@ export class ExportedContents implements ImportSource {
       }
       hash.update(`${text}\n`);
       if (line.kind === "lease") {
-        const { id, grantedTtl } = line.lease;
-        leases.set(id, { id, ttlSeconds: grantedTtl === 0 ? ENDED_LEASE_TTL_SECONDS : grantedTtl });
+        const { id, grantedTtl, remainingTtl } = line.lease;
+        leases.set(id, importedLease(id, grantedTtl, remainingTtl));
         continue;
       }
       if (line.kind === "quota") {

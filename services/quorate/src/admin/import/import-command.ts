@@ -15,13 +15,12 @@ import { requireQuorum, forEachConcurrently } from "../../connection/retries";
 import { acceptStaleOption, type StaleFlags } from "./stale-database";
 import { writeQuotas } from "./write-quotas";
 import { writeUsers } from "./write-users";
-import { lacksPasswords } from "../export/export-format";
-import { printWarning } from "../../output/print-warning";
-import { ExportedContents } from "./exported-contents";
+import { requireUsableRoot } from "./usable-root";
 
 interface ImportFlags extends OutputFlags, StaleFlags {
   readonly skipHashCheck?: boolean;
   readonly intoNonEmpty?: boolean;
+  readonly rootByCertificate?: boolean;
 }
 
 /** etcd's limit of operations in a transaction. */
@@ -48,6 +47,7 @@ export function importCommand(): Command {
       "--into-non-empty",
       "import into a cluster that has keys; existing keys with the same name are overwritten",
     )
+    .option("--root-by-certificate", "turn authentication on although root has no password")
     .action(async (path: string, flags: ImportFlags) => {
       const format = parseOutputFormat(flags.writeOut);
       using file = openInput(path);
@@ -76,6 +76,8 @@ async function importContents(
         "same name",
     );
   }
+  if (users !== undefined) await requireUsableRoot(client, users, flags.rootByCertificate === true);
+  await target.requireFitting(contents.keys());
   await using renewer = new LeaseRenewer(target);
   const progress = new ProgressLine(process.stderr);
   await forEachConcurrently(leases, async (lease) => {
@@ -104,16 +106,18 @@ async function importContents(
     if (kept > 0) process.stderr.write(`${kept} quotas were there already, and stay as they are.\n`);
   };
   if (users === undefined) return await setQuotas();
-  // In a snapshot, a user without a password is meant to have none. In an export, the password may be lost.
-  if (contents instanceof ExportedContents && lacksPasswords(users))
-    printWarning(
-      "the export has no passwords, like every export from an etcd. The added users can log in only with client certificates. " +
-        "To give a user a password, run `user delete`, `user add` and `user grant-role`. If root has no certificate, import into " +
-        "a cluster that already has a root with a password",
-    );
   const kept = await writeUsers(client, users, setQuotas);
   if (kept.length > 0)
     process.stderr.write(textLine(`These were there already, and stay as they are: ${kept.join(", ")}.`));
+  const withoutPassword = users.users
+    .filter(({ name, passwordHash }) => !passwordHash && !kept.includes(`user ${name}`))
+    .map(({ name }) => name);
+  if (withoutPassword.length > 0)
+    process.stderr.write(
+      textLine(
+        `These users have no password, and log in only with a client certificate: ${withoutPassword.join(", ")}.`,
+      ),
+    );
   if (users.authentication) process.stderr.write("Authentication is on now, as it was in the file.\n");
 }
 

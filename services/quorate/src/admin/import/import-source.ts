@@ -11,7 +11,18 @@ export interface CurrentKey {
 export interface ImportedLease {
   readonly id: bigint;
   /** TTL for the new lease. */
-  readonly ttlSeconds: bigint | number;
+  readonly ttlSeconds: number;
+}
+
+/** A lease that is nearly over gets this much time, so that the import can renew it until its keys are read back. */
+const REMAINING_SECONDS_MIN = 5;
+
+/** Returns a lease that expires when its remaining time is over. @param grantedSeconds 0: it ended during the export. */
+export function importedLease(id: bigint, grantedSeconds: number, remainingSeconds: number): ImportedLease {
+  return {
+    id,
+    ttlSeconds: Math.min(grantedSeconds || Infinity, Math.max(remainingSeconds, REMAINING_SECONDS_MIN)),
+  };
 }
 
 /** The contents of a file. The whole file is checked before the first key is read. */

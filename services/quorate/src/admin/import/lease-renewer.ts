@@ -55,5 +55,5 @@ export class LeaseRenewer implements AsyncDisposable {
 
 /** Returns the monotonic time of the next renewal. With the system time, leases could expire after it was set back. */
 function dueAt({ ttlSeconds }: ImportedLease): number {
-  return performance.now() + (Number(ttlSeconds) * 1000) / 3;
+  return performance.now() + (ttlSeconds * 1000) / 3;
 }

@@ -18,6 +18,7 @@ type Users = Readonly<Record<string, string | undefined>>;
 async function run(
   command: "export" | "import",
   given: Users,
+  ...flags: readonly string[]
 ): Promise<{ stderr: string; isEnabled: boolean }> {
   const users = new Map(Object.entries(given));
   const result = { stderr: "", isEnabled: command === "export" };
@@ -45,7 +46,7 @@ async function run(
   });
   const file = join(folder, "export.jsonl");
   if (command === "export") await exportCommand().parseAsync(["--output", file, "--force"], { from: "user" });
-  else await importCommand().parseAsync([file], { from: "user" });
+  else await importCommand().parseAsync([file, ...flags], { from: "user" });
   return result;
 }
 
@@ -56,20 +57,36 @@ describe("an export without passwords, such as that of an etcd", () => {
     expect((await run("export", FROM_ETCD)).stderr).toMatch(/warning: the export has no passwords/);
   });
 
-  it("gives a warning at the import too, and never leaves the cluster open", async () => {
+  it("is refused by the import, which would lock everybody out", async () => {
     await run("export", FROM_ETCD);
-    const { stderr, isEnabled } = await run("import", {});
+    await expect(run("import", {})).rejects.toThrow("root would have no password. Nothing was imported");
+  });
+
+  it("is imported into a cluster whose root has a password, and never leaves it open", async () => {
+    await run("export", FROM_ETCD);
+    const { stderr, isEnabled } = await run("import", { root: "hash" });
     expect(isEnabled).toBe(true);
-    expect(stderr).toMatch(/the export has no passwords.*Authentication is on now/s);
+    expect(stderr).toMatch(/have no password.*: ann\.\nAuthentication is on now/);
   });
 });
 
 describe("an export with passwords", () => {
-  it("turns authentication on, also if root logs in by a certificate", async () => {
-    expect((await run("export", { root: undefined, ann: "hash" })).stderr).toBe("");
+  it("turns authentication on", async () => {
+    expect((await run("export", { root: "hash" })).stderr).toBe("");
     expect(await run("import", {})).toEqual({
       isEnabled: true,
       stderr: "Authentication is on now, as it was in the file.\n",
     });
+  });
+
+  it("needs a flag if root logs in by a certificate", async () => {
+    expect((await run("export", { root: undefined, ann: "hash" })).stderr).toBe("");
+    await expect(run("import", {})).rejects.toThrow("--root-by-certificate");
+    expect((await run("import", {}, "--root-by-certificate")).isEnabled).toBe(true);
+  });
+
+  it("is refused if the cluster's own root has no password", async () => {
+    await run("export", { root: "hash" });
+    await expect(run("import", { root: undefined })).rejects.toThrow("root would have no password");
   });
 });
