@@ -1,6 +1,6 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { readdirSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { prefix, QuorateClient } from "@quorate/client";
@@ -45,6 +45,10 @@ class Running implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await killAndWait(this.child);
   }
+}
+
+function isRunning(pid: string): boolean {
+  return existsSync(`/proc/${pid}`) && !readFileSync(`/proc/${pid}/stat`, "utf8").includes(") Z ");
 }
 
 describe("the command line on a cluster", () => {
@@ -179,7 +183,127 @@ describe("the command line on a cluster", () => {
     await client.deleteRange(prefix("work/"));
     expect(await robbed.end()).toBe(1);
     expect(robbed.output.stdout).toBe("begun\nasked\n");
-    expect(robbed.output.stderr).toMatch(/^Error: Lost work\/[0-9a-f]+: its key was deleted\n$/);
+    expect(robbed.output.stderr).toMatch(
+      /^(?:Terminated\n)?Error: Lost work\/[0-9a-f]+: its key was deleted\n$/,
+    );
+  }, 60_000);
+
+  /** Prints the pids of children that are hard to end: one ignores signals, one is an orphan, and one has its own session. */
+  const FAMILY = `sh -c 'trap "" TERM INT HUP; echo $$; exec sleep 100' &
+    (sh -c 'echo $$; exec sleep 100' &)
+    setsid sh -c 'echo $$; exec sleep 100' &
+    wait`;
+
+  async function pidsOf({ output }: Running): Promise<string[]> {
+    await eventually("three pids", { withinMs: WITHIN_MS }, () => /^(?:\d+\n){3}$/.test(output.stdout));
+    return output.stdout.trim().split("\n");
+  }
+
+  it.each(["SIGTERM", "SIGINT", "SIGHUP", "SIGKILL"] as const)(
+    "ends all processes of the command before the next holder gets the lock, after %s",
+    async (signal) => {
+      await using holder = start("lock", signal, "--", "sh", "-c", FAMILY);
+      const pids = await pidsOf(holder);
+      holder.child.kill(signal);
+      await using _next = await client.mutex(signal).lock();
+      expect(pids.filter(isRunning)).toEqual([]);
+    },
+    60_000,
+  );
+
+  it("ends all processes of the command when the lock is lost", async () => {
+    await using holder = start("lock", "family", "--", "sh", "-c", FAMILY);
+    const pids = await pidsOf(holder);
+    await client.deleteRange(prefix("family/"));
+    expect(await holder.end()).toBe(1);
+    expect(pids.filter(isRunning)).toEqual([]);
+  }, 60_000);
+
+  it("ends all processes of the command when the lock can't be renewed", async () => {
+    await using holder = start("lock", "cut", "--ttl", "5", "--", "sh", "-c", FAMILY);
+    const pids = await pidsOf(holder);
+    await using stack = new AsyncDisposableStack();
+    const ended = holder.end();
+    await cluster.tell("pause", "n1");
+    stack.defer(async () => {
+      await cluster.tell("resume", "n1");
+      await cluster.untilWritable(WITHIN_MS);
+    });
+    expect(await ended).toBe(1);
+    expect(holder.output.stderr).toMatch(
+      /^Error: Lost cut\/\w+: its lease (?:was not renewed in time|is lost)\n$/,
+    );
+    expect(pids.filter(isRunning)).toEqual([]);
+  }, 60_000);
+
+  it("holds the lock for the background processes of a command, but not for a daemon", async () => {
+    const script = "sleep 100 & echo $!; setsid sleep 100 >/dev/null 2>&1 & echo $!; echo $$; exit 4";
+    await using holder = start("lock", "background", "--", "sh", "-c", script);
+    const [background, daemon] = await pidsOf(holder);
+    await eventually("the notice", { withinMs: WITHIN_MS }, () => holder.output.stderr.includes(background!));
+    expect(await client.mutex("background").tryLock()).toBeUndefined();
+    process.kill(Number(background));
+    expect(await holder.end()).toBe(4);
+    expect(isRunning(daemon!)).toBe(true);
+    process.kill(Number(daemon));
+  }, 60_000);
+
+  it("leaves the terminal and Ctrl-C to the command", async () => {
+    const script = 'trap "echo caught" INT; echo ready; read a </dev/tty || read a </dev/tty; echo "got $a"';
+    const words = [nodeExecutable, ...argumentsOf(["lock", "terminal", "--", "sh", "-c", script])];
+    const line = `exec ${words.map((word) => `'${word}'`).join(" ")}`;
+    await using terminal = new Running(spawn("script", ["-qec", line, "/dev/null"]));
+    await terminal.untilPrinted("ready");
+    terminal.child.stdin!.write("\x03");
+    await terminal.untilPrinted("caught");
+    terminal.child.stdin!.write("yes\n");
+    expect(await terminal.end()).toBe(0);
+    expect(terminal.output.stdout.match(/caught|got yes/g)).toEqual(["caught", "got yes"]);
+  }, 60_000);
+
+  it("keeps the lease of a key, unless it is told otherwise", async () => {
+    const { id } = await client.grantLease(600);
+    await client.put("leased", "1", { lease: id });
+    await quorate(["put", "leased", "2"]);
+    expect(await client.get("leased")).toMatchObject({ version: 2, lease: id });
+    await quorate(["txn"], "\nput leased 3\nput created 1\n");
+    expect(await client.get("leased")).toMatchObject({ version: 3, lease: id });
+    await quorate(["put", "leased", "4", "--lease", "0"]);
+    expect(await client.get("leased")).toMatchObject({ version: 4, lease: 0n });
+  }, 60_000);
+
+  it("exits with 3 if the conditions of a transaction fail", async () => {
+    expect(await quorate(["txn"], 'mod("none") > "0"\n\nput none 1\n')).toMatchObject({
+      exitCode: 3,
+      stdout: "FAILURE\n",
+    });
+  }, 60_000);
+
+  it.each([
+    [["get", "jobs/"], 2, "--prefix jobs/"],
+    [["watch", "cfg.>"], 2, "--prefix cfg."],
+    [["watch", "k", "--", "reload"], 2, "watch runs no command"],
+    [["export", "jobs/"], 2, "--prefix jobs/"],
+    [["export", "jobs"], 1, "add --prefix"],
+    [["export", "--prefix"], 2, "missing or empty"],
+    [["export", "--prefix", ""], 2, "missing or empty"],
+  ])(
+    "refuses %j",
+    async (args, exitCode, advice) => {
+      expect(await quorate(args)).toMatchObject({
+        exitCode,
+        stdout: "",
+        stderr: expect.stringContaining(advice) as string,
+      });
+    },
+    60_000,
+  );
+
+  it("says that a table of the history is cut", async () => {
+    for (const value of ["1", "2"]) await client.put("changed", value);
+    expect((await quorate(["history", "changed", "--limit", "1", "-w", "table"])).stderr).toContain(
+      "older versions",
+    );
   }, 60_000);
 
   it("makes the agent back up the cluster, and lists the backups", async () => {

@@ -92,6 +92,11 @@ export class Claim implements AsyncDisposable {
     return !this.#over.signal.aborted && this.lease.remainingMs > 0;
   }
 
+  /** The milliseconds for which its lease certainly lasts without another renewal. 0 after it was lost or released. */
+  get remainingMs(): number {
+    return this.#over.signal.aborted ? 0 : this.lease.remainingMs;
+  }
+
   /** A condition that is true as long as the claim is held: `client.put(key, value, { guard: lock.guard })`. */
   get guard(): Condition {
     return guardIn(this.#keySpace, isQueued({ key: this.key, createRevision: this.fencingToken }));

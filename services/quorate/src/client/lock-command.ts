@@ -6,6 +6,7 @@ import { CommandError } from "../terminal/command-error";
 import { wordBytes } from "../terminal/word-bytes";
 import { clusterCommand, type OutputFlags } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
+import type { Dialect } from "./dialect";
 import { runCommand } from "./run-command";
 import { interruptible } from "../terminal/interruption";
 import { renderRange } from "../output/kv-output";
@@ -18,7 +19,7 @@ interface LockFlags extends OutputFlags {
 }
 
 /** `quorate lock`. It uses the same locks as `etcdctl lock`. */
-export function lockCommand(): Command {
+export function lockCommand(dialect: Dialect): Command {
   return clusterCommand("lock")
     .description("wait for a lock, then run a command, or hold the lock until Ctrl-C")
     .argument("<name>", "", wordBytes)
@@ -32,7 +33,7 @@ export function lockCommand(): Command {
           await using lock = await client.mutex(name, { ttlSeconds }).lock({ signal });
           const [program, ...args] = words;
           if (program === undefined) await hold(client, lock, format, signal);
-          const exitCode = program === undefined ? 0 : await runUnder(lock, [program, ...args]);
+          const exitCode = program === undefined ? 0 : await runUnder(lock, [program, ...args], dialect);
           if (lock.lost.aborted) throw new CommandError(messageOf(lock.lost.reason));
           return exitCode;
         }),
@@ -57,11 +58,15 @@ export function printKeys(result: RangeResult, format: OutputFormat): void {
 }
 
 /** Sets etcdctl's variables for the command. The fencing token is additional: the command can pass it on to protect other systems. */
-function runUnder(lock: HeldLock, command: readonly [string, ...string[]]): Promise<number> {
+function runUnder(
+  lock: HeldLock,
+  command: readonly [string, ...string[]],
+  dialect: Dialect,
+): Promise<number> {
   const environment = {
     ETCD_LOCK_KEY: lock.keyText,
     ETCD_LOCK_REV: `${lock.revision}`,
     QUORATE_FENCING_TOKEN: `${lock.fencingToken}`,
   };
-  return runCommand(command, environment, lock.lost);
+  return runCommand(command, lock, { environment, awaitsBackground: dialect === "quorate" });
 }

@@ -1,46 +1,162 @@
-import { spawn } from "node:child_process";
-import { CommandError } from "../terminal/command-error";
+import { spawn, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { messageOf, pause } from "@quorate/base";
+import type { HeldLock } from "@quorate/client";
 import { systemReason } from "@quorate/service";
+import { CommandError } from "../terminal/command-error";
 import { exitCodeOf } from "../terminal/interruption";
+import { ProcessTree } from "./process-tree";
 
 const FORWARDED = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+const CHECK_EVERY_MS = 50;
+const BACKGROUND_SCAN_MS = 200;
+/** Time between SIGTERM and SIGKILL for the processes that an interrupted command leaves behind. The lock is held meanwhile. */
+const LEFTOVER_GRACE_MS = 5000;
+/** Longest time between SIGTERM and SIGKILL if the lock is lost, or about to expire. */
+const LOST_GRACE_MS_MAX = 1000;
+
+type Lock = Pick<HeldLock, "keyText" | "lost" | "remainingMs">;
+
+export interface RunOptions {
+  readonly environment: Readonly<Record<string, string>>;
+  /** Whether to wait for the background processes of a command that has ended by itself. Daemons, which have left the session, never count. */
+  readonly awaitsBackground: boolean;
+}
 
 /**
- * Runs the command of `quorate lock` in this terminal. Signals to this process are passed on. If the lock is lost, the command
- * gets SIGTERM.
+ * Runs the command of `quorate lock` in this terminal, and returns when the lock may be released. Signals are passed on to all processes of
+ * the command. If the lock is lost, or can't be renewed in time, they are ended.
  *
- * @param lost Aborted when the lock is lost.
  * @returns The exit code, or 128 plus the number of the signal that ended the command.
- * @throws {CommandError} The command can't be started.
+ * @throws {CommandError} The command can't be started, or was ended because of the lock.
  */
-export function runCommand(
+export async function runCommand(
   [program, ...args]: readonly [string, ...string[]],
-  environment: Readonly<Record<string, string>>,
-  lost: AbortSignal,
+  lock: Lock,
+  { environment, awaitsBackground }: RunOptions,
 ): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const child = spawn(program, args, { stdio: "inherit", env: { ...process.env, ...environment } });
-    const forward = (signal: NodeJS.Signals): void => {
-      // A terminal sends Ctrl-C to both processes.
-      if (signal !== "SIGINT" || !process.stdin.isTTY) child.kill(signal);
-    };
-    const stop = (): void => void child.kill("SIGTERM");
-    const done = (): void => {
-      for (const signal of FORWARDED) process.off(signal, forward);
-      lost.removeEventListener("abort", stop);
-    };
-    for (const signal of FORWARDED) process.on(signal, forward);
-    lost.addEventListener("abort", stop, { once: true });
-    if (lost.aborted) stop();
-    child.once("error", (cause) => {
-      done();
-      const { code } = cause as NodeJS.ErrnoException;
-      const reason = code === "ENOENT" ? "there is no such program" : systemReason(cause);
-      reject(new CommandError(`Cannot run ${program}: ${reason}.`, 1, { cause }));
-    });
-    child.once("exit", (code, signal) => {
-      done();
-      resolve(code ?? exitCodeOf(signal ?? "SIGKILL"));
-    });
-  });
+  using tree = new ProcessTree();
+  const env = { ...process.env, ...environment, ...tree.environment };
+  const child = spawn(program, args, { stdio: "inherit", env });
+  using command = new RunningCommand(child, tree, lock);
+  try {
+    await once(child, "exit");
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    const reason = code === "ENOENT" ? "there is no such program" : systemReason(cause);
+    throw new CommandError(`Cannot run ${program}: ${reason}.`, 1, { cause });
+  }
+  const signal = await command.untilOthersEnded(awaitsBackground);
+  // A command whose background work was interrupted hasn't succeeded.
+  if (child.exitCode === 0 && signal !== undefined) return exitCodeOf(signal);
+  return child.exitCode ?? exitCodeOf(child.signalCode ?? "SIGKILL");
+}
+
+class RunningCommand implements Disposable {
+  readonly #cleanUp = new DisposableStack();
+  readonly #lostGraceMs: number;
+  /** The last signal that this process got. */
+  #signal: NodeJS.Signals | undefined;
+  #hasSentTerm = false;
+  /** The monotonic time from which every process gets SIGKILL. */
+  #killAt = Infinity;
+  /** Why the lock has ended the command. */
+  #failure: string | undefined;
+
+  constructor(
+    private readonly child: ChildProcess,
+    private readonly tree: ProcessTree,
+    private readonly lock: Lock,
+  ) {
+    // A lease is renewed with two thirds of its TTL left. Most of that time remains for a failover.
+    this.#lostGraceMs = Math.min(LOST_GRACE_MS_MAX, lock.remainingMs / 6);
+    for (const signal of FORWARDED) this.#listen(signal, () => this.#forward(signal));
+    this.#listen("SIGCHLD", () => void tree.running(child.pid));
+    this.#cleanUp.use(setInterval(() => this.#check(), CHECK_EVERY_MS));
+  }
+
+  /**
+   * Waits for the processes that outlive the command.
+   *
+   * @returns The signal that has interrupted this wait, unless one had come before.
+   * @throws {CommandError} The lock has ended the command.
+   */
+  async untilOthersEnded(awaitsBackground: boolean): Promise<NodeJS.Signals | undefined> {
+    const wasInterrupted = this.#signal !== undefined;
+    // A process that forks and exits during a scan can hide its child from that scan, so two in a row must be empty.
+    for (let emptyScans = 0, pauses = 0; emptyScans < 2;) {
+      if (this.#signal !== undefined || this.child.signalCode !== null) this.#stop(LEFTOVER_GRACE_MS);
+      const isStopping = this.#killAt < Infinity;
+      const left = this.tree
+        .running(this.child.pid)
+        .filter(({ session }) => isStopping || (awaitsBackground && session === this.tree.own?.session));
+      emptyScans = left.length === 0 ? emptyScans + 1 : 0;
+      if (left.length === 0) continue;
+      if (pauses === 1 && !isStopping) {
+        const pids = left.map(({ pid }) => pid).join(", ");
+        process.stderr.write(
+          `The lock is held until the command's background processes have ended: ${pids}.\n`,
+        );
+      }
+      await pause(isStopping ? CHECK_EVERY_MS : BACKGROUND_SCAN_MS);
+      pauses += 1;
+    }
+    if (this.#failure === undefined) return wasInterrupted ? undefined : this.#signal;
+    // Releasing a lock that isn't lost yet would fail without a cluster, and that error would hide this one.
+    while (!this.lock.lost.aborted && this.lock.remainingMs < this.#lostGraceMs) await pause(CHECK_EVERY_MS);
+    throw new CommandError(this.#failure);
+  }
+
+  [Symbol.dispose](): void {
+    this.#cleanUp.dispose();
+  }
+
+  #listen(signal: NodeJS.Signals, listener: () => void): void {
+    process.on(signal, listener);
+    this.#cleanUp.defer(() => void process.off(signal, listener));
+  }
+
+  /** Sets no deadline: the command may clean up for long, or go on, as a shell does after Ctrl-C. It holds the lock meanwhile. */
+  #forward(signal: NodeJS.Signals): void {
+    this.#signal = signal;
+    this.tree.running(this.child.pid);
+    // A terminal has sent Ctrl-C to the command too.
+    const isFromTerminal =
+      signal === "SIGINT" && process.stdin.isTTY && this.tree.own?.isInForeground !== false;
+    if (!isFromTerminal) this.#send(signal);
+  }
+
+  #check(): void {
+    const { lost, remainingMs, keyText } = this.lock;
+    if (lost.aborted) {
+      this.#failure ??= messageOf(lost.reason);
+      this.#stop(this.#lostGraceMs);
+    } else if (remainingMs < this.#lostGraceMs) {
+      // The next holder may start as soon as the lease has expired, so the command must have ended by then.
+      this.#failure ??= `Lost ${keyText}: its lease was not renewed in time`;
+      this.#stop(remainingMs - 2 * CHECK_EVERY_MS);
+    }
+    if (performance.now() >= this.#killAt) this.#send("SIGKILL");
+  }
+
+  #stop(graceMs: number): void {
+    this.#killAt = Math.min(this.#killAt, performance.now() + graceMs);
+    // Many programs give up their clean-up at a second SIGTERM.
+    if (!this.#hasSentTerm) this.#send("SIGTERM");
+  }
+
+  /** Parents get the signal first, so that a script doesn't go on to its next step when a child ends. */
+  #send(signal: NodeJS.Signals): void {
+    this.#hasSentTerm ||= signal === "SIGTERM";
+    const others = this.tree.running(this.child.pid).filter(({ pid }) => pid !== this.child.pid);
+    // `child.kill` would report a missing permission as the command's failure to start.
+    const isAlive = this.child.exitCode === null && this.child.signalCode === null;
+    for (const { pid } of isAlive ? [this.child, ...others] : others) {
+      try {
+        if (pid !== undefined) process.kill(pid, signal);
+      } catch {
+        // It has just ended, or it belongs to another user. Then it is waited for.
+      }
+    }
+  }
 }
