@@ -207,7 +207,7 @@ export class Watch
     const revision = await repeat(() => store.revision(), patience).catch(() => Infinity);
     if (next <= revision + 1) return;
     const message = `Cannot watch from revision ${next}: it is a future revision, and the store is at ${revision}. Read the keys, and watch from the revision of that read plus one`;
-    this.#finish(new QuorateError("OUT_OF_RANGE", message, "definite"));
+    this.#finish(new QuorateError("OUT_OF_RANGE", message, "definite", { failure: "future-revision" }));
   }
 
   /** No event has arrived yet, so the stream can be replaced. */
