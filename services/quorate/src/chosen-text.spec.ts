@@ -25,7 +25,14 @@ const header = { clusterId: 1n, memberId: 2n, revision: 3, term: 4 } as Response
 const numbers = { createRevision: 1, modRevision: 1, version: 1, lease: 0n };
 const keyValue = new KeyValue({ key: bytes, value: Buffer.from("\x1b]0;title\x07"), ...numbers });
 const range = { header, revision: 3, count: 1, more: false, keyValues: [keyValue] } as RangeResult;
-const event = { type: "put", revision: 3, isNew: false, keyValue, previous: keyValue } as const;
+const event = {
+  type: "put",
+  revision: 3,
+  resumeRevision: 4,
+  isNew: false,
+  keyValue,
+  previous: keyValue,
+} as const;
 const member: Member = { id: 2n, name: CHOSEN, peerUrls: [], clientUrls: [CHOSEN], isLearner: false };
 const status = {
   ...header,

@@ -333,7 +333,9 @@ export class WatchConnection {
       if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
       const why = this.dependencies.requests?.whyWatchesFail;
       if (why !== undefined)
-        return this.#fail(callError("FAILED_PRECONDITION", `Cannot watch, because ${why}`, "definite"));
+        return this.#fail(
+          callError("FAILED_PRECONDITION", { message: `Cannot watch, because ${why}` }, "definite"),
+        );
       if (this.#isRefused(result, session)) return;
       this.#mayBeCounted ||= result.kind === "no-answer";
       const source = sourceOf(result);

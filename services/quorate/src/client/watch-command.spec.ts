@@ -15,6 +15,7 @@ const keyValue = (fields: Partial<KeyValue>): KeyValue =>
 const put: WatchEvent = {
   type: "put",
   revision: 28,
+  resumeRevision: 29,
   keyValue: keyValue({}),
   isNew: false,
   previous: keyValue({ value: Buffer.from("4"), modRevision: 12, version: 5 }),
@@ -22,6 +23,7 @@ const put: WatchEvent = {
 const deletion: WatchEvent = {
   type: "delete",
   revision: 29,
+  resumeRevision: 30,
   keyValue: keyValue({ value: Buffer.from(""), createRevision: 0, modRevision: 29, version: 0 }),
   isNew: false,
   previous: undefined,
