@@ -60,7 +60,8 @@ function publicDeclarations() {
     if (found.has(name) || INTERNAL.has(name)) continue;
     const entry = exported.get(name);
     found.set(name, entry);
-    for (const text of [...membersOf(entry.node).map(signatureOf), headOf(entry.node)])
+    const fields = fieldsOf(entry.node).map(({ signature }) => signature);
+    for (const text of [...fields, headOf(entry.node)])
       for (const [word] of text.matchAll(/\b[A-Z]\w+/g)) if (exported.has(word)) queue.push(word);
   }
   return found;
@@ -138,6 +139,34 @@ function membersOf(node) {
   });
 }
 
+function fieldsOf(node) {
+  if (isDeclaredOptions(node)) return declaredOptionsOf(node);
+  return membersOf(node).map((member) => ({ signature: signatureOf(member), comment: commentOf(member) }));
+}
+
+function isDeclaredOptions(node) {
+  return ts.isTypeAliasDeclaration(node) && node.type.getText().includes("OptionsOf<");
+}
+
+let compiled;
+
+/** The type of such options comes from their declaration, so only the compiler can list its fields. */
+function declaredOptionsOf({ name }) {
+  const index = join(libraries, "client/dist/index.d.ts");
+  compiled ??= ts.createProgram([index], { strict: true, module: ts.ModuleKind.NodeNext, types: [] });
+  const checker = compiled.getTypeChecker();
+  const module = checker.getSymbolAtLocation(compiled.getSourceFile(index));
+  const alias = checker.getAliasedSymbol(checker.tryGetMemberInModuleExports(name.text, module));
+  return checker.getPropertiesOfType(checker.getDeclaredTypeOfSymbol(alias)).map((field) => {
+    const type = checker.getNonNullableType(checker.getTypeOfSymbol(field));
+    const mark = field.flags & ts.SymbolFlags.Optional ? "?" : "";
+    return {
+      signature: `${field.name}${mark}: ${checker.typeToString(type)}`,
+      comment: commentOf(field.declarations[0]),
+    };
+  });
+}
+
 function signatureOf(node) {
   if (ts.isGetAccessor(node)) return `${node.name.getText()}: ${node.type.getText()}`;
   return textWithoutComments(node)
@@ -175,11 +204,11 @@ function section(name, { node, kind }, { declarations, table }) {
     parents.length > 0 ? `Has all of ${parents.map((each) => link(`{@link ${each}}`)).join(" and ")}.` : "",
   ];
   parts.push(about.filter(Boolean).join("\n\n"));
-  const members = membersOf(node);
-  if (kind === "interface") parts.push(fieldTable(members, { link, table }));
+  const fields = fieldsOf(node);
+  if (kind === "interface" || isDeclaredOptions(node)) parts.push(fieldTable(fields, { link, table }));
   else
     parts.push(
-      members.map((member) => `- \`${signatureOf(member)}\`${indented(link(commentOf(member)))}`).join("\n"),
+      fields.map(({ signature, comment }) => `- \`${signature}\`${indented(link(comment))}`).join("\n"),
     );
   return parts.filter(Boolean).join("\n\n");
 }
@@ -189,11 +218,11 @@ function isTelling(type) {
   return !ts.isTypeLiteralNode(type) && !ts.isConditionalTypeNode(type) && !type.getText().includes("typeof");
 }
 
-function fieldTable(members, { link, table }) {
-  if (members.length === 0) return "";
-  const rows = members.map((member) => {
-    const meaning = link(commentOf(member)).replace(/\s*\n\s*/g, " ");
-    return [`\`${signatureOf(member)}\``, meaning].map((text) => text.replaceAll("|", "\\|"));
+function fieldTable(fields, { link, table }) {
+  if (fields.length === 0) return "";
+  const rows = fields.map(({ signature, comment }) => {
+    const meaning = link(comment).replace(/\s*\n\s*/g, " ");
+    return [`\`${signature}\``, meaning].map((text) => text.replaceAll("|", "\\|"));
   });
   return table(["field", "meaning"], rows);
 }

@@ -88,7 +88,11 @@ export class SimulatedGateway {
     const gateway = this.#gateway;
     const { transport, subjects } = this.dependencies;
     const methods = natsMethods(gateway, gateway.login, DEFAULTS.maxRequestBytes);
-    const own = { takesOwnClients: () => !gateway.needsHelp, state: () => gateway.state() };
+    const own = {
+      takesOwnClients: () => !gateway.needsHelp,
+      state: () => gateway.state(),
+      epoch: () => gateway.proposer.epoch,
+    };
     gateway.start();
     gateway.leaderContact.start();
     await new NatsApi(transport, {}, subjects, methods, () => undefined, own).start();

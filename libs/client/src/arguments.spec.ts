@@ -2,7 +2,6 @@ import { QuorateError } from "./errors";
 import { between, everyKey, exactly, prefix, startingAt } from "./values/key-range";
 import type { QuorateClient } from "./quorate-client";
 import { RecipeBench } from "../testing/recipe-bench";
-import { collectWarnings } from "../testing/warnings";
 import { compare, operation } from "./kv/transaction";
 
 // What TypeScript can't catch: data without types, and programs in JavaScript.
@@ -161,135 +160,72 @@ describe("a string in place of a range", () => {
   });
 });
 
+const REFUSED = { code: "INVALID_ARGUMENT", outcome: "definite" };
+
 describe("a string that looks like a prefix", () => {
   const bench = new RecipeBench();
   const client = bench.client("prefixes");
-  const warnings = jest.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-  const warningsOf = (key: string): unknown[] =>
-    warnings.mock.calls.filter(([text]) => String(text).includes(`prefix("${key}")`));
   const first = async (key: string): Promise<string | undefined> =>
     (await bench.settled(client.list(key).next())).value?.keyText;
 
   beforeAll(() => bench.settled(Promise.all(["x/1", "dir/", "dir/1"].map((key) => client.put(key, "")))));
-  afterAll(() => warnings.mockRestore());
 
-  it("is warned of by list if it finds nothing, but its prefix would", async () => {
-    expect([await first("x/"), warningsOf("x/").length]).toEqual([undefined, 1]);
-    expect([await first("dir/"), await first("none/")]).toEqual(["dir/", undefined]);
-    expect([await first("x"), await first("none")]).toEqual([undefined, undefined]);
-    expect([warningsOf("x").length, warningsOf("none").length]).toEqual([1, 0]);
+  it("is refused by list if it finds nothing, but its prefix would", async () => {
+    await expect(first("x")).rejects.toThrow('Write prefix("x")');
+    expect([await first("x/1"), await first("none")]).toEqual(["x/1", undefined]);
   });
 
-  it("is warned of once by the other calls, and stays one key", async () => {
-    await bench.settled(client.range("range/"));
-    await bench.settled(client.range("glob/*"));
-    await bench.settled(client.range("range/"));
-    await client.watch("watch/").return();
-    await client.informer("informer/", { decode: String }).close();
-    await bench.settled(client.transact((tx) => tx.range("tx/")));
-    await bench.settled(client.deleteRange("dir/"));
+  it.each(["dir/", "dir/*", "dir.>", ""])("such as %j is refused in place of a range", async (text) => {
+    const calls = [
+      client.range(text),
+      client.list(text).next(),
+      client.deleteRange(text),
+      client.watch(text).next(),
+      client.informer(text, { decode: String }).synced,
+      client.transact((tx) => tx.range(text)),
+      client.auth.grantPermission("role", "read", text),
+    ];
+    const refusal = { ...REFUSED, message: expect.stringContaining(`exactly("${text}")`) as string };
+    for (const end of await bench.settled(Promise.allSettled(calls)))
+      expect(end).toMatchObject({ reason: refusal });
+    expect(bench.cluster.keys).toEqual(["dir/", "dir/1", "x/1"]);
+  });
+
+  it("is a key where only a key fits, and in exactly", async () => {
+    expect(await bench.settled(client.get("dir/"))).toMatchObject({ keyText: "dir/" });
+    expect(await bench.settled(client.range(exactly("dir/")))).toMatchObject({ count: 1 });
+    const ifExists = client.txn().if(compare.exists("dir/")).then(operation.delete("dir/"));
+    expect(await bench.settled(ifExists.commit())).toMatchObject({ succeeded: true });
     expect(bench.cluster.keys).toEqual(["dir/1", "x/1"]);
-    for (const key of ["range/", "glob/", "watch/", "informer/", "tx/", "dir/"])
-      expect(warningsOf(key)).toHaveLength(1);
-    await bench.settled(
-      Promise.all([client.get("one/"), client.delete("one/"), client.range(exactly("one/"))]),
-    );
-    expect(warningsOf("one/")).toEqual([]);
   });
 });
 
-describe("the options of a call", () => {
+describe("a range that is open because a text is empty", () => {
   const bench = new RecipeBench();
-  const client = bench.client("options");
-  const warnings = collectWarnings();
+  const client = bench.client("empty");
+  const none = new Uint8Array(0);
 
-  it.each<[string, (options: never) => Promise<unknown>]>([
-    ["status", (options) => client.status(options)],
-    ["members", (options) => client.members(options)],
-    ["revokeLease", (options) => client.revokeLease(1n, options)],
-    ["commit", (options) => client.txn().commit(options)],
-    ["auth", (options) => client.auth.users(options)],
-    ["quotas", (options) => client.quotas.list(undefined, options)],
-    ["membership", (options) => client.membership.remove(1n, options)],
-    ["usage", (options) => client.inspection.usage("", options)],
-    ["events", (options) => client.inspection.events(options)],
-    ["leader", (options) => client.election("e").leader(options)],
-  ])("are checked by %s", async (name, call) => {
-    // Most of these calls fail, because the cluster in memory doesn't serve them.
-    const outcome: unknown = await bench.settled(
-      call({ [`${name}Setting`]: 5 } as never).catch((error: unknown) => error),
-    );
-    expect(outcome ?? {}).not.toMatchObject({ code: "INVALID_ARGUMENT" });
-    expect(warnings()).toEqual([expect.stringContaining(`There is no option "${name}Setting"`)]);
-  });
-
-  it.each<[string, (options: object) => Promise<unknown>]>([
-    ["get", (options) => client.get("once", options)],
-    ["list", (options) => client.list(prefix("once"), options).next()],
-    ["put", (options) => client.put("once", "v", { ...options, ttlSeconds: 10 })],
-    ["create", (options) => client.create("once", "v", options)],
-    ["update", (options) => client.update("once", "v", 1, options)],
-    ["delete", (options) => client.delete("once", options)],
-    ["grantLease", (options) => client.grantLease(10, options)],
-    ["timeToLive", (options) => client.timeToLive(1n, options)],
-    ["session", async (options) => (await client.session(options)).close()],
-    [
-      "transact",
-      (options) => client.transact(async (tx) => tx.put("once", (await tx.get("once"))?.text ?? ""), options),
-    ],
-    ["history", (options) => client.history("once", { ...options, timeoutMs: 100 })],
-  ])("that don't exist give one warning, although %s uses other calls", async (name, call) => {
-    await bench.settled(call({ [`${name}Typo`]: 5 }).catch(() => undefined));
-    expect(warnings()).toEqual([expect.stringContaining(`"${name}Typo" of ${name},`)]);
-  });
+  beforeEach(() => bench.settled(Promise.all(["a", "n/1", "z"].map((key) => client.put(key, "")))));
 
   it.each([
-    ["", "not a text of 0 characters"],
-    ["x".repeat(257), "not a text of 257 characters"],
-    ["\ud83d", "not a text with U+FFFD or half of a character"],
-    [7, "not 7"],
-  ])("say what is wrong with the id of a job (%#)", async (id, text) => {
-    await expect(client.queue("q").add("job", { id: id as string })).rejects.toThrow(text);
+    ["prefix", prefix(""), "everyKey()"],
+    ["prefix of bytes", prefix(none), "everyKey()"],
+    ["copied prefix", { ...prefix("") }, "everyKey()"],
+    ["start", startingAt(""), "everyKey()"],
+    ["end", between("a", ""), "startingAt(start)"],
+    ["end of bytes", { start: Buffer.from("a"), end: none }, "startingAt(start)"],
+  ])("is read, but neither deleted nor granted: an empty %s", async (_name, range, instead) => {
+    expect(await bench.settled(client.range(range))).toMatchObject({ count: 3 });
+    await expect(client.deleteRange(range)).rejects.toThrow(instead);
+    await expect(client.namespace("n/").deleteRange(range)).rejects.toThrow(instead);
+    await expect(client.deleteRange(range, { guard: compare.exists("a") })).rejects.toThrow(instead);
+    await expect(client.auth.grantPermission("role", "write", range)).rejects.toThrow(instead);
+    expect(() => operation.deleteRange(range)).toThrow(instead);
+    expect(bench.cluster.keys).toHaveLength(3);
   });
 
-  it("that don't exist are ignored, with one warning that names what they probably mean", async () => {
-    const meant = { ttl: "ttlSeconds", leese: "lease", singal: "signal", prevKv: "previous" };
-    for (const wrong of [...Object.keys(meant), "ttl", "color"])
-      await bench.settled(client.put("wrong", "v", { [wrong]: 5 }));
-    expect(warnings()).toEqual([
-      ...Object.values(meant).map((right) => expect.stringContaining(`Did you mean "${right}"?`) as string),
-      expect.stringContaining("of put, so it is ignored. There are: lease"),
-    ]);
-    expect(await bench.settled(client.get("wrong"))).toMatchObject({ version: 6, lease: 0n });
-  });
-
-  it("are ignored by calls that have none, with a warning", async () => {
-    type Untyped = Record<string, (key: string, options: object) => unknown>;
-    const options = { limit: 5 };
-    for (const method of ["get", "delete"])
-      await bench.settled(client.transact((tx) => (tx as unknown as Untyped)[method]!("none", options)));
-    const session = await bench.settled(client.session());
-    for (const method of ["mutex", "election"]) (session as unknown as Untyped)[method]!("none", options);
-    await bench.settled(session.close());
-    expect(warnings().map((text) => /of (\S+),/.exec(text)?.[1])).toEqual([
-      "tx.get",
-      "tx.delete",
-      "session.mutex",
-      "session.election",
-    ]);
-  });
-
-  it("count as missing if they are undefined", async () => {
-    const none = { timeoutMs: undefined, signal: undefined };
-    await bench.settled(client.put("k", "v", { ...none, lease: undefined, ttlSeconds: undefined }));
-    await bench.settled(client.create("l", "v", { ...none, lease: undefined, ttlSeconds: 60 }));
-    const listed = client.list(everyKey(), { ...none, revision: undefined, pageKeys: undefined });
-    expect((await bench.settled(listed.next())).value?.text).toBe("v");
-    const { versions } = await bench.settled(client.history("k", { ...none, limit: undefined }));
-    expect(versions).toHaveLength(1);
-    await bench.settled(client.transact((tx) => tx.delete("k"), { ...none, attemptsMax: undefined }));
-    const lock = await bench.settled(client.mutex("m", { ttlSeconds: undefined }).lock(none));
-    await bench.settled(lock.unlock());
-    expect(bench.cluster.keys).not.toContain("k");
+  it("is deleted if the program says it on purpose", async () => {
+    expect(await bench.settled(client.deleteRange(startingAt("n")))).toMatchObject({ deleted: 2 });
+    expect(await bench.settled(client.deleteRange(everyKey()))).toMatchObject({ deleted: 1 });
   });
 });

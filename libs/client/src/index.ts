@@ -11,7 +11,15 @@ export { BucketWatch, type BucketEvent } from "./bucket/bucket-watch";
 export { InvalidValueError } from "./bucket/bucket-entry";
 export type { InputOf, OutputOf, ParseSchema, Schema, StandardSchema } from "./bucket/schema";
 export type { ClientTransport } from "./calls/client-transport";
-export type { BrokerOptions, ClusterOptions, SharedConnectionOptions } from "./connection/connect";
+export type {
+  BrokerOptions,
+  ClientOptions,
+  ClusterOptions,
+  ConnectOptions,
+  SharedConnectionOptions,
+  SharedConnectOptions,
+  TlsOptions,
+} from "./connection/connect-options";
 export { UnknownClusterError } from "./connection/find-cluster";
 export type {
   NatsConnectionLike,
@@ -54,13 +62,7 @@ export {
   type NewMember,
 } from "./admin/cluster-membership";
 export type { CallOptions } from "./calls/pending-call";
-export {
-  QuorateClient,
-  type ClientDependencies,
-  type ClientOptions,
-  type ConnectOptions,
-  type SharedConnectOptions,
-} from "./quorate-client";
+export { QuorateClient, type ClientDependencies } from "./quorate-client";
 export { DeadJob } from "./queue/dead-job";
 export { FoundJob, type JobState } from "./queue/found-job";
 export { UnknownAddError, type AddResult, type JobOptions } from "./queue/add-jobs";
@@ -75,9 +77,10 @@ export {
 } from "./queue/queue";
 export type { WorkOptions } from "./queue/work";
 export { Claim, ClaimLostError } from "./recipes/claim";
-export { Election, Leadership } from "./recipes/election";
+export { Election, Leadership, type ObserveOptions } from "./recipes/election";
 export { HeldLock, Mutex } from "./recipes/mutex";
-export type { RecipeOptions, WaitOptions } from "./recipes/recipe-dependencies";
+export type { RecipeOptions } from "./recipes/recipe-dependencies";
+export type { WaitOptions } from "./calls/wait-options";
 export type { ListOptions } from "./kv/range-pages";
 export type {
   CreateOptions,

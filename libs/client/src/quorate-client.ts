@@ -14,31 +14,32 @@ import {
   withMarginMark,
   type BatchCall,
 } from "@quorate/protocol";
-import { ClusterAuth } from "./admin/cluster-auth";
-import { described, copyIfBytes, type Bytes } from "./values/bytes";
+import { ClusterAuth, type SendAuth } from "./admin/cluster-auth";
+import { bytesOf, described, copyIfBytes, type Bytes } from "./values/bytes";
 import { Bucket } from "./bucket/bucket";
 import { isSchema, type Schema } from "./bucket/schema";
 import { ClientSpans } from "./calls/client-spans";
 import { CallSender, type Call, type CallSenderOptions } from "./calls/call-sender";
 import type { ClientTransport } from "./calls/client-transport";
+import type { WrittenKeys } from "./calls/write-order";
 import { healthCheckOf } from "./calls/health-check";
 import { ClusterQuotas } from "./admin/cluster-quotas";
 import { ClusterInspection } from "./admin/cluster-inspection";
 import { deleteIf, putIf, type WriteConditions } from "./kv/conditional-write";
 import { absoluteGuard, withAbsoluteGuards, type GuardOptions } from "./kv/guard";
+import { withName } from "./connection/connect";
 import {
-  withName,
-  type BrokerOptions,
-  type ClusterOptions,
-  type SharedConnectionOptions,
-} from "./connection/connect";
-import { checkConnectOptions } from "./connection/connect-options";
+  checkConnectOptions,
+  type ClientOptions,
+  type ConnectOptions,
+  type SharedConnectOptions,
+} from "./connection/connect-options";
 import { failureOfClosed } from "./connection/closed-connection";
 import { ServiceRequests } from "./connection/service-requests";
 import { connectToCluster } from "./connection/find-cluster";
 import { withJson } from "./json";
 import { clientClosed, invalidArgument, QuorateError } from "./errors";
-import { ExpiringLeases, type TimeToLiveOptions } from "./kv/expiring-leases";
+import { ExpiringLeases, refuseSharedLease, type TimeToLiveOptions } from "./kv/expiring-leases";
 import { deletedKeysOf, type DeletedKeys } from "./history/deleted-keys";
 import { historyOf, type HistoryOptions, type KeyHistory, type HistorySource } from "./history/key-history";
 import { withTimes } from "./history/with-times";
@@ -48,11 +49,12 @@ import { exactly, type KeyRange, rangeOf } from "./values/key-range";
 import type { KeyValue } from "./values/key-value";
 import { Lease } from "./kv/lease";
 import type { RequestLogin } from "./calls/login-session";
-import { checkCredentialsSource, type CredentialsSource, Login } from "./login/login";
+import { checkCredentialsSource, Login } from "./login/login";
 import { ClusterMembership } from "./admin/cluster-membership";
 import { KeySpace } from "./kv/key-space";
-import { checkOptions, refuseGuard } from "./calls/options";
-import type { CallOptions } from "./calls/pending-call";
+import { CALLS } from "./client-calls";
+import { SECONDS } from "./calls/options";
+import { PLAIN_CALL, type CallOptions } from "./calls/pending-call";
 import { LooseEnds } from "./queue/loose-ends";
 import { Queue, type QueueOptions, type TypedQueue } from "./queue/queue";
 import { wallClockOf } from "./queue/wall-clock";
@@ -60,7 +62,8 @@ import { WorkerLease } from "./queue/worker-lease";
 import { Election } from "./recipes/election";
 import { Mutex } from "./recipes/mutex";
 import type { RecipeOptions } from "./recipes/recipe-dependencies";
-import { warnIfPrefix, rangePages, type ListOptions, type RangeCall } from "./kv/range-pages";
+import { rangePages, refuseIfPrefix, type ListOptions, type RangeCall } from "./kv/range-pages";
+import { isRefusal } from "./calls/refusals";
 import { repeat } from "./calls/repeat";
 import {
   deleteRangeRequest,
@@ -100,11 +103,12 @@ import { Markers } from "./transact/markers";
 import type { TransactDependencies } from "./transact/attempts";
 import { Contention } from "./transact/contention";
 import { KeyTurns } from "./transact/key-turns";
-import { transact, type TransactOptions } from "./transact/transact";
+import { transact, TRANSACT, type TransactOptions } from "./transact/transact";
 import type { Transaction } from "./transact/transaction-scope";
 import {
   checkPlan,
   isSerializable,
+  keysWrittenBy,
   operation,
   TransactionBuilder,
   transactionRequest,
@@ -116,37 +120,6 @@ import { KnownStore } from "./watch/restore-check";
 import { StartingWatches } from "./watch/starting-watches";
 import { Watch, type WatchDependencies, type WatchedRanges, type WatchOptions } from "./watch/watch";
 import { givenId, givenWholeNumber } from "./values/whole-number";
-
-export interface ClientOptions {
-  /** The cluster's name. */
-  readonly cluster: string;
-  /**
-   * The name of the service, the same in all its instances. The web UI, `quorate top`, metrics, the audit log and the broker show it.
-   * Default: the name of a given `connection`.
-   */
-  readonly name?: string | undefined;
-  /** The default timeout of a call in milliseconds. Default: 5000. */
-  readonly timeoutMs?: number | undefined;
-  /** Calls that may be pending. One more is refused with RESOURCE_EXHAUSTED. Default: 65,536. */
-  readonly pendingCallsMax?: number | undefined;
-  /**
-   * Returns the W3C trace context of the code that makes a call. The cluster follows its sampling decision. Default: the client
-   * uses the application's OpenTelemetry, and makes spans with it.
-   */
-  readonly traceparent?: (() => string | undefined) | undefined;
-  /** Puts the first key of each call, and the chosen ids of jobs, into the spans of the client. Default: false. */
-  readonly traceKeys?: boolean | undefined;
-  /**
-   * The user of this client, for clusters with authentication: `{ user, password }`, or `{ token }`. A function is called at each
-   * login, so that it can return a new password or token while the client runs.
-   */
-  readonly credentials?: CredentialsSource | undefined;
-}
-
-export interface ConnectOptions extends Omit<ClientOptions, "cluster">, ClusterOptions, BrokerOptions {}
-
-export interface SharedConnectOptions
-  extends Omit<ClientOptions, "cluster">, ClusterOptions, SharedConnectionOptions {}
 
 export interface ClientDependencies {
   /** An open transport. `close` doesn't close it. */
@@ -202,11 +175,12 @@ const LEASE_RENEWAL = { writes: false, needsLeader: true, isUrgent: true } as co
 /**
  * A client of a cluster, connected through its NATS brokers.
  *
- * Calls of one turn of the event loop are sent together, so `Promise.all` is much faster than one call after another. They may
- * take effect in any order: if the order matters, await each call before the next.
+ * Calls of one turn of the event loop are sent together, so `Promise.all` is much faster than one call after another. Writes of one
+ * key take effect in the order of their calls. Other calls may take effect in any order, so await each before the next if that matters.
  *
  * A failed call rejects with a {@link QuorateError}; a wait for a lock may also end with a `ClaimLostError`. Reads are repeated until their timeout while the cluster is
  * unavailable. Writes wait for a connection and a leader, but are never repeated, and the error's `outcome` says whether a write may have taken effect.
+ * Such a write never takes effect after a later one that has succeeded.
  */
 export class QuorateClient implements AsyncDisposable {
   /** Changes the members of the cluster and its leader. See also `members`. */
@@ -220,16 +194,9 @@ export class QuorateClient implements AsyncDisposable {
       this.#ask(this.#subjects.api(service, method), request, options, READ, decode),
   });
   /** Manages the quotas of prefixes and users. */
-  readonly quotas = new ClusterQuotas({
-    send: (method, request, options, isWrite, decode) =>
-      this.#ask(this.#subjects.api("maintenance", method), request, options, { writes: isWrite }, decode),
-  });
+  readonly quotas: ClusterQuotas;
   /** Manages users, roles and permissions. */
-  readonly auth = new ClusterAuth({
-    send: (method, request, options, isWrite, decode) =>
-      this.#ask(this.#subjects.api("auth", method), request, options, { writes: isWrite }, decode),
-    secrecy: () => this.#dependencies.secrecy?.(),
-  });
+  readonly auth: ClusterAuth;
   readonly #options: ClientOptions;
   readonly #dependencies: ClientDependencies;
   readonly #timeoutMs: number;
@@ -275,6 +242,12 @@ export class QuorateClient implements AsyncDisposable {
     this.#randomId = dependencies.randomId ?? (() => randomBytes(8).readBigUInt64BE());
     this.#inboxPrefix = dependencies.inboxPrefix ?? ANONYMOUS_INBOX;
     this.#onClose = onClose;
+    this.quotas = new ClusterQuotas({ send: this.#sendTo("maintenance"), keys: this.#keys });
+    this.auth = new ClusterAuth({
+      send: this.#sendTo("auth"),
+      secrecy: () => dependencies.secrecy?.(),
+      keys: this.#keys,
+    });
     this.#shared = namespace === undefined ? this.#newSharedParts() : namespace.root.#shared;
   }
 
@@ -358,20 +331,27 @@ export class QuorateClient implements AsyncDisposable {
     value: Bytes,
     options: PutOptions & TimeToLiveOptions & GuardOptions & CallOptions = {},
   ): Promise<PutResult> {
-    const known = checkOptions("put", options);
+    const known = CALLS.put.check(options);
     if (known.guard !== undefined || known.keepTtl === true)
       return this.#putIf({ key, verb: "put" }, value, known);
-    const request = putRequest(key, value, options);
-    const { ttlSeconds, ...others } = options;
-    if (ttlSeconds !== undefined) {
+    const request = putRequest(key, value, known);
+    if (known.ttlSeconds !== undefined) {
+      const { ttlSeconds, ...others } = known;
       const [ownKey, ownValue] = [copyIfBytes(key), copyIfBytes(value)];
-      return this.#shared.expiring.write({ ...others, ttlSeconds }, (leased) =>
-        this.put(ownKey, ownValue, { ...others, ...leased }),
+      return this.inOrder(key, others, (ordered) =>
+        this.#shared.expiring.write({ ...ordered, ttlSeconds }, (leased) =>
+          this.put(ownKey, ownValue, { ...ordered, ...leased }),
+        ),
       );
     }
-    const bytes = etcdserverpb.PutRequest.encode(this.#keys.request(request)).finish();
-    return this.#write("put", bytes, options, (payload) =>
-      putResult(this.#keys.answer(decodeMessage("PutResponse", etcdserverpb.PutResponse, payload))),
+    const sent = this.#keys.request(request);
+    const bytes = etcdserverpb.PutRequest.encode(sent).finish();
+    return this.#write(
+      { kind: "put", bytes },
+      () => [sent],
+      known,
+      (payload) =>
+        putResult(this.#keys.answer(decodeMessage("PutResponse", etcdserverpb.PutResponse, payload))),
     );
   }
 
@@ -385,11 +365,13 @@ export class QuorateClient implements AsyncDisposable {
     value: Bytes,
     options: CreateOptions & GuardOptions & CallOptions = {},
   ): Promise<PutResult> {
-    return this.#putIf({ key, revision: 0, verb: "create" }, value, checkOptions("create", options));
+    return this.#putIf({ key, revision: 0, verb: "create" }, value, CALLS.create.check(options));
   }
 
   /**
    * Writes a key if it is unchanged since it was read: `update(key, value, read.modRevision)`.
+   *
+   * The key keeps its TTL or its lease, unless the options say otherwise.
    *
    * @param revision The expected `modRevision` of the key. 0: it must not exist.
    * @throws {KeyConflictError} ABORTED: the key was changed or deleted. Read it again.
@@ -400,7 +382,7 @@ export class QuorateClient implements AsyncDisposable {
     revision: number,
     options: CreateOptions & GuardOptions & CallOptions = {},
   ): Promise<PutResult> {
-    const known = checkOptions("update", options);
+    const known = CALLS.update.check(options);
     return this.#putIf(
       { key, revision: givenWholeNumber("revision", revision), verb: "update" },
       value,
@@ -408,9 +390,34 @@ export class QuorateClient implements AsyncDisposable {
     );
   }
 
+  /**
+   * Lets a key expire `ttlSeconds` from now, and keeps its value. It is a write, with a new revision and an event.
+   *
+   * @throws {QuorateError} NOT_FOUND: the key doesn't exist, or has expired.
+   */
+  async touch(key: Bytes, ttlSeconds: number, options: GuardOptions & CallOptions = {}): Promise<PutResult> {
+    const known = CALLS.touch.check(options);
+    if (!SECONDS.accepts(ttlSeconds))
+      throw invalidArgument(`The TTL of touch must be ${SECONDS.mustBe}, not ${described(ttlSeconds)}`);
+    try {
+      return await this.put(key, "", { ...known, ttlSeconds, ignoreValue: true });
+    } catch (cause) {
+      if (!isRefusal(cause, "key-not-found")) throw cause;
+      throw new QuorateError(
+        "NOT_FOUND",
+        "Cannot touch the key: it doesn't exist, or has expired",
+        "definite",
+        { cause },
+      );
+    }
+  }
+
   /** Reads one key. Returns `undefined` if it doesn't exist (at the requested revision). */
-  async get(key: Bytes, options: ReadOptions & CallOptions = {}): Promise<KeyValue | undefined> {
-    const known = checkOptions("get", options);
+  async get(
+    key: Bytes,
+    options: ReadOptions & Pick<RangeOptions, "keysOnly"> & CallOptions = {},
+  ): Promise<KeyValue | undefined> {
+    const known = CALLS.get.check(options);
     const { keyValues } = await this.range(exactly(key), known);
     return keyValues[0];
   }
@@ -420,7 +427,7 @@ export class QuorateClient implements AsyncDisposable {
    * see `list`.
    */
   async range(range: Bytes | KeyRange, options: RangeOptions & CallOptions = {}): Promise<RangeResult> {
-    checkOptions("range", options);
+    options = CALLS.range.check(options);
     const request = rangeRequest(range, options);
     const bytes = etcdserverpb.RangeRequest.encode(this.#keys.request(request)).finish();
     const { limit = 0, countOnly = false, order, sortBy = "key" } = options;
@@ -460,43 +467,42 @@ export class QuorateClient implements AsyncDisposable {
     } & GuardOptions &
       CallOptions = {},
   ): Promise<DeleteResult> {
-    const known = checkOptions("delete", options);
-    const { modRevision, ...others } = known;
-    if (!("revision" in known || "modRevision" in known)) return this.deleteRange(exactly(key), others);
-    const { revision = modRevision, previous = false, guard, ...callOptions } = others;
+    const { modRevision, revision = modRevision, ...others } = CALLS.delete.check(options);
+    if (revision === undefined) return this.deleteRange(exactly(key), others);
     if (revision !== (modRevision ?? revision))
       throw invalidArgument("Give either revision or modRevision, which mean the same");
-    if (revision === undefined)
-      throw invalidArgument(
-        "The option revision is undefined: give a whole number, or leave it out to delete any version",
-      );
-    const expected = givenWholeNumber("revision", revision);
+    const { previous, guard, ...callOptions } = others;
     const write = operation.delete(key, { previous });
-    const wanted = { key, revision: expected, guard: absoluteGuard(guard, this.#keys), write };
+    const wanted = { key, revision, guard: absoluteGuard(guard, this.#keys), write };
     return deleteIf({ ...wanted, verb: "delete" }, callOptions, this);
   }
 
   /**
    * Deletes the keys of a range at one revision. A string means exactly this key. If there are none, the revision doesn't
    * change.
+   *
+   * @throws {QuorateError} INVALID_ARGUMENT: the range has an empty prefix or end. `everyKey()` and `startingAt(key)` say that on purpose.
    */
   async deleteRange(
     range: Bytes | KeyRange,
     options: DeleteOptions & GuardOptions & CallOptions = {},
   ): Promise<DeleteResult> {
-    const { guard, previous, ...callOptions } = checkOptions("deleteRange", options);
+    const { guard, previous, ...callOptions } = CALLS.deleteRange.check(options);
     if (guard !== undefined) {
       const write = operation.deleteRange(range, { previous });
       const wanted = { key: rangeOf(range).start, guard: absoluteGuard(guard, this.#keys), write };
       return deleteIf({ ...wanted, verb: "delete" }, callOptions, this);
     }
-    const request = etcdserverpb.DeleteRangeRequest.encode(
-      this.#keys.request(deleteRangeRequest(range, options)),
-    ).finish();
-    return this.#write("delete-range", request, options, (payload) =>
-      deleteResult(
-        this.#keys.answer(decodeMessage("DeleteRangeResponse", etcdserverpb.DeleteRangeResponse, payload)),
-      ),
+    const sent = this.#keys.request(deleteRangeRequest(range, { previous }));
+    const bytes = etcdserverpb.DeleteRangeRequest.encode(sent).finish();
+    return this.#write(
+      { kind: "delete-range", bytes },
+      () => [sent],
+      callOptions,
+      (payload) =>
+        deleteResult(
+          this.#keys.answer(decodeMessage("DeleteRangeResponse", etcdserverpb.DeleteRangeResponse, payload)),
+        ),
     );
   }
 
@@ -519,10 +525,10 @@ export class QuorateClient implements AsyncDisposable {
     range: Bytes | KeyRange,
     options: ListOptions & CallOptions = {},
   ): AsyncGenerator<RangeResult, undefined> {
-    const known = checkOptions("list", options, "range");
+    const known = CALLS.list.check(options);
     const call: RangeCall = (part, rangeOptions) => this.range(part, rangeOptions);
     for await (const page of rangePages(range, known, call)) {
-      if (page.count === 0 && typeof range === "string") await warnIfPrefix(range, known, call);
+      if (page.count === 0 && typeof range === "string") await refuseIfPrefix(range, known, call);
       yield page;
     }
   }
@@ -541,7 +547,7 @@ export class QuorateClient implements AsyncDisposable {
     revision: number,
     options: { readonly physical?: boolean | undefined } & CallOptions = {},
   ): Promise<void> {
-    checkOptions("compact", options);
+    CALLS.compact.check(options);
     const request = etcdserverpb.CompactionRequest.encode({
       revision: givenWholeNumber("revision", revision),
       physical: options.physical ?? false,
@@ -617,7 +623,7 @@ export class QuorateClient implements AsyncDisposable {
 
   /** Returns all members, confirmed by a quorum. With `serializable`, one member answers alone, and its list may be stale. */
   async members(options: Pick<ReadOptions, "serializable"> & CallOptions = {}): Promise<Member[]> {
-    const { serializable, timeoutMs, signal, onHeader } = checkOptions("members", options);
+    const { serializable, timeoutMs, signal, onHeader } = CALLS.members.check(options);
     const call = { timeoutMs, signal, onHeader };
     const request = etcdserverpb.MemberListRequest.encode({ linearizable: serializable !== true }).finish();
     return this.#ask(this.#subjects.api("cluster", "memberlist"), request, call, READ, (payload) =>
@@ -646,12 +652,16 @@ export class QuorateClient implements AsyncDisposable {
    * `await using lock = await client.mutex("locks/nightly").lock()`. Clients of etcd's lock recipe can take part.
    */
   mutex(name: Bytes, options: RecipeOptions = {}): Mutex {
-    return new Mutex(name, options, { client: this, clock: this.#clock, keySpace: this.#keys });
+    return new Mutex(name, CALLS.mutex.check(options), {
+      client: this,
+      clock: this.#clock,
+      keySpace: this.#keys,
+    });
   }
 
   /** Returns an election, which has one leader at a time. Its name has the same rules as that of a mutex. */
   election(name: Bytes, options: RecipeOptions = {}): Election {
-    return new Election(name, options, this.#transactDependencies());
+    return new Election(name, CALLS.election.check(options), this.#transactDependencies());
   }
 
   /** Returns a queue of JSON payloads that a schema checks, as in a bucket. A worker finds the payload in `job.data`. */
@@ -691,7 +701,7 @@ export class QuorateClient implements AsyncDisposable {
       throw invalidArgument(
         `A lease needs its TTL in seconds, such as lease(10), not ${described(ttlSeconds)}`,
       );
-    const { id = 0n, ...callOptions } = checkOptions("grantLease", options);
+    const { id = 0n, ...callOptions } = CALLS.grantLease.check(options);
     const { LeaseGrantRequest, LeaseGrantResponse } = etcdserverpb;
     const request = LeaseGrantRequest.encode({
       TTL: givenWholeNumber("ttlSeconds", Math.ceil(ttlSeconds)),
@@ -706,16 +716,26 @@ export class QuorateClient implements AsyncDisposable {
     );
   }
 
-  /** Revokes a lease and deletes its keys at one revision. */
+  /**
+   * Revokes a lease and deletes its keys at one revision.
+   *
+   * @throws {QuorateError} INVALID_ARGUMENT: keys with a TTL share this lease. Delete the key.
+   */
   async revokeLease(id: bigint, options: CallOptions = {}): Promise<void> {
-    const request = etcdserverpb.LeaseRevokeRequest.encode({ ID: wireId(givenId(id)) }).finish();
+    refuseSharedLease(givenId(id), "revoke");
+    const request = etcdserverpb.LeaseRevokeRequest.encode({ ID: wireId(id) }).finish();
     return this.#ask(this.#subjects.api("lease", "revoke"), request, options, LEASE_CHANGE, () => undefined);
   }
 
-  /** Renews a lease once. This is safe to repeat, so it has retries like a read. */
+  /**
+   * Renews a lease once. This is safe to repeat, so it has retries like a read.
+   *
+   * @throws {QuorateError} INVALID_ARGUMENT: keys with a TTL share this lease. Call `touch`.
+   */
   async keepAliveOnce(id: bigint, options: CallOptions = {}): Promise<LeaseRenewal> {
+    refuseSharedLease(givenId(id), "renew");
     const { LeaseKeepAliveRequest, LeaseKeepAliveResponse } = etcdserverpb;
-    const request = LeaseKeepAliveRequest.encode({ ID: wireId(givenId(id)) }).finish();
+    const request = LeaseKeepAliveRequest.encode({ ID: wireId(id) }).finish();
     return this.#ask(this.#subjects.api("lease", "keepalive"), request, options, LEASE_RENEWAL, (payload) =>
       leaseTtl(decodeMessage("LeaseKeepAliveResponse", LeaseKeepAliveResponse, payload)),
     );
@@ -730,7 +750,7 @@ export class QuorateClient implements AsyncDisposable {
     id: bigint,
     options: { readonly keys?: boolean | undefined } & CallOptions = {},
   ): Promise<LeaseTimeToLive | undefined> {
-    const { keys = false, ...callOptions } = checkOptions("timeToLive", options);
+    const { keys = false, ...callOptions } = CALLS.timeToLive.check(options);
     const { LeaseTimeToLiveRequest, LeaseTimeToLiveResponse } = etcdserverpb;
     const request = LeaseTimeToLiveRequest.encode({
       ID: wireId(givenId(id)),
@@ -753,12 +773,12 @@ export class QuorateClient implements AsyncDisposable {
 
   /**
    * Returns a client of the keys that start with `prefix`, which it sees without the prefix: `client.namespace("app/")`. All of
-   * its calls, ranges, watches, locks and transactions stay within the namespace. Leases, members, alarms and compactions are
-   * those of the whole cluster.
+   * its calls, ranges, watches, locks, transactions, permissions and quotas stay within the namespace. Leases, users, members, alarms and
+   * compactions are those of the whole cluster.
    *
    * It shares the connection of this client. Its `close` ends only its own watches and informers.
    *
-   * @throws {QuorateError} INVALID_ARGUMENT: the prefix is empty.
+   * @throws {QuorateError} INVALID_ARGUMENT: the prefix is empty, or a string that ends with a letter or a digit.
    */
   namespace(prefix: Bytes): QuorateClient {
     const keys = this.#keys.within(prefix);
@@ -769,9 +789,9 @@ export class QuorateClient implements AsyncDisposable {
    * Returns the keys after `prefix` as a bucket of JSON values of one type: `client.bucket("jobs/", jobSchema)`.
    *
    * @param schema An object with a `parse` function, or a Standard Schema, such as those of Zod, Valibot and ArkType.
-   * @throws {QuorateError} INVALID_ARGUMENT: the prefix is empty, or the schema can't check values.
+   * @throws {QuorateError} INVALID_ARGUMENT: the prefix is not valid for a namespace, or the schema can't check values.
    */
-  bucket<S extends Schema>(prefix: string, schema: S): Bucket<S> {
+  bucket<S extends Schema>(prefix: Bytes, schema: S): Bucket<S> {
     return new Bucket(prefix, schema, this.namespace(prefix), { root: this.#root, keys: this.#keys });
   }
 
@@ -793,8 +813,7 @@ export class QuorateClient implements AsyncDisposable {
    * @throws {QuorateError} ABORTED: others changed what the function reads until the time or the attempts were used up.
    */
   async transact<T>(run: (tx: Transaction) => T | Promise<T>, options: TransactOptions = {}): Promise<T> {
-    checkOptions("transact", options);
-    return transact(run, options, this.#transactDependencies());
+    return transact(run, TRANSACT.check(options), this.#transactDependencies());
   }
 
   /**
@@ -802,11 +821,7 @@ export class QuorateClient implements AsyncDisposable {
    * `await using session = await client.session()`, then `session.mutex("locks/nightly").lock()`.
    */
   async session(options: RecipeOptions & CallOptions = {}): Promise<Session> {
-    const { ttlSeconds = SESSION_TTL_SECONDS, ...callOptions } = checkOptions(
-      "session",
-      options,
-      "grantLease",
-    );
+    const { ttlSeconds = SESSION_TTL_SECONDS, ...callOptions } = CALLS.session.check(options);
     const lease = await this.lease(ttlSeconds, callOptions);
     return new Session(lease, this.#transactDependencies());
   }
@@ -816,7 +831,7 @@ export class QuorateClient implements AsyncDisposable {
    * store since the last compaction.
    */
   async history(key: Bytes, options: HistoryOptions = {}): Promise<KeyHistory> {
-    checkOptions("history", options);
+    CALLS.history.check(options);
     const history = await historyOf(key, options, this.#historySource());
     if (options.times !== true) return history;
     return { ...history, versions: await withTimes(history.versions, this.inspection, options.signal) };
@@ -829,7 +844,7 @@ export class QuorateClient implements AsyncDisposable {
    * @param options `limit` is 10,000 unless told.
    */
   async deletedKeys(range: Bytes | KeyRange, options: HistoryOptions = {}): Promise<DeletedKeys> {
-    checkOptions("deletedKeys", options);
+    CALLS.deletedKeys.check(options);
     const deleted = await deletedKeysOf(rangeOf(range), options, this.#historySource());
     if (options.times !== true) return deleted;
     return { ...deleted, keys: await withTimes(deleted.keys, this.inspection, options.signal) };
@@ -906,6 +921,15 @@ export class QuorateClient implements AsyncDisposable {
     if (this.#isClosed) throw clientClosed();
   }
 
+  /** @internal Keeps later writes of a key behind one that takes several steps. `write` must pass on the options that it gets. */
+  inOrder<T, Options extends object>(
+    key: Bytes,
+    options: Options,
+    write: (options: Options) => Promise<T>,
+  ): Promise<T> {
+    return this.#shared.sender.inOrder(this.#keys.request({ key: bytesOf(key, "key") }), options, write);
+  }
+
   /** @internal For a watch stream that the command line opens itself. */
   watchLogin(): RequestLogin | undefined {
     return this.#shared.login;
@@ -947,18 +971,24 @@ export class QuorateClient implements AsyncDisposable {
     { guard, ...options }: PutOptions & TimeToLiveOptions & GuardOptions & CallOptions,
   ): Promise<PutResult> {
     const dependencies = { client: this, expiring: this.#shared.expiring };
-    return putIf({ ...wanted, guard: absoluteGuard(guard, this.#keys) }, value, options, dependencies);
+    const conditions = { ...wanted, guard: absoluteGuard(guard, this.#keys) };
+    return this.inOrder(wanted.key, options, (ordered) => putIf(conditions, value, ordered, dependencies));
   }
 
   async #commit(plan: TransactionPlan, options: CallOptions): Promise<TransactionResult> {
-    if (typeof options === "object" && options !== null) refuseGuard("commit", options);
-    checkOptions("this call", options);
+    CALLS.commit.check(options);
     checkPlan(plan);
     const request = transactionRequest(this.#keys.plan(withAbsoluteGuards(plan)));
     const bytes = etcdserverpb.TxnRequest.encode(request).finish();
     const decode = (payload: Uint8Array): TransactionResult =>
       transactionResult(this.#keys.answer(decodeMessage("TxnResponse", etcdserverpb.TxnResponse, payload)));
-    if (writes(plan)) return this.#write("txn", this.#marked(bytes), options, decode);
+    if (writes(plan))
+      return this.#write(
+        { kind: "txn", bytes: this.#marked(bytes) },
+        () => keysWrittenBy(request),
+        options,
+        decode,
+      );
     this.#mustBeOpen();
     const needsLeader = !isSerializable(plan);
     const waitsFor = needsLeader ? "read index" : "one member";
@@ -979,17 +1009,22 @@ export class QuorateClient implements AsyncDisposable {
 
   /** Sends a write in the batch of this turn. */
   #write<T>(
-    kind: BatchCall["kind"],
-    bytes: Uint8Array,
+    request: BatchCall,
+    written: () => readonly WrittenKeys[],
     options: CallOptions,
     decode: (payload: Uint8Array) => T,
   ): Promise<T> {
     this.#mustBeOpen();
     return this.#shared.sender.batched(
-      { kind, bytes },
-      { writes: true, decode, waitsFor: "log", needsLeader: true },
+      request,
+      { writes: true, decode, waitsFor: "log", needsLeader: true, written },
       options,
     );
+  }
+
+  #sendTo(service: "auth" | "maintenance"): SendAuth {
+    return (method, request, options, isWrite, decode) =>
+      this.#ask(this.#subjects.api(service, method), request, options, { writes: isWrite }, decode);
   }
 
   /** Sends a call in a message of its own. */
@@ -1000,7 +1035,7 @@ export class QuorateClient implements AsyncDisposable {
     kind: Omit<Call<T>, "decode">,
     decode: (payload: Uint8Array) => T,
   ): Promise<T> {
-    checkOptions("this call", options);
+    PLAIN_CALL.check(options);
     this.#mustBeOpen();
     return this.#shared.sender.single(subject, request, { ...kind, decode }, options);
   }
@@ -1046,7 +1081,12 @@ export class QuorateClient implements AsyncDisposable {
       ),
       turns: new KeyTurns(this.#scheduler),
       contention: new Contention(this.#clock),
-      expiring: new ExpiringLeases((ttlSeconds) => this.grantLease(ttlSeconds), this.#clock, this.#timeoutMs),
+      expiring: new ExpiringLeases(
+        (ttlSeconds, id) => this.grantLease(ttlSeconds, { id }),
+        this.#randomId,
+        this.#clock,
+        this.#timeoutMs,
+      ),
       starting: new StartingWatches(this.#clock, () => this.#readRevision()),
     };
   }
@@ -1081,6 +1121,7 @@ export class QuorateClient implements AsyncDisposable {
       login,
       spans,
       policy,
+      randomId: this.#randomId,
       answered: (response) => (store.last = tryDecode(headerOf, response)),
       // Queues release their jobs while the client is being closed.
       isClosed: () => this.#closed && ![...this.#open].some((open) => open instanceof LooseEnds),

@@ -138,6 +138,7 @@ export class MemoryCluster {
     if (this.isFull) return { ok: false, ...NO_SPACE };
     const outcome = this.#apply(command);
     if (!outcome.ok) {
+      if (outcome.error.code === "key-not-found") return { ok: false, ...KEY_NOT_FOUND };
       const isLeaseGone = outcome.error.code === "lease-not-found";
       return { ok: false, ...(isLeaseGone ? LEASE_NOT_FOUND : REFUSED) };
     }
@@ -201,8 +202,8 @@ export class MemoryCluster {
   }
 
   #grant(payload: Uint8Array): Uint8Array {
-    const { TTL } = decodeMessage("LeaseGrantRequest", etcdserverpb.LeaseGrantRequest, payload);
-    const id = (this.#leaseIds += 1n);
+    const { TTL, ID } = decodeMessage("LeaseGrantRequest", etcdserverpb.LeaseGrantRequest, payload);
+    const id = signedId(ID) || (this.#leaseIds += 1n);
     const ttlSeconds = Number(TTL);
     this.#apply({ kind: "lease-grant", request: { id: id as LeaseId, ttlSeconds } });
     this.#expiries.set(id, { ttlSeconds, timer: this.#expiry(id, ttlSeconds) });
@@ -241,6 +242,12 @@ const LEASE_NOT_FOUND = {
   code: NOT_FOUND,
   message: "etcdserver: requested lease not found",
   unknownOutcome: false,
+};
+const KEY_NOT_FOUND = {
+  code: 3,
+  message: "etcdserver: key not found",
+  unknownOutcome: false,
+  name: "key-not-found",
 };
 const NO_SPACE = { code: 8, message: "etcdserver: mvcc: database space exceeded", unknownOutcome: false };
 const TOO_LARGE = { code: 3, message: "etcdserver: request is too large", unknownOutcome: false };

@@ -5,6 +5,7 @@ export * from "./calls/failures";
 export * from "./calls/quota-refusal";
 export * from "./migrations/quota-text";
 export * from "./calls/range-pages";
+export * from "./calls/write-stamp";
 export * from "./encoding/errors";
 export * from "./encoding/int64";
 export * from "./encoding/messages";

@@ -24,6 +24,8 @@ export interface BrokerTlsSettings {
   /** This client's certificate, for brokers that require one. */
   readonly brokerCertFile?: string | undefined;
   readonly brokerKeyFile?: string | undefined;
+  /** Demands TLS also if no file and no address does. */
+  readonly needsTls?: boolean | undefined;
 }
 
 const TLS_FLAGS = {
@@ -62,8 +64,8 @@ export class BrokerTls {
     if ((certFile === undefined) !== (keyFile === undefined))
       throw new BrokerAccessError("Give both --broker-cert-file and --broker-key-file, or neither");
     // The library ignores the scheme, and would send the password to a broker without TLS.
-    if (ca === undefined && certFile === undefined && !servers.some((url) => url.startsWith("tls://")))
-      return undefined;
+    const isDemanded = settings.needsTls === true || servers.some((url) => url.startsWith("tls://"));
+    if (ca === undefined && certFile === undefined && !isDemanded) return undefined;
     const { bun = "" } = process.versions;
     if (UNSAFE_BUN.test(bun))
       throw new BrokerAccessError(

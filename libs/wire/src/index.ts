@@ -33,6 +33,7 @@ export * from "./node/batch-pace";
 export * from "./node/membership";
 export * from "./node/site-order";
 export * from "./node/node-requests";
+export * from "./node/stamped-commands";
 export * from "./node/leader-loss";
 export * from "./node/leader-notice";
 export * from "./node/node-questions";

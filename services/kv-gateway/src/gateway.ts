@@ -305,7 +305,7 @@ export class Gateway {
   }
 
   /** For metrics and tests. */
-  get proposer(): Pick<Proposer, "counters" | "pending"> {
+  get proposer(): Pick<Proposer, "counters" | "pending" | "epoch"> {
     return this.#routing.proposer;
   }
 

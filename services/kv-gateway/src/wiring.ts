@@ -335,6 +335,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
       takesOwnClients: () => !gateway.needsHelp,
       takesOwnReads: () => !gateway.knowsLeader,
       state: () => gateway.state(),
+      epoch: () => gateway.proposer.epoch,
       sawRequestOfGroup: queueGroupClients.saw,
     },
   );

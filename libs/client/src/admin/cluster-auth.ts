@@ -3,7 +3,8 @@ import { authpb, decodeMessage, etcdserverpb, quorate, saturatingNumber } from "
 import { described, type Bytes } from "../values/bytes";
 import type { PrivacyCheck } from "../connection/broker-privacy";
 import { invalidArgument } from "../errors";
-import { isUnbounded, rangeOf, type KeyRange } from "../values/key-range";
+import { KeySpace } from "../kv/key-space";
+import { explicitRangeOf, isUnbounded, rangeOf, type KeyRange } from "../values/key-range";
 import { withJson } from "../json";
 import type { CallOptions } from "../calls/pending-call";
 
@@ -41,14 +42,20 @@ const ACCESSES = Object.keys(TYPES) as KeyAccess[];
 const UNBOUNDED = new Uint8Array([0]);
 
 /**
- * Manages users, roles and permissions, and whether requests need a user. They are etcd's, and count for the whole cluster, also in a
- * client of a namespace.
+ * Manages users, roles and permissions, and whether requests need a user. They are etcd's, and count for the whole cluster. In a
+ * namespace, the ranges of permissions are its own keys.
  */
 export class ClusterAuth {
   readonly #send: SendAuth;
   readonly #privacyError: PrivacyCheck;
+  readonly #keys: KeySpace;
 
-  constructor(dependencies: { readonly send: SendAuth; readonly secrecy: PrivacyCheck }) {
+  constructor(dependencies: {
+    readonly send: SendAuth;
+    readonly secrecy: PrivacyCheck;
+    readonly keys?: KeySpace;
+  }) {
+    this.#keys = dependencies.keys ?? KeySpace.whole;
     this.#send = dependencies.send;
     this.#privacyError = dependencies.secrecy;
   }
@@ -154,7 +161,9 @@ export class ClusterAuth {
   async permissionsOf(role: string, options: CallOptions = {}): Promise<KeyPermission[]> {
     const request = etcdserverpb.AuthRoleGetRequest.encode({ role: nameOf("role", role) }).finish();
     return this.#send("roleget", request, options, false, (payload) =>
-      decodeMessage("AuthRoleGetResponse", etcdserverpb.AuthRoleGetResponse, payload).perm.map(permissionOf),
+      decodeMessage("AuthRoleGetResponse", etcdserverpb.AuthRoleGetResponse, payload).perm.flatMap(
+        (permission) => permissionIn(this.#keys, permission) ?? [],
+      ),
     );
   }
 
@@ -178,14 +187,14 @@ export class ClusterAuth {
   ): Promise<void> {
     if (!ACCESSES.includes(access))
       throw invalidArgument(`The access must be one of ${ACCESSES.join(", ")}, not ${described(access)}`);
-    const perm = { permType: TYPES[access], ...wireRange(range) };
+    const perm = { permType: TYPES[access], ...wireRange(this.#keys.range(explicitRangeOf(range, "grant"))) };
     const request = { name: nameOf("role", role), perm };
     return this.#change("rolegrantpermission", etcdserverpb.AuthRoleGrantPermissionRequest, request, options);
   }
 
   /** Takes back a permission. @param range The same as when it was granted. */
   async revokePermission(role: string, range: Bytes | KeyRange, options: CallOptions = {}): Promise<void> {
-    const request = { role: nameOf("role", role), ...wireRange(range) };
+    const request = { role: nameOf("role", role), ...wireRange(this.#keys.range(rangeOf(range))) };
     return this.#change(
       "rolerevokepermission",
       etcdserverpb.AuthRoleRevokePermissionRequest,
@@ -231,15 +240,18 @@ function passwordOf(password: string): string {
 }
 
 /** An end that means no upper bound is a zero byte here. An empty one would mean a single key. */
-function wireRange(range: Bytes | KeyRange): { key: Uint8Array; rangeEnd?: Uint8Array } {
-  const { start, end } = rangeOf(range);
+function wireRange({ start, end }: KeyRange): { key: Uint8Array; rangeEnd?: Uint8Array } {
   if (end === undefined) return { key: start };
   return { key: start, rangeEnd: isUnbounded(end) ? UNBOUNDED : end };
 }
 
-function permissionOf({ permType, key, rangeEnd }: authpb.Permission.$Properties): KeyPermission {
+function permissionIn(
+  keys: KeySpace,
+  { permType, key, rangeEnd }: authpb.Permission.$Properties,
+): KeyPermission | undefined {
   const access = ACCESSES.find((name) => TYPES[name] === permType) ?? "read";
   const start = Uint8Array.from(key ?? EMPTY_BYTES);
   const isSingle = rangeEnd == null || rangeEnd.length === 0;
-  return { access, range: withJson(isSingle ? { start } : { start, end: Uint8Array.from(rangeEnd) }) };
+  const range = keys.ownPart(isSingle ? { start } : { start, end: Uint8Array.from(rangeEnd) });
+  return range && { access, range: withJson(range) };
 }

@@ -9,21 +9,26 @@ import {
 import { decodeMessage, quorate } from "@quorate/protocol";
 import { bytesOf, type Bytes } from "../values/bytes";
 import type { SendOnce } from "./cluster-membership";
-import { checkOptions } from "../calls/options";
 import { withJson } from "../json";
-import type { CallOptions } from "../calls/pending-call";
+import { CALL_OPTIONS, type CallOptions } from "../calls/pending-call";
+import { CallDeclaration, option, type OptionsOf } from "../calls/options";
 
 const { EventsRequest, OverviewRequest, RevisionTimesRequest, UsageRequest, Report } = quorate.api.v1;
 
-export interface UsageOptions {
+export const USAGE_OPTIONS = {
   /** The key at which the entries begin. */
-  readonly from?: Bytes | undefined;
-}
+  from: option<Bytes>("a key", (value) => typeof value === "string" || ArrayBuffer.isView(value)),
+};
+export type UsageOptions = OptionsOf<typeof USAGE_OPTIONS>;
 
-export interface EventsOptions {
+export const EVENTS_OPTIONS = {
   /** In milliseconds since 1970. Events that ended earlier are left out. */
-  readonly since?: number | undefined;
-}
+  since: option<number>("a time in milliseconds since 1970", Number.isFinite),
+};
+export type EventsOptions = OptionsOf<typeof EVENTS_OPTIONS>;
+
+const USAGE = new CallDeclaration("usage", { ...USAGE_OPTIONS, ...CALL_OPTIONS });
+const EVENTS = new CallDeclaration("events", { ...EVENTS_OPTIONS, ...CALL_OPTIONS });
 
 /** Tells how the cluster is doing, who loads it, and what fills it. It ignores the client's namespace. */
 export class ClusterInspection {
@@ -40,18 +45,16 @@ export class ClusterInspection {
 
   /** Returns the sizes of a prefix and of its parts. The user must be allowed to read all its keys. */
   async usage(prefix: Bytes = "", options: UsageOptions & CallOptions = {}): Promise<Usage> {
-    checkOptions("usage", options);
-    const { from = "", timeoutMs, signal, onHeader } = options;
+    const { from = "", ...callOptions } = USAGE.check(options);
     const request = { prefix: bytesOf(prefix, "prefix"), from: bytesOf(from, "key") };
-    return this.#report("usage", UsageRequest.encode(request).finish(), { timeoutMs, signal, onHeader });
+    return this.#report("usage", UsageRequest.encode(request).finish(), callOptions);
   }
 
   /** Returns what has happened to the cluster. It works without a majority, too. */
   async events(options: EventsOptions & CallOptions = {}): Promise<Timeline> {
-    checkOptions("events", options);
-    const { since = 0, timeoutMs, signal, onHeader } = options;
+    const { since = 0, ...callOptions } = EVENTS.check(options);
     const request = EventsRequest.encode({ since: Math.floor(since) }).finish();
-    return this.#report("events", request, { timeoutMs, signal, onHeader });
+    return this.#report("events", request, callOptions);
   }
 
   /** Returns about when revisions were written, by revision. Those without a known time are missing. */

@@ -1,8 +1,8 @@
 import { decodeMessage, etcdserverpb, wireId, quorate, unsignedId, type ApiService } from "@quorate/protocol";
-import { checkNames } from "../calls/options";
 import type { CallOptions } from "../calls/pending-call";
 import { givenId } from "../values/whole-number";
 import { responseHeader, memberList, type Member, type ResponseHeader } from "../values/results";
+import { BOOLEAN, CallDeclaration, ID, option, required, STRING, type OptionsOf } from "../calls/options";
 
 /** The result of a membership change. */
 export interface MembershipChange {
@@ -16,25 +16,41 @@ export interface MemberAddition extends MembershipChange {
   readonly member: Member;
 }
 
-export interface NewMember {
+const URLS = option<readonly string[]>(
+  "a list of URLs",
+  (value) => Array.isArray(value) && value.every(STRING.accepts),
+);
+
+export const NEW_MEMBER_FIELDS = {
   /**
    * URLs like `http://HOST:PORT`, different from those of other members. They are only shown in lists: nothing connects to
    * them.
    */
-  readonly peerUrls: readonly string[];
+  peerUrls: required(URLS),
   /** Adds a learner, which has no vote until it is promoted. So the quorum doesn't grow before the member has caught up. */
-  readonly isLearner?: boolean | undefined;
-}
+  isLearner: BOOLEAN,
+};
+export type NewMember = OptionsOf<typeof NEW_MEMBER_FIELDS>;
 
-/** Where the votes shall move. */
-export interface SiteChoice {
+export const SITE_FIELDS = {
   /** Several sites are separated by commas. A failover needs it only if the standbys of several sites answer. */
-  readonly site?: string | undefined;
+  site: STRING,
   /** Changes nothing, and only tells what would be done. */
-  readonly dryRun?: boolean | undefined;
+  dryRun: BOOLEAN,
   /** The source that a dry run has named. A failover is refused if it would take another one. */
-  readonly source?: string | undefined;
-}
+  source: STRING,
+};
+/** Where the votes shall move. */
+export type SiteChoice = OptionsOf<typeof SITE_FIELDS>;
+
+/** The further fields are those of a `Member`, which may be given as it is. */
+const NEW_MEMBER = new CallDeclaration("a new member", {
+  ...NEW_MEMBER_FIELDS,
+  id: ID,
+  name: STRING,
+  clientUrls: URLS,
+});
+const SITE = new CallDeclaration("a site", SITE_FIELDS);
 
 /** A switch or a failover that has begun. It finishes by itself. */
 export interface SiteMove {
@@ -67,9 +83,7 @@ export class ClusterMembership {
 
   /** Adds a member. Start it afterwards with the returned id and an empty data directory. */
   async add(member: NewMember, options: CallOptions = {}): Promise<MemberAddition> {
-    // A typo would add a voter in place of a learner. The other fields are those of a `Member`, which may be given as it is.
-    checkNames("a new member", member, ["peerUrls", "isLearner", "id", "name", "clientUrls"]);
-    const { peerUrls, isLearner = false } = member;
+    const { peerUrls, isLearner = false } = NEW_MEMBER.check(member);
     const { MemberAddRequest, MemberAddResponse } = etcdserverpb;
     const request = MemberAddRequest.encode({ peerURLs: [...peerUrls], isLearner }).finish();
     return this.#ask({ service: "cluster", method: "memberadd" }, request, options, (payload) => {
@@ -141,8 +155,7 @@ export class ClusterMembership {
   }
 
   #moveVotes(method: string, choice: SiteChoice, options: CallOptions): Promise<SiteMove> {
-    // A typo would turn a rehearsal into a failover.
-    checkNames("a site", choice, ["site", "dryRun", "source"]);
+    SITE.check(choice);
     const { SiteRequest, SiteResponse } = quorate.api.v1;
     const request = SiteRequest.encode({
       site: choice.site ?? "",

@@ -1,10 +1,11 @@
-import { copyOf, EMPTY_BYTES, pushAll } from "@quorate/base";
+import { concatBytes, copyOf, EMPTY_BYTES, pushAll } from "@quorate/base";
 import { decodeMessage, quorate, saturatingNumber } from "@quorate/protocol";
 import type { CallOptions } from "../calls/pending-call";
 import { invalidArgument } from "../errors";
 import { bytesOf, described, type Bytes } from "../values/bytes";
 import type { SendAuth } from "./cluster-auth";
 import { withJson } from "../json";
+import { KeySpace } from "../kv/key-space";
 
 const { QuotaSetRequest, QuotaSetResponse, QuotaRemoveRequest, QuotaListRequest, QuotaListResponse } =
   quorate.api.v1;
@@ -54,28 +55,30 @@ const LIMITS = {
 } as const satisfies Record<string, readonly (keyof QuotaLimits)[]>;
 const LIMIT_MAX = 2 ** 50;
 
-/** Manages the quotas of prefixes and users. It ignores the client's namespace. */
+/** Manages the quotas of prefixes and users. In a namespace, prefixes are those of its own keys, and the empty one is the namespace itself. */
 export class ClusterQuotas {
   readonly #send: SendAuth;
+  readonly #keys: KeySpace;
 
-  constructor(dependencies: { readonly send: SendAuth }) {
+  constructor(dependencies: { readonly send: SendAuth; readonly keys?: KeySpace }) {
+    this.#keys = dependencies.keys ?? KeySpace.whole;
     this.#send = dependencies.send;
   }
 
   /** Sets a quota, in place of the one that the prefix or user had. Only for root. */
   async set(owner: QuotaOwner, limits: QuotaLimits, options: CallOptions = {}): Promise<Quota> {
-    const named = fieldsOf(owner);
+    const named = fieldsOf(owner, this.#keys);
     checkLimits("user" in named ? "user" : "prefix", limits);
     const given = Object.fromEntries(Object.entries(limits).filter(([, limit]) => limit !== undefined));
     const request = QuotaSetRequest.encode({ ...named, limits: given }).finish();
     return this.#send("quotaset", request, options, true, (payload) =>
-      quotaOf(decodeMessage("QuotaSetResponse", QuotaSetResponse, payload).quota ?? {}),
+      quotaOf(decodeMessage("QuotaSetResponse", QuotaSetResponse, payload).quota ?? {}, this.#keys)!,
     );
   }
 
   /** Only for root. @throws {QuorateError} NOT_FOUND: there is no such quota. */
   async remove(owner: QuotaOwner, options: CallOptions = {}): Promise<void> {
-    const request = QuotaRemoveRequest.encode(fieldsOf(owner)).finish();
+    const request = QuotaRemoveRequest.encode(fieldsOf(owner, this.#keys)).finish();
     return this.#send("quotaremove", request, options, true, () => undefined);
   }
 
@@ -86,14 +89,17 @@ export class ClusterQuotas {
    * @param of Only the quota of this user, or those of this prefix and of the prefixes inside it.
    */
   async list(of?: QuotaOwner, options: CallOptions = {}): Promise<Quota[]> {
-    const named = of === undefined ? {} : fieldsOf(of);
+    const named = of === undefined ? {} : fieldsOf(of, this.#keys);
     const quotas: Quota[] = [];
     let from: Uint8Array = EMPTY_BYTES;
     do {
       const request = QuotaListRequest.encode({ ...named, from }).finish();
       from = await this.#send("quotalist", request, options, false, (payload) => {
         const page = decodeMessage("QuotaListResponse", QuotaListResponse, payload);
-        pushAll(quotas, page.quotas.map(quotaOf));
+        pushAll(
+          quotas,
+          page.quotas.flatMap((quota) => quotaOf(quota, this.#keys) ?? []),
+        );
         return copyOf(page.next);
       });
     } while (from.length > 0);
@@ -101,10 +107,16 @@ export class ClusterQuotas {
   }
 }
 
-function fieldsOf(owner: QuotaOwner): { readonly prefix: Uint8Array } | { readonly user: string } {
+function fieldsOf(
+  owner: QuotaOwner,
+  keys: KeySpace,
+): { readonly prefix: Uint8Array } | { readonly user: string } {
   const { prefix, user } = (owner ?? {}) as { readonly prefix?: Bytes; readonly user?: string };
   if (prefix === undefined && typeof user === "string" && user !== "") return { user };
-  const bytes = prefix === undefined || user !== undefined ? EMPTY_BYTES : bytesOf(prefix, "prefix");
+  const bytes =
+    prefix === undefined || user !== undefined
+      ? EMPTY_BYTES
+      : concatBytes([keys.prefix, bytesOf(prefix, "prefix")]);
   if (bytes.length > 0) return { prefix: bytes };
   throw invalidArgument(
     "A quota belongs to { prefix } or to { user }: give one of them, and not an empty one",
@@ -126,13 +138,19 @@ function checkLimits(kind: keyof typeof LIMITS, limits: QuotaLimits): void {
   }
 }
 
-function quotaOf({ prefix, user, limits, use }: quorate.api.v1.Quota.$Properties): Quota {
+/** @returns `undefined` for a prefix outside of the namespace. */
+function quotaOf(
+  { prefix, user, limits, use }: quorate.api.v1.Quota.$Properties,
+  keys: KeySpace,
+): Quota | undefined {
+  const ownPrefix = user ? undefined : keys.ownKey(copyOf(prefix ?? EMPTY_BYTES));
+  if (!user && ownPrefix === undefined) return undefined;
   const used = user ? (["leases"] as const) : (["bytes", "keys", "historyBytes"] as const);
   const limited = LIMITS[user ? "user" : "prefix"].map(
     (name) => [name, saturatingNumber(limits?.[name] ?? 0)] as const,
   );
   return withJson({
-    prefix: user ? undefined : copyOf(prefix ?? EMPTY_BYTES),
+    prefix: ownPrefix,
     user: user || undefined,
     limits: Object.fromEntries(limited.filter(([, limit]) => limit > 0)),
     use: Object.fromEntries(used.map((name) => [name, saturatingNumber(use?.[name] ?? 0)])),

@@ -184,10 +184,9 @@ describe("Bucket", () => {
     expect(() => client.bucket("mails/templates/", numberSchema)).not.toThrow();
   });
 
-  it("refuses a schema that can't check anything, and a prefix that is no text", () => {
+  it("refuses a schema that can't check anything, and a missing prefix", () => {
     const client = new RecipeBench().client("a");
     expect(() => client.bucket("jobs/", {} as typeof numberSchema)).toThrow("needs a schema");
     expect(() => client.bucket(undefined as never, numberSchema)).toThrow("Cannot use undefined as prefix");
-    expect(() => client.bucket(Uint8Array.of(1) as never, numberSchema)).toThrow("must be a string");
   });
 });

@@ -1,14 +1,24 @@
-import { binaryString, utf8 } from "@quorate/base";
-import { checkNoOptions, checkOptions } from "../calls/options";
-import { invalidArgument } from "../errors";
+import { textOf } from "@quorate/base";
+import { callback, CallDeclaration, type OptionsOf } from "../calls/options";
+import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
 import { everyKey, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
-import type { CallOptions } from "../calls/pending-call";
-import { absoluteGuard, type GuardOptions } from "../kv/guard";
-import type { ListOptions } from "../kv/range-pages";
-import type { ReadOptions } from "../kv/requests";
+import { CALL_OPTIONS, type CallOptions } from "../calls/pending-call";
+import { absoluteGuard, GUARD_OPTIONS, type GuardOptions } from "../kv/guard";
+import { LIST_ADVICE, LIST_OPTIONS, type ListOptions } from "../kv/range-pages";
+import {
+  CREATE_OPTIONS,
+  IF_REVISION_OPTIONS,
+  READ_ADVICE,
+  READ_OPTIONS,
+  WRITE_ADVICE,
+  type CreateOptions,
+  type ReadOptions,
+} from "../kv/requests";
 import type { DeleteResult, PutResult } from "../values/results";
 import {
+  checkTxDeleteOptions,
+  checkTxGetOptions,
   during,
   knownText,
   transactionAt,
@@ -16,7 +26,7 @@ import {
   type Transaction,
   type TransactionPutOptions,
 } from "../transact/transaction-scope";
-import type { Watch, WatchOptions } from "../watch/watch";
+import { WATCH_OPTIONS, type Watch, type WatchOptions } from "../watch/watch";
 import { entryOf, type BucketEntry, InvalidValueError, ValueCodec } from "./bucket-entry";
 import { BucketWatch } from "./bucket-watch";
 import { claimKeys } from "./key-owners";
@@ -28,32 +38,50 @@ export interface BucketClient {
   put(key: string, value: string, options?: BucketPutOptions): Promise<PutResult>;
   create(key: string, value: string, options?: BucketPutOptions): Promise<PutResult>;
   update(key: string, value: string, revision: number, options?: BucketPutOptions): Promise<PutResult>;
+  touch(key: string, ttlSeconds: number, options?: GuardOptions & CallOptions): Promise<PutResult>;
   delete(key: string, options?: BucketDeleteOptions): Promise<DeleteResult>;
   list(range: string | KeyRange, options?: ListOptions & CallOptions): AsyncGenerator<KeyValue, undefined>;
   watch(range: string | KeyRange, options?: WatchOptions): Watch;
+  inOrder<T>(
+    key: string,
+    options: BucketPutOptions,
+    write: (options: BucketPutOptions) => Promise<T>,
+  ): Promise<T>;
 }
 
-export interface BucketPutOptions extends GuardOptions, CallOptions {
-  /**
-   * Seconds after which the key is deleted, unless it is put again. It may live a tenth longer, rounded up to whole seconds, but at most a minute longer.
-   * Default: it stays.
-   */
-  readonly ttlSeconds?: number | undefined;
-  /** A key that has a TTL or a lease keeps it. `ttlSeconds` or `lease` is then for a key without one. Default: false. */
-  readonly keepTtl?: boolean | undefined;
-  /** The lease to attach the key to. */
-  readonly lease?: bigint | undefined;
-}
+export type BucketPutOptions = CreateOptions & GuardOptions & CallOptions;
+export type BucketDeleteOptions = OptionsOf<typeof IF_REVISION_OPTIONS> & GuardOptions & CallOptions;
 
-export interface BucketDeleteOptions extends GuardOptions, CallOptions {
-  /** Deletes the key only if its value has this revision. */
-  readonly revision?: number | undefined;
-}
-
-export interface InvalidValueOptions {
+export const INVALID_VALUE_OPTIONS = {
   /** Gets each value that doesn't fit the schema, and the loop goes on. Default: the loop ends with the error. */
-  readonly invalid?: ((error: InvalidValueError) => void) | undefined;
-}
+  invalid: callback<(error: InvalidValueError) => void>(),
+};
+export type InvalidValueOptions = OptionsOf<typeof INVALID_VALUE_OPTIONS>;
+
+const GET = new CallDeclaration("bucket.get", { ...READ_OPTIONS, ...CALL_OPTIONS });
+const PUT = new CallDeclaration(
+  "a write to a bucket",
+  { ...CREATE_OPTIONS, ...GUARD_OPTIONS, ...CALL_OPTIONS },
+  WRITE_ADVICE,
+);
+const TOUCH = new CallDeclaration("bucket.touch", { ...GUARD_OPTIONS, ...CALL_OPTIONS });
+const DELETE = new CallDeclaration(
+  "bucket.delete",
+  { ...IF_REVISION_OPTIONS, ...GUARD_OPTIONS, ...CALL_OPTIONS },
+  WRITE_ADVICE,
+);
+const { keysOnly: _keysOnly, ...LIST_OF_VALUES } = LIST_OPTIONS;
+const LIST = new CallDeclaration(
+  "bucket.list",
+  { ...LIST_OF_VALUES, ...INVALID_VALUE_OPTIONS, ...CALL_OPTIONS },
+  LIST_ADVICE,
+);
+const { previous: _previous, ...WATCH_OF_VALUES } = WATCH_OPTIONS;
+const WATCH = new CallDeclaration(
+  "bucket.watch",
+  { ...WATCH_OF_VALUES, ...INVALID_VALUE_OPTIONS },
+  READ_ADVICE,
+);
 
 /** A bucket's part of a transaction. */
 export interface BucketTransaction<S extends Schema> {
@@ -61,9 +89,6 @@ export interface BucketTransaction<S extends Schema> {
   put(key: string, value: InputOf<S>, options?: TransactionPutOptions): Promise<void>;
   delete(key: string): void;
 }
-
-/** For each connection, the last write of each key that a bucket has not handed to its client yet. */
-const WAITING = new WeakMap<object, Map<string, Promise<unknown>>>();
 
 /**
  * Keys after a prefix whose values are JSON of one type. Made by `QuorateClient.bucket`.
@@ -73,6 +98,7 @@ const WAITING = new WeakMap<object, Map<string, Promise<unknown>>>();
  */
 export class Bucket<S extends Schema> {
   readonly #client: BucketClient;
+  readonly #prefix: Uint8Array;
   readonly #codec: ValueCodec<S>;
   readonly #outer: KeyHome;
 
@@ -80,18 +106,14 @@ export class Bucket<S extends Schema> {
    * @param client Sees the keys without the prefix.
    * @param outer The namespace of the client that has made the bucket.
    */
-  constructor(
-    private readonly prefix: string,
-    schema: S,
-    client: BucketClient,
-    outer: KeyHome,
-  ) {
+  constructor(prefix: Bytes, schema: S, client: BucketClient, outer: KeyHome) {
     this.#outer = outer;
     this.#client = client;
-    if (typeof prefix !== "string") throw invalidArgument("The prefix of a bucket must be a string");
+    this.#prefix = bytesOf(copyIfBytes(prefix), "prefix");
     checkSchema(schema);
-    claimKeys(outer, "bucket", prefix, [prefix]);
-    this.#codec = new ValueCodec(prefix, schema);
+    const shown = textOf(this.#prefix);
+    claimKeys(outer, "bucket", shown, [shown]);
+    this.#codec = new ValueCodec(shown, schema);
   }
 
   /** Reads one key. Returns `undefined` if it doesn't exist. */
@@ -99,23 +121,26 @@ export class Bucket<S extends Schema> {
     key: string,
     options: ReadOptions & CallOptions = {},
   ): Promise<BucketEntry<OutputOf<S>> | undefined> {
-    const keyValue = await this.#client.get(key, options);
+    const keyValue = await this.#client.get(key, GET.check(options));
     return keyValue === undefined ? undefined : this.#entryOf(keyValue);
   }
 
   async put(key: string, value: InputOf<S>, options: BucketPutOptions = {}): Promise<PutResult> {
+    const known = this.#guarded(PUT.check(options));
     const json = this.#codec.encoder(key, value)();
-    return this.#inOrder(key, json, (text) => this.#client.put(key, text, this.#guarded(options)));
+    return this.#write(key, json, known, (text, ordered) => this.#client.put(key, text, ordered));
   }
 
   /** Writes a key that doesn't exist yet. @throws {KeyConflictError} ALREADY_EXISTS */
   async create(key: string, value: InputOf<S>, options: BucketPutOptions = {}): Promise<PutResult> {
+    const known = this.#guarded(PUT.check(options));
     const json = this.#codec.encoder(key, value)();
-    return this.#inOrder(key, json, (text) => this.#client.create(key, text, this.#guarded(options)));
+    return this.#write(key, json, known, (text, ordered) => this.#client.create(key, text, ordered));
   }
 
   /**
    * Writes a key whose value still has the given revision: that of an entry. Stored fields that the schema doesn't know are kept.
+   * So is the TTL, unless the options say otherwise.
    *
    * @throws {KeyConflictError} ABORTED
    */
@@ -125,24 +150,31 @@ export class Bucket<S extends Schema> {
     revision: number,
     options: BucketPutOptions = {},
   ): Promise<PutResult> {
+    const known = this.#guarded(PUT.check(options));
     const encode = this.#codec.encoder(key, value);
-    const read = this.#client.get(key, { signal: options?.signal, timeoutMs: options?.timeoutMs });
+    const read = this.#client.get(key, { signal: known.signal, timeoutMs: known.timeoutMs });
     const json = read.then((stored) => encode(stored?.modRevision === revision ? stored.text : undefined));
-    return this.#inOrder(key, json, (text) =>
-      this.#client.update(key, text, revision, this.#guarded(options)),
+    return this.#write(key, json, known, (text, ordered) =>
+      this.#client.update(key, text, revision, ordered),
     );
   }
 
-  delete(key: string, options: BucketDeleteOptions = {}): Promise<DeleteResult> {
-    return this.#inOrder(key, "", () => this.#client.delete(key, this.#guarded(options)));
+  /** Lets a key expire `ttlSeconds` from now, as `QuorateClient.touch` does. */
+  async touch(key: string, ttlSeconds: number, options: GuardOptions & CallOptions = {}): Promise<PutResult> {
+    return this.#client.touch(key, ttlSeconds, this.#guarded(TOUCH.check(options)));
+  }
+
+  async delete(key: string, options: BucketDeleteOptions = {}): Promise<DeleteResult> {
+    return this.#client.delete(key, this.#guarded(DELETE.check(options)));
   }
 
   /** Reads all keys, one, or a range of them, at one revision: `for await (const job of jobs.list())`. */
   async *list(
     range: string | KeyRange = everyKey(),
-    { invalid, ...options }: Omit<ListOptions, "keysOnly"> & InvalidValueOptions & CallOptions = {},
+    options: Omit<ListOptions, "keysOnly"> & InvalidValueOptions & CallOptions = {},
   ): AsyncGenerator<BucketEntry<OutputOf<S>>, undefined> {
-    for await (const keyValue of this.#client.list(range, options)) {
+    const { invalid, ...others } = LIST.check(options);
+    for await (const keyValue of this.#client.list(range, others)) {
       let entry: BucketEntry<OutputOf<S>>;
       try {
         entry = await this.#entryOf(keyValue);
@@ -158,9 +190,10 @@ export class Bucket<S extends Schema> {
   /** Watches all keys, one, or a range of them, as `QuorateClient.watch` does. */
   watch(
     range: string | KeyRange = everyKey(),
-    { invalid, ...options }: Omit<WatchOptions, "previous"> & InvalidValueOptions = {},
+    options: Omit<WatchOptions, "previous"> & InvalidValueOptions = {},
   ): BucketWatch<S> {
-    return new BucketWatch(this.#client.watch(range, options), this.#codec, invalid);
+    const { invalid, ...others } = WATCH.check(options);
+    return new BucketWatch(this.#client.watch(range, others), this.#codec, invalid);
   }
 
   /**
@@ -170,51 +203,46 @@ export class Bucket<S extends Schema> {
   in(transaction: Transaction): BucketTransaction<S> {
     const { root, keys } = this.#outer;
     const tx = transactionAt(
-      { root, keys: keys.within(this.prefix) },
+      { root, keys: keys.within(this.#prefix) },
       transaction,
-      `the bucket ${this.prefix}`,
+      `the bucket ${textOf(this.#prefix)}`,
     );
     return {
-      get: async (key) => {
+      get: async (key, options?: unknown) => {
+        checkTxGetOptions(options);
         const keyValue = await tx.get(key);
         return keyValue === undefined ? undefined : this.#codec.decode(keyValue);
       },
-      put: (key, value, options?: unknown) =>
+      put: (key, value, options) =>
         during(tx, async () => {
-          // Programs give this call to `map`, which adds an index.
-          const known =
-            typeof options === "object" && options !== null ? checkOptions("bucket.put", options) : {};
           const json = this.#codec.encoder(key, value)(knownText(tx, key));
-          if (typeof json !== "string") return tx.put(key, await json, known);
-          tx.put(key, json, known);
+          if (typeof json !== "string") return tx.put(key, await json, options);
+          tx.put(key, json, options);
           // A function that doesn't await this call fails with every schema, not only with an asynchronous one.
           await Promise.resolve();
         }),
       delete: (key, options?: unknown) => {
-        checkNoOptions("bucket.delete", options);
+        checkTxDeleteOptions(options);
         tx.delete(key);
       },
     };
   }
 
-  /** Hands the writes of a key to the client in the order of their calls, although some must wait for their JSON. */
-  #inOrder<T>(key: string, json: string | Promise<string>, write: (json: string) => Promise<T>): Promise<T> {
-    const { root, keys } = this.#outer;
-    const lines = WAITING.getOrInsertComputed(root, () => new Map());
-    if (typeof json === "string" && lines.size === 0) return write(json);
-    const name = binaryString(keys.prefix) + binaryString(utf8(this.prefix + String(key)));
-    const before = lines.get(name);
-    if (typeof json === "string" && before === undefined) return write(json);
-    const handed = Promise.allSettled([before, json]).then(async () => ({ result: write(await json) }));
-    const leave = (): void => void (lines.get(name) === handed && lines.delete(name));
-    lines.set(name, handed);
-    handed.then(leave, leave);
-    return handed.then(({ result }) => result);
+  /** Later writes of the key don't pass one that must wait for its JSON. */
+  #write(
+    key: string,
+    json: string | Promise<string>,
+    options: BucketPutOptions,
+    write: (json: string, options: BucketPutOptions) => Promise<PutResult>,
+  ): Promise<PutResult> {
+    if (typeof json === "string") return write(json, options);
+    json.catch(() => undefined); // nobody awaits it if the key is refused
+    return this.#client.inOrder(key, options, async (ordered) => write(await json, ordered));
   }
 
   /** The key of a guard is not in the bucket. */
   #guarded<Options extends GuardOptions>(options: Options): Options {
-    const guard = absoluteGuard(options?.guard, this.#outer.keys);
+    const guard = absoluteGuard(options.guard, this.#outer.keys);
     return guard === undefined ? options : { ...options, guard };
   }
 

@@ -14,6 +14,8 @@ import type { WaitsFor } from "../policy/call-policy";
 import type { ClientSpan } from "./client-spans";
 import { traceIdOf } from "./traces";
 import { attempt, failed } from "./transport-failure";
+import type { WriteFence } from "./write-fence";
+import type { WritePlace } from "./write-order";
 
 /** Encoded bytes of one batch. A larger call is sent alone, and the transport splits it. */
 const BATCH_BYTES_MAX = 512 * 1024;
@@ -27,6 +29,8 @@ export interface QueuedCall {
   /** The same for all calls that wait for the same thing. */
   readonly headers: Headers | undefined;
   readonly trace?: Pick<ClientSpan, "traceparent"> | undefined;
+  /** Set for a write of keys. */
+  readonly place?: WritePlace | undefined;
 }
 
 /** The most bytes that a batch adds to a request. */
@@ -47,6 +51,7 @@ export class CallBatcher {
     private readonly scheduler: Scheduler,
     /** Gets one answer of each batch, which tells the id and the revision of the store. */
     private readonly answered: (response: Uint8Array) => void,
+    private readonly fence: WriteFence,
     /** `undefined`: the client has no credentials. */
     private readonly login?: RequestLogin,
   ) {}
@@ -54,11 +59,13 @@ export class CallBatcher {
   add(queued: QueuedCall): void {
     this.#queue.push(queued);
     if (this.#queue.length === 1) this.scheduler.post(this.#flush);
+    queued.place?.queued();
   }
 
   readonly #flush = (): void => {
     const queue = this.#queue;
     this.#queue = [];
+    for (const { place } of queue) place?.dequeued();
     for (const same of Map.groupBy(queue, ({ waitsFor }) => waitsFor).values()) this.#sendAll(same);
   };
 
@@ -79,6 +86,10 @@ export class CallBatcher {
         batch = [];
         bytes = 0;
       }
+      if (queued.place?.joinMessage(batch) === false) {
+        queued.call.holdBack();
+        continue;
+      }
       batch.push(queued);
       bytes += size;
     }
@@ -97,10 +108,11 @@ export class CallBatcher {
     // Each call has a deadline of its own, so the message needs the latest of them.
     const timeoutMs = batch.reduce((longest, { call }) => Math.max(longest, call.remainingMs), 0);
     const session = this.login?.session ?? ANONYMOUS;
-    for (const { call } of batch) call.markSent(session);
-    const headers = headersOf(session, batch[0]!.headers, shared);
     const isWrite = batch.some(({ call }) => call.writes);
-    const message = { subject: this.subject, payload, timeoutMs, headers, isWrite };
+    const stamp = isWrite ? this.fence.stamp(batch.some(({ place }) => place?.hasEarlier)) : undefined;
+    for (const { call } of batch) call.markSent(session, stamp);
+    const headers = headersOf(session, batch[0]!.headers, shared);
+    const message = { subject: this.subject, payload, timeoutMs, headers, isWrite, stamp };
     attempt(this.transport, message, (result) => this.#settleAll(batch, result));
   }
 
@@ -112,6 +124,11 @@ export class CallBatcher {
     const answers = tryDecode(decodeBatchResponse, result.payload) ?? [];
     const last = answers.findLast((answer) => answer.ok);
     if (last !== undefined) this.answered(last.bytes);
+    for (let at = batch.length - 1; at > 0; at -= 1) {
+      const { place } = batch[at]!;
+      if (place?.hasEarlier === true && (place.isOvertaken || mayHaveHadEffect(answers[at])))
+        place.overtakeEarlier();
+    }
     batch.forEach(({ call }, at) => call.settle(attemptResultOfAnswer(answers[at])));
   }
 }
@@ -122,6 +139,10 @@ function sharedContext(batch: readonly QueuedCall[]): string | undefined {
   if (first === undefined) return undefined;
   const id = traceIdOf(first);
   return batch.every(({ trace }) => trace?.traceparent.includes(id)) ? first : undefined;
+}
+
+function mayHaveHadEffect(answer: BatchAnswer | undefined): boolean {
+  return answer === undefined || answer.ok || answer.unknownOutcome;
 }
 
 function attemptResultOfAnswer(answer: BatchAnswer | undefined): AttemptResult {

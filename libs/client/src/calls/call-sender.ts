@@ -14,13 +14,14 @@ import { CallBatcher } from "./call-batcher";
 import type { ClientTransport } from "./client-transport";
 import { QuorateError } from "../errors";
 import { ANONYMOUS, headersOf, NEEDS_LEADER, type RequestLogin } from "./login-session";
-import { checkCallOptions } from "./options";
 import { PendingCall, type CallOptions, type PendingCallOptions } from "./pending-call";
 import { headerOf } from "../values/results";
 import { isTemporary } from "./repeat";
 import type { ClientSpan, ClientSpans } from "./client-spans";
 import { quietly } from "./traces";
 import { attempt, failed } from "./transport-failure";
+import { WriteFence } from "./write-fence";
+import { WRITE_PLACE, WriteOrder, type OrderOptions, type WritePlace, type WrittenKeys } from "./write-order";
 
 export interface CallSenderOptions {
   readonly subjects: PublicSubjects;
@@ -43,6 +44,8 @@ export interface CallSenderDependencies {
   /** Gets one answer of each batch, which tells the id and the revision of the store. */
   readonly answered: (response: Uint8Array) => void;
   readonly isClosed: () => boolean;
+  /** Returns 64 random bits. */
+  readonly randomId: () => bigint;
   /** Returns what a write that begins now must wait for, if anything. */
   readonly beforeWrite: () => Promise<void> | undefined;
 }
@@ -51,19 +54,27 @@ export interface Call<T> extends Pick<PendingCallOptions<T>, "writes" | "decode"
   readonly isHeaderless?: boolean;
   /** It doesn't wait behind the application's calls, because locks depend on it. If it has no lane, `pendingCallsMax` doesn't apply either. */
   readonly isUrgent?: boolean;
+  /** Returns the keys that it may write. It leaves after the earlier writes of these keys. */
+  readonly written?: () => readonly WrittenKeys[];
 }
 
 /** Sends a call that has its turn. */
 interface Transmission {
   readonly bytes: number;
-  readonly transmit: (call: PendingCall<unknown>) => void;
+  readonly transmit: (call: PendingCall<unknown>, place: WritePlace | undefined) => void;
 }
+
+const BEHIND_EARLIER_WRITE = "it has waited for an earlier write of the same key";
+const OVERTAKEN =
+  "the write was refused at first, and a later write of the same key may have taken effect since";
 
 /** Sends calls, in the batch of their turn or alone, when the policy lets them go. */
 export class CallSender {
   readonly #options: CallSenderOptions;
   readonly #dependencies: CallSenderDependencies;
   readonly #batcher: CallBatcher;
+  readonly #fence: WriteFence;
+  readonly #order = new WriteOrder();
   /** The operation of each subject that was called. */
   readonly #operations = new Map<string, string>();
   readonly #namedForLeader: Headers;
@@ -73,14 +84,31 @@ export class CallSender {
     this.#options = options;
     this.#dependencies = dependencies;
     const { transport, scheduler, answered, login } = dependencies;
+    this.#fence = new WriteFence(dependencies.randomId);
     this.#batcher = new CallBatcher(
       options.subjects.api("kv", "batch"),
       transport,
       scheduler,
       answered,
+      this.#fence,
       login,
     );
     this.#namedForLeader = { ...options.named, ...NEEDS_LEADER };
+  }
+
+  /** Gives a write of several steps its place now. `write` must pass the options that it gets on to each step. */
+  async inOrder<T, Options extends object>(
+    written: WrittenKeys,
+    options: Options & OrderOptions,
+    write: (options: Options & OrderOptions) => Promise<T>,
+  ): Promise<T> {
+    if (options[WRITE_PLACE] !== undefined) return write(options);
+    const place = this.#order.enter([written]);
+    try {
+      return await write({ ...options, [WRITE_PLACE]: place });
+    } finally {
+      place.end();
+    }
   }
 
   /** Sends a call in a batch of this turn. */
@@ -89,19 +117,18 @@ export class CallSender {
     call: Call<T> & { readonly waitsFor: WaitsFor },
     options: CallOptions,
   ): Promise<T> {
-    checkCallOptions(options);
     const operation = batchOperation(request.kind);
     const trace = this.#dependencies.spans.startCall(operation, request);
     const [{ waitsFor }, headers] = [call, this.#headersOf(call)];
     return this.#startIn(trace, call, options, {
       bytes: request.bytes.length,
-      transmit: (pending) => this.#batcher.add({ call: pending, request, waitsFor, headers, trace }),
+      transmit: (pending, place) =>
+        this.#batcher.add({ call: pending, request, waitsFor, headers, trace, place }),
     });
   }
 
   /** Sends a call in a message of its own. */
   single<T>(subject: string, request: Uint8Array, call: Call<T>, options: CallOptions): Promise<T> {
-    checkCallOptions(options);
     const operation = this.#operationAt(subject);
     const trace = this.#dependencies.spans.startCall(operation);
     // Not all answers of Quorate's own operations begin with a revision.
@@ -110,7 +137,8 @@ export class CallSender {
     const transmit = (pending: PendingCall<unknown>): void => {
       const { transport, login } = this.#dependencies;
       const session = login?.session ?? ANONYMOUS;
-      pending.markSent(session);
+      const stamp = call.writes ? this.#fence.stamp(false) : undefined;
+      pending.markSent(session, stamp);
       const headers = headersOf(session, this.#headersOf(call), trace?.traceparent);
       const message = {
         subject,
@@ -118,6 +146,7 @@ export class CallSender {
         timeoutMs: pending.remainingMs,
         headers,
         isWrite: call.writes,
+        stamp,
       };
       attempt(transport, message, (result) => pending.settle(result));
     };
@@ -159,7 +188,11 @@ export class CallSender {
     return span.until(this.#start({ ...call, decode }, options, transmission).finally(identify));
   }
 
-  #start<T>(kind: Call<T>, options: CallOptions & StepOptions, transmission: Transmission): Promise<T> {
+  #start<T>(
+    kind: Call<T>,
+    options: CallOptions & StepOptions & OrderOptions,
+    transmission: Transmission,
+  ): Promise<T> {
     const { writes, decode, waitsFor, needsLeader, isUrgent = false } = kind;
     const { signal, onHeader, timeoutMs = this.#options.timeoutMs, [LOST_AFTER_MS]: lostAfterMs } = options;
     if (this.#pending >= this.#options.pendingCallsMax && !(isUrgent && waitsFor === undefined)) {
@@ -167,8 +200,13 @@ export class CallSender {
       return Promise.reject(new QuorateError("RESOURCE_EXHAUSTED", message, "definite"));
     }
     this.#pending += 1;
+    const ownPlace =
+      options[WRITE_PLACE] === undefined ? this.#placeOf(kind, lostAfterMs !== undefined) : undefined;
+    // The steps of a write may also read.
+    const place = writes ? (options[WRITE_PLACE] ?? ownPlace) : undefined;
     const finished = (): void => {
       this.#pending -= 1;
+      ownPlace?.end();
     };
     const withHeader = (payload: Uint8Array): T => {
       const result = decode(payload);
@@ -178,10 +216,24 @@ export class CallSender {
     const { clock, login, policy, isClosed, beforeWrite } = this.#dependencies;
     const lane = policy.laneOf(kind);
     const isStep = isUrgent || lostAfterMs !== undefined;
-    const transmit = (call: PendingCall<unknown>): void => {
-      if (lane === undefined) return transmission.transmit(call);
-      const entry = { call, bytes: transmission.bytes, isStep, send: () => transmission.transmit(call) };
+    const enterLane = (call: PendingCall<unknown>): void => {
+      if (lane === undefined) return transmission.transmit(call, place);
+      const entry = {
+        call,
+        bytes: transmission.bytes,
+        isStep,
+        send: () => transmission.transmit(call, place),
+      };
       if (lane.add(entry)) call.markWaiting(lane.isPaused ? "etcdserver: no leader" : BEHIND_OTHERS);
+    };
+    const transmit = (call: PendingCall<unknown>): void => {
+      if (place?.isOvertaken === true) return call.settle(failed("ABORTED", OVERTAKEN, false));
+      if (place?.hasEarlier !== true) return enterLane(call);
+      call.markWaiting(BEHIND_EARLIER_WRITE);
+      place.whenDue(() => {
+        if (isClosed()) call.settle(failed("CANCELLED", "the client was closed", false));
+        else if (!call.isDone) enterLane(call);
+      });
     };
     const send = (call: PendingCall<unknown>): void => {
       if (isClosed()) call.settle(failed("CANCELLED", "the client was closed", false));
@@ -208,7 +260,13 @@ export class CallSender {
     };
     return new PendingCall(
       { writes, decode: withHeader, timeoutMs, lostAfterMs, signal, waitsFor, needsLeader },
-      { clock, login, policy, transmit: sendWhenReady, finished },
+      { clock, login, policy, fence: this.#fence, transmit: sendWhenReady, finished },
     ).promise;
+  }
+
+  /** No write waits for a step of the library. Its conditions protect it, and the commits on a hot key must overlap. */
+  #placeOf({ written }: Call<unknown>, isStep: boolean): WritePlace | undefined {
+    if (written === undefined || (isStep && this.#order.isEmpty)) return undefined;
+    return this.#order.enter(written(), !isStep);
   }
 }

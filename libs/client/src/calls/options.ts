@@ -1,351 +1,199 @@
-import { described } from "../values/bytes";
+/**
+ * Declares the options of calls. Each option is written down once, with its check and its documentation. Its type comes from that
+ * declaration, so the compiler and the check at run time can't disagree.
+ *
+ * A call obeys an option or refuses it. An ignored one would silently remove a TTL, a delay, a limit or a condition.
+ */
 import { invalidArgument } from "../errors";
-import { warnOnce } from "../warnings";
-import type { CallOptions } from "./pending-call";
+import { described } from "../values/bytes";
 
-type Check = readonly [mustBe: string, test: (value: unknown) => boolean];
-
-const isNumber = (value: unknown): boolean => typeof value === "number" && !Number.isNaN(value);
-
-const BOOLEAN: Check = ["true or false", (value) => typeof value === "boolean"];
-/** Calls check that it is whole and not too large. */
-const NUMBER: Check = ["a number", isNumber];
-const SECONDS: Check = ["a number of seconds", (value) => isNumber(value) && (value as number) >= 0];
-const AMOUNT: Check = [
-  "a whole number above 0",
-  (value) => Number.isSafeInteger(value) && (value as number) > 0,
-];
-const ID: Check = ["a bigint, such as lease.id", (value) => typeof value === "bigint"];
-const isCondition = (value: unknown): boolean =>
-  (value as { readonly message?: { readonly key?: unknown } } | null | undefined)?.message?.key !== undefined;
-const FUNCTION: Check = ["a function", (value) => typeof value === "function"];
-
-function oneOf(...allowed: readonly string[]): Check {
-  return [
-    allowed.map((each) => JSON.stringify(each)).join(" or "),
-    (value) => allowed.includes(value as string),
-  ];
+/** An option whose values have the type `T`. */
+export interface Option<T> {
+  /** Completes "The option X must be …". */
+  readonly mustBe: string;
+  readonly accepts: (value: unknown) => value is T;
+  /** Names a wrong value, if its type alone doesn't show the mistake. */
+  readonly describe?: (value: unknown) => string;
+  /** Set for a condition: `undefined` is refused with this advice, because the write would happen unconditionally. */
+  readonly ifUndefined?: string;
+  readonly isRequired?: true;
 }
 
-/** What each option must be. An option means the same in every call that has it. */
-const CHECKS = {
-  timeoutMs: ["a number of milliseconds", (value) => isNumber(value) && (value as number) >= 0],
-  signal: ["an AbortSignal, such as controller.signal", isSignal],
-  onHeader: FUNCTION,
-  onInterrupted: FUNCTION,
-  lease: ID,
-  id: ID,
-  ttlSeconds: SECONDS,
-  keepTtl: BOOLEAN,
-  guard: ["a condition, such as lock.guard", isCondition],
-  previous: BOOLEAN,
-  ignoreValue: BOOLEAN,
-  ignoreLease: BOOLEAN,
-  revision: NUMBER,
-  modRevision: NUMBER,
-  serializable: BOOLEAN,
-  limit: NUMBER,
-  pageKeys: AMOUNT,
-  keysOnly: BOOLEAN,
-  times: BOOLEAN,
-  countOnly: BOOLEAN,
-  sortBy: oneOf("key", "version", "create", "mod", "value"),
-  order: oneOf("ascending", "descending"),
-  minModRevision: NUMBER,
-  maxModRevision: NUMBER,
-  minCreateRevision: NUMBER,
-  maxCreateRevision: NUMBER,
-  fromRevision: NUMBER,
-  without: oneOf("puts", "deletes"),
-  physical: BOOLEAN,
-  keys: BOOLEAN,
-  decode: FUNCTION,
-  keysMax: AMOUNT,
-  pendingMax: AMOUNT,
-  attemptsMax: AMOUNT,
-  concurrency: AMOUNT,
-  // A delay is often computed from a time, which may have passed. So it may be negative.
-  retryDelayMs: ["a number of milliseconds", isNumber],
-  delayMs: ["a number of milliseconds", (value) => isNumber(value) && value !== Infinity],
-  details: BOOLEAN,
-  reuseId: BOOLEAN,
-  skipAhead: BOOLEAN,
-  onDead: FUNCTION,
-  onNoLeader: FUNCTION,
-  onError: FUNCTION,
-  since: NUMBER,
-  from: ["a key", (value) => typeof value === "string" || typeof value === "object"],
-} as const satisfies Record<string, Check>;
+/** Options by name. */
+export type OptionGroup = Readonly<Record<string, Option<unknown>>>;
 
-export type OptionName = keyof typeof CHECKS;
+type ValueOf<Declared> = Declared extends Option<infer T> ? T : never;
+type IsRequired = { readonly isRequired: true };
 
-const CALL: readonly OptionName[] = ["timeoutMs", "signal", "onHeader"];
-const READ: readonly OptionName[] = ["revision", "serializable"];
-const PUT: readonly OptionName[] = ["lease", "previous", "ignoreValue", "ignoreLease"];
-const BOUNDS: readonly OptionName[] = [
-  "minModRevision",
-  "maxModRevision",
-  "minCreateRevision",
-  "maxCreateRevision",
-];
-const RANGE: readonly OptionName[] = [
-  ...READ,
-  "limit",
-  "keysOnly",
-  "countOnly",
-  "sortBy",
-  "order",
-  ...BOUNDS,
-];
-
-/** The options of each call, and of the operations of transactions. */
-const OPTIONS = {
-  "this call": CALL,
-  get: [...RANGE, ...CALL],
-  range: [...RANGE, ...CALL],
-  list: ["revision", "keysOnly", "pageKeys", ...CALL],
-  put: [...PUT, "ttlSeconds", "keepTtl", "guard", ...CALL],
-  create: ["lease", "ttlSeconds", "keepTtl", "guard", ...CALL],
-  update: ["lease", "ttlSeconds", "keepTtl", "guard", ...CALL],
-  delete: ["previous", "revision", "modRevision", "guard", ...CALL],
-  deleteRange: ["previous", "guard", ...CALL],
-  compact: ["physical", ...CALL],
-  members: ["serializable", ...CALL],
-  watch: ["fromRevision", "previous", "without", "signal", "onInterrupted"],
-  informer: ["decode", "pageKeys", "keysMax", "pendingMax", "signal"],
-  grantLease: ["id", ...CALL],
-  timeToLive: ["keys", ...CALL],
-  "operation.put": PUT,
-  "operation.range": RANGE,
-  "operation.delete": ["previous"],
-  mutex: ["ttlSeconds"],
-  session: ["ttlSeconds", ...CALL],
-  transact: ["attemptsMax", "guard", ...CALL],
-  "tx.put": ["lease", "ttlSeconds", "keepTtl"],
-  "bucket.put": ["lease", "ttlSeconds", "keepTtl"],
-  "tx.range": ["limit"],
-  history: ["limit", "times", "timeoutMs", "signal"],
-  deletedKeys: ["limit", "times", "timeoutMs", "signal"],
-  queue: ["ttlSeconds", "attemptsMax", "onDead", "skipAhead"],
-  "queue.add": ["id", "reuseId", "delayMs", "details", "guard", "signal", "timeoutMs"],
-  "queue.in.add": ["id", "reuseId", "delayMs", "details"],
-  "queue.reschedule": ["delayMs", "guard", "signal", "timeoutMs"],
-  "job.release": ["delayMs"],
-  "queue.retry": ["guard", "signal", "timeoutMs"],
-  "queue.take": ["signal", "timeoutMs"],
-  "queue.work": ["concurrency", "timeoutMs", "retryDelayMs", "onError", "signal"],
-  "queue.counts": CALL,
-  lock: ["signal", "timeoutMs"],
-  usage: ["from", ...CALL],
-  events: ["since", ...CALL],
-  observe: ["signal", "onNoLeader"],
-  waitFor: ["signal", "timeoutMs"],
-} as const satisfies Record<string, readonly OptionName[]>;
-
-export type CallName = keyof typeof OPTIONS;
-
-/** Programs give these calls to `map`, which adds an index in the place of the options. */
-const TAKE_AN_INDEX: ReadonlySet<CallName> = new Set([
-  "this call",
-  "members",
-  "tx.range",
-  "queue.in.add",
-  "usage",
-  "events",
-  "observe",
-]);
-
-const PREFIX_ADVICE = "Give prefix(p) in place of a key, to range, list, watch or deleteRange.";
-
-/** The calls that write without a condition of their own. `create` and `update` have one, which a further name may only repeat. */
-const PLAIN_WRITES: ReadonlySet<string> = new Set([
-  "put",
-  "delete",
-  "deleteRange",
-  "operation.put",
-  "operation.delete",
-  "tx.put",
-  "tx.delete",
-  "bucket.put",
-  "bucket.delete",
-]);
-
-/** The conditions of etcd v2, of NATS and of HTTP. */
-const CONDITIONS: ReadonlySet<string> = new Set([
-  "prevValue",
-  "prevIndex",
-  "prevExist",
-  "previousSeq",
-  "ifMatch",
-  "ifNoneMatch",
-]);
-
-/**
- * These mean a condition on a number only if the options were written for the call. Programs also pass a key-value, a result or their
- * settings as options, and there they are data. Such an object has further fields that the call doesn't know.
- */
-const CONDITIONS_OR_DATA: ReadonlySet<string> = new Set([
-  ...["revision", "modRevision", "mod_revision", "createRevision", "create_revision", "version"],
-  ...["ifRevision", "ifVersion", "expectedRevision", "expectedVersion", "rev", "cas"],
-]);
-
-/** Names that other clients have for an option, and ours. */
-const OTHER_NAMES: Readonly<Record<string, string>> = {
-  prevKv: "previous",
-  revision: "fromRevision",
-  startRevision: "fromRevision",
-  modRevision: "revision",
-  abortSignal: "signal",
-  url: "servers",
-  natsUrl: "servers",
-  hosts: "servers",
-  endpoints: "servers",
-  nc: "connection",
-  learner: "isLearner",
-  ca: "trustedCaFile",
-  caFile: "trustedCaFile",
+/** The object that a caller gives for a group of options. */
+export type OptionsOf<Group extends OptionGroup> = {
+  readonly [Name in keyof Group as Group[Name] extends IsRequired ? Name : never]: ValueOf<Group[Name]>;
+} & {
+  readonly [Name in keyof Group as Group[Name] extends IsRequired ? never : Name]?:
+    ValueOf<Group[Name]> | undefined;
 };
 
-/**
- * Warns of options that a call doesn't have, because a typo would silently remove a lease, a limit or a condition. The call goes on,
- * because programs pass one object of settings to several calls. An option that is `undefined` counts as missing.
- *
- * @param next The call that gets the result, if it has further options. Those stay, because programs may rely on their effect.
- * @returns The options without the unknown ones. Pass these on to another call, which would otherwise warn again.
- * @throws {QuorateError} INVALID_ARGUMENT: an option has a value of the wrong kind, or is a condition that a write can't check.
- */
-export function checkOptions<Options extends object>(call: CallName, options: Options, next = call): Options {
-  if (typeof options === "number" && TAKE_AN_INDEX.has(call)) return options;
-  mustBeObject(call, options);
-  const names = namesOf(call, options);
-  refuseConditions(call, options, names);
-  let hasUnknown = false;
-  for (const [name, value] of Object.entries(options)) {
-    if (value === undefined) continue;
-    if ((call === "queue.add" || call === "queue.in.add") && name === "id") checkJobId(value);
-    else if (names.includes(name)) checkValue(name as OptionName, value);
-    else {
-      warnOfOption(call, name, names, name === "prefix" ? PREFIX_ADVICE : undefined);
-      hasUnknown = true;
-    }
-  }
-  if (!hasUnknown) return options;
-  const known = [...names, ...namesOf(next, options)].filter((name) => name in options);
-  return Object.fromEntries(known.map((name) => [name, options[name as keyof Options]])) as Options;
+/** Allows no other options than those of the group. Symbols are options that only the library gives. */
+type NoOthers<Given, Group> = Record<Exclude<keyof Given, keyof Group | symbol>, never>;
+
+export function option<T>(mustBe: string, accepts: (value: unknown) => boolean): Option<T> {
+  return { mustBe, accepts: accepts as Option<T>["accepts"] };
 }
 
-/** A key-value that is passed as options gives a delete no condition. */
-function namesOf(call: CallName, options: object): readonly string[] {
-  const names: readonly OptionName[] = OPTIONS[call];
-  return call === "delete" && "createRevision" in options
-    ? names.filter((name) => name !== "modRevision")
-    : names;
+export function required<T>(declared: Option<T>): Option<T> & IsRequired {
+  return { ...declared, isRequired: true };
 }
 
-/** Checks the values of the options that every call has. */
-export function checkCallOptions({ timeoutMs, signal, onHeader }: CallOptions): void {
-  checkValue("timeoutMs", timeoutMs);
-  checkValue("signal", signal);
-  checkValue("onHeader", onHeader);
+export function callback<Callback extends (...given: never[]) => unknown>(): Option<Callback> {
+  return option("a function", (value) => typeof value === "function");
 }
 
-/**
- * Like {@link checkOptions}, for options whose values the caller checks.
- *
- * @param advice What to do instead, by the name of a wrong option.
- */
-export function checkNames(
-  call: string,
-  options: object,
-  names: readonly string[],
-  advice: Readonly<Record<string, string>> = {},
-): void {
-  mustBeObject(call, options);
-  for (const [name, value] of Object.entries(options)) {
-    if (value === undefined || names.includes(name)) continue;
-    warnOfOption(call, name, names, Object.hasOwn(advice, name) ? advice[name] : undefined);
-  }
+export function oneOf<const Name extends string>(...allowed: readonly Name[]): Option<Name> {
+  const names = allowed.map((name) => JSON.stringify(name));
+  return option(names.join(" or "), (value) => allowed.includes(value as Name));
 }
 
-/** Warns of options for a call that has none. Its other arguments may be anything, such as the index that `map` adds. */
-export function checkNoOptions(call: string, extra: unknown): void {
-  if (typeof extra !== "object" || extra === null) return;
-  refuseConditions(call, extra, []);
-  const name = Object.entries(extra).find(([, value]) => value !== undefined)?.[0];
-  if (name !== undefined)
-    warnOnce(
-      "QUORATE_UNKNOWN_OPTION",
-      `There is no option "${name}" of ${call}, which has none. It is ignored`,
-    );
+function numberThat(mustBe: string, accepts: (value: number) => boolean): Option<number> {
+  return option(mustBe, (value) => typeof value === "number" && accepts(value));
 }
 
-/** For a call that is only a part of a write, or has conditions of its own. @throws {QuorateError} INVALID_ARGUMENT: it was given a guard. */
-export function refuseGuard(call: string, options: object): void {
-  if ("guard" in options && options.guard !== undefined)
-    throw invalidArgument(`${call} can't check a guard. Give it to transact, or to txn().if`);
-}
-
-/** Without its condition, a write would destroy what the caller has meant to protect. */
-function refuseConditions(call: string, options: object, names: readonly string[]): void {
-  if ((PLAIN_WRITES.has(call) || call === "queue.in.add") && !names.includes("guard"))
-    refuseGuard(call, options);
-  if (!PLAIN_WRITES.has(call)) return;
-  const unknown = Object.entries(options).filter(([name, value]) => value != null && !names.includes(name));
-  const mayBeCondition = ([name, value]: [string, unknown]): boolean =>
-    name === "value"
-      ? call.includes("delete")
-      : CONDITIONS_OR_DATA.has(name) && typeof value !== "object" && /^\d+$/.test(String(value as string));
-  const [name] =
-    unknown.find(([one]) => CONDITIONS.has(one)) ??
-    (unknown.every(mayBeCondition) ? unknown[0] : undefined) ??
-    [];
-  if (name === undefined) return;
-  throw invalidArgument(
-    `${call} can't check the condition "${name}". Use create, update, delete(key, { revision }), or the conditions of txn()`,
-  );
-}
-
-function mustBeObject(call: string, options: unknown): void {
-  if (typeof options !== "object" || options === null)
-    throw invalidArgument(`The options of ${call} must be an object, not ${described(options)}`);
-}
-
-function warnOfOption(call: string, name: string, names: readonly string[], advice?: string): void {
-  const meant =
-    names.find((known) => known === OTHER_NAMES[name]) ?? names.find((known) => isAlike(name, known));
-  const hint = advice ?? (meant === undefined ? "" : `Did you mean "${meant}"?`);
-  warnOnce(
-    "QUORATE_UNKNOWN_OPTION",
-    `There is no option "${name}" of ${call}, so it is ignored. ${hint && `${hint} `}There are: ${names.join(", ")}`,
-  );
-}
-
-/** True if one name begins with the other, or if they differ only in two neighbouring letters. */
-function isAlike(given: string, known: string): boolean {
-  const [one, other] = [given.toLowerCase().replaceAll("_", ""), known.toLowerCase()];
-  const shorter = Math.min(one.length, other.length);
-  let same = 0;
-  while (same < shorter && one[same] === other[same]) same += 1;
-  if (same === shorter) return same >= 3;
-  for (let back = 1; same < shorter && one.at(-back) === other.at(-back); back += 1) same += 1;
-  return same >= 3 && Math.max(one.length, other.length) - same <= 2;
-}
-
-function checkValue(name: OptionName, value: unknown): void {
-  const [mustBe, test]: Check = CHECKS[name];
-  if (value !== undefined && !test(value))
-    throw invalidArgument(`The option ${name} must be ${mustBe}, not ${described(value)}`);
-}
-
-function checkJobId(id: unknown): void {
-  const refusal = (given: string): Error =>
-    invalidArgument(`The option id must be a text of 1 to 256 characters, not ${given}`);
-  if (typeof id !== "string") throw refusal(described(id));
-  if (id.length === 0 || id.length > 256) throw refusal(`a text of ${id.length} characters`);
-  if (id.toWellFormed().includes("\uFFFD")) throw refusal("a text with U+FFFD or half of a character");
-}
-
-function isSignal(value: unknown): boolean {
+export const BOOLEAN = option<boolean>("true or false", (value) => typeof value === "boolean");
+export const STRING = option<string>("a string", (value) => typeof value === "string");
+export const ID = option<bigint>("a bigint, such as lease.id", (value) => typeof value === "bigint");
+export const AMOUNT = numberThat("a whole number above 0", (n) => Number.isSafeInteger(n) && n > 0);
+export const LIMIT = numberThat(
+  "a whole number above 0, or Infinity",
+  (n) => n === Infinity || AMOUNT.accepts(n),
+);
+export const REVISION = numberThat(
+  "a revision: a whole number from 0 to 2^53",
+  (n) => Number.isSafeInteger(n) && n >= 0,
+);
+export const SECONDS = numberThat("a number of seconds above 0", (n) => n > 0 && n < Infinity);
+export const MILLISECONDS = numberThat("a number of milliseconds", (n) => n >= 0);
+export const POSITIVE_MILLISECONDS = numberThat("a number of milliseconds above 0", (n) => n > 0);
+/** A delay is often computed from a time, which may have passed. So it may be negative. */
+export const DELAY = numberThat("a number of milliseconds", (n) => n < Infinity);
+export const SIGNAL = option<AbortSignal>("an AbortSignal, such as controller.signal", (value) => {
   const { aborted, addEventListener } = (value ?? {}) as Partial<AbortSignal>;
   return typeof aborted === "boolean" && typeof addEventListener === "function";
+});
+
+/** Our options, by the names that other clients have for them. */
+const OUR_NAMES: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    ttl: "ttlSeconds",
+    timeout: "timeoutMs",
+    delay: "delayMs",
+    jobId: "id",
+    attempts: "attemptsMax",
+    prevKv: "previous",
+    revision: "fromRevision",
+    startRevision: "fromRevision",
+    abortSignal: "signal",
+    url: "servers",
+    natsUrl: "servers",
+    hosts: "servers",
+    endpoints: "servers",
+    nc: "connection",
+    creds: "credentialsFile",
+    learner: "isLearner",
+    ca: "trustedCaFile",
+    caFile: "trustedCaFile",
+    cert: "certFile",
+    key: "keyFile",
+  }),
+);
+
+/** The fields of a key-value and of a bucket's entry. A program may give either as options, to keep the key's `lease`. */
+const KEY_VALUE_FIELDS = ["key", "value", "createRevision", "version", "lease"];
+const KEY_VALUE_DATA = ["key", "keyText", "value", "text", "createRevision", "modRevision", "version"];
+
+/** The options of one call. */
+export class CallDeclaration<Group extends OptionGroup> {
+  /** Every declaration of the library, by the name of its call. */
+  static readonly all = new Map<string, CallDeclaration<OptionGroup>>();
+  readonly options: ReadonlyMap<string, Option<unknown>>;
+  readonly #required: readonly string[];
+
+  /** @param advice What to do instead, by the name of an option that the call doesn't have. */
+  constructor(
+    private readonly call: string,
+    group: Group,
+    private readonly advice: Readonly<Record<string, string>> = {},
+  ) {
+    this.options = new Map(Object.entries(group));
+    this.#required = Object.keys(group).filter((name) => group[name]!.isRequired);
+    CallDeclaration.all.set(call, this);
+  }
+
+  /**
+   * Checks what a caller has given. An option that is `undefined` counts as missing, unless it is a condition.
+   *
+   * @returns The options to use: without the fields of a key-value that are no options.
+   * @throws {QuorateError} INVALID_ARGUMENT
+   */
+  check<Given extends OptionsOf<Group> & NoOthers<Given, Group>>(given: Given): Given {
+    if (!isRecord(given))
+      throw invalidArgument(`The options of ${this.call} must be an object, not ${described(given)}`);
+    const options = "createRevision" in given ? this.#withoutKeyValue(given) : given;
+    for (const name in options) this.#checkOption(name, options[name]);
+    for (const name of this.#required)
+      if (options[name] === undefined)
+        throw invalidArgument(`${this.call} needs the option ${name}: ${this.options.get(name)!.mustBe}`);
+    return options as Given;
+  }
+
+  #checkOption(name: string, value: unknown): void {
+    const declared = this.options.get(name);
+    if (value === undefined) {
+      // Also a call without a guard must not take one for granted.
+      if (declared === undefined && name === "guard") throw this.#unknown(name);
+      if (declared?.ifUndefined === undefined) return;
+      throw invalidArgument(`The option ${name} is undefined: ${declared.ifUndefined}`);
+    }
+    if (declared === undefined) throw this.#unknown(name);
+    if (declared.accepts(value)) return;
+    const { mustBe, describe = described } = declared;
+    throw invalidArgument(`The option ${name} must be ${mustBe}, not ${describe(value)}`);
+  }
+
+  #unknown(name: string): Error {
+    const names = [...this.options.keys()];
+    const meant = names.find((ours) => ours === OUR_NAMES.get(name));
+    const advice = Object.hasOwn(this.advice, name) ? this.advice[name] : meant && `Give "${meant}".`;
+    const known = names.length === 0 ? "It has no options" : `Its options are: ${names.join(", ")}`;
+    return invalidArgument(
+      [`${this.call} has no option "${name}".`, advice, known].filter(Boolean).join(" "),
+    );
+  }
+
+  #withoutKeyValue(given: Record<string, unknown>): Record<string, unknown> {
+    if (!KEY_VALUE_FIELDS.every((field) => field in given)) return given;
+    const unused = ["lease", "revision"].filter((field) => !this.options.has(field));
+    const options = { ...given };
+    for (const field of [...KEY_VALUE_DATA, ...unused]) delete options[field];
+    return options;
+  }
+}
+
+/** For a call without options. It may be given to `map`, which adds an index, so only an object counts as options. */
+export function withoutOptions(
+  call: string,
+  advice?: Readonly<Record<string, string>>,
+): (extra: unknown) => void {
+  const declaration = new CallDeclaration(call, {}, advice);
+  return (extra) => {
+    if (typeof extra === "object" && extra !== null) declaration.check(extra);
+  };
+}
+
+/** Returns the same advice for several options that a call doesn't have. */
+export function adviceFor(names: readonly string[], advice: string): Record<string, string> {
+  return Object.fromEntries(names.map((name) => [name, advice]));
+}
+
+/** False for arrays, maps, promises and the like, whose entries are no properties. */
+export function isRecord(value: unknown): value is Record<string, unknown> {
+  return Object.prototype.toString.call(value) === "[object Object]";
 }

@@ -7,15 +7,20 @@ import type { CallKind, CallPolicy } from "../policy/call-policy";
 import type { AttemptEnd } from "../policy/lane";
 import { BACK_OFF, retryDelayMs } from "../policy/retries";
 import type { ResponseHeader } from "../values/results";
+import { callback, CallDeclaration, MILLISECONDS, SIGNAL, type OptionsOf } from "./options";
+import type { Stamp, WriteFence } from "./write-fence";
 
-export interface CallOptions {
+export const CALL_OPTIONS = {
   /** Milliseconds until the call fails with DEADLINE_EXCEEDED. Default: the client's `timeoutMs`. */
-  readonly timeoutMs?: number | undefined;
+  timeoutMs: MILLISECONDS,
   /** Ends the wait. A write that was sent may still take effect: see the error's `outcome`. */
-  readonly signal?: AbortSignal | undefined;
+  signal: SIGNAL,
   /** Gets the header of the answer, before the call resolves. Results that have a `header` return the same one. */
-  readonly onHeader?: ((header: ResponseHeader) => void) | undefined;
-}
+  onHeader: callback<(header: ResponseHeader) => void>(),
+};
+export type CallOptions = OptionsOf<typeof CALL_OPTIONS>;
+/** For the calls that have no options of their own. */
+export const PLAIN_CALL = new CallDeclaration("this call", CALL_OPTIONS);
 
 /** The result of one attempt. `payload` is borrowed: it must be decoded and copied before `settle` returns. */
 export type AttemptResult =
@@ -57,18 +62,21 @@ export interface PendingCallDependencies {
   /** `undefined`: the client has no credentials. */
   readonly login?: RequestLogin | undefined;
   readonly policy?: CallPolicy;
+  readonly fence?: WriteFence;
 }
 
 /** Only a member that has carried out the call gives these. */
 const REFUSALS_OF_THE_STORE: ReadonlySet<QuorateErrorCode> = new Set(["NOT_FOUND", "OUT_OF_RANGE"]);
 /** How often a step asks again whether it is lost. */
 const LOST_CHECK_MS = 250;
+/** So often a stale write is sent again without a delay. More refusals mean that gateways disagree about the leader. */
+const PROMPT_RESENDS_MAX = 3;
 
 /**
  * One call with its deadline, its abort signal, the login that it needs and the retries of a read.
  *
  * A write is sent once. Repeating it could do it twice, and only the caller knows whether that is harmless. But a write whose token
- * was refused had no effect, so it is sent again after a new login. A write that finds no connection or no leader waits for one.
+ * was refused had no effect, so it is sent again after a new login, and so is one that the leader has refused as stale. A write that finds no connection or no leader waits for one.
  */
 export class PendingCall<T> {
   readonly promise: Promise<T>;
@@ -87,7 +95,9 @@ export class PendingCall<T> {
   #sent = false;
   /** The session of the last attempt. */
   #session = ANONYMOUS;
+  #stamp: Stamp | undefined;
   #renewals = 0;
+  #resends = 0;
   #done = false;
   #resolve!: (value: T) => void;
   #reject!: (error: QuorateError) => void;
@@ -104,6 +114,7 @@ export class PendingCall<T> {
     this.#timeout = clock.setTimer(options.lostAfterMs ?? options.timeoutMs, () => this.#checkTime());
     options.signal?.addEventListener("abort", this.#abort, { once: true });
     if (options.signal?.aborted === true) this.#abort();
+    else if (options.timeoutMs === 0) this.expire();
     else this.#attempt();
   }
 
@@ -139,15 +150,23 @@ export class PendingCall<T> {
   }
 
   /** Called before the request is sent. From then on, the outcome of a write is unknown until the answer. */
-  markSent(session: LoginSession = ANONYMOUS): void {
+  markSent(session: LoginSession = ANONYMOUS, stamp?: Stamp): void {
+    this.#stamp = stamp;
     this.#sent = true;
     this.#whyRepeated = undefined;
     this.#session = session;
   }
 
+  /** Called if an attempt can't be sent yet, because an earlier write of its keys must end first. */
+  holdBack(): void {
+    this.#dependencies.policy?.attemptEnded(this, this.#options, "other");
+    this.#dependencies.transmit(this as PendingCall<unknown>);
+  }
+
   /** Ends the current attempt. Ignored after the call has ended. */
   settle(result: AttemptResult): void {
     if (this.#done) return;
+    if (result.kind === "failed" && result.name === "stale-write") return this.#resend(result);
     const end = this.#endOf(result);
     this.#dependencies.policy?.attemptEnded(this, this.#options, end);
     if (result.kind === "failed") {
@@ -174,6 +193,17 @@ export class PendingCall<T> {
     this.#finish();
     this.#dependencies.login?.noteAccepted?.();
     this.#resolve(value);
+  }
+
+  #resend(refusal: Failure): void {
+    const { fence, policy } = this.#dependencies;
+    fence?.learnEpoch(refusal.details!);
+    policy?.attemptEnded(this, this.#options, "stale");
+    this.#sent = false;
+    this.#resends += 1;
+    // A write that leaves at its deadline could only end with an unknown outcome.
+    if (this.#resends <= PROMPT_RESENDS_MAX && this.remainingMs > 1) this.#attempt();
+    else this.#retryLater(refusal);
   }
 
   #endOf(result: AttemptResult): AttemptEnd {
@@ -276,8 +306,10 @@ export class PendingCall<T> {
     { cause, name, details }: Pick<Failure, "cause" | "name" | "details"> = {},
   ): void {
     if (this.#done) return;
-    this.#finish();
     const outcome = this.#options.writes && unknownOutcome ? "unknown" : "definite";
+    // First, because the end of this call lets the next write of its keys go.
+    if (outcome === "unknown" && this.#stamp !== undefined) this.#dependencies.fence?.giveUp(this.#stamp);
+    this.#finish();
     this.#reject(callError(code, { message, name, details }, outcome, cause));
   }
 

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, messageOf, textOf } from "@quorate/base";
+import { WRITE_STAMP_HEADER } from "@quorate/protocol";
 import {
   type Headers,
   type InstanceRequestOptions,
@@ -10,15 +11,20 @@ import {
 import { errorCodeOf, statusOfCode, type QuorateErrorCode } from "../errors";
 import type { FailureReport } from "./access-error";
 import type { AttemptResult } from "./pending-call";
+import type { Stamp } from "./write-fence";
 
 /** Sends a request of calls to a gateway. Every failure goes to `settle`, also that of a request which is too large to be sent. */
 export function attempt(
   transport: Pick<Transport, "request">,
-  { subject, payload, timeoutMs, headers, isWrite = false }: AttemptRequest,
+  { subject, payload, timeoutMs, headers, isWrite = false, stamp }: AttemptRequest,
   settle: (result: AttemptResult) => void,
 ): void {
   try {
-    const options: InstanceRequestOptions = { timeoutMs, headers: withDeadline(headers, timeoutMs), isWrite };
+    const options: InstanceRequestOptions = {
+      timeoutMs,
+      headers: headersOfAttempt(headers, timeoutMs, stamp),
+      isWrite,
+    };
     transport.request(subject, payload, options, (result) => settle(attemptResultOf(result, subject)));
   } catch (error) {
     settle(failed("INVALID_ARGUMENT", messageOf(error), false));
@@ -28,9 +34,12 @@ export function attempt(
 /** The header has eight digits at most. */
 const HEADER_MS_MAX = 99_999_999;
 
-/** Tells the gateway when nobody waits for the answer any more. */
-function withDeadline(headers: Headers, timeoutMs: number): Headers {
-  return timeoutMs > HEADER_MS_MAX ? headers : { ...headers, "Grpc-Timeout": `${Math.ceil(timeoutMs)}m` };
+function headersOfAttempt(ofSession: Headers, timeoutMs: number, stamp: Stamp | undefined): Headers {
+  const headers: Record<string, string> = { ...ofSession };
+  // It tells the gateway when nobody waits for the answer any more.
+  if (timeoutMs <= HEADER_MS_MAX) headers["Grpc-Timeout"] = `${Math.ceil(timeoutMs)}m`;
+  if (stamp !== undefined) headers[WRITE_STAMP_HEADER] = stamp.text;
+  return headers;
 }
 
 /** Returns the result that a gateway would give for a request which it refuses. */
@@ -54,6 +63,7 @@ export interface AttemptRequest {
   /** Those of the session. */
   readonly headers: Headers;
   readonly isWrite?: boolean;
+  readonly stamp?: Stamp | undefined;
 }
 
 /** The broker's words at `max_subscriptions`. */

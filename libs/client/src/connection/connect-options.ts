@@ -1,89 +1,166 @@
 import { parseClusterName } from "@quorate/protocol";
-import { checkNames } from "../calls/options";
+import {
+  adviceFor,
+  BOOLEAN,
+  callback,
+  CallDeclaration,
+  isRecord,
+  LIMIT,
+  option,
+  POSITIVE_MILLISECONDS,
+  required,
+  STRING,
+  type OptionsOf,
+} from "../calls/options";
 import { invalidArgument } from "../errors";
+import type { CredentialsSource } from "../login/login";
 import { described } from "../values/bytes";
 import type { NatsConnectionLike } from "./nats-connection";
 
-/** The type of each option that is the same for both kinds of connections. */
-const TYPES = {
-  cluster: "string",
-  checkCluster: "boolean",
-  name: "string",
-  timeoutMs: "number",
-  pendingCallsMax: "number",
-  traceparent: "function",
-  traceKeys: "boolean",
-  onDenied: "function",
-} as const;
-const BOTH = [...Object.keys(TYPES), "credentials"];
-const OWN = ["servers", "credentialsFile", "tls", ...BOTH];
-const SHARED = ["connection", "inboxPrefix", ...BOTH];
-const TLS = ["trustedCaFile", "certFile", "keyFile"];
+const FILE = option<string>("the path of a file", (value) => typeof value === "string" && value !== "");
 
-const USER_ADVICE =
-  "A user of the cluster is credentials: { user, password }. A user of the broker goes into its address (nats://USER:PASSWORD@HOST), or credentialsFile.";
-const OF_CONNECTION = "It belongs into the options of your own connection.";
+export const CLIENT_OPTIONS = {
+  /**
+   * The name of the service, the same in all its instances. The web UI, `quorate top`, metrics, the audit log and the broker show it.
+   * Default: the name of a given `connection`.
+   */
+  name: STRING,
+  /** The default timeout of a call in milliseconds. Default: 5000. */
+  timeoutMs: POSITIVE_MILLISECONDS,
+  /** Calls that may be pending. One more is refused with RESOURCE_EXHAUSTED. Default: 65,536. */
+  pendingCallsMax: LIMIT,
+  /**
+   * Returns the W3C trace context of the code that makes a call. The cluster follows its sampling decision. Default: the client
+   * uses the application's OpenTelemetry, and makes spans with it.
+   */
+  traceparent: callback<() => string | undefined>(),
+  /** Puts the first key of each call, and the chosen ids of jobs, into the spans of the client. Default: false. */
+  traceKeys: BOOLEAN,
+  /**
+   * The user of this client, for clusters with authentication: `{ user, password }`, or `{ token }`. A function is called at each
+   * login, so that it can return a new password or token while the client runs.
+   */
+  credentials: option<CredentialsSource>(
+    "{ user, password } or { token }, or a function that returns one of them",
+    (value) => typeof value === "function" || isRecord(value),
+  ),
+};
+export type ClientOptions = {
+  /** The cluster's name. */
+  readonly cluster: string;
+} & OptionsOf<typeof CLIENT_OPTIONS>;
+
+export const CLUSTER_OPTIONS = {
+  /** The cluster's name. Default: the only cluster on the broker, which must be running. */
+  cluster: STRING,
+  /**
+   * What to do if only other clusters answer on the broker. True: `connect` fails. False: it doesn't look. Default: it succeeds, and
+   * calls that fail name the other clusters.
+   */
+  checkCluster: BOOLEAN,
+};
+/** Which cluster on the broker is meant. */
+export type ClusterOptions = OptionsOf<typeof CLUSTER_OPTIONS>;
+
+export const TLS_OPTIONS = {
+  /** The CA that signs the brokers' certificates. Default: the CAs that Node trusts. */
+  trustedCaFile: FILE,
+  /** The client's certificate, for brokers that require one. */
+  certFile: FILE,
+  keyFile: FILE,
+};
+/** PEM files for brokers with TLS. */
+export type TlsOptions = OptionsOf<typeof TLS_OPTIONS>;
+
+export const BROKER_OPTIONS = {
+  /** The brokers' addresses: `nats://127.0.0.1:4222`, or `nats://user:password@127.0.0.1:4222`. Several are a list, or have commas between them. */
+  servers: required(option<string | readonly string[]>("the brokers' addresses", isAddresses)),
+  /** The name of the service. The broker's monitoring shows it, too. */
+  name: STRING,
+  /** A file with the client's credentials: the seed of an nkey, USER:PASSWORD, or a creds file of `nsc`. It is read for each login. */
+  credentialsFile: FILE,
+  /** Demands TLS, also if it is `{}`. */
+  tls: option<TlsOptions>("an object, such as { trustedCaFile }", isRecord),
+  /** Called when the broker refuses a subject. Must not throw. */
+  onDenied: callback<(subject: string) => void>(),
+};
+/** How to reach and log in to the brokers. */
+export type BrokerOptions = OptionsOf<typeof BROKER_OPTIONS>;
+
+export const SHARED_CONNECTION_OPTIONS = {
+  /** A connection of the package `nats` or `@nats-io/transport-node`. The client never closes it. */
+  connection: required(
+    option<NatsConnectionLike>(
+      "a NATS connection: await connect(…) of the package @nats-io/transport-node or nats",
+      isConnection,
+    ),
+  ),
+  /** The prefix of the subjects on which the connection may receive. Default: that of the connection, or `_INBOX`. */
+  inboxPrefix: STRING,
+  /** Called when the broker refuses a subject. Must not throw. */
+  onDenied: callback<(subject: string) => void>(),
+};
+/** How to use a connection that the application has already. */
+export type SharedConnectionOptions = OptionsOf<typeof SHARED_CONNECTION_OPTIONS>;
+
+export type ConnectOptions = OptionsOf<typeof CLIENT_OPTIONS> & ClusterOptions & BrokerOptions;
+export type SharedConnectOptions = OptionsOf<typeof CLIENT_OPTIONS> &
+  ClusterOptions &
+  SharedConnectionOptions;
+
 const ADVICE = {
-  user: USER_ADVICE,
-  username: USER_ADVICE,
-  password: USER_ADVICE,
-  pass: USER_ADVICE,
-  auth: USER_ADVICE,
+  ...adviceFor(
+    ["user", "username", "password", "pass", "auth"],
+    "A user of the cluster is credentials: { user, password }. A user of the broker goes into its address (nats://USER:PASSWORD@HOST), or credentialsFile.",
+  ),
+  ...adviceFor(["tls", "credentialsFile"], "It belongs into the options of your own connection."),
   token:
     "A token of the cluster is credentials: { token }. For one of the broker, give a connection of your own.",
   authenticator: "Give credentialsFile, or a connection of your own.",
-  creds: 'Did you mean "credentialsFile"?',
   namespace: "Call client.namespace(prefix).",
   inboxPrefix: "It is for a connection of your own. With servers, the client chooses its inbox.",
-  tls: OF_CONNECTION,
-  credentialsFile: OF_CONNECTION,
+  servers: "Give either servers or connection, and not both.",
+  nc: 'Give "connection" in place of "servers".',
 };
+const CONNECT = new CallDeclaration(
+  "connect",
+  { ...BROKER_OPTIONS, ...CLUSTER_OPTIONS, ...CLIENT_OPTIONS },
+  ADVICE,
+);
+const CONNECT_SHARED = new CallDeclaration(
+  "connect with a connection",
+  { ...SHARED_CONNECTION_OPTIONS, ...CLUSTER_OPTIONS, ...CLIENT_OPTIONS },
+  ADVICE,
+);
+const TLS = new CallDeclaration("tls", TLS_OPTIONS);
 
 /**
- * Warns of options that `connect` doesn't have, and refuses those without what every client needs.
- *
  * @throws {QuorateError} INVALID_ARGUMENT
  * @throws {ClusterNameError}
  */
-export function checkConnectOptions(options: object): void {
-  if (typeof options !== "object" || options === null)
+export function checkConnectOptions(options: ConnectOptions | SharedConnectOptions): void {
+  if (!isRecord(options as unknown))
     throw invalidArgument(
       `connect needs options, such as { servers: "nats://127.0.0.1:4222" }, not ${described(options)}`,
     );
-  const given = options as Readonly<Record<string, unknown>>;
-  const { cluster, servers, connection, tls } = given;
   if (isConnection(options))
     throw invalidArgument("Give a NATS connection as an option: connect({ connection })");
-  if (connection !== undefined && servers !== undefined)
-    throw invalidArgument(
-      "connect needs either servers, the brokers' addresses, or connection, and not both",
-    );
-  checkNames("connect", options, connection === undefined ? [...OWN, "connection"] : SHARED, ADVICE);
-  if (tls !== undefined) checkNames("tls", tls as object, TLS);
-  for (const [name, type] of Object.entries(TYPES)) {
-    const value = given[name] ?? undefined;
-    if (value !== undefined && (typeof value !== type || Number.isNaN(value)))
-      throw invalidArgument(`The option ${name} must be a ${type}, not ${described(value)}`);
+  if ((options as Partial<SharedConnectOptions>).connection === undefined) {
+    const { tls } = CONNECT.check(options as ConnectOptions);
+    if (tls !== undefined) TLS.check(tls);
+  } else {
+    const { connection } = CONNECT_SHARED.check(options as SharedConnectOptions);
+    if (connection.isClosed() || connection.isDraining?.() === true)
+      throw invalidArgument("The option connection is a closed connection");
   }
-  if (connection === undefined) checkServers(servers);
-  else if (!isConnection(connection))
-    throw invalidArgument(
-      "The option connection must be a NATS connection: await connect(…) of the package @nats-io/transport-node or nats",
-    );
-  else if (connection.isClosed() || connection.isDraining?.() === true)
-    throw invalidArgument("The option connection is a closed connection");
-  if (cluster === null) throw invalidArgument("The option cluster must be a string, not null");
-  if (cluster !== undefined) parseClusterName(cluster as string);
+  if (options.cluster !== undefined) parseClusterName(options.cluster);
 }
 
-function isConnection(value: unknown): value is NatsConnectionLike {
+function isConnection(value: unknown): boolean {
   return typeof (value as Partial<NatsConnectionLike> | null)?.subscribe === "function";
 }
 
-function checkServers(servers: unknown): void {
+function isAddresses(servers: unknown): boolean {
   const addresses: unknown[] = Array.isArray(servers) ? servers : [servers];
-  if (addresses.length > 0 && addresses.every((address) => typeof address === "string")) return;
-  throw invalidArgument(
-    `connect needs either servers, the brokers' addresses, or connection. The option servers is ${described(servers)}`,
-  );
+  return addresses.length > 0 && addresses.every(STRING.accepts);
 }

@@ -15,50 +15,7 @@ import { ApplicationLink } from "./application-link";
 import { privacyError, type BrokerGreeting, type PrivacyCheck } from "./broker-privacy";
 import { Denials } from "./denials";
 import { KnownBrokers } from "./known-brokers";
-import type { NatsConnectionLike } from "./nats-connection";
-
-/** How to reach and log in to the brokers. */
-export interface BrokerOptions {
-  /** The brokers' addresses: `nats://127.0.0.1:4222`, or `nats://user:password@127.0.0.1:4222`. Several are a list, or have commas between them. */
-  readonly servers: string | readonly string[];
-  /** The name of the service. The broker's monitoring shows it, too. */
-  readonly name?: string | undefined;
-  /** A file with the client's credentials: the seed of an nkey, USER:PASSWORD, or a creds file of `nsc`. It is read for each login. */
-  readonly credentialsFile?: string | undefined;
-  /** PEM files for brokers with TLS. */
-  readonly tls?:
-    | {
-        /** The CA that signs the brokers' certificates. */
-        readonly trustedCaFile?: string | undefined;
-        /** The client's certificate, for brokers that require one. */
-        readonly certFile?: string | undefined;
-        readonly keyFile?: string | undefined;
-      }
-    | undefined;
-  /** Called when the broker refuses a subject. Must not throw. */
-  readonly onDenied?: ((subject: string) => void) | undefined;
-}
-
-/** How to use a connection that the application has already. */
-export interface SharedConnectionOptions {
-  /** A connection of the package `nats` or `@nats-io/transport-node`. The client never closes it. */
-  readonly connection: NatsConnectionLike;
-  /** The prefix of the subjects on which the connection may receive. Default: that of the connection, or `_INBOX`. */
-  readonly inboxPrefix?: string | undefined;
-  /** Called when the broker refuses a subject. Must not throw. */
-  readonly onDenied?: ((subject: string) => void) | undefined;
-}
-
-/** Which cluster on the broker is meant. */
-export interface ClusterOptions {
-  /** The cluster's name. Default: the only cluster on the broker, which must be running. */
-  readonly cluster?: string | undefined;
-  /**
-   * What to do if only other clusters answer on the broker. True: `connect` fails. False: it doesn't look. Default: it succeeds, and
-   * calls that fail name the other clusters.
-   */
-  readonly checkCluster?: boolean | undefined;
-}
+import type { BrokerOptions, ClusterOptions, SharedConnectionOptions } from "./connect-options";
 
 /** The options of the client that decide its inbox. */
 interface InboxOptions extends ClusterOptions {
@@ -119,14 +76,15 @@ async function connectToBroker(
   options: BrokerOptions & InboxOptions,
   { clock }: { readonly clock: Clock },
 ): Promise<Connected> {
-  const { servers, tls = {}, credentialsFile } = options;
+  const { servers, tls, credentialsFile } = options;
   const denials = new Denials(options.onDenied);
   const { login, ...access } = brokerAccess({
     natsUrl: typeof servers === "string" ? addressesIn(servers) : servers,
     brokerCredentials: credentialsFile,
-    brokerTrustedCaFile: tls.trustedCaFile,
-    brokerCertFile: tls.certFile,
-    brokerKeyFile: tls.keyFile,
+    needsTls: tls !== undefined,
+    brokerTrustedCaFile: tls?.trustedCaFile,
+    brokerCertFile: tls?.certFile,
+    brokerKeyFile: tls?.keyFile,
   });
   const inboxPrefixIn = (cluster: string | undefined): string =>
     inboxOf(cluster, login ?? anonymousUser(options), ANONYMOUS_INBOX);

@@ -4,8 +4,8 @@ import { NatsTransport } from "@quorate/transport-nats";
 import { Subjects } from "@quorate/wire";
 import { connect } from "@nats-io/transport-node";
 import { parseClusterName, SERVICE_NAME } from "@quorate/protocol";
-import { collectWarnings } from "../../testing/warnings";
-import { QuorateClient, type ConnectOptions } from "../quorate-client";
+import { QuorateClient } from "../quorate-client";
+import type { ConnectOptions } from "./connect-options";
 
 const USERS = `
 no_auth_user: all
@@ -17,7 +17,6 @@ authorization { users: [
 describe("connect", () => {
   let broker: NatsServer;
   let requests: string[];
-  const warnings = collectWarnings();
 
   beforeAll(async () => (broker = await startNatsServer({ config: USERS })));
   beforeEach(() => (requests = []));
@@ -130,12 +129,15 @@ describe("connect", () => {
   it.each([
     [{ user: "ann" }, "credentials: { user, password }"],
     [{ token: "secret" }, "credentials: { token }"],
-    [{ clustr: "one" }, 'Did you mean "cluster"?'],
-    [{ url: "localhost" }, 'Did you mean "servers"?'],
-    [{ tls: { caFile: "ca.pem" } }, 'Did you mean "trustedCaFile"?'],
-  ])("warns of %j", async (options, text) => {
-    expect(await clusterFound({ cluster: "one", ...(options as object) })).toBe("one");
-    expect(warnings()).toEqual([expect.stringContaining(text)]);
+    [{ clustr: "one" }, "onDenied, cluster,"],
+    [{ url: "localhost" }, 'Give "servers".'],
+    [{ tls: { caFile: "ca.pem" } }, 'Give "trustedCaFile".'],
+  ])("refuses %j", async (options, text) => {
+    await expect(clusterFound({ cluster: "one", ...(options as object) })).rejects.toThrow(text);
+  });
+
+  it.each([{}, { trustedCaFile: undefined }])("sends nothing in clear text with tls: %j", async (tls) => {
+    await expect(clusterFound({ cluster: "one", tls })).rejects.toThrow("TLS");
   });
 
   it("refuses an option of the wrong type", async () => {

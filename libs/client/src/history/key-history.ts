@@ -8,17 +8,19 @@ import type {
   PastEventsOptions,
   PastEventsReceiver,
 } from "./past-events";
+import { BOOLEAN, LIMIT as ANY_LIMIT, MILLISECONDS, SIGNAL, type OptionsOf } from "../calls/options";
 
-export interface HistoryOptions {
+export const HISTORY_OPTIONS = {
   /** The most versions to return: the newest ones. Default: 1000. */
-  readonly limit?: number | undefined;
+  limit: ANY_LIMIT,
   /** Whether each change shall have its `time`, as far as the cluster knows it. Default: false. */
-  readonly times?: boolean | undefined;
+  times: BOOLEAN,
   /** Milliseconds until the call fails with DEADLINE_EXCEEDED. Default: 30,000. */
-  readonly timeoutMs?: number | undefined;
+  timeoutMs: MILLISECONDS,
   /** Ends the wait. */
-  readonly signal?: AbortSignal | undefined;
-}
+  signal: SIGNAL,
+};
+export type HistoryOptions = OptionsOf<typeof HISTORY_OPTIONS>;
 
 /** A version of a key: a put, or a delete, whose `keyValue` has no value. */
 export type KeyVersion = Omit<WatchEvent, "previous" | "resumeRevision"> & { readonly time?: RevisionTime };

@@ -6,7 +6,6 @@ import type { WatchStream } from "../calls/client-transport";
 import { invalidArgument, QuorateError } from "../errors";
 import { bytesOf, type Bytes } from "../values/bytes";
 import { everyKey, rangeOf, type KeyRange } from "../values/key-range";
-import { checkOptions } from "../calls/options";
 import { rangePages, type RangeCall } from "../kv/range-pages";
 import { givenWholeNumber } from "../values/whole-number";
 import { withDeadline } from "../calls/abort";
@@ -19,19 +18,33 @@ import { InformerEvents } from "./informer-events";
 import { listWithRetries } from "./list-with-retries";
 import { RevisionWaiters } from "./revision-waiters";
 import { JsonError } from "../json";
+import { READ_ADVICE } from "../kv/requests";
+import { WAIT_OPTIONS, type WaitOptions } from "../calls/wait-options";
+import { AMOUNT, callback, CallDeclaration, required, SIGNAL, type OptionsOf } from "../calls/options";
 
-export interface InformerOptions<T> {
+const DECODE = {
+  ...callback<Decode<unknown>>(),
+  mustBe: "a function, such as (keyValue) => keyValue.json()",
+};
+
+export const INFORMER_OPTIONS = {
   /** Decodes the value of a key. If it throws, only that key becomes invalid, see {@link InformerEvent}. */
-  readonly decode: Decode<T>;
+  decode: required(DECODE),
   /** Key-values read at once. Default: 500. It is halved after a timeout, down to 16. */
-  readonly pageKeys?: number | undefined;
+  pageKeys: AMOUNT,
   /** The most keys to cache. More end the informer with {@link InformerFullError}. Default: 1,000,000. */
-  readonly keysMax?: number | undefined;
+  keysMax: AMOUNT,
   /** Changes that may wait for a listener one by one. Above it, changes of the same key are joined. Default: 10,000. */
-  readonly pendingMax?: number | undefined;
+  pendingMax: AMOUNT,
   /** Ends the informer as `close` does. */
-  readonly signal?: AbortSignal | undefined;
-}
+  signal: SIGNAL,
+};
+export type InformerOptions<T> = { readonly decode: Decode<T> } & Omit<
+  OptionsOf<typeof INFORMER_OPTIONS>,
+  "decode"
+>;
+const INFORMER = new CallDeclaration("informer", INFORMER_OPTIONS, READ_ADVICE);
+const WAIT_FOR = new CallDeclaration("waitFor", WAIT_OPTIONS);
 
 /** The range holds more keys than the informer may cache. */
 export class InformerFullError extends JsonError {
@@ -102,9 +115,7 @@ export class Informer<T> implements AsyncDisposable {
     this.#cache = new InformerCache(options?.decode);
     try {
       dependencies.mustBeOpen();
-      checkOptions("informer", options);
-      if (options.decode === undefined)
-        throw invalidArgument("An informer needs the option decode, such as (keyValue) => keyValue.json()");
+      INFORMER.check(options);
       this.#watched = rangeOf(watched);
       this.#connection = this.#connect();
     } catch (error) {
@@ -174,12 +185,9 @@ export class Informer<T> implements AsyncDisposable {
    *
    * @throws The signal's reason, or the error that ended the informer.
    */
-  async waitFor(
-    revision: number,
-    options: { readonly signal?: AbortSignal | undefined; readonly timeoutMs?: number | undefined } = {},
-  ): Promise<void> {
+  async waitFor(revision: number, options: WaitOptions = {}): Promise<void> {
     givenWholeNumber("revision", revision);
-    checkOptions("waitFor", options);
+    WAIT_FOR.check(options);
     if (this.#failure !== undefined) throw this.#failure;
     if (revision <= this.#revision) return;
     if (this.isEnded) throw closedError();

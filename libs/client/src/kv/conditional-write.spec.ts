@@ -1,11 +1,9 @@
 import { KeyConflictError } from "../errors";
 import { RecipeBench } from "../../testing/recipe-bench";
-import { collectWarnings } from "../../testing/warnings";
 
 describe("a conditional write", () => {
   const bench = new RecipeBench();
   const client = bench.client("writer");
-  const warnings = collectWarnings();
 
   it("creates a key only if it doesn't exist", async () => {
     const created = await bench.settled(client.create("new", "1"));
@@ -54,7 +52,9 @@ describe("a conditional write", () => {
           }),
       ),
     ];
-    await expect(bench.settled(client.delete("c", { value: "0" } as never))).rejects.toThrow("condition");
+    await expect(bench.settled(client.delete("c", { value: "0" } as never))).rejects.toThrow(
+      'no option "value"',
+    );
     for (const condition of [
       { version: 7 },
       { mod_revision: "7" },
@@ -64,27 +64,24 @@ describe("a conditional write", () => {
     ])
       for (const write of writes)
         await expect(bench.settled<unknown>(write(condition as never))).rejects.toThrow(
-          "can't check the condition",
+          `no option "${Object.keys(condition)[0]}"`,
         );
     expect((await bench.settled(client.delete("c", { modRevision: revision }))).deleted).toBe(1);
   });
 
-  it("takes a key-value or settings as options, and finds no condition in them", async () => {
+  it("takes a key-value as options, and finds no condition in it", async () => {
     const { id: lease } = await bench.settled(client.grantLease(600));
     await bench.settled(client.put("o", "1", { lease }));
     const old = (await bench.settled(client.get("o")))!;
     await bench.settled(client.update("o", "2", old.modRevision, old));
     expect(await bench.settled(client.get("o"))).toMatchObject({ text: "2", lease });
-    const settings = { version: 3, ifEmpty: "skip", expectedLoad: 7 };
-    for (const options of [old, { ...(old as object) }, settings] as never[]) {
+    for (const options of [old, { ...(old as object) }] as never[]) {
       await bench.settled(client.put("o", "3", options));
       expect((await bench.settled(client.delete("o", options))).deleted).toBe(1);
       await bench.settled(client.create("o", "4", options));
       await bench.settled(client.transact((tx) => tx.put("o", "5", options)));
       expect((await bench.settled(client.deleteRange("o", options))).deleted).toBe(1);
     }
-    await bench.settled(client.create("o", "6", { prevExist: false } as never));
-    expect(warnings()).toContainEqual(expect.stringContaining('no option "modRevision" of delete'));
   });
 
   it("lets only one of many win", async () => {

@@ -3,8 +3,9 @@ import { textOf } from "@quorate/base";
 import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
 import { KeyConflictError } from "../errors";
 import type { CallOptions } from "../calls/pending-call";
+import { WRITE_PLACE, type OrderOptions } from "../calls/write-order";
 import type { DeleteResult, OperationResult, PutResult, TransactionResult } from "../values/results";
-import type { ExpiringLeases, TimeToLiveOptions } from "./expiring-leases";
+import { refuseLeaseBesideTtl, type ExpiringLeases, type TimeToLiveOptions } from "./expiring-leases";
 import { checkGuard, GuardError } from "./guard";
 import type { PutOptions } from "./requests";
 import { compare, operation, type Condition, type Operation, type TransactionBuilder } from "./transaction";
@@ -43,10 +44,11 @@ export async function deleteIf(
 export async function putIf(
   given: WriteConditions,
   givenValue: Bytes,
-  options: PutOptions & TimeToLiveOptions & CallOptions,
+  options: PutOptions & TimeToLiveOptions & CallOptions & OrderOptions,
   { client, expiring }: { readonly client: Client; readonly expiring: Pick<ExpiringLeases, "write"> },
 ): Promise<PutResult> {
   const { ttlSeconds, keepTtl, lease, previous, ignoreValue, ignoreLease, ...callOptions } = options;
+  if (ttlSeconds !== undefined) refuseLeaseBesideTtl(lease);
   const [key, value] = [copyIfBytes(given.key), copyIfBytes(givenValue)];
   const put = (leasing: PutOptions, hasLease: boolean | undefined, call: CallOptions = callOptions) => {
     const write = operation.put(key, value, { previous, ignoreValue, ...leasing });
@@ -58,8 +60,12 @@ export async function putIf(
       : expiring.write({ ...callOptions, lease, ttlSeconds }, ({ lease: shared, ...call }) =>
           put({ lease: shared, ignoreLease }, hasLease, call),
         );
+  // The condition shows whether the key exists, and a key without a lease keeps having none.
+  if (given.revision !== undefined && ttlSeconds === undefined && lease === undefined)
+    return (await put({ ignoreLease: given.revision > 0 && keepTtl !== false }, undefined))!;
   if (keepTtl !== true) return (await putAnew())!;
   // One transaction with both branches would have the value twice. Between the two, another client may give the key a lease.
+  options[WRITE_PLACE]!.mayShareMessage = false;
   for (;;) {
     const result = (await put({ ignoreLease: true }, true)) ?? (await putAnew(false));
     if (result !== undefined) return result;

@@ -1,4 +1,5 @@
 import { RecipeBench } from "../../testing/recipe-bench";
+import { prefix } from "../values/key-range";
 
 describe("a key with a time to live", () => {
   it("lives that long after its last write, and up to a tenth longer", async () => {
@@ -66,5 +67,71 @@ describe("a key with a time to live", () => {
     const write = bench.settled(client.put("b", "", { ttlSeconds: 100, timeoutMs: 50 }));
     await expect(write).rejects.toMatchObject({ code: "DEADLINE_EXCEEDED", outcome: "unknown" });
     expect(bench.time.now() - started).toBeLessThan(60);
+  });
+});
+
+describe("a key that expires, and is changed", () => {
+  const bench = new RecipeBench();
+  const client = bench.client("writer");
+  const bucket = client.bucket("b/", { parse: (value: unknown) => value });
+  type Options = { keepTtl?: boolean; ttlSeconds?: number };
+  const leaseOf = async (key: string): Promise<bigint> => (await bench.settled(client.get(key)))!.lease;
+  const ways: Record<string, (revision: number, options: Options) => Promise<unknown>> = {
+    update: (revision, options) => client.update("b/k", "2", revision, options),
+    "bucket.update": (revision, options) => bucket.update("k", 2, revision, options),
+    transact: (_revision, options) =>
+      client.transact(async (tx) => tx.put("b/k", (await tx.get("b/k"))!.text, options)),
+    "transact with a range, and two puts": (_revision, options) =>
+      client.transact(async (tx) => {
+        await tx.range(prefix("b/"));
+        tx.put("b/k", "2");
+        tx.put("b/k", "3", options);
+      }),
+    "bucket.in(tx)": (_revision, options) =>
+      client.transact(async (tx) => bucket.in(tx).put("k", await bucket.in(tx).get("k"), options)),
+  };
+
+  it.each(Object.entries(ways))("keeps its TTL in %s, unless told otherwise", async (_name, change) => {
+    const leasesAround = async (ttlSeconds: number | undefined, options: Options): Promise<bigint[]> => {
+      const { revision } = await bench.settled(client.put("b/k", "1", { ttlSeconds }));
+      const before = await leaseOf("b/k");
+      await bench.settled(change(revision, options));
+      return [before, await leaseOf("b/k")];
+    };
+    const [lease, kept] = await leasesAround(600, {});
+    expect([lease === 0n, kept]).toEqual([false, lease]);
+    expect(await leasesAround(600, { keepTtl: false })).toEqual([lease, 0n]);
+    expect([0n, lease]).not.toContain((await leasesAround(600, { ttlSeconds: 60 }))[1]);
+    expect(await leasesAround(undefined, {})).toEqual([0n, 0n]);
+  });
+
+  it("has no TTL if the function has deleted it first", async () => {
+    await bench.settled(client.put("anew", "1", { ttlSeconds: 600 }));
+    const anew = client.transact(async (tx) => {
+      await tx.get("anew");
+      tx.delete("anew");
+      tx.put("anew", "2");
+    });
+    await bench.settled(anew);
+    expect(await leaseOf("anew")).toBe(0n);
+  });
+});
+
+describe("a lease that keys with a TTL share", () => {
+  it("can't be renewed or revoked, also by another client, and touch prolongs one key", async () => {
+    const bench = new RecipeBench();
+    const [writer, other] = [bench.client("writer"), bench.client("other")];
+    await bench.settled(Promise.all(["a", "b"].map((key) => writer.put(key, key, { ttlSeconds: 2 }))));
+    const { lease } = (await bench.settled(other.get("a")))!;
+    await expect(other.revokeLease(lease)).rejects.toThrow("Delete the key");
+    await expect(other.keepAliveOnce(lease)).rejects.toThrow("touch(key, ttlSeconds)");
+    await bench.settled(other.touch("a", 4));
+    await bench.pass(3100);
+    expect(bench.cluster.keys).toEqual(["a"]);
+    expect((await bench.settled(other.get("a")))?.text).toBe("a");
+    await expect(bench.settled(other.touch("b", 4))).rejects.toMatchObject({ code: "NOT_FOUND" });
+    await expect(other.touch("a", undefined as never)).rejects.toThrow("seconds above 0");
+    await bench.pass(2000);
+    expect(bench.cluster.keys).toEqual([]);
   });
 });

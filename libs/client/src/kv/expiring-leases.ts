@@ -2,25 +2,48 @@ import type { Clock } from "@quorate/base";
 import { invalidArgument, QuorateError } from "../errors";
 import type { CallOptions } from "../calls/pending-call";
 import type { LeaseGrant } from "../values/results";
+import { isRefusal } from "../calls/refusals";
 import { untilAborted, withDeadline } from "../calls/abort";
+import { BOOLEAN, SECONDS, type OptionsOf } from "../calls/options";
 
-export interface TimeToLiveOptions {
+export const TTL_OPTIONS = {
   /**
    * Deletes the key after this time, unless it is written again. It may live a tenth longer, rounded up to whole seconds, but at most a minute longer.
    * This needs no lease, so `lease` must not be given.
    */
-  readonly ttlSeconds?: number | undefined;
-  /** A key that has a TTL or a lease keeps it, and so expires when it would have. `ttlSeconds` or `lease` is then for a key without one. Default: false. */
-  readonly keepTtl?: boolean | undefined;
+  ttlSeconds: SECONDS,
+  /**
+   * A key that has a TTL or a lease keeps it, and so expires when it would have. `ttlSeconds` or `lease` is then for a key without one.
+   * Default: true for `update`, and for a key that the function of `transact` has read, unless `ttlSeconds` or `lease` is given.
+   */
+  keepTtl: BOOLEAN,
+};
+export type TimeToLiveOptions = OptionsOf<typeof TTL_OPTIONS>;
+
+type LeaseOption = { readonly lease?: bigint | undefined };
+type WriteOptions = { readonly ttlSeconds: number } & LeaseOption & CallOptions;
+
+/** @throws {QuorateError} INVALID_ARGUMENT: a key with a TTL is to have a lease too. */
+export function refuseLeaseBesideTtl(lease: bigint | undefined): void {
+  // A key-value without a lease has the lease 0.
+  if ((lease ?? 0n) !== 0n) throw invalidArgument("Give either lease or ttlSeconds, not both");
 }
 
-type WriteOptions = { readonly ttlSeconds: number; readonly lease?: bigint | undefined } & CallOptions;
+/** Whether a write that has read the key keeps its TTL. */
+export function keepsTtl({ keepTtl, ttlSeconds, lease }: TimeToLiveOptions & LeaseOption): boolean {
+  return keepTtl ?? (ttlSeconds === undefined && lease === undefined);
+}
 
-/** @throws {QuorateError} INVALID_ARGUMENT: no key can have this TTL, or the key is to have a lease too. */
-export function checkTtl(ttlSeconds: number, lease: bigint | undefined): void {
-  if (lease !== undefined) throw invalidArgument("Give either lease or ttlSeconds, not both");
-  if (!(ttlSeconds > 0 && ttlSeconds < Infinity))
-    throw invalidArgument(`ttlSeconds must be above 0, not ${ttlSeconds}. Leave it out for a key that stays`);
+/** The upper half of the id of a shared lease: "QTTL" in ASCII. One in two billion ids that the cluster draws has it too. */
+const SHARED_MARK = 0x5154_544cn;
+
+/** @throws {QuorateError} INVALID_ARGUMENT: the call would also change when other keys with the same TTL expire. */
+export function refuseSharedLease(id: bigint, verb: "renew" | "revoke"): void {
+  if (id >> 32n !== SHARED_MARK) return;
+  const instead = verb === "renew" ? "Call touch(key, ttlSeconds) for one key" : "Delete the key";
+  throw invalidArgument(
+    `Cannot ${verb} the lease ${id.toString(16)}: keys that were written with ttlSeconds share it. ${instead}, or give it a lease of its own`,
+  );
 }
 
 interface SharedLease {
@@ -45,7 +68,8 @@ export class ExpiringLeases {
   readonly #current = new Map<number, SharedLease>();
 
   constructor(
-    private readonly grant: (ttlSeconds: number) => Promise<LeaseGrant>,
+    private readonly grant: (ttlSeconds: number, id: bigint) => Promise<LeaseGrant>,
+    private readonly randomId: () => bigint,
     private readonly clock: Clock,
     private readonly timeoutMs: number,
   ) {}
@@ -59,7 +83,7 @@ export class ExpiringLeases {
     { ttlSeconds, lease, ...options }: WriteOptions,
     write: (options: { readonly lease: bigint } & CallOptions) => Promise<T>,
   ): Promise<T> {
-    checkTtl(ttlSeconds, lease);
+    refuseLeaseBesideTtl(lease);
     const { timeoutMs = this.timeoutMs, signal } = options;
     return withDeadline({ timeoutMs, signal }, { clock: this.clock }, async (ended) => {
       const attempt = async (): Promise<T> => {
@@ -91,7 +115,7 @@ export class ExpiringLeases {
       return current.id;
     }
     const joinSeconds = Math.min(JOIN_SECONDS_MAX, Math.ceil(ttlSeconds / 10));
-    const id = this.grant(ttlSeconds + joinSeconds).then(
+    const id = this.#grantMarked(ttlSeconds + joinSeconds).then(
       (granted) => granted.id,
       (error: unknown) => {
         if (this.#current.get(ttlSeconds)?.id === id) this.#current.delete(ttlSeconds);
@@ -105,5 +129,16 @@ export class ExpiringLeases {
     );
     this.#current.set(ttlSeconds, { id, joinUntil: this.clock.now() + joinSeconds * 1000, keys: 1 });
     return id;
+  }
+
+  async #grantMarked(ttlSeconds: number): Promise<LeaseGrant> {
+    const grant = (): Promise<LeaseGrant> =>
+      this.grant(ttlSeconds, (SHARED_MARK << 32n) | BigInt.asUintN(32, this.randomId()));
+    try {
+      return await grant();
+    } catch (error) {
+      if (isRefusal(error, "lease-exists")) return grant();
+      throw error;
+    }
   }
 }

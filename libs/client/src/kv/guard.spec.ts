@@ -72,7 +72,7 @@ describe("a guard", () => {
 
   it("is refused within a transaction, also if it is no condition", async () => {
     const writing = root.transact((tx) => tx.put("k", "", { guard: null } as never));
-    await expect(done(writing)).rejects.toThrow("tx.put can't check a guard");
+    await expect(done(writing)).rejects.toThrow("Give the guard to transact");
   });
 
   it("of a job, of a session's lock or of the application names a key of its own client", async () => {

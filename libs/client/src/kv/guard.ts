@@ -5,11 +5,22 @@ import { QuorateError } from "../errors";
 import type { TransactionResult } from "../values/results";
 import type { KeySpace } from "./key-space";
 import { operation, type Condition, type TransactionBuilder, type TransactionPlan } from "./transaction";
+import { option, type Option, type OptionsOf } from "../calls/options";
 
-export interface GuardOptions {
-  /** The call writes only if this condition holds, such as `lock.guard` or `job.guard`. Otherwise it rejects with a {@link GuardError}. */
-  readonly guard?: Condition | undefined;
-}
+const GUARD: Option<Condition> = {
+  ...option(
+    "a condition, such as lock.guard",
+    (value) => (value as Partial<Condition> | null)?.message?.key != null,
+  ),
+  ifUndefined:
+    "the write would happen without its lock. Check the result of tryLock, or leave the option out",
+};
+
+export const GUARD_OPTIONS = {
+  /** The call writes only if this condition holds, such as `lock.guard` or `job.guard`. Otherwise it rejects with a {@link GuardError}. `undefined` is refused. */
+  guard: GUARD,
+};
+export type GuardOptions = OptionsOf<typeof GUARD_OPTIONS>;
 
 /** The `guard` of a call doesn't hold, so nothing was written. The code is FAILED_PRECONDITION. */
 export class GuardError extends QuorateError {
@@ -31,7 +42,7 @@ export function guardIn(keys: KeySpace | undefined, guard: Condition): Condition
 
 /** Returns a guard with the cluster's name for its key. @param keys The namespace of a condition that the application has made. */
 export function absoluteGuard(guard: Condition | undefined, keys: KeySpace): Condition | undefined {
-  if (guard?.message?.key === undefined) return undefined; // `checkOptions` refuses a value that is no guard
+  if (guard === undefined) return undefined;
   if (guard.isOutsideNamespace === true) return guard;
   return { message: (HOMES.get(guard) ?? keys).request(guard.message), isOutsideNamespace: true };
 }

@@ -1,4 +1,4 @@
-import { concatBytes } from "@quorate/base";
+import { compareBytes, concatBytes } from "@quorate/base";
 import type { etcdserverpb, mvccpb } from "@quorate/protocol";
 import { invalidArgument } from "../errors";
 import { bytesOf, type Bytes } from "../values/bytes";
@@ -39,8 +39,15 @@ export class KeySpace {
     this.#end = keysAfter(prefix).end!;
   }
 
-  /** @throws {QuorateError} INVALID_ARGUMENT: the prefix is empty, so the namespace would hold every key. */
+  /** @throws {QuorateError} INVALID_ARGUMENT: the namespace would hold every key, or those of its neighbours. */
   within(part: Bytes): KeySpace {
+    // Bytes may be an id of a fixed length, which needs no separator.
+    if (typeof part === "string" && /[\p{L}\p{M}\p{N}]$/u.test(part)) {
+      const [given, neighbour, better] = [part, `${part}0`, `${part}/`].map((one) => JSON.stringify(one));
+      throw invalidArgument(
+        `The prefix ${given} would also hold the keys of ${neighbour}. End it with a separator, as in ${better}. For keys that are stored without one, give Buffer.from(${given})`,
+      );
+    }
     const added = bytesOf(part, "prefix");
     if (added.length > 0) return new KeySpace(concatBytes([this.prefix, added]));
     throw invalidArgument("Cannot make a namespace of an empty prefix: it would hold every key");
@@ -53,6 +60,24 @@ export class KeySpace {
     // Watches take an empty key for the first one that there can be.
     const key = this.#outer(start.length === 0 ? Uint8Array.of(0) : start);
     return end === undefined ? { start: key } : { start: key, end: this.#outerEnd(end) };
+  }
+
+  /** Returns the part of a range of the cluster that lies here, without the prefix. `undefined`: there is none. */
+  ownPart(range: KeyRange): KeyRange | undefined {
+    if (this.prefix.length === 0) return range;
+    const { start, end } = range;
+    if (end === undefined) {
+      const key = this.ownKey(start);
+      return key && { start: key };
+    }
+    const first = compareBytes(start, this.prefix) <= 0 ? Uint8Array.of(0) : this.ownKey(start);
+    if (first === undefined || (!isUnbounded(end) && compareBytes(end, this.prefix) <= 0)) return undefined;
+    return { start: first, end: (isUnbounded(end) ? undefined : this.ownKey(end)) ?? Uint8Array.of(0) };
+  }
+
+  /** Returns a key of the cluster without the prefix. `undefined`: it doesn't belong here. */
+  ownKey(key: Uint8Array): Uint8Array | undefined {
+    return this.prefix.every((byte, at) => key[at] === byte) ? key.subarray(this.prefix.length) : undefined;
   }
 
   /** Adds the prefix to the keys of a request or of a condition. */
@@ -98,8 +123,7 @@ export class KeySpace {
   /** Leaves only those keys of a lease that belong here, without the prefix. */
   lease(lease: LeaseTimeToLive | undefined): LeaseTimeToLive | undefined {
     if (this.prefix.length === 0 || lease === undefined) return lease;
-    const isOwn = (key: Uint8Array): boolean => this.prefix.every((byte, at) => key[at] === byte);
-    const keys = lease.keys.filter(isOwn).map((key) => key.subarray(this.prefix.length));
+    const keys = lease.keys.flatMap((key) => this.ownKey(key) ?? []);
     return withJson({ ...lease, keys });
   }
 

@@ -1,4 +1,8 @@
-import { between, everyKey, exactly, prefix, startingAt } from "../values/key-range";
+import { etcdserverpb } from "@quorate/protocol";
+import { ClusterAuth } from "../admin/cluster-auth";
+import { ClusterQuotas } from "../admin/cluster-quotas";
+import { KeySpace } from "./key-space";
+import { between, everyKey, exactly, prefix, startingAt, type KeyRange } from "../values/key-range";
 import type { QuorateClient } from "../quorate-client";
 import { RecipeBench } from "../../testing/recipe-bench";
 import { compare, operation } from "./transaction";
@@ -35,7 +39,7 @@ describe("a namespace", () => {
     ["an end of no bytes", { start: Buffer.from("b"), end: new Uint8Array(0) }, ["b", "\uffff"]],
     ["between two keys", between("a", "b"), ["a"]],
     ["one key", exactly("b"), ["b"]],
-  ])("isn't left through a range: %s", async (_name, range, expected) => {
+  ])("isn't left through a range: %s", async (name, range, expected) => {
     const { bench, client } = await benchWithNeighbours();
     const app = client.namespace("app/");
     for (const key of ["a", "b", "\uffff"]) await bench.settled(app.put(key, "inside"));
@@ -43,7 +47,9 @@ describe("a namespace", () => {
     expect(keyValues.map(({ keyText }) => keyText)).toEqual(expected);
     const others = compare.value(range, "=", "inside");
     expect((await bench.settled(app.txn().if(others).commit())).succeeded).toBe(true);
-    expect((await bench.settled(app.deleteRange(range))).deleted).toBe(expected.length);
+    const deleting = bench.settled(app.deleteRange(range));
+    if (/empty|no bytes/.test(name)) await expect(deleting).rejects.toThrow("with an empty");
+    else expect((await deleting).deleted).toBe(expected.length);
     expect(bench.cluster.keys.filter((key) => NEIGHBOURS.includes(key))).toEqual(NEIGHBOURS);
   });
 
@@ -127,5 +133,62 @@ describe("a namespace", () => {
     await bench.settled(client.close());
     expect(watches.map(({ isEnded }) => isEnded)).toEqual([true, true, true]);
     await expect(bench.settled(two.get("a"))).rejects.toMatchObject({ code: "CANCELLED" });
+  });
+});
+
+describe("the prefix of a namespace or a bucket", () => {
+  const client = new RecipeBench().client("a");
+  const schema = { parse: (value: unknown) => value };
+
+  it.each(["tenant-1", "users", "caf\u00e9", "cafe\u0301"])(
+    "must not be %j, which has neighbours",
+    (text) => {
+      expect(() => client.namespace(text)).toThrow(`as in "${text}/"`);
+      expect(() => client.bucket(text, schema)).toThrow(`as in "${text}/"`);
+    },
+  );
+
+  it("may be any bytes, for keys that are stored without a separator", async () => {
+    const { bench, client: outer } = await benchWithNeighbours();
+    const bucket = outer.bucket(Buffer.from("user"), schema);
+    await bench.settled(bucket.put("1", 1));
+    await bench.settled(outer.transact((tx) => bucket.in(tx).put("2", 2)));
+    expect(bench.cluster.keys.filter((key) => key.startsWith("user"))).toEqual(["user1", "user2"]);
+  });
+});
+
+describe("the permissions and quotas of a namespace", () => {
+  const keys = KeySpace.whole.within("shop/");
+  const texts = (range: KeyRange | undefined): unknown =>
+    range && [range.start, range.end].map((bound) => bound && Buffer.from(bound).toString());
+  const requests: Uint8Array[] = [];
+  const send = <T>(_method: string, request: Uint8Array): Promise<T> => (
+    requests.push(request),
+    Promise.resolve(undefined as T)
+  );
+
+  it("are those of its own keys", async () => {
+    const auth = new ClusterAuth({ send, secrecy: () => undefined, keys });
+    await auth.grantPermission("role", "write", everyKey());
+    const { key, rangeEnd } = etcdserverpb.AuthRoleGrantPermissionRequest.decode(requests.at(-1)!).perm!;
+    expect(texts({ start: key!, end: rangeEnd! })).toEqual(["shop/\0", "shop0"]);
+    await auth.revokePermission("role", "open");
+    expect(Buffer.from(requests.at(-1)!).toString()).toContain("shop/open");
+    await new ClusterQuotas({ send, keys }).set({ prefix: "orders/" }, { keys: 5 });
+    expect(Buffer.from(requests.at(-1)!).toString()).toContain("shop/orders/");
+  });
+
+  it.each([
+    [everyKey(), everyKey()],
+    [prefix("shop/"), everyKey()],
+    [prefix("shop/a/"), prefix("a/")],
+    [between("a", "shop/m"), between("\0", "m")],
+    [between("shop/m", "z"), startingAt("m")],
+    [exactly("shop/open"), exactly("open")],
+    [exactly("shop"), undefined],
+    [between("a", "shop/"), undefined],
+    [startingAt("shop0"), undefined],
+  ])("are listed as far as they lie in it (%#)", (range, part) => {
+    expect(texts(keys.ownPart(range))).toEqual(texts(part));
   });
 });

@@ -2,19 +2,27 @@ import { successorOf } from "@quorate/base";
 import type { Bytes } from "../values/bytes";
 import { QuotaError } from "../calls/quota-error";
 import { QuorateError } from "../errors";
-import { prefix, rangeOf, warnOfOneKey, type KeyRange } from "../values/key-range";
+import { prefix, rangeOf, notOneKey, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { CallOptions } from "../calls/pending-call";
-import type { RangeOptions } from "./requests";
+import { READ_ADVICE, type RangeOptions } from "./requests";
 import type { RangeResult } from "../values/results";
+import { adviceFor, AMOUNT, BOOLEAN, REVISION, type OptionsOf } from "../calls/options";
 
-export interface ListOptions {
+export const LIST_OPTIONS = {
   /** Reads the state at this revision. Default: the current one, the same for all pages. */
-  readonly revision?: number | undefined;
-  readonly keysOnly?: boolean | undefined;
+  revision: REVISION,
+  keysOnly: BOOLEAN,
   /** The most keys of a page. Default: as many as fill about 1 MiB, up to 1000. */
-  readonly pageKeys?: number | undefined;
-}
+  pageKeys: AMOUNT,
+};
+export type ListOptions = OptionsOf<typeof LIST_OPTIONS>;
+
+export const LIST_ADVICE = {
+  ...READ_ADVICE,
+  ...adviceFor(["order", "sortBy", "countOnly", "serializable"], "Call range, which has it."),
+  limit: "Leave the loop, or call range.",
+};
 
 export type RangeCall = (range: KeyRange, options: RangeOptions & CallOptions) => Promise<RangeResult>;
 
@@ -56,8 +64,8 @@ export async function* rangePages(
   }
 }
 
-/** Warns if a string has found no key, but is the prefix of some. */
-export async function warnIfPrefix(
+/** Called if a string has found no key. @throws {QuorateError} INVALID_ARGUMENT: it is the prefix of some keys. */
+export async function refuseIfPrefix(
   key: string,
   { revision, timeoutMs, signal }: ListOptions & CallOptions,
   call: RangeCall,
@@ -65,7 +73,7 @@ export async function warnIfPrefix(
   const options = { revision, timeoutMs, signal, limit: 1, keysOnly: true };
   // The user may be allowed to read only the one key.
   const found = await call(prefix(key), options).catch(() => undefined);
-  if (found !== undefined && found.count > 0) warnOfOneKey(key);
+  if (found !== undefined && found.count > 0) throw notOneKey(key);
 }
 
 /** Returns how many such keys fill a page. */

@@ -1,54 +1,90 @@
 import { etcdserverpb, wireId } from "@quorate/protocol";
 import { bytesOf, type Bytes } from "../values/bytes";
-import type { TimeToLiveOptions } from "./expiring-leases";
-import { rangeOf, type KeyRange } from "../values/key-range";
-import { wholeNumber } from "../values/whole-number";
+import { TTL_OPTIONS } from "./expiring-leases";
+import { explicitRangeOf, rangeOf, type KeyRange } from "../values/key-range";
+import {
+  adviceFor,
+  BOOLEAN,
+  ID,
+  LIMIT,
+  oneOf,
+  REVISION,
+  type Option,
+  type OptionsOf,
+} from "../calls/options";
 
 export type SortTarget = "key" | "version" | "create" | "mod" | "value";
 
-export interface ReadOptions {
+export const EXPECTED_REVISION: Option<number> = {
+  ...REVISION,
+  ifUndefined: "give a whole number, or leave it out to delete any version",
+};
+
+export const READ_OPTIONS = {
   /** Reads the state at this revision. Default: the current one. */
-  readonly revision?: number | undefined;
+  revision: REVISION,
   /** Reads one member's state without a quorum. That is faster, but the data may be stale. */
-  readonly serializable?: boolean | undefined;
-}
+  serializable: BOOLEAN,
+};
+export type ReadOptions = OptionsOf<typeof READ_OPTIONS>;
 
-export interface RangeOptions extends ReadOptions {
+export const RANGE_OPTIONS = {
+  ...READ_OPTIONS,
   /** The most key-values to return. Default: no limit. */
-  readonly limit?: number | undefined;
-  readonly keysOnly?: boolean | undefined;
-  readonly countOnly?: boolean | undefined;
+  limit: LIMIT,
+  keysOnly: BOOLEAN,
+  countOnly: BOOLEAN,
   /** Default: by key, ascending. */
-  readonly sortBy?: SortTarget | undefined;
-  readonly order?: "ascending" | "descending" | undefined;
+  sortBy: oneOf<SortTarget>("key", "version", "create", "mod", "value"),
+  order: oneOf("ascending", "descending"),
   /** The bounds are inclusive. Default: none. */
-  readonly minModRevision?: number | undefined;
-  readonly maxModRevision?: number | undefined;
-  readonly minCreateRevision?: number | undefined;
-  readonly maxCreateRevision?: number | undefined;
-}
+  minModRevision: REVISION,
+  maxModRevision: REVISION,
+  minCreateRevision: REVISION,
+  maxCreateRevision: REVISION,
+};
+export type RangeOptions = OptionsOf<typeof RANGE_OPTIONS>;
 
-export interface PutOptions {
+export const PUT_OPTIONS = {
   /** The lease to attach the key to. The key is deleted when the lease ends. Default: no lease, also if the key had one. */
-  readonly lease?: bigint | undefined;
+  lease: ID,
   /** Also returns the replaced version. */
-  readonly previous?: boolean | undefined;
+  previous: BOOLEAN,
   /** Keeps the value of the key, which must exist. The given value must be empty. */
-  readonly ignoreValue?: boolean | undefined;
+  ignoreValue: BOOLEAN,
   /** Keeps the lease of the key, which must exist. `lease` must not be given. */
-  readonly ignoreLease?: boolean | undefined;
-}
+  ignoreLease: BOOLEAN,
+};
+export type PutOptions = OptionsOf<typeof PUT_OPTIONS>;
 
+export const CREATE_OPTIONS = {
+  ...TTL_OPTIONS,
+  /** The lease to attach the key to. */
+  lease: ID,
+};
 /** The options of `create` and `update`. */
-export interface CreateOptions extends TimeToLiveOptions {
-  /** The lease to attach the key to. Default: no lease. */
-  readonly lease?: bigint | undefined;
-}
+export type CreateOptions = OptionsOf<typeof CREATE_OPTIONS>;
 
-export interface DeleteOptions {
+export const DELETE_OPTIONS = {
   /** Also returns the deleted versions. */
-  readonly previous?: boolean | undefined;
-}
+  previous: BOOLEAN,
+};
+export type DeleteOptions = OptionsOf<typeof DELETE_OPTIONS>;
+
+export const IF_REVISION_OPTIONS = {
+  /** Deletes the key only if this is the revision of its last change. `undefined` is refused, so that the condition isn't lost. */
+  revision: EXPECTED_REVISION,
+};
+
+/** What to do in place of an option that a write doesn't have. */
+export const WRITE_ADVICE = {
+  ...adviceFor(
+    ["revision", "modRevision", "version", "prevValue", "prevExist", "previousSeq", "ifMatch"],
+    "For a condition, use create, update, delete(key, { revision }), or txn().if.",
+  ),
+  prefix: "Give prefix(p) to deleteRange.",
+};
+export const READ_ADVICE = { prefix: "Give prefix(p) in place of a key, to range, list or watch." };
 
 export type RangeRequest = etcdserverpb.RangeRequest.$Properties;
 export type PutRequest = etcdserverpb.PutRequest.$Properties;
@@ -67,17 +103,17 @@ const TARGETS = {
 export function rangeRequest(range: Bytes | KeyRange, options: RangeOptions): RangeRequest {
   return {
     ...keysOf(range),
-    limit: options.limit === Infinity ? 0 : wholeNumber("limit", options.limit),
-    revision: wholeNumber("revision", options.revision),
+    limit: options.limit === Infinity ? 0 : (options.limit ?? 0),
+    revision: options.revision ?? 0,
     sortOrder: sortOrderOf(options),
     sortTarget: TARGETS[options.sortBy ?? "key"],
     serializable: options.serializable ?? false,
     keysOnly: options.keysOnly ?? false,
     countOnly: options.countOnly ?? false,
-    minModRevision: wholeNumber("minModRevision", options.minModRevision),
-    maxModRevision: wholeNumber("maxModRevision", options.maxModRevision),
-    minCreateRevision: wholeNumber("minCreateRevision", options.minCreateRevision),
-    maxCreateRevision: wholeNumber("maxCreateRevision", options.maxCreateRevision),
+    minModRevision: options.minModRevision ?? 0,
+    maxModRevision: options.maxModRevision ?? 0,
+    minCreateRevision: options.minCreateRevision ?? 0,
+    maxCreateRevision: options.maxCreateRevision ?? 0,
   };
 }
 
@@ -93,7 +129,7 @@ export function putRequest(key: Bytes, value: Bytes, options: PutOptions): PutRe
 }
 
 export function deleteRangeRequest(range: Bytes | KeyRange, options: DeleteOptions): DeleteRangeRequest {
-  return { ...keysOf(range), prevKv: options.previous ?? false };
+  return { ...keysOf(explicitRangeOf(range, "delete")), prevKv: options.previous ?? false };
 }
 
 /** A present but empty `range_end` means "no upper bound" to etcd, so a single key must leave the field out. */

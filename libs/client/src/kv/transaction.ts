@@ -2,8 +2,12 @@ import { etcdserverpb, wireId } from "@quorate/protocol";
 import { bytesOf, described, copyIfBytes, type Bytes } from "../values/bytes";
 import { invalidArgument } from "../errors";
 import { exactly, type KeyRange } from "../values/key-range";
-import { checkOptions } from "../calls/options";
 import {
+  DELETE_OPTIONS,
+  PUT_OPTIONS,
+  RANGE_OPTIONS,
+  READ_ADVICE,
+  WRITE_ADVICE,
   deleteRangeRequest,
   keysOf,
   putRequest,
@@ -13,6 +17,8 @@ import {
   type RangeOptions,
 } from "./requests";
 import { givenId, givenWholeNumber } from "../values/whole-number";
+import { CallDeclaration } from "../calls/options";
+import type { WrittenKeys } from "../calls/write-order";
 
 export type CompareOperator = "=" | "!=" | "<" | ">";
 
@@ -75,9 +81,19 @@ export const compare = {
     condition(keys, operator, { target: CompareTarget.VALUE, value: bytesOf(copyIfBytes(value)) }),
   lease: (keys: Bytes | KeyRange, operator: CompareOperator, lease: bigint): Condition =>
     condition(keys, operator, { target: CompareTarget.LEASE, lease: wireId(givenId(lease)) }),
-  exists: (key: Bytes): Condition => compare.createRevision(key, ">", 0),
-  missing: (key: Bytes): Condition => compare.createRevision(key, "=", 0),
+  exists: (key: Bytes): Condition => compare.createRevision(asKey(key), ">", 0),
+  missing: (key: Bytes): Condition => compare.createRevision(asKey(key), "=", 0),
 } as const;
+
+/** For a call that is only a part of a write, or has conditions of its own. */
+export const PART_ADVICE = { ...WRITE_ADVICE, guard: "Give the guard to transact, or to txn().if." };
+const PUT = new CallDeclaration("operation.put", PUT_OPTIONS, {
+  ...PART_ADVICE,
+  ttlSeconds: "Give a lease, or use transact.",
+  keepTtl: "Give ignoreLease, or use transact.",
+});
+const RANGE = new CallDeclaration("operation.range", RANGE_OPTIONS, READ_ADVICE);
+const DELETE = new CallDeclaration("operation.delete", DELETE_OPTIONS, PART_ADVICE);
 
 /**
  * Makes operations: `operation.put("key", "value")`. A string as a range means exactly this key.
@@ -85,24 +101,21 @@ export const compare = {
  * @throws {QuorateError} INVALID_ARGUMENT: an argument can't be stored or sent, or there is no such option.
  */
 export const operation = {
-  put: (key: Bytes, value: Bytes, options: PutOptions = {}): Operation => {
-    checkOptions("operation.put", options);
-    return {
-      message: { requestPut: putRequest(copyIfBytes(key), copyIfBytes(value), options) },
-      writes: true,
-    };
-  },
+  put: (key: Bytes, value: Bytes, options: PutOptions = {}): Operation => ({
+    message: { requestPut: putRequest(copyIfBytes(key), copyIfBytes(value), PUT.check(options)) },
+    writes: true,
+  }),
   get: (key: Bytes, options: RangeOptions = {}): Operation => operation.range(exactly(key), options),
-  range: (range: Bytes | KeyRange, options: RangeOptions = {}): Operation => {
-    checkOptions("operation.range", options);
-    return { message: { requestRange: rangeRequest(range, options) }, writes: false };
-  },
+  range: (range: Bytes | KeyRange, options: RangeOptions = {}): Operation => ({
+    message: { requestRange: rangeRequest(range, RANGE.check(options)) },
+    writes: false,
+  }),
   delete: (key: Bytes, options: DeleteOptions = {}): Operation =>
     operation.deleteRange(exactly(key), options),
-  deleteRange: (range: Bytes | KeyRange, options: DeleteOptions = {}): Operation => {
-    checkOptions("operation.delete", options);
-    return { message: { requestDeleteRange: deleteRangeRequest(range, options) }, writes: true };
-  },
+  deleteRange: (range: Bytes | KeyRange, options: DeleteOptions = {}): Operation => ({
+    message: { requestDeleteRange: deleteRangeRequest(range, DELETE.check(options)) },
+    writes: true,
+  }),
   txn: (plan: TransactionPlan): Operation => {
     checkPlan(plan);
     // The cluster treats a nested transaction as a write even if it only reads.
@@ -187,6 +200,11 @@ export function checkPlan({ conditions, then, otherwise }: TransactionPlan): voi
   }
 }
 
+/** Here a string is a key, whatever it ends with. */
+function asKey(key: Bytes): Bytes | KeyRange {
+  return typeof key === "string" ? exactly(key) : key;
+}
+
 function condition(
   keys: Bytes | KeyRange,
   operator: CompareOperator,
@@ -200,6 +218,14 @@ function condition(
 /** Returns whether the transaction may change something. If not, it is safe to repeat. */
 export function writes(plan: TransactionPlan): boolean {
   return [...plan.then, ...plan.otherwise].some((step) => step.writes);
+}
+
+/** Returns the keys and ranges that either branch of a transaction writes. */
+export function keysWrittenBy({ success, failure }: etcdserverpb.TxnRequest.$Properties): WrittenKeys[] {
+  return [...(success ?? []), ...(failure ?? [])].flatMap(
+    ({ requestPut, requestDeleteRange, requestTxn }) =>
+      requestPut ?? requestDeleteRange ?? (requestTxn == null ? [] : keysWrittenBy(requestTxn)),
+  );
 }
 
 /** True if one member can answer the transaction by itself, as in etcd. */

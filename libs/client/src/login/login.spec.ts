@@ -9,7 +9,8 @@ import {
 import { MemoryNetwork } from "../../../transport/testing/memory-network";
 import type { InboundMessage } from "@quorate/transport";
 import { Subjects } from "@quorate/wire";
-import { QuorateClient, type ClientOptions } from "../quorate-client";
+import type { ClientOptions } from "../connection/connect-options";
+import { QuorateClient } from "../quorate-client";
 import { ScriptedFanout } from "../../testing/scripted-fanout";
 import { AccessError } from "../calls/access-error";
 

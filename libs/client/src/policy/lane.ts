@@ -29,8 +29,8 @@ export interface LaneEntry {
   readonly send: () => void;
 }
 
-/** How an attempt has ended. "overloaded": it has timed out, or the cluster has refused it for its load. "aborted": by its signal, which may stand for a deadline. */
-export type AttemptEnd = "answered" | "overloaded" | "aborted" | "no-leader" | "other";
+/** How an attempt has ended. "overloaded": it has timed out, or the cluster has refused it for its load. "aborted": by its signal, which may stand for a deadline. "stale": the gateway knows another leader than the client. */
+export type AttemptEnd = "answered" | "overloaded" | "aborted" | "no-leader" | "stale" | "other";
 
 interface Flight {
   readonly number: number;
@@ -125,7 +125,7 @@ export class Lane {
     const isLate = end === "overloaded" || (end === "aborted" && this.clock.now() - flight.sentAt > SLOW_MS);
     if (end === "answered" || isLate) this.#adapt(call, flight, isLate);
     if (end === "answered") this.#newestAnswered = Math.max(this.#newestAnswered, flight.number);
-    if (end === "answered" || end === "no-leader") this.#isPaused = end === "no-leader";
+    if (end === "answered" || end === "stale" || end === "no-leader") this.#isPaused = end === "no-leader";
     this.#forget(call, flight);
     this.#sendWaiting();
   }

@@ -5,7 +5,7 @@ import { isTemporary } from "../calls/repeat";
 import { QuorateError } from "../errors";
 import type { GuardOptions } from "../kv/guard";
 import { PLACE } from "../policy/admission";
-import type { WaitOptions } from "../recipes/recipe-dependencies";
+import type { WaitOptions } from "../calls/wait-options";
 import { isDenial } from "../transact/markers";
 import { SHARING } from "../transact/shared-commits";
 import { assume, hasWritten, type Transaction } from "../transact/transaction-scope";
@@ -15,15 +15,29 @@ import { JobIds } from "./job-ids";
 import type { EncodedPayload } from "./payloads";
 import type { QueueContext } from "./queue-context";
 import type { StoredJobs } from "./stored-jobs";
+import { described } from "../values/bytes";
+import { BOOLEAN, DELAY, option, type Option, type OptionsOf } from "../calls/options";
 
-export interface JobOptions {
-  /** The job's id. Until the job is finished or dead, and for at least an hour, a second `add` with the same id adds nothing. So the call is safe to repeat. Default: a new id. */
-  readonly id?: string | undefined;
-  /** Frees the `id` as soon as a worker has the job, as for one waiting job for each user. The next job with the id begins when that one is finished or dead. A repeated call may add the job again. Default: false. */
-  readonly reuseId?: boolean | undefined;
-  /** Milliseconds before which no worker takes the job. A negative delay means now. */
-  readonly delayMs?: number | undefined;
+const JOB_ID: Option<string> = {
+  ...option("a text of 1 to 256 characters", (id) => flawOfId(id) === undefined),
+  describe: (id) => flawOfId(id)!,
+};
+
+function flawOfId(id: unknown): string | undefined {
+  if (typeof id !== "string") return described(id);
+  if (id.length === 0 || id.length > 256) return `a text of ${id.length} characters`;
+  return id.toWellFormed().includes("\uFFFD") ? "a text with U+FFFD or half of a character" : undefined;
 }
+
+export const JOB_OPTIONS = {
+  /** The job's id. Until the job is finished or dead, and for at least an hour, a second `add` with the same id adds nothing. So the call is safe to repeat. Default: a new id. */
+  id: JOB_ID,
+  /** Frees the `id` as soon as a worker has the job, as for one waiting job for each user. The next job with the id begins when that one is finished or dead. A repeated call may add the job again. Default: false. */
+  reuseId: BOOLEAN,
+  /** Milliseconds before which no worker takes the job. A negative delay means now. */
+  delayMs: DELAY,
+};
+export type JobOptions = OptionsOf<typeof JOB_OPTIONS>;
 
 /** What `add` returns with `details: true`. */
 export interface AddResult {
@@ -90,7 +104,7 @@ export class JobAdder {
     let storedId = "";
     const write = (madeId: string, isGuess: boolean, signal: AbortSignal | undefined): Promise<boolean> => {
       storedId = withChosenId(madeId, id);
-      const limits = { timeoutMs, signal, guard, attemptsMax: isGuess ? 1 : undefined };
+      const limits = { timeoutMs, signal, ...(guard && { guard }), attemptsMax: isGuess ? 1 : undefined };
       const inner = { ...limits, [PLACE]: place, [SHARING]: { commits, ownConditionsMax: 0 } };
       const commit = (lease?: bigint): Promise<boolean> =>
         client.transact((tx) => {

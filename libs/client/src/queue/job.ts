@@ -1,6 +1,5 @@
 import { utf8 } from "@quorate/base";
 import { untilAborted } from "../calls/abort";
-import { checkOptions } from "../calls/options";
 import { isBusy, isExhaustedForNow } from "../calls/refusals";
 import { isTemporary, repeat } from "../calls/repeat";
 import type { ClientSpan } from "../calls/client-spans";
@@ -10,7 +9,7 @@ import { guardIn } from "../kv/guard";
 import { compare, type Condition, type TransactionPlan } from "../kv/transaction";
 import { ClaimLostError } from "../recipes/claim";
 import { RepeatingStore } from "../recipes/repeating-store";
-import type { TransactOptions } from "../transact/transact";
+import { TRANSACT, type TransactOptions } from "../transact/transact";
 import { SHARING } from "../transact/shared-commits";
 import { assume, hasRoomFor, hasWritten, type Transaction, isReading } from "../transact/transaction-scope";
 import { showTexts, TEXT, type KeyValue } from "../values/key-value";
@@ -24,6 +23,9 @@ import { traceIn } from "./job-trace";
 import { attemptsOf, CRASH_SUSPECT, excusedOf, type Excused } from "./queue-keys";
 import { jsonOf } from "../json";
 import type { WorkerLease } from "./worker-lease";
+import { CallDeclaration, DELAY } from "../calls/options";
+
+const RELEASE = new CallDeclaration("job.release", { delayMs: DELAY });
 
 /** A job with its payload. */
 export class StoredJob {
@@ -166,7 +168,7 @@ export class Job extends StoredJob implements AsyncDisposable {
       throw invalidArgument(
         "finish needs a function that writes the result: finish((tx) => tx.put(key, value))",
       );
-    if (options !== undefined) checkOptions("transact", options);
+    if (options !== undefined) TRANSACT.check(options);
     const { client, keys, commits } = this.#context;
     const claim = keys.of("taken", this.#storedId);
     // Only a refused commit waits for room. An error of `run` goes to the caller, also if its reason is a full store.
@@ -244,7 +246,7 @@ export class Job extends StoredJob implements AsyncDisposable {
    * @throws {QuorateError} RESOURCE_EXHAUSTED: a quota has no room for the delay. The job is still held.
    */
   async release(options: { readonly delayMs?: number | undefined } = {}): Promise<void> {
-    checkOptions("job.release", options);
+    RELEASE.check(options);
     if (this.#isTimedOut) return;
     this.#isReleased = true;
     if (!(await this.excuse(options.delayMs ?? 0)))

@@ -2,17 +2,17 @@ import { claimKeys } from "../bucket/key-owners";
 import type { InputOf, OutputOf, Schema } from "../bucket/schema";
 import { untilAborted, withDeadline } from "../calls/abort";
 import type { ClientSpan } from "../calls/client-spans";
-import { checkOptions } from "../calls/options";
-import type { CallOptions } from "../calls/pending-call";
+import { PLAIN_CALL, type CallOptions } from "../calls/pending-call";
 import { invalidArgument } from "../errors";
-import type { GuardOptions } from "../kv/guard";
+import { GUARD_OPTIONS, type GuardOptions } from "../kv/guard";
+import { PART_ADVICE } from "../kv/transaction";
 import { rangePages } from "../kv/range-pages";
-import type { WaitOptions } from "../recipes/recipe-dependencies";
+import { WAIT_OPTIONS, type WaitOptions } from "../calls/wait-options";
 import { SharedCommits } from "../transact/shared-commits";
 import { during, transactionAt, type Transaction } from "../transact/transaction-scope";
 import { between } from "../values/key-range";
 import type { Bytes } from "../values/bytes";
-import { JobAdder, type AddResult, type JobOptions } from "./add-jobs";
+import { JOB_OPTIONS, JobAdder, type AddResult, type JobOptions } from "./add-jobs";
 import { DeadJob } from "./dead-job";
 import type { FoundJob } from "./found-job";
 import type { Job, TypedJob } from "./job";
@@ -23,18 +23,29 @@ import type { QueueContext, QueueDependencies } from "./queue-context";
 import { countOf, PARTS, QueueKeys } from "./queue-keys";
 import { StoredJobs } from "./stored-jobs";
 import { Takers } from "./takers";
-import { fitsSchema, work, type WorkOptions } from "./work";
+import { fitsSchema, work, WORK_OPTIONS, type WorkOptions } from "./work";
+import {
+  AMOUNT,
+  BOOLEAN,
+  callback,
+  CallDeclaration,
+  DELAY,
+  required,
+  SECONDS,
+  type OptionsOf,
+} from "../calls/options";
 
-export interface QueueOptions {
+export const QUEUE_OPTIONS = {
   /** Seconds until the jobs of a worker that died are ready again. Default: 10. The cluster raises it to its minimum. */
-  readonly ttlSeconds?: number | undefined;
+  ttlSeconds: SECONDS,
   /** After so many attempts a job is dead: it is kept, but not taken any more. Give all workers the same. Default: 5. */
-  readonly attemptsMax?: number | undefined;
+  attemptsMax: AMOUNT,
   /** Called when this client has moved a job to the dead ones. Default: a warning of the process. */
-  readonly onDead?: ((id: string, attempts: number) => void) | undefined;
+  onDead: callback<(id: string, attempts: number) => void>(),
   /** Lets this worker pass over older jobs while other workers contend for them. That raises the throughput of many busy processes. Default: false. */
-  readonly skipAhead?: boolean | undefined;
-}
+  skipAhead: BOOLEAN,
+};
+export type QueueOptions = OptionsOf<typeof QUEUE_OPTIONS>;
 
 /** Text and bytes are stored as they are. A plain object or an array is stored as JSON. */
 export type Payload = Bytes | object;
@@ -59,7 +70,20 @@ export interface QueueTransaction<Added = Payload> {
   add(payload: Added, options?: JobOptions): Promise<string>;
 }
 
-type AddOptions = JobOptions & { readonly details?: boolean };
+type AddOptions = OptionsOf<typeof ADD_OPTIONS>;
+
+const QUEUE = new CallDeclaration("queue", QUEUE_OPTIONS);
+const ADD_OPTIONS = { ...JOB_OPTIONS, details: BOOLEAN };
+const ADD = new CallDeclaration("queue.add", { ...ADD_OPTIONS, ...GUARD_OPTIONS, ...WAIT_OPTIONS });
+const ADD_IN = new CallDeclaration("queue.in(tx).add", ADD_OPTIONS, { guard: PART_ADVICE.guard });
+const RESCHEDULE = new CallDeclaration("queue.reschedule", {
+  delayMs: required(DELAY),
+  ...GUARD_OPTIONS,
+  ...WAIT_OPTIONS,
+});
+const GET = new CallDeclaration("queue.get", WAIT_OPTIONS);
+const TAKE = new CallDeclaration("queue.take", WAIT_OPTIONS);
+const WORK = new CallDeclaration("queue.work", WORK_OPTIONS);
 
 const TTL_SECONDS = 10;
 const ATTEMPTS_MAX = 5;
@@ -77,7 +101,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
 
   /** @internal */
   constructor(name: string, options: QueueOptions, dependencies: QueueDependencies) {
-    checkOptions("queue", options);
+    QUEUE.check(options);
     const keys = new QueueKeys(name);
     const home = { root: dependencies.root, keys: dependencies.keySpace };
     claimKeys(
@@ -126,7 +150,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     payload: Added,
     options: AddOptions & GuardOptions & WaitOptions = {},
   ): Promise<string | AddResult> {
-    checkOptions("queue.add", options);
+    ADD.check(options);
     const encoded = encodePayload(payload, this.#context);
     return resultOf(await this.#traced((span) => this.#adder.add(encoded, options, span)), options);
   }
@@ -140,7 +164,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
       options: AddOptions,
       span: ClientSpan | undefined,
     ): Promise<string | AddResult> => {
-      checkOptions("queue.in.add", options);
+      ADD_IN.check(options);
       return resultOf(
         await this.#adder.addIn(tx, encodePayload(payload, this.#context), options, span),
         options,
@@ -153,8 +177,8 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   }
 
   /** Looks up the newest job with the id that `add` has returned. @returns `undefined` if it was finished or cancelled, or never added. */
-  get(id: string, options: WaitOptions = {}): Promise<FoundJob | undefined> {
-    return this.#stored.get(id, options);
+  async get(id: string, options: WaitOptions = {}): Promise<FoundJob | undefined> {
+    return this.#stored.get(id, GET.check(options));
   }
 
   /**
@@ -175,9 +199,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     id: string,
     options: { readonly delayMs: number } & WaitOptions & GuardOptions,
   ): Promise<boolean> {
-    const { delayMs, ...rest } = checkOptions("queue.reschedule", options);
-    if (delayMs === undefined)
-      throw invalidArgument("reschedule needs the new delay: reschedule(id, { delayMs })");
+    const { delayMs, ...rest } = RESCHEDULE.check(options);
     return this.#stored.reschedule(id, delayMs, rest);
   }
 
@@ -205,12 +227,12 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   async work(handler: (job: Taken) => unknown, options: WorkOptions = {}): Promise<void> {
     if (typeof handler !== "function")
       throw invalidArgument("work needs a function: work(async (job) => { … })");
-    checkOptions("queue.work", options);
+    WORK.check(options);
     return work(handler as (job: Job) => unknown, options, this.#takers, this.#context);
   }
 
   async counts(options: CallOptions = {}): Promise<QueueCounts> {
-    checkOptions("queue.counts", options);
+    PLAIN_CALL.check(options);
     const { client, keys } = this.#context;
     const parts = ["jobs", "taken", "delayed", "dead"] as const;
     const { results } = await client
@@ -229,7 +251,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
 
   /** Reads the jobs that were given up after their last attempt, oldest first. They stay until `retry` or `deleteDead`. */
   async *dead(options: CallOptions = {}): AsyncGenerator<DeadJob, undefined> {
-    checkOptions("queue.counts", options);
+    PLAIN_CALL.check(options);
     const { client, keys } = this.#context;
     for await (const { keyValues, revision } of rangePages(keys.all("dead"), options, (part, more) =>
       client.range(part, more),
@@ -255,7 +277,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
 
   /** A job that doesn't fit the schema fails its own attempt, and the caller gets the next one. */
   async #take(kind: "take" | "tryTake", options: WaitOptions): Promise<Taken | undefined> {
-    checkOptions("queue.take", options);
+    TAKE.check(options);
     const job = await withDeadline(options, this.#context, async (signal) => {
       for (;;) {
         const next = await this.#takers.take(kind, signal);

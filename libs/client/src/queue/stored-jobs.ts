@@ -1,11 +1,10 @@
-import { checkOptions } from "../calls/options";
 import { isRefusal } from "../calls/refusals";
 import { invalidArgument } from "../errors";
-import { absoluteGuard, checkGuard, type GuardOptions } from "../kv/guard";
+import { absoluteGuard, checkGuard, GUARD_OPTIONS, type GuardOptions } from "../kv/guard";
 import { rangePages } from "../kv/range-pages";
 import { operation } from "../kv/transaction";
 import { delaysWrittenWith, isOfUnnamedJob, isWithoutValue, jobsAddedWith } from "../migrations/queue-keys";
-import type { WaitOptions } from "../recipes/recipe-dependencies";
+import { WAIT_OPTIONS, type WaitOptions } from "../calls/wait-options";
 import { commit } from "../recipes/repeating-store";
 import type { Transaction } from "../transact/transaction-scope";
 import type { KeyValue } from "../values/key-value";
@@ -15,6 +14,7 @@ import { chosenPartOf, escapedId, shownIdOf } from "./chosen-ids";
 import { traceIn } from "./job-trace";
 import type { QueueContext } from "./queue-context";
 import { causeOf, excusedOf, keysRead, timeText } from "./queue-keys";
+import { CallDeclaration } from "../calls/options";
 
 /** The keys of a job, with the one in `delayed`. */
 interface Stored extends JobKeys {
@@ -24,6 +24,7 @@ interface Stored extends JobKeys {
 }
 
 type ChangeOptions = WaitOptions & GuardOptions;
+const CHANGE = new CallDeclaration("a change of a job", { ...WAIT_OPTIONS, ...GUARD_OPTIONS });
 
 interface NewJob {
   readonly delayMs?: number | undefined;
@@ -192,7 +193,7 @@ export class StoredJobs {
     given: ChangeOptions,
     run: (tx: Transaction, stored: Stored) => T | Promise<T>,
   ): Promise<T | undefined> {
-    const { guard, ...options } = checkOptions("queue.retry", given);
+    const { guard, ...options } = CHANGE.check(given);
     if (typeof id !== "string") throw invalidArgument(`${call} needs the id of a job, as a string`);
     const { client, keys } = this.context;
     const storedId = await this.#storedIdOf(id, call === "retry" || call === "deleteDead", options);
@@ -210,7 +211,7 @@ export class StoredJobs {
           delayed: delayedKey === undefined ? undefined : await tx.get(delayedKey),
         });
       },
-      { ...options, guard },
+      { ...options, ...(guard && { guard }) },
     );
   }
 

@@ -10,22 +10,24 @@ import { decodePayload } from "./payloads";
 import type { QueueContext } from "./queue-context";
 import { reasonOf } from "./reason";
 import type { Takers } from "./takers";
+import { AMOUNT, callback, DELAY, POSITIVE_MILLISECONDS, SIGNAL, type OptionsOf } from "../calls/options";
 
-export interface WorkOptions {
+export const WORK_OPTIONS = {
   /** The jobs that are worked on at once. Default: 1. */
-  readonly concurrency?: number | undefined;
+  concurrency: AMOUNT,
   /** Stops taking jobs. `work` resolves when each job that it took is finished or released. */
-  readonly signal?: AbortSignal | undefined;
+  signal: SIGNAL,
   /** The milliseconds that a handler may take. Then `job.lost` is aborted, and the attempt has failed. Default: no limit. */
-  readonly timeoutMs?: number | undefined;
+  timeoutMs: POSITIVE_MILLISECONDS,
   /**
    * Milliseconds until a job whose handler threw is taken again. They double with each attempt, up to a minute. Default: 1 s, and four
    * times as long with each attempt, up to 15 minutes.
    */
-  readonly retryDelayMs?: number | undefined;
+  retryDelayMs: DELAY,
   /** Gets what a handler has thrown, or why its job could not be finished. Default: a warning of the process. */
-  readonly onError?: ((error: unknown, job: Job) => void) | undefined;
-}
+  onError: callback<(error: unknown, job: Job) => void>(),
+};
+export type WorkOptions = OptionsOf<typeof WORK_OPTIONS>;
 
 /** With the default of five attempts, a job outlasts an outage of 85 s. */
 const DEFAULT_BACK_OFF = { firstMs: 1000, factor: 4, maxMs: 900_000 };

@@ -1,16 +1,20 @@
 import { cancelled } from "../errors";
 import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
 import { FirstAbort, withDeadline } from "../calls/abort";
-import { checkOptions } from "../calls/options";
 import { repeat } from "../calls/repeat";
 import type { Lease } from "../kv/lease";
 import { ClaimLostError, type ClaimFields } from "./claim";
 import type { ClaimLease, ClaimOptions, ClaimSource, ClaimStart } from "./claim-source";
 import { ContenderQueue } from "./contender-queue";
-import type { RecipeDependencies, RecipeOptions, WaitOptions } from "./recipe-dependencies";
+import type { RecipeDependencies, RecipeOptions } from "./recipe-dependencies";
+import { WAIT_OPTIONS, type WaitOptions } from "../calls/wait-options";
 import { RepeatingStore } from "./repeating-store";
+import { CallDeclaration } from "../calls/options";
 
 const TTL_SECONDS = 10;
+const LOCK = new CallDeclaration("the wait for a lock or a leadership", WAIT_OPTIONS, {
+  ttlSeconds: "Give it to mutex, election or session.",
+});
 /** The longest wait for a revocation when a contender gives up. If it fails, the lease expires, since nothing renews it. */
 const REVOKE_MS = 1000;
 
@@ -33,8 +37,7 @@ export async function acquireClaim(
   dependencies: RecipeDependencies,
   { mayWait } = { mayWait: true },
 ): Promise<ClaimFields | undefined> {
-  checkOptions("mutex", recipe);
-  checkOptions("lock", options);
+  LOCK.check(options);
   const request = { ...recipe, name: bytesOf(name, "name"), value: bytesOf(copyIfBytes(value)) };
   return withDeadline(options, dependencies, (signal) =>
     acquire({ ...request, ...(signal && { signal }) }, mayWait, dependencies),

@@ -1,16 +1,26 @@
 import { QuorateError } from "../errors";
 import { copyIfBytes, type Bytes } from "../values/bytes";
 import type { KeyValue } from "../values/key-value";
-import type { CallOptions } from "../calls/pending-call";
-import { checkOptions } from "../calls/options";
+import { PLAIN_CALL, type CallOptions } from "../calls/pending-call";
 import { repeat } from "../calls/repeat";
 import { acquireClaim } from "./acquire-claim";
 import { Claim } from "./claim";
 import { contenderKeys, FIRST_CONTENDER, valueChange } from "./contender-queue";
 import { isContender, readContenders, type Contenders } from "./contenders";
 import { leaderEvents, type LeaderEvent, type LeaderEventSource } from "./leader-events";
-import type { RecipeDependencies, RecipeOptions, WaitOptions } from "./recipe-dependencies";
+import type { RecipeDependencies, RecipeOptions } from "./recipe-dependencies";
+import type { WaitOptions } from "../calls/wait-options";
 import { commit } from "./repeating-store";
+import { callback, CallDeclaration, SIGNAL, type OptionsOf } from "../calls/options";
+
+export const OBSERVE_OPTIONS = {
+  /** Ends the loop without an error. */
+  signal: SIGNAL,
+  /** Called whenever the election has no leader. */
+  onNoLeader: callback<() => void>(),
+};
+export type ObserveOptions = OptionsOf<typeof OBSERVE_OPTIONS>;
+const OBSERVE = new CallDeclaration("observe", OBSERVE_OPTIONS);
 
 /** Elects one leader among all clients that campaign under a name. Made by `QuorateClient.election`. */
 export class Election {
@@ -39,8 +49,8 @@ export class Election {
   }
 
   /** Returns the leader's key with its value, or `undefined` if there is no leader. */
-  async leader(options: WaitOptions = {}): Promise<KeyValue | undefined> {
-    checkOptions("this call", options);
+  async leader(options: CallOptions = {}): Promise<KeyValue | undefined> {
+    PLAIN_CALL.check(options);
     const { keyValues } = await this.#first(options);
     return keyValues[0];
   }
@@ -52,10 +62,8 @@ export class Election {
    *
    * @param options.onNoLeader Called when nobody leads: at the start, or after the last leader has left.
    */
-  async *observe(
-    options: Pick<WaitOptions, "signal"> & { readonly onNoLeader?: (() => void) | undefined } = {},
-  ): AsyncGenerator<KeyValue, undefined> {
-    checkOptions("observe", options);
+  async *observe(options: ObserveOptions = {}): AsyncGenerator<KeyValue, undefined> {
+    OBSERVE.check(options);
     const { client, clock, failure } = this.dependencies;
     const { signal, onNoLeader } = options;
     const keys = contenderKeys(this.#name);

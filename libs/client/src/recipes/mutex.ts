@@ -1,7 +1,8 @@
 import { copyIfBytes, type Bytes } from "../values/bytes";
 import { acquireClaim } from "./acquire-claim";
 import { Claim } from "./claim";
-import type { RecipeDependencies, RecipeOptions, WaitOptions } from "./recipe-dependencies";
+import type { RecipeDependencies, RecipeOptions } from "./recipe-dependencies";
+import type { WaitOptions } from "../calls/wait-options";
 
 /**
  * A lock that all clients of a cluster share by its name. Contenders get it in the order in which they asked. Made by

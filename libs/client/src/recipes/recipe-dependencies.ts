@@ -8,21 +8,16 @@ import type { RangeResult, TransactionResult } from "../values/results";
 import type { TransactionBuilder } from "../kv/transaction";
 import type { Watch, WatchOptions } from "../watch/watch";
 import type { ClaimSource } from "./claim-source";
+import { SECONDS, type OptionsOf } from "../calls/options";
 
-export interface RecipeOptions {
+export const RECIPE_OPTIONS = {
   /**
    * Seconds until a lock or a leadership is free again after its holder died. Default: 10. The cluster raises it to its
    * minimum.
    */
-  readonly ttlSeconds?: number | undefined;
-}
-
-export interface WaitOptions {
-  /** Ends the wait and deletes the contender's key. */
-  readonly signal?: AbortSignal | undefined;
-  /** Milliseconds after which the wait ends with DEADLINE_EXCEEDED. Default: no limit. */
-  readonly timeoutMs?: number | undefined;
-}
+  ttlSeconds: SECONDS,
+};
+export type RecipeOptions = OptionsOf<typeof RECIPE_OPTIONS>;
 
 /** The methods of `QuorateClient` that locks and elections use. */
 export interface RecipeClient {

@@ -1,11 +1,15 @@
 import { setMaxListeners } from "node:events";
-import { checkNoOptions } from "../calls/options";
 import type { Bytes } from "../values/bytes";
 import type { Lease } from "../kv/lease";
 import { Election } from "../recipes/election";
 import { Mutex } from "../recipes/mutex";
 import type { RecipeDependencies } from "../recipes/recipe-dependencies";
 import { SessionClaims, type SessionDependencies } from "./session-claims";
+import { withoutOptions } from "../calls/options";
+
+const checkRecipeOptions = withoutOptions("a lock or an election of a session", {
+  ttlSeconds: "Give it to session.",
+});
 
 /**
  * One lease for any number of locks and leaderships. Made by `QuorateClient.session`.
@@ -48,14 +52,14 @@ export class Session implements AsyncDisposable {
   /** Returns a lock, as `QuorateClient.mutex` does. */
   mutex(name: Bytes): Mutex;
   mutex(name: Bytes, options?: unknown): Mutex {
-    checkNoOptions("session.mutex", options);
+    checkRecipeOptions(options);
     return new Mutex(name, {}, this.#dependencies);
   }
 
   /** Returns an election, as `QuorateClient.election` does. */
   election(name: Bytes): Election;
   election(name: Bytes, options?: unknown): Election {
-    checkNoOptions("session.election", options);
+    checkRecipeOptions(options);
     return new Election(name, {}, this.#dependencies);
   }
 

@@ -234,7 +234,7 @@ export class Attempts<T> {
     const attempt = (attempts: number): Promise<RangeResult> =>
       root.range(range, {
         revision,
-        limit,
+        limit: limit === 0 ? Infinity : limit,
         signal,
         ...step(attempts, turn.end - clock.now()),
       });

@@ -30,10 +30,15 @@ describe("the TTL of a key", () => {
     return Infinity;
   }
 
-  describe.each(Object.entries(PUTS))("in %s", (_, put) => {
+  describe.each(Object.entries(PUTS))("in %s", (name, put) => {
     // A key lives up to a second longer than its TTL of 3 s.
     it.each<[string, TransactionPutOptions, number]>([
-      ["is dropped by default", {}, Infinity],
+      [
+        "is dropped by a write that hasn't read the key, and else kept",
+        {},
+        name === "bucket.update" ? 2 : Infinity,
+      ],
+      ["is dropped with keepTtl: false", { keepTtl: false }, Infinity],
       ["begins anew with ttlSeconds", { ttlSeconds: 3 }, 4],
       ["is kept with keepTtl", { keepTtl: true }, 2],
       ["is kept with both", { ttlSeconds: 3, keepTtl: true }, 2],
@@ -95,8 +100,8 @@ describe("the TTL of a key", () => {
       [{ ttlSeconds: "60" }, "ttlSeconds must be a number of seconds"],
       [{ ttlSeconds: null }, "ttlSeconds must be a number of seconds"],
       [{ ttlSeconds: -1 }, "ttlSeconds must be a number of seconds"],
-      [{ ttlSeconds: 0 }, "must be above 0"],
-      [{ ttlSeconds: Infinity }, "must be above 0"],
+      [{ ttlSeconds: 0 }, "seconds above 0"],
+      [{ ttlSeconds: Infinity }, "seconds above 0"],
       [{ ttlSeconds: 1, lease: 5n }, "either lease or ttlSeconds"],
       [{ lease: 5 }, "lease must be a bigint"],
     ])("with %p", async (options, message) => {

@@ -1,6 +1,5 @@
 import { randomChance, randomInteger, randomPick, seededPrng } from "@quorate/base";
 import { RecipeBench } from "../../testing/recipe-bench";
-import { collectWarnings } from "../../testing/warnings";
 import type { QuorateError } from "../errors";
 import type { QuorateClient } from "../quorate-client";
 import type { KeyValue, KeyValueFields } from "../values/key-value";
@@ -37,8 +36,6 @@ function warmUp(client: QuorateClient): Promise<number>[] {
 }
 
 describe("calls of one client on a busy key", () => {
-  collectWarnings(); // of the option that `tx.put` doesn't have
-
   it("share round trips, and each has its own revision and version", async () => {
     const { bench, client } = await slowBench();
     const [from, revisions] = [bench.time.now(), [] as number[]];
@@ -129,16 +126,6 @@ describe("calls of one client on a busy key", () => {
     await Promise.all(before);
     const stored = await bench.settled(client.get("n", { revision: read!.modRevision }));
     expect([await aborted, read!.text, stored!.text]).toEqual(["unknown", "6", "6"]);
-  });
-
-  it("see the value that a put has kept", async () => {
-    const { bench, client } = await slowBench();
-    const keep = async (tx: Transaction) => (
-      await tx.get("n"),
-      tx.put("n", "", { ignoreValue: true } as object)
-    );
-    const calls = [...warmUp(client), client.transact(keep), client.transact(increment)];
-    expect((await bench.settled(Promise.all(calls))).at(-1)).toBe(6);
   });
 
   it("run each function once if the caller limits the attempts", async () => {

@@ -218,15 +218,6 @@ describe("transact", () => {
       });
       expect(await bench.settled(counted)).toBe(6);
     });
-
-    it("can be given to map", async () => {
-      const [bench, client] = await fiveKeys();
-      const ranges = [prefix("a/"), prefix("none/")];
-      const read = client.transact((tx) =>
-        Promise.all(ranges.map(tx.range.bind(tx) as never) as Promise<unknown[]>[]),
-      );
-      expect((await bench.settled(read)).map(({ length }) => length)).toEqual([5, 0]);
-    });
   });
 
   it("works on the keys of a namespace", async () => {

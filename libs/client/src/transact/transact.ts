@@ -1,6 +1,6 @@
 import { cancelled, invalidArgument, QuorateError } from "../errors";
 import { delay, isTemporary } from "../calls/repeat";
-import { absoluteGuard, checkGuard, type GuardOptions } from "../kv/guard";
+import { absoluteGuard, checkGuard, GUARD_OPTIONS } from "../kv/guard";
 import { PLACE } from "../policy/admission";
 import type { ResponseHeader } from "../values/results";
 import {
@@ -12,17 +12,21 @@ import {
 import { Turn } from "./key-turns";
 import { SHARING, type Sharing } from "./shared-commits";
 import { assume } from "./transaction-scope";
+import { AMOUNT, callback, CallDeclaration, MILLISECONDS, SIGNAL, type OptionsOf } from "../calls/options";
 
-export interface TransactOptions extends GuardOptions {
+export const TRANSACT_OPTIONS = {
+  ...GUARD_OPTIONS,
   /** Milliseconds after which no new attempt starts. Default: 30,000, counted anew while the calls before it on a busy key succeed, up to 5 minutes. */
-  readonly timeoutMs?: number | undefined;
+  timeoutMs: MILLISECONDS,
   /** How often the function may be called. Default: as often as the time allows. */
-  readonly attemptsMax?: number | undefined;
+  attemptsMax: AMOUNT,
   /** Ends the attempts. The error's `outcome` says whether the last one may have taken effect. */
-  readonly signal?: AbortSignal | undefined;
+  signal: SIGNAL,
   /** Gets the header of the transaction, before the call resolves. Its revision is that of the writes. */
-  readonly onHeader?: ((header: ResponseHeader) => void) | undefined;
-}
+  onHeader: callback<(header: ResponseHeader) => void>(),
+};
+export type TransactOptions = OptionsOf<typeof TRANSACT_OPTIONS>;
+export const TRANSACT = new CallDeclaration("transact", TRANSACT_OPTIONS);
 
 /** What only the library's own calls may set. */
 export interface InnerTransactOptions extends TransactOptions {

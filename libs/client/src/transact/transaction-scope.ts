@@ -4,17 +4,33 @@ import { bytesOf, copyIfBytes, described, type Bytes } from "../values/bytes";
 import { between, exactly, isUnbounded, rangeOf, type KeyRange } from "../values/key-range";
 import { KeyValue } from "../values/key-value";
 import type { RangeResult, ResponseHeader } from "../values/results";
-import { wholeNumber } from "../values/whole-number";
-import { checkNoOptions, checkOptions } from "../calls/options";
-import { checkTtl, type TimeToLiveOptions } from "../kv/expiring-leases";
+import { keepsTtl, refuseLeaseBesideTtl, type TimeToLiveOptions } from "../kv/expiring-leases";
 import { absoluteGuard } from "../kv/guard";
 import type { KeySpace } from "../kv/key-space";
-import { compare, operation, type Condition, type Operation, type TransactionPlan } from "../kv/transaction";
+import { CREATE_OPTIONS, READ_ADVICE } from "../kv/requests";
+import {
+  compare,
+  operation,
+  PART_ADVICE,
+  type Condition,
+  type Operation,
+  type TransactionPlan,
+} from "../kv/transaction";
+import { adviceFor, CallDeclaration, LIMIT, withoutOptions, type OptionsOf } from "../calls/options";
 
-export interface TransactionPutOptions extends TimeToLiveOptions {
-  /** The lease to attach the key to. Default: none. */
-  readonly lease?: bigint | undefined;
-}
+export type TransactionPutOptions = OptionsOf<typeof CREATE_OPTIONS>;
+
+const TX_PUT = new CallDeclaration("tx.put", CREATE_OPTIONS, PART_ADVICE);
+const TX_RANGE = new CallDeclaration(
+  "tx.range",
+  { limit: LIMIT },
+  {
+    ...READ_ADVICE,
+    ...adviceFor(["order", "sortBy"], "It returns the keys in ascending order."),
+  },
+);
+export const checkTxGetOptions = withoutOptions("tx.get");
+export const checkTxDeleteOptions = withoutOptions("tx.delete", PART_ADVICE);
 
 /** What the function of `transact` reads and writes with, until it has returned. */
 export interface Transaction {
@@ -29,7 +45,7 @@ export interface Transaction {
    * @param options.limit The most keys to return. Changes behind the last of them are no conflict. Default: no limit.
    */
   range(range: Bytes | KeyRange, options?: { readonly limit?: number | undefined }): Promise<KeyValue[]>;
-  /** Writes a key when the function has returned. Without options, the key loses its TTL or its lease. */
+  /** Writes a key when the function has returned. A key that the function has read keeps its TTL or its lease, unless the options say otherwise. */
   put(key: Bytes, value: Bytes, options?: TransactionPutOptions): void;
   /** Deletes a key when the function has returned. */
   delete(key: Bytes): void;
@@ -47,8 +63,6 @@ interface Write {
   readonly after: KeyValue | undefined;
   /** Set until the lease for these options is known. */
   readonly expiry?: TimeToLiveOptions | undefined;
-  /** True if the operation ignores the lease, and `after` has the one that the key keeps. */
-  readonly keepsLease?: true;
 }
 
 /** Where the keys of a bucket or a queue are. */
@@ -102,7 +116,7 @@ export class TransactionScope implements Transaction {
   }
 
   get(key: Bytes, options?: unknown): Promise<KeyValue | undefined> {
-    checkNoOptions("tx.get", options);
+    checkTxGetOptions(options);
     return this.during(() => this.#get(key));
   }
 
@@ -128,9 +142,9 @@ export class TransactionScope implements Transaction {
     keys: Bytes | KeyRange,
     options: { readonly limit?: number | undefined },
   ): Promise<KeyValue[]> {
-    checkOptions("tx.range", options);
+    TX_RANGE.check(options);
     const asked = rangeOf(keys);
-    const limit = options.limit === Infinity ? 0 : wholeNumber("limit", options.limit);
+    const limit = options.limit === Infinity ? 0 : (options.limit ?? 0);
     const writes = [...this.#writes].filter(([id]) => includes(asked, bytesOfBinaryString(id)));
     // The keys that the function has deleted don't count.
     const deleted = writes.filter(([, { after }]) => after === undefined).length;
@@ -151,22 +165,26 @@ export class TransactionScope implements Transaction {
   }
 
   put(key: Bytes, value: Bytes, given: TransactionPutOptions = {}): void {
-    const { ttlSeconds, keepTtl, ...options } = checkOptions("tx.put", given, "operation.put");
-    // The copy of a key-value without a lease has the lease 0.
-    if (ttlSeconds !== undefined) checkTtl(ttlSeconds, options.lease || undefined);
+    const checked = TX_PUT.check(given);
+    const { ttlSeconds, lease } = checked;
+    if (ttlSeconds !== undefined) refuseLeaseBesideTtl(lease);
     const [ownKey, ownValue] = [bytesOf(copyIfBytes(key), "key"), bytesOf(copyIfBytes(value))];
-    const own = keepTtl === true ? this.#writes.get(binaryString(ownKey)) : undefined;
+    const id = binaryString(ownKey);
+    // Without a read this is a plain put, because to learn the lease it would need a round trip and the permission to read.
+    const isKnown = this.#writes.has(id) || (this.#found.get(id)?.lease ?? 0n) !== 0n;
+    const keepTtl = checked.keepTtl ?? (isKnown && keepsTtl(checked));
+    const own = keepTtl ? this.#writes.get(id) : undefined;
     const ownLease = own?.after?.lease ?? 0n;
     if (ownLease !== 0n || own?.expiry?.ttlSeconds !== undefined)
       return this.#write(ownKey, { ...putOf(ownKey, ownValue, { lease: ownLease }), expiry: own!.expiry });
     const expiry = {
       ttlSeconds,
       // An earlier write of this function may have dropped the stored lease.
-      keepTtl: keepTtl === true && (own === undefined || own.expiry !== undefined),
+      keepTtl: keepTtl && (own === undefined || own.expiry !== undefined),
     };
     const isOpen = expiry.keepTtl || expiry.ttlSeconds !== undefined;
     this.hasExpiries ||= isOpen;
-    this.#write(ownKey, { ...putOf(ownKey, ownValue, options), expiry: isOpen ? expiry : undefined });
+    this.#write(ownKey, { ...putOf(ownKey, ownValue, { lease }), expiry: isOpen ? expiry : undefined });
   }
 
   /** Reads the leases that keys are to keep. The commit then depends on these keys too. */
@@ -180,7 +198,6 @@ export class TransactionScope implements Transaction {
       this.#writes.set(id, {
         ...putOf(after!.key, after!.value, { lease }),
         operation: step,
-        keepsLease: true,
       });
     };
     await Promise.all([...this.#writes].map(keep));
@@ -196,7 +213,7 @@ export class TransactionScope implements Transaction {
   }
 
   delete(key: Bytes, options?: unknown): void {
-    checkNoOptions("tx.delete", options);
+    checkTxDeleteOptions(options);
     const deleted = bytesOf(copyIfBytes(key), "key");
     this.#write(deleted, { operation: operation.delete(deleted), after: undefined });
   }
@@ -261,10 +278,7 @@ export class TransactionScope implements Transaction {
   /** Returns a key that the function has read and puts, before and after; `undefined` if it is missing at either time. */
   changeOf(key: Uint8Array): { readonly before: KeyValue; readonly after: KeyValue } | undefined {
     const id = binaryString(key);
-    const [before, { after, operation: step, keepsLease } = {}] = [this.#found.get(id), this.#writes.get(id)];
-    // Untyped callers can pass these options, and `after` doesn't show their effect.
-    if (step?.message.requestPut?.ignoreValue || (step?.message.requestPut?.ignoreLease && !keepsLease))
-      return undefined;
+    const [before, after] = [this.#found.get(id), this.#writes.get(id)?.after];
     return before && after && { before, after };
   }
 

@@ -1,8 +1,7 @@
 import { types } from "node:util";
 import { afterPrefix } from "@quorate/base";
 import { bytesOf, described, copyIfBytes, type Bytes } from "./bytes";
-import { invalidArgument } from "../errors";
-import { warnOnce } from "../warnings";
+import { invalidArgument, type QuorateError } from "../errors";
 
 /**
  * The keys from `start` (included) to `end` (excluded), like etcd's `key` and `range_end`. Without `end`: only the key `start`.
@@ -19,10 +18,10 @@ const UNBOUNDED = new Uint8Array([0]);
 /**
  * Returns the range that a call was given. A string or bytes stand for exactly this key, as in `get`.
  *
- * @throws {QuorateError} INVALID_ARGUMENT: it is no range.
+ * @throws {QuorateError} INVALID_ARGUMENT: it is no range, or a string that looks like a prefix or a wildcard.
  */
 export function rangeOf(range: Bytes | KeyRange): KeyRange {
-  if (typeof range === "string" && /(?:^|[/*])$/.test(range)) warnOfOneKey(range);
+  if (typeof range === "string" && /(?:^|[/*>])$/.test(range)) throw notOneKey(range);
   if (typeof range === "string" || types.isUint8Array(range)) return exactly(range);
   const fields = typeof range === "object" && range !== null ? Object.keys(range) : [];
   if (!fields.includes("start") || fields.some((field) => field !== "start" && field !== "end"))
@@ -33,20 +32,33 @@ export function rangeOf(range: Bytes | KeyRange): KeyRange {
   return end === undefined ? { start: boundOf(start) } : between(start, end);
 }
 
-/** Each key is warned of once, and only this many. */
-const WARNINGS_MAX = 16;
-const warned = new Set<string>();
-
-/** Warns that a string which looks like a prefix stands for one key. The call goes on, because that key may be meant. */
-export function warnOfOneKey(key: string): void {
-  if (warned.has(key) || warned.size >= WARNINGS_MAX) return;
-  warned.add(key);
-  process.emitWarning(prefixAdvice(key), { code: "QUORATE_ONE_KEY" });
+/** Returns the error for a string that is probably meant as a prefix. */
+export function notOneKey(key: string): QuorateError {
+  const [text, start] = [key, key.replace(/[*>]$/, "")].map((one) => JSON.stringify(one));
+  return invalidArgument(
+    `The string ${text} would mean one key. Write prefix(${start}) for all keys that begin with it, or exactly(${text}) for this one`,
+  );
 }
 
-function prefixAdvice(key: string): string {
-  const [text, start] = [JSON.stringify(key), JSON.stringify(key.replace(/\*$/, ""))];
-  return `The string ${text} means one key. Write prefix(${start}) for all keys that begin with it, or exactly(${text}) for this one`;
+/** The start of a range that was made of an empty prefix or start. It is told by its identity from that of `everyKey()`. */
+const EMPTY_START = Uint8Array.of(0);
+
+/**
+ * Like {@link rangeOf}, for a call that must not reach more keys than were meant.
+ *
+ * @throws {QuorateError} INVALID_ARGUMENT: the range is open only because a text is empty, as that of an unset variable is.
+ */
+export function explicitRangeOf(range: Bytes | KeyRange, verb: "delete" | "grant"): KeyRange {
+  const { start, end } = rangeOf(range);
+  if (end !== undefined && (start.length === 0 || (range as KeyRange).start === EMPTY_START))
+    throw invalidArgument(
+      `Cannot ${verb} a range with an empty prefix or start. If you mean all keys, write everyKey()`,
+    );
+  if (end?.length === 0)
+    throw invalidArgument(
+      `Cannot ${verb} a range with an empty end. If you mean all later keys, write startingAt(start)`,
+    );
+  return end === undefined ? { start } : { start, end };
 }
 
 /** Returns the range of a single key. */
@@ -54,26 +66,21 @@ export function exactly(key: Bytes): KeyRange {
   return { start: bytesOf(copyIfBytes(key), "key") };
 }
 
-/** Returns the range of all keys that start with `text`. An empty prefix means every key. */
+/** Returns the range of all keys that start with `text`. An empty prefix means every key, but a delete or a grant refuses it. */
 export function prefix(text: Bytes): KeyRange {
   const start = bytesOf(copyIfBytes(text), "prefix");
-  return start.length === 0 ? everyKey() : { start, end: afterPrefix(start) ?? UNBOUNDED };
+  return start.length === 0 ? startingAt(start) : { start, end: afterPrefix(start) ?? UNBOUNDED };
 }
 
-/** Returns the keys from `start` (included) to `end` (excluded), in byte order. There are none unless `end` comes after `start`. As in etcd, an empty `end` or a zero byte means no end. */
+/** Returns the keys from `start` (included) to `end` (excluded), in byte order. There are none unless `end` comes after `start`. As in etcd, an empty `end` or a zero byte means no end, but a delete or a grant refuses the empty one. */
 export function between(start: Bytes, end: Bytes): KeyRange {
-  if (end === "")
-    warnOnce(
-      "QUORATE_OPEN_RANGE",
-      'between(start, "") means every key from start on. If you mean that, write startingAt(start)',
-    );
   return { start: boundOf(start, "start"), end: boundOf(end, "end") };
 }
 
 /** Returns the range of `start` and every key after it. */
 export function startingAt(start: Bytes): KeyRange {
   const key = boundOf(start);
-  return { start: key.length === 0 ? UNBOUNDED : key, end: UNBOUNDED };
+  return { start: key.length === 0 ? EMPTY_START : key, end: UNBOUNDED };
 }
 
 export function everyKey(): KeyRange {

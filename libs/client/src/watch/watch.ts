@@ -10,29 +10,39 @@ import { invalidArgument, QuorateError } from "../errors";
 import { rangeOf, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { KeySpace } from "../kv/key-space";
-import { checkOptions } from "../calls/options";
 import { keyValueOf } from "../values/results";
-import { wholeNumber } from "../values/whole-number";
 import { newWatchConnection, NO_STREAM, type WatchPorts } from "./new-watch-connection";
 import type { StartingWatch } from "./starting-watches";
 import { JsonError } from "../json";
 import { EventReader } from "../calls/event-reader";
+import { READ_ADVICE } from "../kv/requests";
+import {
+  BOOLEAN,
+  callback,
+  CallDeclaration,
+  oneOf,
+  REVISION,
+  SIGNAL,
+  type OptionsOf,
+} from "../calls/options";
 
 /** One range, or several that don't overlap. A string or bytes mean exactly this key. */
 export type WatchedRanges = Bytes | KeyRange | readonly (Bytes | KeyRange)[];
 
-export interface WatchOptions {
+export const WATCH_OPTIONS = {
   /** The first revision to watch, such as that of a `range` plus one, or the `resumeRevision` of an event. One beyond the next is refused. Default: new events, which include all later writes of this client. */
-  readonly fromRevision?: number | undefined;
+  fromRevision: REVISION,
   /** Adds the previous key-value to each event. */
-  readonly previous?: boolean | undefined;
+  previous: BOOLEAN,
   /** Leaves out all puts or all deletes. */
-  readonly without?: "puts" | "deletes" | undefined;
+  without: oneOf("puts", "deletes"),
   /** Called when nobody has served the watch for some seconds. It goes on trying, and misses no event. */
-  readonly onInterrupted?: (() => void) | undefined;
+  onInterrupted: callback<() => void>(),
   /** Ends the watch without an error. */
-  readonly signal?: AbortSignal | undefined;
-}
+  signal: SIGNAL,
+};
+export type WatchOptions = OptionsOf<typeof WATCH_OPTIONS>;
+const WATCH = new CallDeclaration("watch", WATCH_OPTIONS, READ_ADVICE);
 
 /** A change of one key. The events of a transaction come one after the other and have the same revision. */
 export interface WatchEvent extends Traced {
@@ -287,11 +297,11 @@ interface WatchRequest {
 }
 
 function watchRequest(ranges: WatchedRanges, options: WatchOptions): WatchRequest {
-  checkOptions("watch", options);
+  WATCH.check(options);
   const list: readonly (Bytes | KeyRange)[] = Array.isArray(ranges) ? ranges : [ranges as Bytes | KeyRange];
   if (list.length === 0)
     throw invalidArgument("Cannot watch an empty list of ranges: it would never deliver");
-  const next = wholeNumber("fromRevision", options.fromRevision) as Revision;
+  const next = (options.fromRevision ?? 0) as Revision;
   return { ranges: list.map(rangeOf), next };
 }
 

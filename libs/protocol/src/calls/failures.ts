@@ -124,6 +124,11 @@ export const FAILURES = {
   "no-leader": [UNAVAILABLE, "etcdserver: no leader"],
   // A former leader has refused the write, and a later one of the same connection has passed it meanwhile.
   "leader-changed": [UNAVAILABLE, "etcdserver: leader changed"],
+  // See write-stamp.ts. The client library sends the write again, unless it has given it up.
+  "stale-write": [
+    UNAVAILABLE,
+    "quorate: the write was made for another leader, or before one that its client has given up",
+  ],
   // No answer came in time. The next two add the reason, as in etcd.
   timeout: [UNAVAILABLE, "etcdserver: request timed out"],
   "timeout-leader-failed": [

@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PortReservations } from "@quorate/programs";
 import { ClusterControls } from "../cluster/cluster-controls";
+import { TestClusterError } from "../cluster/errors";
 import { ProcessGroup } from "../cluster/controlled-member";
 import { isReady } from "../cluster/member-requests";
 import {
@@ -43,13 +44,13 @@ const HOST = "127.0.0.1";
  * @throws {TestClusterError} `quorate` or `nats-server` isn't installed, or a member doesn't start.
  */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
-  warnOfUnknownOptions(options, OPTION_NAMES);
+  refuseUnknownOptions(options, OPTION_NAMES);
   return start(options, undefined);
 }
 
 /** Like {@link startTestCluster}, but each service is a process of its own, which a test can stop. */
 export async function startTestServices(options: TestServicesOptions = {}): Promise<TestServices> {
-  warnOfUnknownOptions(options, [...OPTION_NAMES, "backupAgent"]);
+  refuseUnknownOptions(options, [...OPTION_NAMES, "backupAgent"]);
   return start(options, options);
 }
 
@@ -90,11 +91,10 @@ async function start(
   }
 }
 
-function warnOfUnknownOptions(options: TestClusterOptions, names: readonly string[]): void {
+function refuseUnknownOptions(options: TestClusterOptions, names: readonly string[]): void {
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined || names.includes(name)) continue;
-    const message = `There is no option "${name}", so it is ignored. There are: ${names.join(", ")}.`;
-    process.emitWarning(message, { code: "QUORATE_UNKNOWN_OPTION" });
+    throw new TestClusterError("usage", `There is no option "${name}". There are: ${names.join(", ")}.`);
   }
 }
 

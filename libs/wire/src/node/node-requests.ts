@@ -19,6 +19,7 @@ import { callerOf, wireCaller } from "../etcd-api/auth";
 import { encodeCommandBatch, type RawCommand, type RawRead } from "../log/commands";
 import { decodeLeaseKeepAliveRequest, decodeLeaseTimeToLiveRequest } from "../etcd-api/etcd-requests";
 import { failureFromWire, wireFailure, type Failure } from "./failures";
+import { stampedCommandsOf, type StampedCommands } from "./stamped-commands";
 import { knownMember, termOf } from "../raft-numbers";
 
 const wire = quorate.internal.v1;
@@ -38,6 +39,8 @@ export interface ProposeRequest {
   readonly leavesUnread?: boolean | undefined;
   /** Set if some commands are sampled. */
   readonly traces?: readonly CommandTrace[] | undefined;
+  /** Set if some commands are from the client library. */
+  readonly stamps?: readonly StampedCommands[] | undefined;
 }
 
 /**
@@ -145,6 +148,7 @@ export function encodeProposeRequest(request: ProposeRequest): Uint8Array {
     answerAs: wireId(request.answerAs ?? 0n),
     leavesUnread: request.leavesUnread === true ? true : null,
     traces: request.traces === undefined ? null : [...request.traces],
+    stamps: request.stamps === undefined ? null : [...request.stamps],
   }).finish();
 }
 
@@ -166,6 +170,7 @@ export function proposeRequestOf({
   answerAs,
   leavesUnread,
   traces,
+  stamps,
   commands,
 }: Proposal): ProposeRequest {
   return {
@@ -176,6 +181,7 @@ export function proposeRequestOf({
     answerAs,
     leavesUnread,
     traces,
+    stamps,
   };
 }
 
@@ -187,6 +193,7 @@ function encodeProposal({
   answerAs,
   leavesUnread,
   traces,
+  stamps,
   commands,
 }: Proposal): Uint8Array {
   const others = encodeProposeRequest({
@@ -197,6 +204,7 @@ function encodeProposal({
     answerAs,
     leavesUnread,
     traces,
+    stamps,
   });
   return encodeCommandBatch(commands, { others, field: BATCH_FIELD });
 }
@@ -212,6 +220,7 @@ export function decodeProposeRequest(bytes: Uint8Array): ProposeRequest {
     answerAs: knownMember(message.answerAs),
     ...(message.leavesUnread && { leavesUnread: true }),
     ...(message.traces.length > 0 && { traces: commandTracesOf(message.traces) }),
+    ...(message.stamps.length > 0 && { stamps: message.stamps.map(stampedCommandsOf) }),
   };
 }
 

@@ -77,7 +77,7 @@ export class ApiCalls {
     };
     const startedAt = this.dependencies.clock.now();
     const deadline = startedAt + Math.min(context.timeoutMs, this.options.requestTimeoutMs);
-    const { caller, certifiedName } = context;
+    const { caller, certifiedName, stamp } = context;
     const address = context.client?.address;
     const service = context.client?.service;
     const { listener } = this.dependencies;
@@ -92,6 +92,7 @@ export class ApiCalls {
       certifiedName,
       address,
       service,
+      stamp,
       listener,
       done,
     };

@@ -1,7 +1,7 @@
 import type { Caller } from "@quorate/auth";
 import type { KeyRange } from "@quorate/mvcc";
 import { tooLargeText } from "@quorate/grpc";
-import type { JsonInputOptions, JsonOutputOptions } from "@quorate/protocol";
+import type { JsonInputOptions, JsonOutputOptions, WriteStamp } from "@quorate/protocol";
 import type { TraceContext } from "@quorate/service";
 import type { CallOutcome } from "./routed-call";
 import type { ClientOrigin } from "./client-origin";
@@ -45,6 +45,8 @@ export interface CallContext {
   /** Set for watches, whose ranges no member checks. */
   readonly watchable?: WatchableRanges;
   readonly client?: ClientOrigin;
+  /** Set for a message of writes from the client library. */
+  readonly stamp?: WriteStamp | undefined;
   /** Set if the request is written to the audit log. */
   readonly observer?: CallObserver;
 }

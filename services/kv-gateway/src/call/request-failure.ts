@@ -1,5 +1,6 @@
 import { GrpcCode, type GrpcStatus, GO_CODE_NAMES } from "@quorate/grpc";
 import {
+  epochDetails,
   FAILURES,
   quotaDetails,
   quotaRefusalText,
@@ -24,6 +25,8 @@ export interface RequestFailure {
   readonly traceparent?: string;
   /** After how many milliseconds the client may repeat the request. */
   readonly retryMs?: number;
+  /** For `stale-write`: the epoch in which the client may send the write again. */
+  readonly epoch?: string;
   /** With "quota-exceeded": the fields of the refusal. A member of 0.4.0 doesn't send them. */
   readonly quota?: QuotaRefusal | undefined;
 }
@@ -44,6 +47,10 @@ export function quotaExceeded(quota: QuotaRefusal): RequestFailure {
   return quota.retryMs === undefined ? failure : { ...failure, retryMs: quota.retryMs };
 }
 
+export function staleWrite(epoch: string): RequestFailure {
+  return { ...definite("stale-write"), epoch };
+}
+
 /** Returns a failure after which the gateway can't know whether the request took effect. */
 export function unknownOutcome(code: FailureCode): RequestFailure {
   return { code, unknownOutcome: true };
@@ -62,7 +69,8 @@ export function statusOf(failure: RequestFailure): GrpcStatus {
 }
 
 /** Returns what programs read in place of the text: the failure's name and fields. */
-export function identityOf({ code, quota }: RequestFailure): { name: FailureCode; details?: string } {
+export function identityOf({ code, quota, epoch }: RequestFailure): { name: FailureCode; details?: string } {
+  if (epoch !== undefined) return { name: code, details: epochDetails(epoch) };
   return quota === undefined ? { name: code } : { name: code, details: quotaDetails(quota) };
 }
 

@@ -1,5 +1,6 @@
 import type { Caller } from "@quorate/auth";
 import type { KeptValue, KeyRange, PutRequest, TxnRequest } from "@quorate/mvcc";
+import type { WriteStamp } from "@quorate/protocol";
 import type { TraceContext } from "@quorate/service";
 import type { Headers } from "@quorate/transport";
 import type { RawCommand, RawLeaseQuery, RawRead } from "@quorate/wire";
@@ -96,6 +97,8 @@ export interface RoutedCallFields<K extends CallKind> {
   readonly address?: string | undefined;
   /** The name that a NATS client gives itself. */
   readonly service?: string | undefined;
+  /** The same object for all calls of a message. */
+  readonly stamp?: WriteStamp | undefined;
   readonly listener?: CallListener | undefined;
   readonly done: (outcome: CallOutcome) => void;
 }
@@ -118,6 +121,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
   readonly certifiedName: string | undefined;
   readonly address: string | undefined;
   readonly service: string | undefined;
+  readonly stamp: WriteStamp | undefined;
   readonly #listener: CallListener | undefined;
   /** The first key that the request names. */
   key = EMPTY_BYTES;
@@ -164,6 +168,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
     this.certifiedName = fields.certifiedName;
     this.address = fields.address;
     this.service = fields.service;
+    this.stamp = fields.stamp;
     this.#listener = fields.listener;
     this.#done = fields.done;
   }

@@ -19,6 +19,8 @@
  * Sending again could also reverse the order of a connection's writes, because several batches are in flight at once. So new batches wait a
  * moment for those that will probably be refused. And a call is not sent again after a later write of its connection to the same key that
  * may have taken effect. Such a call is *overtaken*, and fails instead.
+ *
+ * A write of the client library is valid for one leader only. It goes back to its client, which may have given it up: see `WriteStamp`.
  */
 import {
   assertNever,
@@ -31,8 +33,17 @@ import {
 } from "@quorate/base";
 import type { CommandTrace } from "@quorate/protocol";
 import type { RequestResult, Subscription } from "@quorate/transport";
-import { backlogHeaders, batchCostOf, PROPOSALS, type Refusal } from "@quorate/wire";
-import { definite, unknownOutcome, type RequestFailure } from "../call/request-failure";
+import {
+  backlogHeaders,
+  batchCostOf,
+  isStaleAt,
+  PROPOSALS,
+  staleCommandsOf,
+  type Refusal,
+  type StaleCommands,
+  type StampedCommands,
+} from "@quorate/wire";
+import { definite, staleWrite, unknownOutcome, type RequestFailure } from "../call/request-failure";
 import type { WriteCall } from "../call/routed-call";
 import type { CallQueueOptions } from "./call-queue";
 import type { LeaderTracker } from "./leader-tracker";
@@ -41,6 +52,7 @@ import { readableAnswer, settleFromResult } from "./node-result";
 import type { TimeoutCause } from "./timeout-cause";
 import { type BatchDependencies, BatchSender, latestDeadline } from "./batch-sender";
 import { markOvertaken } from "./write-order";
+import { WriteStamps } from "./write-stamps";
 
 /** A leader also answers "malformed" to a command that its cluster version lacks. */
 const UNREADABLE_PROPOSAL =
@@ -70,6 +82,7 @@ interface Batch {
   readonly calls: readonly WriteCall[];
   readonly leader: LeaderAt;
   readonly sentAt: Instant;
+  readonly stamps: readonly StampedCommands[] | undefined;
   /** When another batch was refused while this one was in flight. This one will probably be refused too. */
   doubtedAt: Instant | undefined;
 }
@@ -88,6 +101,7 @@ const LOST_MS = 1000;
 /** The queue of writes, and the batches of them that are in flight. */
 export class Proposer extends BatchSender<WriteCall, Batch> {
   readonly #backOff: BackOff;
+  readonly #stamps = new WriteStamps();
 
   readonly #retryTimer: DeadlineTimer;
   readonly #deposedTimer: DeadlineTimer;
@@ -129,6 +143,12 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     return calls;
   }
 
+  /** The epoch that the writes of the client library must have, if a leader is known. */
+  get epoch(): string | undefined {
+    const { leader } = this.dependencies.tracker;
+    return leader && this.#stamps.epochIn(leader.term);
+  }
+
   override tell(call: WriteCall): void {
     call.isWrite = true;
     super.tell(call);
@@ -165,18 +185,21 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       if (taken.length === 0) return;
       // Calls that were sent before come first in a batch.
       if (taken[0]!.order > 0) for (const batch of this.inFlight) markOvertaken(taken, batch.calls);
-      const calls = taken.filter(this.#passesLastCheck);
-      if (calls.length > 0) this.#send({ calls, leader, sentAt: now, doubtedAt: undefined });
+      const epoch = this.#stamps.epochIn(leader.term);
+      const calls = taken.filter((call) => this.#passesLastCheck(call, epoch));
+      if (calls.length > 0) this.#send(calls, leader, now);
     }
   }
 
-  readonly #passesLastCheck = (call: WriteCall): boolean => {
-    const refusal = call.isOvertaken ? definite("leader-changed") : call.lastCheck?.();
+  #passesLastCheck(call: WriteCall, epoch: string): boolean {
+    let refusal: RequestFailure | undefined;
+    if (call.stamp !== undefined && call.stamp.epoch !== epoch) refusal = staleWrite(epoch);
+    else refusal = call.isOvertaken ? definite("leader-changed") : call.lastCheck?.();
     call.lastCheck = undefined;
     call.order ||= ++this.#lastOrder;
     if (refusal !== undefined) call.fail(refusal);
     return refusal === undefined;
-  };
+  }
 
   /** Called when a batch has or may have taken effect. Marks the earlier, unanswered calls that must not be sent again after it. */
   #overtake({ calls }: Batch): void {
@@ -186,10 +209,12 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       if (other.calls[0]!.order < calls.at(-1)!.order) markOvertaken(other.calls, calls);
   }
 
-  #send(batch: Batch): void {
+  #send(calls: readonly WriteCall[], leader: LeaderAt, now: Instant): void {
     const { subjects, clock } = this.dependencies;
-    invariant(batch.calls.every(isUnsent), "a write is sent again only after a definite refusal");
+    invariant(calls.every(isUnsent), "a write is sent again only after a definite refusal");
     this.#sequence += 1;
+    const stamps = this.#stamps.ofProposal(calls, this.#sequence);
+    const batch: Batch = { calls, leader, sentAt: now, stamps, doubtedAt: undefined };
     this.#sentAt = batch.sentAt;
     this.begin(batch);
     const subject = subjects.node(batch.leader.member, "propose");
@@ -200,6 +225,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       answerAs: this.dependencies.answerAs(),
       leavesUnread: batch.calls.some(isOfFullBatch),
       traces: tracesOf(batch.calls),
+      stamps,
       commands: batch.calls, // their kinds, bytes and callers never change
     });
     const timeoutMs = latestDeadline(batch.calls) - clock.now();
@@ -212,10 +238,13 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   #answered(batch: Batch, result: RequestResult): void {
     if (!this.inFlight.delete(batch)) return; // it has failed already
     switch (result.kind) {
-      case "answer":
+      case "answer": {
         this.#batchCostMax = batchCostOf(result.headers);
-        this.#settle(batch, result.payload);
+        const stale = staleCommandsOf(result.headers);
+        const admitted = stale === undefined ? batch : this.#refuseStale(batch, stale);
+        if (admitted.calls.length > 0) this.#settle(admitted, result.payload);
         break;
+      }
       case "no-responders":
         this.#requeue(batch);
         this.dependencies.tracker.doubt(batch.leader);
@@ -230,6 +259,16 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
         assertNever(result);
     }
     this.postTurn();
+  }
+
+  /** Fails the calls that the leader has left out. @returns The batch of the others. */
+  #refuseStale(batch: Batch, stale: StaleCommands): Batch {
+    const { term } = batch.leader;
+    this.#stamps.learn(term, stale.generation);
+    const failure = staleWrite(this.#stamps.epochIn(term));
+    const isStale = isStaleAt(batch.stamps!, stale);
+    for (const [at, call] of batch.calls.entries()) if (isStale(at)) call.fail(failure);
+    return { ...batch, calls: batch.calls.filter((_, at) => !isStale(at)) };
   }
 
   #settle(batch: Batch, payload: Uint8Array): void {

@@ -28,6 +28,12 @@ export class DeliveryWindow {
     return true;
   }
 
+  /** Returns whether this number of the sender was delivered. */
+  has(sender: bigint, sequence: number): boolean {
+    const { floor, seen } = this.#window(sender);
+    return sequence < floor || seen.has(sequence);
+  }
+
   #window(sender: bigint): Window {
     const known = this.#senders.get(sender);
     if (known !== undefined) {

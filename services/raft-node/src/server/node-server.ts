@@ -19,6 +19,9 @@ import {
   decodeProposeRequest,
   decodeReadRequest,
   isApplicable,
+  isStaleAt,
+  staleHeaders,
+  withoutCommands,
   decodeNodeQuestion,
   encodeQuestionAnswer,
   PROPOSALS,
@@ -26,6 +29,8 @@ import {
   type AgedNote,
   type AnswerPartRequest,
   type NodeStatus,
+  type ProposeRequest,
+  type StaleCommands,
   type Subjects,
   type NodeQuestion,
   type QuestionAnswer,
@@ -38,6 +43,7 @@ import { RequestWaits, type WaitHistograms } from "../meters/request-waits";
 import type { ExpiredLeases } from "../leases/expired-leases";
 import type { LeaseKeeper } from "../leases/lease-keeper";
 import { DeliveryWindow } from "./delivery-window";
+import { WriteFence } from "./write-fence";
 import type { Requester, RaftMessage } from "../messages/raft-messages";
 import { startRequestSpan } from "../meters/request-span";
 import { answerWith, refusal } from "../messages/node-answers";
@@ -89,6 +95,7 @@ export class NodeServer {
   /** Memory for the data of log entries only. An entry in Raft's cache keeps its whole chunk alive, so the chunk must hold no other data. */
   readonly #entryMemory = new ByteArena();
   readonly #deliveries = new DeliveryWindow();
+  readonly #fence = new WriteFence();
   readonly #batchLimit = new BatchLimit();
   readonly notes: Notes;
   /** Kept apart, so that fan-outs take no room from gateways and agents. */
@@ -145,7 +152,8 @@ export class NodeServer {
   #propose(message: InboundMessage): void {
     const proposal = PROPOSALS.valueIn(message);
     const request = proposal ? proposeRequestOf(proposal) : tryDecode(decodeProposeRequest, message.payload);
-    const requester = this.#requester(message, "propose", request?.gateway);
+    let stale: StaleCommands | undefined = undefined;
+    const requester = this.#requester(message, "propose", request?.gateway, () => stale);
     if (request === undefined) return requester.answer(malformed());
     // This must be the first check. The sender of a refused request has been told, so a repeated delivery of it must not be
     // accepted.
@@ -159,7 +167,12 @@ export class NodeServer {
       return this.#refuse(requester, "configuration-pending");
     // Usually the gateway runs a newer build than some member. That member could not apply the entry.
     if (!isApplicable(request.batch, clusterVersion)) return requester.answer(malformed());
-    const { batch, traces } = request;
+    stale = this.#staleCommandsOf(request);
+    const { batch, traces } = stale ? withoutCommands(request, isStaleAt(request.stamps!, stale)) : request;
+    if (stale !== undefined && batch.length === 0) {
+      requester.span?.end("stale");
+      return requester.answer(answerWith([]));
+    }
     this.dependencies.raft.tell({
       kind: "propose",
       expectedTerm: request.expectedTerm,
@@ -174,6 +187,15 @@ export class NodeServer {
         leavesUnread: request.leavesUnread,
       },
     });
+  }
+
+  #staleCommandsOf({ gateway, stamps }: ProposeRequest): StaleCommands | undefined {
+    let stale: number[] | undefined;
+    stamps?.forEach((stamp, index) => {
+      const isInOrder = stamp.after === 0 || this.#deliveries.has(gateway, stamp.after);
+      if (!isInOrder || !this.#fence.admits(stamp)) (stale ??= []).push(index);
+    });
+    return stale && { generation: this.#fence.generation, stamps: stale };
   }
 
   #refuse(requester: Requester, reason: "restarted" | "configuration-pending"): void {
@@ -271,14 +293,23 @@ export class NodeServer {
     return { sender: "", kind: "machine", json: JSON.stringify(this.dependencies.machine()), ageMs: 0 };
   }
 
-  #requester(message: InboundMessage, name: "propose" | "read" | "lease", gateway?: bigint): Requester {
+  #requester(
+    message: InboundMessage,
+    name: "propose" | "read" | "lease",
+    gateway?: bigint,
+    staleCommands?: () => StaleCommands | undefined,
+  ): Requester {
     const span = startRequestSpan(this.dependencies.tracer, name, message.headers);
     const waits = new RequestWaits(name === "propose" ? "write" : "read", span, this.dependencies);
     const client = backlogOf(message.headers);
     if (gateway !== undefined && client !== undefined)
       this.#batchLimit.backlog(gateway, client, this.dependencies.clock.now());
-    const headers = (): Headers | undefined =>
-      gateway === undefined ? waits.headers : this.#paced(gateway, waits);
+    const headers = (): Headers | undefined => {
+      if (gateway === undefined) return waits.headers;
+      const paced = this.#paced(gateway, waits);
+      const stale = staleCommands?.();
+      return stale === undefined ? paced : { ...paced, ...staleHeaders(stale) };
+    };
     return { answer: this.#answerTo(message, headers), span: waits };
   }
 

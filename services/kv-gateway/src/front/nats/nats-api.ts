@@ -14,7 +14,15 @@ import {
 } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { invalidTimeoutText, timeoutMsOf } from "@quorate/grpc";
-import { inboxOf, SERVICE_NAME, SERVICE_QUEUE, serviceOf, type ApiService } from "@quorate/protocol";
+import {
+  inboxOf,
+  SERVICE_NAME,
+  SERVICE_QUEUE,
+  serviceOf,
+  WRITE_STAMP_HEADER,
+  writeStampOf,
+  type ApiService,
+} from "@quorate/protocol";
 import { QUORATE_VERSION } from "@quorate/service";
 import { tokenOf } from "@quorate/tokens";
 import { PACED_BYTES_MIN, type ApiMethod, type CallContext } from "../../call/api-method";
@@ -22,6 +30,7 @@ import {
   definite,
   type RequestFailure,
   publicTextOf,
+  staleWrite,
   statusOf,
   identityOf,
   type FailureListener,
@@ -65,7 +74,10 @@ type JsonCall = (typeof JSON_CALLS)[keyof typeof JSON_CALLS];
 
 /** Decides which clients come to this gateway. See `ServiceEndpoint` and `InstanceOptions`. */
 export type OwnClients = Pick<ServiceEndpoint, "takesOwnClients" | "takesOwnReads"> &
-  Partial<Pick<InstanceOptions, "state" | "sawRequestOfGroup">>;
+  Partial<Pick<InstanceOptions, "state" | "sawRequestOfGroup">> & {
+    /** The epoch that the writes of the client library must have, if it is known. */
+    readonly epoch?: () => string | undefined;
+  };
 
 type Handler = (message: InboundMessage, caller: NatsCaller) => void;
 
@@ -177,6 +189,13 @@ export class NatsApi {
     if (timeoutMs === undefined) {
       return this.#fail(name, caller, definite("malformed", invalidTimeoutText(timeout)));
     }
+    const stampText = headerOf(message.headers, "quorate-write");
+    const stamp = stampText === undefined ? undefined : writeStampOf(stampText);
+    if (stampText !== undefined && stamp === undefined)
+      return this.#fail(name, caller, definite("malformed", `the header ${WRITE_STAMP_HEADER} is invalid`));
+    // Each client's first write gets this answer. So it counts as no call, and is neither audited nor limited.
+    const epoch = stamp && this.own.epoch?.();
+    if (epoch !== undefined && epoch !== stamp!.epoch) return this.#refuse(caller, staleWrite(epoch));
     const token = tokenOf(headerOf(message.headers, "authorization"));
     const service = serviceOf(headerOf(message.headers, "quorate-service"));
     const { wholeBytesMax } = this.transport;
@@ -185,6 +204,7 @@ export class NatsApi {
       requireLeader,
       client: { protocol: "nats", address: inboxOf(caller.reply), service },
       json: json?.options,
+      stamp,
       token,
       traceparent,
       answerBytesMax: caller.takesParts ? undefined : wholeBytesMax,
@@ -232,9 +252,13 @@ export class NatsApi {
   }
 
   #fail(name: string, caller: NatsCaller, failure: RequestFailure): void {
-    const status = statusOf(failure);
-    this.failed(name, status, failure.unknownOutcome, failure.traceparent);
+    this.failed(name, statusOf(failure), failure.unknownOutcome, failure.traceparent);
     caller.countError(`${name}: ${publicTextOf(failure)}`);
+    this.#refuse(caller, failure);
+  }
+
+  #refuse(caller: NatsCaller, failure: RequestFailure): void {
+    const status = statusOf(failure);
     const headers = {
       ...serviceErrorHeaders({
         code: status.code,

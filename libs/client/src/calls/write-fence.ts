@@ -1,0 +1,36 @@
+import { epochIn, NO_EPOCH, writeStampText } from "@quorate/protocol";
+
+/** The stamp of one message of writes. */
+export interface Stamp {
+  readonly sequence: number;
+  readonly text: string;
+}
+
+/** Makes sure that a write with an unknown outcome doesn't take effect after a later one. `WriteStamp` explains the protocol. */
+export class WriteFence {
+  #client: number | undefined;
+  #sequence = 0;
+  #givenUp = 0;
+  #epoch = NO_EPOCH;
+
+  /** @param randomId Returns 64 random bits. */
+  constructor(private readonly randomId: () => bigint) {}
+
+  /** @param isOrdered The message has several writes of one key. */
+  stamp(isOrdered: boolean): Stamp {
+    const client = (this.#client ??= Number(BigInt.asUintN(53, this.randomId())));
+    const sequence = (this.#sequence += 1);
+    const text = writeStampText({ client, sequence, givenUp: this.#givenUp, isOrdered, epoch: this.#epoch });
+    return { sequence, text };
+  }
+
+  /** Called when a write of this message has ended with an unknown outcome. */
+  giveUp({ sequence }: Stamp): void {
+    this.#givenUp = Math.max(this.#givenUp, sequence);
+  }
+
+  /** @param details The fields of the failure `stale-write`. */
+  learnEpoch(details: string): void {
+    this.#epoch = epochIn(details);
+  }
+}

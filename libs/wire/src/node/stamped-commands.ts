@@ -1,0 +1,75 @@
+import { counterOf, type CommandTrace, type quorate } from "@quorate/protocol";
+import { decodeRawCommandBatch, encodeCommandBatch } from "../log/commands";
+
+type Headers = Readonly<Record<string, string>>;
+
+/** Neighbouring commands of a proposal that came in one message of a client. See `WriteStamp`. */
+export interface StampedCommands {
+  /** The place of the first one in the batch, from 0. */
+  readonly position: number;
+  readonly count: number;
+  readonly client: number;
+  readonly sequence: number;
+  readonly givenUp: number;
+  /** The part of the epoch that the leader counts within its term. */
+  readonly generation: number;
+  /** The `sequence` of a proposal that must have arrived before, because it has earlier writes of the same keys. 0: none. */
+  readonly after: number;
+}
+
+export function stampedCommandsOf(message: quorate.internal.v1.StampedCommands.$Properties): StampedCommands {
+  return {
+    position: message.position ?? 0,
+    count: message.count ?? 0,
+    client: counterOf(message.client ?? 0, "client"),
+    sequence: counterOf(message.sequence ?? 0, "sequence"),
+    givenUp: counterOf(message.givenUp ?? 0, "given_up"),
+    generation: message.generation ?? 0,
+    after: counterOf(message.after ?? 0, "after"),
+  };
+}
+
+/** The commands that the leader has left out of a proposal. Its answer has no results for them. */
+export interface StaleCommands {
+  /** The leader's present one. */
+  readonly generation: number;
+  /** Indexes into the proposal's `stamps`. */
+  readonly stamps: readonly number[];
+}
+
+const STALE_HEADER = "Quorate-Stale";
+
+export function staleHeaders({ generation, stamps }: StaleCommands): Headers {
+  return { [STALE_HEADER]: [generation, ...stamps].join(" ") };
+}
+
+export function staleCommandsOf(headers: Headers | undefined): StaleCommands | undefined {
+  const numbers = headers?.[STALE_HEADER]?.split(" ").map(Number);
+  return numbers && { generation: numbers[0]!, stamps: numbers.slice(1) };
+}
+
+/** Returns whether the command at a place of the batch was left out. */
+export function isStaleAt(stamps: readonly StampedCommands[], stale: StaleCommands): (at: number) => boolean {
+  const runs = stale.stamps.map((index) => stamps[index]!);
+  return (at) => runs.some(({ position, count }) => at >= position && at < position + count);
+}
+
+interface TracedBatch {
+  readonly batch: Uint8Array;
+  readonly traces?: readonly CommandTrace[] | undefined;
+}
+
+/** @throws {DecodeError} */
+export function withoutCommands(
+  { batch, traces }: TracedBatch,
+  isStale: (position: number) => boolean,
+): TracedBatch {
+  const commands = decodeRawCommandBatch(batch);
+  const kept = [...commands.keys()].filter((position) => !isStale(position));
+  return {
+    batch: encodeCommandBatch(kept.map((position) => commands[position]!)),
+    traces: traces
+      ?.filter(({ position }) => !isStale(position))
+      .map(({ position, traceparent }) => ({ position: kept.indexOf(position), traceparent })),
+  };
+}

@@ -1,0 +1,48 @@
+import type { WriteStamp } from "@quorate/protocol";
+import type { StampedCommands } from "@quorate/wire";
+import type { WriteCall } from "../call/routed-call";
+
+/** The gateway's part of fencing: it knows the leader's epoch, and passes the stamps of clients on. `WriteStamp` explains the protocol. */
+export class WriteStamps {
+  #term = 0;
+  #generation = 0;
+  #epoch = "";
+  /** The last proposal with a part of each message whose writes must keep their order. */
+  readonly #lastProposals = new WeakMap<WriteStamp, number>();
+
+  /** Returns the epoch of the leader of this term. */
+  epochIn(term: number): string {
+    if (term !== this.#term) this.learn(term, 0);
+    return this.#epoch;
+  }
+
+  learn(term: number, generation: number): void {
+    this.#term = term;
+    this.#generation = generation;
+    this.#epoch = `${term}.${generation}`;
+  }
+
+  /** @param calls Their stamps have the epoch that {@link epochIn} has last returned. @returns `undefined` if none has a stamp. */
+  ofProposal(calls: readonly WriteCall[], proposal: number): StampedCommands[] | undefined {
+    let stamps: StampedCommands[] | undefined;
+    for (let position = 0, count; position < calls.length; position += count) {
+      const { stamp } = calls[position]!;
+      for (count = 1; position + count < calls.length && calls[position + count]!.stamp === stamp;)
+        count += 1;
+      if (stamp === undefined) continue;
+      const { client, sequence, givenUp, isOrdered } = stamp;
+      const after = isOrdered ? (this.#lastProposals.get(stamp) ?? 0) : 0;
+      if (isOrdered) this.#lastProposals.set(stamp, proposal);
+      (stamps ??= []).push({
+        position,
+        count,
+        client,
+        sequence,
+        givenUp,
+        generation: this.#generation,
+        after,
+      });
+    }
+    return stamps;
+  }
+}
