@@ -7,11 +7,10 @@
 import { textOf } from "@quorate/base";
 import type { CallOptions } from "../calls/pending-call";
 import { QuorateError } from "../errors";
-import { rangePages } from "../kv/range-pages";
+import { rangePages, type RangeCall } from "../kv/range-pages";
 import type { KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { ResponseHeader } from "../values/results";
-import type { RecipeClient } from "./recipe-dependencies";
 
 /** All contenders at the header's revision, the first one first. */
 export interface Contenders {
@@ -43,7 +42,7 @@ export function isContender(keys: KeyRange, { key, keyText, lease }: KeyValue): 
 
 /** Reads all keys under the name, so it is only for names that have other keys. */
 export async function readContenders(
-  client: RecipeClient,
+  client: { readonly range: RangeCall },
   keys: KeyRange,
   options: CallOptions,
 ): Promise<Contenders> {
@@ -52,7 +51,7 @@ export async function readContenders(
   try {
     for await (const page of rangePages(keys, options, (part, more) => client.range(part, more))) {
       header ??= page.header;
-      found.push(...page.keyValues.filter((keyValue) => isContender(keys, keyValue)));
+      for (const keyValue of page.keyValues) if (isContender(keys, keyValue)) found.push(keyValue);
     }
   } catch (error) {
     const isCompacted =

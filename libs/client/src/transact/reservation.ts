@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { maxOf } from "@quorate/base";
-import { compare, operation, type Condition, type Operation, type TransactionPlan } from "../kv/transaction";
+import { compare, operation, type Condition, type TransactionPlan } from "../kv/transaction";
 import type { TransactionResult } from "../values/results";
 import type { Marker } from "./markers";
 import { outside } from "./transaction-scope";
