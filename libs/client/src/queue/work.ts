@@ -4,7 +4,7 @@ import { type Timer, backOffMs } from "@quorate/base";
 import { FirstAbort } from "../calls/abort";
 import { delay } from "../calls/repeat";
 import type { ClientSpan } from "../calls/client-spans";
-import { invalidArgument, QuorateError } from "../errors";
+import { QuorateError } from "../errors";
 import type { Job } from "./job";
 import { decodePayload } from "./payloads";
 import type { QueueContext } from "./queue-context";
@@ -46,8 +46,6 @@ export async function work(
   const { clock, keys, looseEnds, ttlSeconds, schema } = context;
   const warn = (error: unknown, job: Job): void => warnOfFailure(error, job, keys);
   const { concurrency = 1, retryDelayMs, timeoutMs, signal, onError = warn } = options;
-  if (timeoutMs === 0)
-    throw invalidArgument("The option timeoutMs of work must be above 0. For no limit, leave it out");
   // Otherwise a handler that calls `enterWith` would leave its context to the loop, and so to the next job.
   const inCallersContext = AsyncLocalStorage.snapshot();
   const handleTyped = async (job: Job): Promise<unknown> => {
