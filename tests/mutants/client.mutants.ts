@@ -8,6 +8,11 @@ const SEEDS = {
 /** Few seeds have a write in flight at the right moment, so a change of the timing may hide these from the fixed ones. */
 const SPECS_OR_SEEDS = { ...SEEDS, suites: ["unit:client/broker-choice", "client-policy"] } as const;
 
+const OF_WRITE_ORDER = {
+  suites: ["write-order"],
+  unsimulated: "only the simulation of clients has stamped writes",
+} as const;
+
 const INSTANCES = "libs/transport/src/instances";
 const OF_INSTANCES = {
   suites: ["unit:transport/instance-choice"],
@@ -113,5 +118,37 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
     replace: "",
     suites: ["unit:client/restore-check"],
     unsimulated: "no simulation restores a cluster under a watch of the client library",
+  },
+  {
+    name: "leader-admits-given-up-writes",
+    breaks: "a write with an unknown outcome never takes effect after a later one of its client",
+    file: "services/raft-node/src/server/write-fence.ts",
+    find: " || sequence <= known",
+    replace: "",
+    ...OF_WRITE_ORDER,
+  },
+  {
+    name: "given-up-write-outlives-its-leader",
+    breaks: "a write that one leader has fenced can't take effect under the next",
+    file: "services/kv-gateway/src/routing/write-stamps.ts",
+    find: "`${term}.${generation}`",
+    replace: "`1.${generation}`",
+    ...OF_WRITE_ORDER,
+  },
+  {
+    name: "client-gives-up-silently",
+    breaks: "a client tells the leader which writes it has given up",
+    file: "libs/client/src/calls/write-fence.ts",
+    find: "Math.max(this.#givenUp, sequence)",
+    replace: "Math.min(this.#givenUp, sequence)",
+    ...OF_WRITE_ORDER,
+  },
+  {
+    name: "write-passes-an-earlier-one",
+    breaks: "the writes of one key take effect in the order of their calls",
+    file: "libs/client/src/calls/write-order.ts",
+    find: "if (last !== undefined) place.follow(last);",
+    replace: "",
+    ...OF_WRITE_ORDER,
   },
 ];

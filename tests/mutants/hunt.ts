@@ -141,7 +141,9 @@ function specsOf(suite: SpecSuite): string[] {
     case "recovery":
       return specs("tests/simulation", "simulation/recovery/");
     case "client-policy":
-      return specs("tests/simulation", "simulation/client-policy/");
+      return specs("tests/simulation", "simulation/client-policy/client-policy");
+    case "write-order":
+      return specs("tests/simulation", "simulation/client-policy/write-order");
     case "backups":
       return specs("tests/simulation", "simulation/backups/");
     case "kubernetes-undo":

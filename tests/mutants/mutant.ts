@@ -19,6 +19,7 @@ export type SpecSuite =
   | "lives"
   | "recovery"
   | "client-policy"
+  | "write-order"
   | "backups"
   | "kubernetes-undo"
   | `unit:${string}`;

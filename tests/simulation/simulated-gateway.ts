@@ -98,6 +98,10 @@ export class SimulatedGateway {
     await new NatsApi(transport, {}, subjects, methods, () => undefined, own).start();
   }
 
+  get proposedWrites(): number {
+    return this.#gateway.proposer.counters.calls;
+  }
+
   write({ kind, bytes }: RawCommand & { readonly kind: WriteKind }, done: AnswerCallback): void {
     this.#call(this.#writing(kind), bytes, done);
   }

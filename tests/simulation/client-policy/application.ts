@@ -12,6 +12,7 @@ import type { Change, Outcome, StoreRequest } from "../../checkers/history";
 import type { HistoryRecorder } from "../../checkers/history-recorder";
 import type { Machine } from "./machine";
 import type { World } from "./world";
+import { WriteLedger } from "./write-ledger";
 
 /** Puts and reads use these keys, and transactions use the counters. */
 export const [KEYS, COUNTERS] = ["keys/", "counters/"];
@@ -23,6 +24,7 @@ const TURN_MS = 250;
 export class Application {
   readonly client: QuorateClient;
   readonly events: Change[] = [];
+  readonly writes = new WriteLedger();
   /** The outcome of each transaction, by its name. */
   readonly increments = new Map<string, Outcome["kind"]>();
   /** Errors that no fault excuses. */
@@ -107,7 +109,7 @@ export class Application {
   #put(key: string): void {
     const [value, calledAt] = [this.#newName(), this.world.now];
     this.#record({ kind: "put", key, value }, async () => {
-      const { revision } = (await this.client.put(key, value)).header;
+      const { revision } = (await this.writes.note(key, value, this.client.put(key, value))).header;
       if (calledAt > this.lastPut.calledAt) this.lastPut = { calledAt, revision };
       return { kind: "ok", revision, result: { kind: "put" } };
     });

@@ -19,6 +19,7 @@ export class Machine {
   pausedUntil = 0;
   /** Until then, a service gets and sends no message. */
   readonly silentUntil: Record<Service, number> = { gateway: 0, "fan-out": 0, "raft-node": 0 };
+  #gateway!: SimulatedGateway;
   #processes!: Record<Exclude<Service, "raft-node">, PausableProcess>;
   #endpoints: ServiceEndpoint[] = [];
 
@@ -36,6 +37,11 @@ export class Machine {
 
   get leads(): boolean {
     return this.member.node?.status().leader === this.member.id;
+  }
+
+  /** The writes that its gateway has proposed. */
+  get proposedWrites(): number {
+    return this.#gateway.proposedWrites;
   }
 
   /** The name of a service in the network. */
@@ -84,7 +90,8 @@ export class Machine {
     const routing = { homeMember: home.id, readPreference: "auto" } as const;
     const gateway = { id: BigInt(prng.next()) + 2n, timeoutMs: GATEWAY_TIMEOUT_MS, routing };
     const transport = this.#connect("gateway");
-    void new SimulatedGateway(gateway, { time: processes.gateway, subjects, transport }).serveNats();
+    this.#gateway = new SimulatedGateway(gateway, { time: processes.gateway, subjects, transport });
+    void this.#gateway.serveNats();
   }
 
   /** Its services also listen below the machine's name, so that a client's broker can choose the member of a queue group. */

@@ -1,5 +1,4 @@
-import { randomChance, randomInteger, randomPick, textOf } from "@quorate/base";
-import { readEvents, type Revision } from "@quorate/mvcc";
+import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { prefix } from "../../../libs/client/src/values/key-range";
 import { checkRun } from "../../checkers/check-run";
 import type { Change } from "../../checkers/history";
@@ -89,8 +88,9 @@ class Run {
     check(haveEnded, "a call never ends");
     await world.pass(5000);
 
-    const log = this.#log();
+    const log = world.log();
     this.#checkHistory(log);
+    for (const { writes } of applications) writes.check(log);
     const counters = new Map(
       log.filter(({ key }) => key.startsWith(COUNTERS)).map(({ key, value }) => [key, value]),
     );
@@ -235,14 +235,6 @@ class Run {
       check(furtherRequests <= allowed, `${name} sends too many requests`);
       check(probes <= (PROBES_MAX * ms) / 1000, `${name} sends too many probes`);
     }
-  }
-
-  #log(): Change[] {
-    const { leader, fenced } = this.world.cluster;
-    check(fenced.size === 0, "the members differ");
-    return [...readEvents(leader.state!.store, 1 as Revision)].map(({ kv }) => {
-      return { revision: kv.modRevision, key: textOf(kv.key), value: textOf(kv.value) };
-    });
   }
 
   #checkHistory(log: readonly Change[]): void {

@@ -1,6 +1,9 @@
-import { pause, randomInteger, randomPick, seededPrng, type Prng } from "@quorate/base";
+import { pause, randomInteger, randomPick, seededPrng, textOf, type Prng } from "@quorate/base";
+import { readEvents, type Revision } from "@quorate/mvcc";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
+import type { Change } from "../../checkers/history";
+import { HistoryViolation } from "../../checkers/violation";
 import { SmallCluster } from "../small-cluster";
 import { Machine, SERVICES, type Service } from "./machine";
 
@@ -55,6 +58,15 @@ export class World {
     this.story.push(`${(this.now / 1000).toFixed(2)} ${text}`);
   }
 
+  /** Returns all changes of the store. */
+  log(): Change[] {
+    const { leader, fenced } = this.cluster;
+    if (fenced.size > 0) throw new HistoryViolation("the members differ");
+    return [...readEvents(leader.state!.store, 1 as Revision)].map(({ kv }) => {
+      return { revision: kv.modRevision, key: textOf(kv.key), value: textOf(kv.value) };
+    });
+  }
+
   /** @returns Whether it was reached in time. */
   async until(isReached: () => boolean, withinMs: number): Promise<boolean> {
     for (let passed = 0; passed < withinMs && !isReached(); passed += STEP_MS) {
@@ -88,6 +100,12 @@ export class World {
   silence(machine: Machine, service: Service, ms: number): void {
     machine.silence(service, ms);
     this.#updateRoutes();
+  }
+
+  /** Holds back what clients send to a gateway, which goes on working. */
+  delayRequestsTo(machine: Machine, ms: number): void {
+    for (const { name } of this.#connections)
+      this.cluster.network.faults.clogOneWay(name, machine.nameOf("gateway"), this.now + ms);
   }
 
   /** Cuts a gateway off from all raft-nodes, unnoticed. `undefined` ends that. */

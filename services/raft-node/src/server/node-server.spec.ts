@@ -1,5 +1,5 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
-import { etcdserverpb, parseClusterName } from "@quorate/protocol";
+import { etcdserverpb, parseClusterName, withTraces } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import { NO_TRACER } from "@quorate/service";
 import { bytesKeptBy, useUpPool } from "@quorate/testing";
@@ -15,6 +15,7 @@ import {
   Subjects,
   type NodeAnswer,
   type NodeStatus,
+  type ProposeRequest,
 } from "@quorate/wire";
 import { waitHistograms } from "../meters/request-waits";
 import { NodeServer } from "./node-server";
@@ -58,9 +59,13 @@ function build(startedIn = 2, clusterVersion = 12, owesJump = false) {
   );
   server.open();
   const gateway = network.connect("gateway");
-  const propose = (batch: Uint8Array, sequence = 1): NodeAnswer | undefined => {
+  const propose = (
+    batch: Uint8Array,
+    sequence = 1,
+    more: Partial<ProposeRequest> = {},
+  ): NodeAnswer | undefined => {
     let answer: NodeAnswer | undefined;
-    const payload = encodeProposeRequest({ expectedTerm: 3 as Term, gateway: 7n, sequence, batch });
+    const payload = encodeProposeRequest({ expectedTerm: 3 as Term, gateway: 7n, sequence, batch, ...more });
     gateway.request(subjects.node(MEMBER, "propose"), payload, { timeoutMs: 100 }, (result) => {
       if (result.kind === "answer") answer = decodeNodeAnswer(result.payload);
     });
@@ -173,5 +178,42 @@ describe("NodeServer", () => {
       refusal: { reason: "malformed" },
     });
     expect(told).toEqual([]);
+  });
+});
+
+describe("a proposal with stamped commands", () => {
+  const puts = (...keys: string[]): Uint8Array =>
+    encodeCommandBatch(
+      keys.map((key) => ({
+        kind: "put",
+        bytes: etcdserverpb.PutRequest.encode({ key: utf8(key) }).finish(),
+      })),
+    );
+  const STAMP = { position: 0, count: 1, client: 1, sequence: 9, givenUp: 5, generation: 0, after: 0 };
+  const entriesOf = (told: RaftMessage[]): string[] =>
+    told.flatMap((message) => (message.kind === "propose" ? Buffer.from(message.data).toString("hex") : []));
+  const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
+
+  it("enters the log without those that were given up, and the others keep their traces", () => {
+    const { propose, told } = build();
+    const traceparent = `00-${"1".repeat(32)}-${"2".repeat(16)}-01`;
+    propose(puts("new", "old", "old too", "of etcd's client"), 1, {
+      stamps: [STAMP, { ...STAMP, position: 1, count: 2, sequence: 5, givenUp: 0 }],
+      traces: [1, 3].map((position) => ({ position, traceparent })),
+    });
+    expect(entriesOf(told)).toEqual([
+      hex(withTraces(puts("new", "of etcd's client"), [{ position: 1, traceparent }])),
+    ]);
+  });
+
+  it("is left out if it has passed the proposal with the earlier writes of its keys", () => {
+    const { propose, told } = build();
+    expect(propose(puts("second"), 2, { stamps: [{ ...STAMP, after: 1 }] })).toEqual({
+      kind: "results",
+      results: [],
+    });
+    propose(puts("first"), 1, { stamps: [STAMP] });
+    propose(puts("second"), 3, { stamps: [{ ...STAMP, after: 1 }] });
+    expect(entriesOf(told)).toEqual([hex(puts("first")), hex(puts("second"))]);
   });
 });
