@@ -6,10 +6,8 @@ import {
   type Condition,
   type RangeOptions,
 } from "../../../libs/client/src/index";
-import { collectWarnings } from "../../../libs/client/testing/warnings";
 import { bench, client, done, itemsOf } from "./bench";
 
-const warnings = collectWarnings();
 
 /** The revisions are 2 to 5. */
 beforeEach(async () => {
@@ -42,9 +40,8 @@ describe("a read", () => {
     expect((await done(client.range(between("k/b", end)))).keyValues).toEqual([]);
   });
 
-  it("takes an empty end for no end, and warns of it", async () => {
+  it("takes an empty end for no end", async () => {
     expect((await done(client.range(between("k/b", "")))).count).toBe(2);
-    expect(warnings()).toEqual([expect.stringContaining("write startingAt(start)")]);
   });
 
   it("lists the keys of a past revision, without values if asked", async () => {

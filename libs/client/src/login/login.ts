@@ -3,7 +3,6 @@ import type { Clock } from "@quorate/base";
 import { decodeMessage, etcdserverpb, HEALTH_IS_ENOUGH } from "@quorate/protocol";
 import type { Headers } from "@quorate/transport";
 import type { ClientTransport } from "../calls/client-transport";
-import type { PrivacyCheck } from "../connection/broker-privacy";
 import { QuorateError, invalidArgument } from "../errors";
 import { PendingCall } from "../calls/pending-call";
 import { attempt } from "../calls/transport-failure";
@@ -96,7 +95,7 @@ export class Login implements RequestLogin {
     private readonly options: LoginOptions,
     private readonly transport: Pick<ClientTransport, "request">,
     private readonly clock: Clock,
-    private readonly secrecy?: PrivacyCheck,
+    private readonly secrecy?: () => QuorateError | undefined,
   ) {}
 
   get session(): LoginSession {
