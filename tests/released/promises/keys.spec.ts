@@ -8,7 +8,6 @@ import {
 } from "../../../libs/client/src/index";
 import { bench, client, done, itemsOf } from "./bench";
 
-
 /** The revisions are 2 to 5. */
 beforeEach(async () => {
   for (const [key, value] of ["b=3", "c=1", "a=2", "b=4"].map((pair) => pair.split("=")))
