@@ -272,6 +272,22 @@ describe("the command line on a cluster", () => {
     expect(await client.get("leased")).toMatchObject({ version: 4, lease: 0n });
   }, 60_000);
 
+  it("changes a lease that keys with a TTL share only in an import, or under etcdctl's name", async () => {
+    await client.put("expiring", "1", { ttlSeconds: 600 });
+    const lease = (await client.get("expiring"))!.lease.toString(16);
+    expect((await quorate(["lease", "revoke", lease])).stderr).toContain("share it");
+    const file = join(backups.path, "expiring.jsonl");
+    await quorate(["export", "expiring", "--output", file]);
+    const tool = [join(repositoryRoot, "services/quorate/bin/etcdctl.js"), "--endpoints", cluster.address()];
+    for (const words of [["keep-alive", "--once"], ["revoke"]])
+      expect(
+        await run(nodeExecutable, [...tool, "lease", ...words, lease], { timeoutMs: WITHIN_MS }),
+      ).toMatchObject({ exitCode: 0 });
+    expect(await client.get("expiring")).toBeUndefined();
+    expect(await quorate(["import", file, "--into-non-empty"])).toMatchObject({ exitCode: 0, stderr: "" });
+    expect((await client.get("expiring"))?.lease.toString(16)).toBe(lease);
+  }, 60_000);
+
   it("exits with 3 if the conditions of a transaction fail", async () => {
     expect(await quorate(["txn"], 'mod("none") > "0"\n\nput none 1\n')).toMatchObject({
       exitCode: 3,

@@ -138,6 +138,8 @@ export interface ClientDependencies {
   readonly choice?: LeaderSearch | undefined;
   /** @internal For an operator's tools, which must be able to examine a member without quorum. */
   readonly staysWithoutLeader?: boolean;
+  /** @internal For tools that must renew or revoke any lease, also one that keys with a TTL share. */
+  readonly changesSharedLeases?: boolean;
 }
 
 /** Makes a namespace of a client: it sees only some keys, and shares everything else. */
@@ -722,7 +724,7 @@ export class QuorateClient implements AsyncDisposable {
    * @throws {QuorateError} INVALID_ARGUMENT: keys with a TTL share this lease. Delete the key.
    */
   async revokeLease(id: bigint, options: CallOptions = {}): Promise<void> {
-    refuseSharedLease(givenId(id), "revoke");
+    this.#checkLeaseId(id, "revoke");
     const request = etcdserverpb.LeaseRevokeRequest.encode({ ID: wireId(id) }).finish();
     return this.#ask(this.#subjects.api("lease", "revoke"), request, options, LEASE_CHANGE, () => undefined);
   }
@@ -733,7 +735,7 @@ export class QuorateClient implements AsyncDisposable {
    * @throws {QuorateError} INVALID_ARGUMENT: keys with a TTL share this lease. Call `touch`.
    */
   async keepAliveOnce(id: bigint, options: CallOptions = {}): Promise<LeaseRenewal> {
-    refuseSharedLease(givenId(id), "renew");
+    this.#checkLeaseId(id, "renew");
     const { LeaseKeepAliveRequest, LeaseKeepAliveResponse } = etcdserverpb;
     const request = LeaseKeepAliveRequest.encode({ ID: wireId(id) }).finish();
     return this.#ask(this.#subjects.api("lease", "keepalive"), request, options, LEASE_RENEWAL, (payload) =>
@@ -1044,6 +1046,11 @@ export class QuorateClient implements AsyncDisposable {
   #withMargin(outlastsClose = false): QuorateClient {
     const namespace = { root: this.#root, keys: this.#keys, marginOf: this, outlastsClose };
     return new QuorateClient(this.#options, this.#dependencies, undefined, namespace);
+  }
+
+  #checkLeaseId(id: bigint, verb: "renew" | "revoke"): void {
+    const checked = givenId(id);
+    if (this.#dependencies.changesSharedLeases !== true) refuseSharedLease(checked, verb);
   }
 
   #marked(request: Uint8Array): Uint8Array {

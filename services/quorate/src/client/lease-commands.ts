@@ -15,14 +15,15 @@ import { printCall, withHeader, withKnownFormat } from "../connection/printed-ca
 import { RelayedError } from "../terminal/command-error";
 import { wholeNumber } from "../terminal/whole-number";
 import { repeatUntil } from "../connection/retries";
+import type { Dialect } from "./dialect";
 
 /** `quorate lease …`, with the commands of `etcdctl lease`. */
-export function leaseCommand(): Command {
+export function leaseCommand(dialect: Dialect): Command {
   return new Command("lease")
     .description("grant, renew, show and revoke leases")
     .addCommand(grantCommand())
-    .addCommand(revokeCommand())
-    .addCommand(keepAliveCommand())
+    .addCommand(revokeCommand(dialect))
+    .addCommand(keepAliveCommand(dialect))
     .addCommand(timeToLiveCommand())
     .addCommand(listCommand());
 }
@@ -37,21 +38,21 @@ function grantCommand(): Command {
     });
 }
 
-function revokeCommand(): Command {
+function revokeCommand(dialect: Dialect): Command {
   return clusterCommand("revoke")
     .description("revoke a lease, and delete the keys attached to it")
     .argument("<lease>", "the lease's id in hexadecimal")
     .action(async (lease: string, flags: OutputFlags) => {
       const id = leaseIdOf("lease", lease);
       await printCall(
-        withKnownFormat(flags),
+        { ...withKnownFormat(flags), changesSharedLeases: dialect === "etcdctl" },
         (client, options) => client.revokeLease(id, options),
         (_result, format, header) => renderDone(`lease ${leaseText(id)} revoked`, format, header),
       );
     });
 }
 
-function keepAliveCommand(): Command {
+function keepAliveCommand(dialect: Dialect): Command {
   return clusterCommand("keep-alive")
     .description("renew a lease until it expires or until Ctrl-C")
     .argument("<lease>", "the lease's id in hexadecimal")
@@ -59,23 +60,26 @@ function keepAliveCommand(): Command {
     .action(async (lease: string, flags: OutputFlags & { readonly once?: boolean }) => {
       const format = parseOutputFormat(flags.writeOut);
       const id = leaseIdOf("lease", lease);
-      await withClient({ ...flags, followsQuorum: true }, async (client) => {
-        // As etcdctl does, the command outlasts an outage for as long as the lease may live.
-        let aliveUntil = -Infinity;
-        for (;;) {
-          const { result: renewed, header } = await repeatUntil(aliveUntil, () =>
-            withHeader((options) => client.keepAliveOnce(id, options)),
-          );
-          if (renewed.ttlSeconds <= 0) break;
-          aliveUntil = performance.now() + renewed.ttlSeconds * 1000;
-          process.stdout.write(renderRenewal(renewed, format, header));
-          if (flags.once === true) return;
-          await pause((renewed.ttlSeconds * 1000) / 3);
-        }
-        if (flags.once === true) throw new RelayedError("etcdserver: requested lease not found");
-        const isParsed = format === "json" || format === "fields";
-        process[isParsed ? "stderr" : "stdout"].write(`lease ${leaseText(id)} expired or revoked.\n`);
-      });
+      await withClient(
+        { ...flags, followsQuorum: true, changesSharedLeases: dialect === "etcdctl" },
+        async (client) => {
+          // As etcdctl does, the command outlasts an outage for as long as the lease may live.
+          let aliveUntil = -Infinity;
+          for (;;) {
+            const { result: renewed, header } = await repeatUntil(aliveUntil, () =>
+              withHeader((options) => client.keepAliveOnce(id, options)),
+            );
+            if (renewed.ttlSeconds <= 0) break;
+            aliveUntil = performance.now() + renewed.ttlSeconds * 1000;
+            process.stdout.write(renderRenewal(renewed, format, header));
+            if (flags.once === true) return;
+            await pause((renewed.ttlSeconds * 1000) / 3);
+          }
+          if (flags.once === true) throw new RelayedError("etcdserver: requested lease not found");
+          const isParsed = format === "json" || format === "fields";
+          process[isParsed ? "stderr" : "stdout"].write(`lease ${leaseText(id)} expired or revoked.\n`);
+        },
+      );
     });
 }
 

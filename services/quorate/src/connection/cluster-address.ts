@@ -16,6 +16,8 @@ export interface ConnectionFlags extends EndpointFlags {
   readonly healthIsEnough?: boolean;
   /** The command runs for long, and leaves a broker whose member has no quorum. Others stay, so that they show what that member sees. */
   readonly followsQuorum?: boolean;
+  /** The command may renew or revoke a lease that the client library shares between keys with a TTL. */
+  readonly changesSharedLeases?: boolean;
   /** Set by commands that use the overview only for advice. They go on if the broker keeps it from this user. */
   readonly isOverviewOptional?: boolean;
 }

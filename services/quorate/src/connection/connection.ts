@@ -65,7 +65,10 @@ export async function withEndpoints<T>(
   await pool.connection();
   const transport = new EndpointTransport(pool);
   // Requests to a client address have no use for the cluster's name.
-  await using client = new QuorateClient({ cluster: "endpoints", timeoutMs, credentials }, { transport });
+  await using client = new QuorateClient(
+    { cluster: "endpoints", timeoutMs, credentials },
+    { transport, changesSharedLeases: flags.changesSharedLeases === true },
+  );
   return await work(client, { servers: [], isDevelopment: false, transport });
 }
 
@@ -106,7 +109,10 @@ async function connect(
             if (!isOptional) denied.notice(subject);
           },
         },
-        { staysWithoutLeader: flags.followsQuorum !== true },
+        {
+          staysWithoutLeader: flags.followsQuorum !== true,
+          changesSharedLeases: flags.changesSharedLeases === true,
+        },
       );
     });
   } catch (cause) {

@@ -52,7 +52,9 @@ export function importCommand(): Command {
       const format = parseOutputFormat(flags.writeOut);
       using file = openInput(path);
       const contents = contentsOf(file, { ...flags, checkHash: flags.skipHashCheck !== true });
-      await withClient(flags, (client) => importContents(contents, client, flags));
+      await withClient({ ...flags, changesSharedLeases: true }, (client) =>
+        importContents(contents, client, flags),
+      );
       const { keyCount: keys, revision } = contents;
       const leases = contents.leases.length;
       const asOf = revision === 0 ? "" : ` as of revision ${revision}`;
