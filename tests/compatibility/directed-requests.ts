@@ -345,7 +345,7 @@ export const directedCases: readonly DirectedCase[] = [
       put({ key, value: new Uint8Array(maxRequestBytes) }),
       put({ key, value: new Uint8Array(maxRequestBytes + 500_000) }),
       put({ key, value: new Uint8Array(2 * 1024 * 1024 + 512) }),
-      put({ key: new Uint8Array(70_000).fill(0x6b), value }),
+      put({ key: new Uint8Array(8192).fill(0x6b), value }),
       { method: "deleteRange", request: { key: latin1("kkk"), rangeEnd: latin1("kkl") } },
       put({ key, value }),
     ],

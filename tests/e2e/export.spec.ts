@@ -120,6 +120,10 @@ describe("export and import", () => {
         });
       expect(await contentsOf(client)).toEqual([]);
     }
+    const withLongKey = [...small, { key: "z".repeat(8193), value: "v" }];
+    await writeFile(file, withLongKey.map((line) => JSON.stringify(line)).join("\n"));
+    expect((await quorate(cluster, "import", file)).stderr).toMatch(/key is too large[^]*Leave this key out/);
+    expect(await contentsOf(client)).toEqual([]);
     client.close();
   }, 120_000);
 });

@@ -128,6 +128,20 @@ describe("a member with a memory limit", () => {
   );
 
   it(
+    "stores and hashes many of the longest keys within it, which differ only at their end",
+    async () => {
+      const keyOf = (at: number) => Buffer.from(`${at}`.padStart(8192, "k"));
+      for (let from = 0; from < 20_000; from += 100) {
+        const success = Array.from({ length: 100 }, (_, at) => ({ requestPut: { key: keyOf(from + at) } }));
+        await load.call(etcdMethods.txn, { success });
+      }
+      await load.call(etcdMethods.hashKv, {});
+      expect(memory().peak).toBeLessThan(LIMIT_MIB);
+    },
+    4 * WITHIN_MS,
+  );
+
+  it(
     "tells doctor what its memory is used for",
     async () => {
       const flags = [

@@ -1,16 +1,19 @@
+import { limitNamed } from "./product-limits";
 import { atOnce, filled, manyKeys, oneByOne, prefixOf, put, type Step } from "./steps";
+
+const KEY_BYTES_MAX = limitNamed("KEY_BYTES_MAX");
 
 /** The smallest requests that once failed. */
 export const smallCases: Readonly<Record<string, readonly Step[]>> = {
-  "a key of 300,000 bytes beside small puts": [
+  "the longest key beside small puts": [
     atOnce([
-      put({ key: filled(300_000, "k"), value: filled(1) }),
+      put({ key: filled(KEY_BYTES_MAX, "k"), value: filled(1) }),
       ...Array.from({ length: 60 }, (_, at) => put({ key: Buffer.from(`beside/${at}`), value: filled(1) })),
     ]),
   ],
   // A row stores each zero byte as two bytes.
   "keys of zero bytes, put and read": oneByOne(
-    [131_072, 262_144, 524_288, 1_000_000].flatMap((length) => {
+    [KEY_BYTES_MAX / 2, KEY_BYTES_MAX].flatMap((length) => {
       const key = filled(length, "\0");
       return [
         put({ key }),
@@ -21,7 +24,7 @@ export const smallCases: Readonly<Record<string, readonly Step[]>> = {
   ),
   "a lease of long keys": oneByOne([
     { method: "leaseGrant", request: { ID: 78, TTL: 100_000 } },
-    ...[70_000, 262_144, 1_000_000].map((length) => put({ key: filled(length, "k"), lease: 78 })),
+    ...[KEY_BYTES_MAX - 1, KEY_BYTES_MAX].map((length) => put({ key: filled(length, "k"), lease: 78 })),
     { method: "leaseRevoke", request: { ID: 78 } },
   ]),
   // etcd refuses this only if the range has an end.

@@ -38,6 +38,7 @@ export const stepClasses = [
 export type StepClass = (typeof stepClasses)[number];
 
 const REQUEST_BYTES_MAX = limitNamed("REQUEST_BYTES_MAX");
+const KEY_BYTES_MAX = limitNamed("KEY_BYTES_MAX");
 const REQUEST_OVERHEAD_MAX = limitNamed("PROPOSAL_OVERHEAD_BYTES");
 /** Concurrent calls with large data. */
 const LARGE_AT_ONCE = 8;
@@ -272,7 +273,8 @@ export class StepGenerator {
   };
 
   /** A key of this length, from bytes that rows store in different ways. Only short keys may repeat. */
-  #key(length: number): Uint8Array {
+  #key(wanted: number): Uint8Array {
+    const length = Math.min(wanted, KEY_BYTES_MAX); // etcd would take a longer one
     const key = filled(length, this.#pick(["k", "k", "\0", "\xff"]));
     key.set(Buffer.from(this.#name()).subarray(0, length));
     return key;

@@ -18,6 +18,10 @@ describe("a cluster that an earlier build could no longer run", () => {
     await using cluster = await QuorateCluster.start({ members: 3, folder, keepData: true });
     const client = new EtcdClient({ address: cluster.address() });
     const { kvs } = await client.range({ key: Buffer.from([0]), rangeEnd: Buffer.from([0]), keysOnly: true });
+    const key = Buffer.from("k".repeat(300_000));
+    await expect(client.put({ key, value: key })).rejects.toThrow("key is too large");
+    expect((await client.range({ key })).kvs).toHaveLength(1);
+    expect(Number((await client.deleteRange({ key })).deleted)).toBe(1);
     client.close();
     const keys = kvs.map(({ key }) => Buffer.from(key ?? []).toString());
     expect(keys).toEqual(expect.arrayContaining([...acknowledged, "k".repeat(300_000)]));

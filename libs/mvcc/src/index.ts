@@ -47,6 +47,7 @@ export { UnreadRanges, unreadResponse, type CurrentStore } from "./ranges/unread
 export { isReadOnlyTxn, isSerializableTxn, mayPut } from "./model/txn-kind";
 export * from "./model/types";
 export {
+  KEY_BYTES_MAX,
   validateDeleteRange,
   validatePut,
   validateRange,

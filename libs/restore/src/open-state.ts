@@ -1,5 +1,5 @@
 import type { LogIndex } from "@quorate/raft";
-import { SMALL_COLUMNS, STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
+import { ROW_KEY_BYTES_MAX, SMALL_COLUMNS, STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
 import { RocksSnapshotStorage } from "@quorate/storage-rocksdb";
 import { memoryBudget, processMemory } from "@quorate/service";
 
@@ -13,6 +13,7 @@ export function openState(directory: string): Promise<RocksSnapshotStorage<State
     compacted: 0 as LogIndex,
     columns: STATE_COLUMNS,
     smallColumns: SMALL_COLUMNS,
+    keyBytesMax: ROW_KEY_BYTES_MAX,
     lookupColumns: ["latest"],
     memtableBytes: Math.min(64 * MIB, budget.stateMemtableBytes),
     cacheBytes: Math.min(32 * MIB, budget.blockCacheBytes),

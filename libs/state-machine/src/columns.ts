@@ -1,5 +1,5 @@
 import { binaryString } from "@quorate/base";
-import type { MvccColumn, ReadView, WriteBatch } from "@quorate/mvcc";
+import { KEY_BYTES_MAX, type MvccColumn, type ReadView, type WriteBatch } from "@quorate/mvcc";
 
 /** The columns of applied state. `meta` holds the applied position and the store's revisions, in the same batch. */
 export type StateColumn = MvccColumn | "lease" | "meta";
@@ -111,6 +111,12 @@ export type ExportedColumn = {
 
 export const STATE_COLUMNS = Object.keys(COLUMN_USES) as readonly StateColumn[];
 export const SMALL_COLUMNS = columnsWith(({ isSmall }) => isSmall);
+/** About the longest row key, for the columns whose row keys contain a user's key. `history` stores each zero byte as two. */
+export const ROW_KEY_BYTES_MAX: Readonly<Partial<Record<StateColumn, number>>> = {
+  lease: KEY_BYTES_MAX,
+  latest: KEY_BYTES_MAX,
+  history: 2 * KEY_BYTES_MAX,
+};
 export const HASHED_COLUMNS = columnsWith(({ isHashed }) => isHashed);
 export const DATA_COLUMNS = columnsWith(({ isData }) => isData);
 export const SNAPSHOT_COLUMNS = columnsWith(({ isInSnapshots }) => isInSnapshots);

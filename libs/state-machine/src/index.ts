@@ -11,6 +11,7 @@ export {
   isStateColumn,
   META_ROWS,
   metaRowOf,
+  ROW_KEY_BYTES_MAX,
   SMALL_COLUMNS,
   SNAPSHOT_COLUMNS,
   STATE_COLUMNS,

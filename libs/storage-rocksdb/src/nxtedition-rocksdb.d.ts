@@ -25,6 +25,8 @@ declare module "@nxtedition/rocksdb/binding" {
     readonly compaction: "level" | "universal";
     /** With "level", L0 and L1 are never compressed and the other levels always are. `true` only adds a dictionary to each table. */
     readonly compression: boolean;
+    /** Bytes of rows in a block of a new table, before compression. Tables with other sizes stay readable. */
+    readonly blockSize?: number;
     /** Adds a filter to the memtables, and a hash index to each block. */
     readonly optimize?: "point-lookup";
     /** The filter of the tables. */

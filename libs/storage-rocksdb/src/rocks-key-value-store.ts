@@ -23,6 +23,13 @@ export interface RocksKeyValueStoreOptions<Column extends string = string> {
   readonly smallColumns?: readonly Column[];
   /** Columns in which single keys are looked up that are often missing. Their memtables get a filter, too. */
   readonly lookupColumns?: readonly Column[];
+  /**
+   * The longest key of each column whose keys may have several KiB. Its blocks get twice that size.
+   *
+   * A table's index is in memory as a whole, uncompressed, and has a key for each block. If a key fills a block, keys that differ only at
+   * their end are all in the index, and a compressed table of 1 MiB has an index of 100 MiB. In a larger block they share their beginning.
+   */
+  readonly keyBytesMax?: Readonly<Partial<Record<Column, number>>>;
   /** Size of the block caches, divided evenly among the columns. Default 32 MiB. */
   readonly cacheBytes?: number;
   /** Bounds the shares that single columns get of `cacheBytes`. */
@@ -43,6 +50,8 @@ export interface RocksKeyValueStoreOptions<Column extends string = string> {
 
 const MIB = 1024 * 1024;
 export const SMALL_COLUMN_BYTES = MIB;
+/** RocksDB's default. A read that misses the cache loads a whole block. */
+const BLOCK_BYTES_MIN = 4096;
 /** The binding reads the size of a cache as 32 bits. */
 const CACHE_BYTES_MAX = 4095 * MIB;
 /** For flushes and compactions of one database. More threads would slow down the threads that answer requests. */
@@ -76,6 +85,7 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
         // Otherwise the memory would grow with the store.
         cacheIndexAndFilterBlocks: true,
         memtableMemoryBudget: bytesOf(options.memtableBytes ?? 64 * MIB),
+        blockSize: Math.max(BLOCK_BYTES_MIN, 2 * (options.keyBytesMax?.[name] ?? 0)),
         compaction: "level",
         // L2 and deeper levels are compressed anyway. `true` would only add a dictionary to each table. Training it took more processor
         // time than everything else in a put.

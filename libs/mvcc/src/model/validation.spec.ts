@@ -7,7 +7,7 @@ import {
   txnRequest,
 } from "../../testing/requests";
 import type { RequestOp, TxnRequest } from "./types";
-import { validateDeleteRange, validatePut, validateRange, validateTxn } from "./validation";
+import { KEY_BYTES_MAX, validateDeleteRange, validatePut, validateRange, validateTxn } from "./validation";
 
 const put = (key: string): RequestOp => ({ kind: "put", request: putRequest(key) });
 const del = (key: string, end?: string): RequestOp => ({
@@ -44,6 +44,23 @@ describe("validation of a single request", () => {
     expect(validatePut(putRequest("a", "v", { ...ignoring, lease: lease(1n) }))?.code).toBe("value-provided");
     expect(validatePut(putRequest("a", "", { ...ignoring, lease: lease(1n) }))?.code).toBe("lease-provided");
     expect(validatePut(putRequest("a", "", ignoring))).toBeUndefined();
+  });
+});
+
+describe("the limit for keys", () => {
+  const [longest, tooLong] = ["k".repeat(KEY_BYTES_MAX), "k".repeat(KEY_BYTES_MAX + 1)];
+
+  it("refuses a put of a longer key, also in a nested branch that may not run", () => {
+    expect(validatePut(putRequest(longest))).toBeUndefined();
+    expect(validatePut(putRequest(tooLong))?.code).toBe("key-too-large");
+    expect(codeOf({ success: [put("a")], failure: [nested([], [put(tooLong)])] })).toBe("key-too-large");
+  });
+
+  it("lets a longer key be read, compared and deleted", () => {
+    expect(validateRange(rangeRequest(tooLong))).toBeUndefined();
+    expect(validateDeleteRange(deleteRequest(tooLong))).toBeUndefined();
+    const compare = [compareOf(tooLong, { kind: "version", operand: 0 })];
+    expect(codeOf({ compare, success: [get(tooLong), del(tooLong, `${tooLong}z`)] })).toBeUndefined();
   });
 });
 

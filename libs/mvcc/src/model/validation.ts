@@ -13,6 +13,7 @@ import {
 export type RequestError = {
   readonly code:
     | "key-not-provided"
+    | "key-too-large"
     | "value-provided"
     | "lease-provided"
     | "invalid-sort-option"
@@ -21,6 +22,15 @@ export type RequestError = {
     /** An operation without a request. etcd's error text for it is "key not found". */
     | "empty-operation";
 };
+
+/**
+ * The longest key that can be put. RocksDB keeps the first and the last key of each table file in memory, and whole keys in its indexes, so
+ * longer ones would take a member above its memory limit.
+ *
+ * Only gateways check it. A log may have longer keys from earlier builds, and all members must apply those alike. Reads, conditions and
+ * deletions take keys of any length, so that such keys stay usable.
+ */
+export const KEY_BYTES_MAX: number = 8 * 1024;
 
 export interface TxnLimits {
   /** Maximum number of compares, and of operations in each branch. A nested transaction gets what its parent leaves. */
@@ -35,6 +45,7 @@ export function validateRange(request: RangeRequest): RequestError | undefined {
 
 export function validatePut(request: PutRequest): RequestError | undefined {
   if (request.key.length === 0) return { code: "key-not-provided" };
+  if (request.key.length > KEY_BYTES_MAX) return { code: "key-too-large" };
   if (request.ignoreValue && request.value.length > 0) return { code: "value-provided" };
   return request.ignoreLease && request.lease !== NO_LEASE ? { code: "lease-provided" } : undefined;
 }

@@ -32,6 +32,11 @@ export const FAILURES = {
   "duplicate-key": [INVALID_ARGUMENT, "etcdserver: duplicate key given in txn request"],
   "invalid-sort-option": [INVALID_ARGUMENT, "etcdserver: invalid sort option"],
   "too-large": [INVALID_ARGUMENT, "etcdserver: request is too large"],
+  // etcd has no limit for keys. The number is `KEY_BYTES_MAX` of libs/mvcc.
+  "key-too-large": [
+    INVALID_ARGUMENT,
+    "quorate: key is too large: the limit is 8192 bytes. Put the data into the value",
+  ],
   compacted: [OUT_OF_RANGE, "etcdserver: mvcc: required revision has been compacted"],
   "future-revision": [OUT_OF_RANGE, "etcdserver: mvcc: required revision is a future revision"],
   "lease-not-found": [NOT_FOUND, "etcdserver: requested lease not found"],

@@ -1,5 +1,6 @@
 import type { LogIndex } from "@quorate/raft";
 import {
+  ROW_KEY_BYTES_MAX,
   SMALL_COLUMNS,
   STATE_COLUMNS,
   type StateColumn,
@@ -57,6 +58,7 @@ export async function openAppliedState(
     ...store,
     columns: STATE_COLUMNS,
     smallColumns: SMALL_COLUMNS,
+    keyBytesMax: ROW_KEY_BYTES_MAX,
     lookupColumns: ["latest"],
   });
   return new AppliedState({ storage, share }, rows);

@@ -1,5 +1,7 @@
 import { utf8, VirtualTime } from "@quorate/base";
+import { KEY_BYTES_MAX } from "@quorate/mvcc";
 import { etcdserverpb } from "@quorate/protocol";
+import { statusOf } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import { testGateway } from "../../../testing/test-gateway";
 import { PROPOSAL_OVERHEAD_BYTES } from "../api-calls";
@@ -12,6 +14,24 @@ function putOf(valueBytes: number): Uint8Array {
 }
 
 describe("KvApi", () => {
+  it("refuses a key above the limit before it reaches the log, and names the limit", () => {
+    const time = new VirtualTime();
+    const { gateway, nodes } = testGateway({ clock: time, scheduler: time });
+    nodes[0].leads(5);
+    time.advance(10);
+    const requestPut = { key: new Uint8Array(KEY_BYTES_MAX + 1) };
+    const messages: string[] = [];
+    const done = (outcome: CallOutcome): void =>
+      void messages.push(outcome.kind === "failed" ? statusOf(outcome.failure).message : "done");
+    gateway.kv.put(etcdserverpb.PutRequest.encode(requestPut).finish(), CONTEXT, done);
+    gateway.kv.txn(etcdserverpb.TxnRequest.encode({ failure: [{ requestPut }] }).finish(), CONTEXT, done);
+    time.advance(10);
+    expect(messages).toEqual(
+      Array(2).fill(expect.stringContaining(`key is too large: the limit is ${KEY_BYTES_MAX} bytes`)),
+    );
+    expect(nodes[0].proposals).toEqual([]);
+  });
+
   it("sends no trace header for calls that aren't sampled", () => {
     const time = new VirtualTime();
     const { gateway, nodes } = testGateway({ clock: time, scheduler: time });

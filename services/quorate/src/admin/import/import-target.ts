@@ -55,7 +55,9 @@ export class ImportTarget {
           throw new CommandError(
             [
               `The key ${nameOf(key)} has ${key.key.length} bytes and a value of ${key.value.length} bytes, which the cluster refuses: ${cause.message}`,
-              "Nothing was imported. Raise --max-request-bytes of the members and gateways, or leave this key out.",
+              cause.failure === "key-too-large"
+                ? "Nothing was imported. Leave this key out, or restore a snapshot, which keeps keys of any length."
+                : "Nothing was imported. Raise --max-request-bytes of the members and gateways, or leave this key out.",
             ],
             1,
             { cause },
