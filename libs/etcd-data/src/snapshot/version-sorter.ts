@@ -27,7 +27,9 @@ const HEADER_BYTES = 16;
 /** Memory that a version takes in addition to its bytes, estimated. */
 const OBJECT_BYTES = 250;
 const READ_BYTES = 128 * 1024;
+const READ_BYTES_MIN = 8 * 1024;
 const BATCH_VERSIONS = 512;
+const BATCH_BYTES = 512 * 1024;
 
 /**
  * Sorts versions by revision, then by key. It writes sorted runs to disk and merges them, so it can sort more versions than fit
@@ -65,10 +67,14 @@ export class VersionSorter implements AsyncDisposable {
 
   /** Yields all versions in order, in batches. No version may be added afterwards. */
   async *sorted(): AsyncGenerator<readonly SortedVersion[]> {
-    const sources: Source[] = this.#runs.map((run) => new RunReader(this.#file!, run));
+    // A large store has hundreds of runs, so their buffers share the memory of one run.
+    const share = Math.floor(this.options.runBytesMax / this.#runs.length);
+    const readBytes = Math.max(READ_BYTES_MIN, Math.min(READ_BYTES, share));
+    const sources: Source[] = this.#runs.map((run) => new RunReader(this.#file!, run, readBytes));
     sources.push(new MemoryRun(this.#takeSorted()));
     for (const source of sources) await source.refill();
     let batch: SortedVersion[] = [];
+    let batchBytes = 0;
     for (;;) {
       let least: Source | undefined;
       for (const source of sources)
@@ -76,10 +82,11 @@ export class VersionSorter implements AsyncDisposable {
           least = source;
       if (least?.head === undefined) break;
       batch.push(least.head);
+      batchBytes += least.head.key.length + least.head.value.length;
       if (!least.advance()) await least.refill();
-      if (batch.length < BATCH_VERSIONS) continue;
+      if (batch.length < BATCH_VERSIONS && batchBytes < BATCH_BYTES) continue;
       yield batch;
-      batch = [];
+      [batch, batchBytes] = [[], 0];
     }
     yield batch;
   }
@@ -132,6 +139,7 @@ class RunReader implements Source {
   constructor(
     private readonly file: SpoolFile,
     private readonly run: Run,
+    private readonly readBytes: number,
   ) {
     this.#next = run.from;
   }
@@ -145,7 +153,7 @@ class RunReader implements Source {
   }
 
   async refill(): Promise<void> {
-    let wanted = READ_BYTES;
+    let wanted = this.readBytes;
     while (!this.advance()) {
       const rest = this.#buffer.subarray(this.#at);
       const length = Math.min(wanted, this.run.to - this.#next);

@@ -77,6 +77,11 @@ export class HeapKeeper {
     this.#routineAt = this.#idleSince = this.#workedAt = dependencies.clock.now();
   }
 
+  /** What the process may still take before it is short of memory. Negative beyond that. */
+  get roomBytes(): number {
+    return this.dependencies.roomBytes();
+  }
+
   /** Runs until the thread ends. */
   start(): void {
     const { clock } = this.dependencies;

@@ -59,7 +59,9 @@ export interface MemoryBudget {
   readonly watchStreamBytes: number;
   /** The same for all streams: a new one gets this, divided by their number. */
   readonly watchWindowsBytes: number;
-  /** Rows that one snapshot for a client sorts in memory. */
+  /** The chunks that all snapshots and backups under way keep, together. */
+  readonly transferBytes: number;
+  /** Rows that a gateway sorts in memory for a client's snapshot. It converts one snapshot at a time. */
   readonly sortBytes: number;
   readonly connections: number;
   /** Watchers and open streams. See `ClientMemory`. */
@@ -127,6 +129,7 @@ export function memoryBudget(given: number | undefined, limit = memoryLimitOf(gi
     wholeAnswerBytes: share(7, 16 * MIB, 2048 * MIB),
     watchStreamBytes: share(1024, 128 * KIB, MIB),
     watchWindowsBytes: share(48, 2 * MIB, Infinity),
+    transferBytes: share(56, 3.5 * MIB, 24 * MIB),
     sortBytes: share(40, 2 * MIB, 16 * MIB),
     connections: Math.min(50_000, Math.floor(spare / (36 * KIB))),
     clientBytes: share(2.5, 0, Infinity),

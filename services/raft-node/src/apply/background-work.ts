@@ -205,7 +205,9 @@ export class BackgroundWork {
       this.#tryCompactionStep(waitMs === undefined ? stepWork : Math.ceil(stepWork * PACED_WORK));
     this.#hashNext = !this.#hashNext;
     this.#usage.step(stepWork);
-    if (this.#isHashing || !this.#usage.isIdle) this.#schedule();
+    if (this.#isHashing && !this.#compacting && this.#usage.isIdle)
+      this.#schedule(this.dependencies.background.takeBulkRestMs());
+    else if (this.#isHashing || !this.#usage.isIdle) this.#schedule();
     else if (this.#compacting)
       this.#schedule(Math.max(this.#compactionWaitMs() ?? 0, this.#isHeldUp ? stepPauseMs : 0));
   }

@@ -43,3 +43,17 @@ describe("BackgroundPace", () => {
     expect(step).not.toHaveBeenCalled();
   });
 });
+
+it.each([
+  [false, [0, 0, 0]],
+  [true, [10, 20, 30]],
+])("with full memory %s, three jobs that read the whole state rest for %j ms", (isFull, rests) => {
+  const time = new VirtualTime();
+  const pace = new BackgroundPace(
+    { stepPauseMs: 4 },
+    { clock: time, scheduler: time, isMemoryFull: () => isFull },
+  );
+  expect(rests.map(() => pace.takeBulkRestMs())).toEqual(rests);
+  time.advance(1000);
+  expect([pace.takeBulkRestMs(), pace.restMs]).toEqual([rests[0], 0]);
+});

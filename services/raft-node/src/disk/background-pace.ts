@@ -4,6 +4,8 @@ import type { Clock, Scheduler, Timer } from "@quorate/base";
 const BUSY_MS = 20;
 /** The member is idle at the latest so long after its last request. That is longer than a follower holds entries back: see `ApplyBatcher`. */
 const BUSY_MS_MAX = 200;
+/** While memory is full, all hashes, snapshots and backups together take one step in this time. The threads collect its garbage meanwhile. */
+const SHARED_STEP_MS = 10;
 
 /**
  * The rule for the applier's background work: hashes, scans, compaction, and the chunks of snapshots and backups.
@@ -14,10 +16,16 @@ const BUSY_MS_MAX = 200;
  */
 export class BackgroundPace {
   #busyUntil = -Infinity;
+  #lastSharedStepAt = -Infinity;
 
   constructor(
     private readonly options: { readonly stepPauseMs: number },
-    private readonly dependencies: { readonly clock: Clock; readonly scheduler: Scheduler },
+    private readonly dependencies: {
+      readonly clock: Clock;
+      readonly scheduler: Scheduler;
+      /** True while the process is about to reach its memory limit. Default: it never is. */
+      readonly isMemoryFull?: () => boolean;
+    },
   ) {}
 
   /** Called for the writes and reads that reach the applier. */
@@ -28,6 +36,15 @@ export class BackgroundPace {
 
   get restMs(): number {
     return this.dependencies.clock.now() < this.#busyUntil ? this.options.stepPauseMs : 0;
+  }
+
+  /** Returns the rest of a job that reads the whole state. While memory is full, each call takes the next free turn of all such jobs. */
+  takeBulkRestMs(): number {
+    const { clock, isMemoryFull } = this.dependencies;
+    if (isMemoryFull?.() !== true) return this.restMs;
+    const now = clock.now();
+    this.#lastSharedStepAt = Math.max(this.#lastSharedStepAt, now) + SHARED_STEP_MS;
+    return this.#lastSharedStepAt - now;
   }
 
   /** Runs the next step of a job, in a turn of its own. */

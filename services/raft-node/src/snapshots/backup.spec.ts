@@ -20,19 +20,20 @@ import {
 } from "@quorate/wire";
 import { AppliedState } from "../disk/applied-state";
 import { SnapshotHandler } from "./snapshot-handler";
+import type { ChunkOptions } from "./open-snapshot-views";
 import { backupServer } from "./chunk-servers";
 
 const MEMBER = 0xa1n as MemberId;
 
 /** A member with a state, and a gateway that requests its chunks. */
-function build() {
+function build(options: Partial<ChunkOptions> = {}) {
   const time = new VirtualTime();
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const subjects = new Subjects(parseClusterName("c"));
   const storage = new MemorySnapshotStorage(new MemoryStatePlace<StateColumn>(STATE_COLUMNS), 0 as LogIndex);
   const state = new AppliedState({ storage });
   const lane = new SnapshotHandler(
-    { chunkBytesMax: 100, windowChunks: 8 },
+    { chunkBytesMax: 100, windowChunks: 8, ...options },
     {
       state,
       reports: {
@@ -89,6 +90,19 @@ function put(state: AppliedState, index: number, count: number): void {
 }
 
 describe("a backup", () => {
+  it("shares the memory for chunks with another one, and gets it back", () => {
+    const { state, ask, close } = build({ chunkBytesMax: 2000, transferBytes: 8 * 2000 });
+    put(state, 1, 300);
+    const rowsIn = (sequence: number): number =>
+      decodeSnapshotRows((ask(7, sequence) as SnapshotChunk).rows).flatMap(({ keys }) => keys).length;
+    rowsIn(0);
+    const alone = rowsIn(1);
+    ask(8, 0, 1);
+    expect(rowsIn(2) / alone).toBeCloseTo(0.5, 1);
+    close(8);
+    expect(rowsIn(3) / alone).toBeCloseTo(1, 1);
+  });
+
   it.each([
     ["full", 0],
     ["incremental", 1],

@@ -54,8 +54,8 @@ export class ChunkRows implements Disposable {
     return this.#columns.length === 0 ? this.#total : undefined;
   }
 
-  /** Returns the rows of the next chunk; `undefined`: call it again after `loaded`. */
-  next(): readonly ColumnRows[] | undefined {
+  /** Returns the rows of the next chunk; `undefined`: call it again after `loaded`. @param bytesMax In place of `chunkBytesMax`. */
+  next(bytesMax: number = this.options.chunkBytesMax): readonly ColumnRows[] | undefined {
     for (let at = this.#columns[0]; at !== undefined; at = this.#columns[0]) {
       const { column, rows } = at;
       if (this.#sections.at(-1)?.column !== column) this.#sections.push({ column, keys: [], values: [] });
@@ -65,7 +65,7 @@ export class ChunkRows implements Disposable {
       if (row === undefined) {
         rows[Symbol.dispose]();
         this.#columns.shift();
-      } else if (!this.#add(row.key, this.#sentValue(column, row.key, row.value))) {
+      } else if (!this.#add(row.key, this.#sentValue(column, row.key, row.value), bytesMax)) {
         this.#pending = row;
         break;
       }
@@ -84,9 +84,9 @@ export class ChunkRows implements Disposable {
   }
 
   /** @returns False if the chunk is too full for this row. */
-  #add(key: Uint8Array, value: Uint8Array): boolean {
+  #add(key: Uint8Array, value: Uint8Array, bytesMax: number): boolean {
     const size = key.length + value.length;
-    if (this.#chunkBytes > 0 && this.#chunkBytes + size > this.options.chunkBytesMax) return false;
+    if (this.#chunkBytes > 0 && this.#chunkBytes + size > bytesMax) return false;
     const { keys, values } = this.#sections.at(-1)!;
     keys.push(key);
     values.push(value);

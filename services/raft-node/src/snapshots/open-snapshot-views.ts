@@ -10,6 +10,8 @@ export interface ChunkOptions {
   /** Bytes of keys and values in a chunk. */
   readonly chunkBytesMax: number;
   readonly windowChunks: number;
+  /** The windows of all views share these bytes. Default: each view has chunks of `chunkBytesMax`. */
+  readonly transferBytes?: number;
 }
 
 interface Held {
@@ -38,9 +40,15 @@ export class OpenSnapshotViews<Reader> {
       readonly reports: ActorRef<AnswerFailedReport>;
       readonly clock: Clock;
       readonly background?: BackgroundPace;
+      /** See {@link SnapshotView}. */
+      readonly chunkBytes?: () => number;
     },
     private readonly gaveUp?: (reader: Reader, transfer: number) => void,
   ) {}
+
+  get size(): number {
+    return this.#held.size;
+  }
 
   /**
    * Opens a view in place of the reader's last one.
@@ -51,7 +59,7 @@ export class OpenSnapshotViews<Reader> {
   open(reader: Reader, transfer: number, rows: () => Omit<ChunkRowsOptions, "chunkBytesMax">): boolean {
     this.#drop(reader);
     if (this.#held.size >= VIEWS_MAX) return false;
-    const { state, reports, background } = this.dependencies;
+    const { state, reports, background, chunkBytes } = this.dependencies;
     const { purpose } = this.options;
     const failed = (error: unknown): void => {
       answerFailed(reports, `a chunk of a ${purpose}`, error);
@@ -60,7 +68,7 @@ export class OpenSnapshotViews<Reader> {
     try {
       const view = new SnapshotView(
         { ...this.options, ...rows(), transfer },
-        { store: state.store, position: state.stateMachine.position, failed, background },
+        { store: state.store, position: state.stateMachine.position, failed, background, chunkBytes },
       );
       this.#held.set(reader, { transfer, view, timer: this.#idleTimer(reader) });
       return true;

@@ -40,13 +40,12 @@ export class SnapshotHandler {
       readonly background?: BackgroundPace;
     },
   ) {
-    this.#snapshots = new OpenSnapshotViews(
-      { ...options, purpose: "snapshot" },
-      dependencies,
-      (to, transfer) => dependencies.reports.tell({ kind: "snapshot-closed", to, transfer }),
+    const ofViews = { ...dependencies, chunkBytes: () => this.#chunkBytes(options) };
+    this.#snapshots = new OpenSnapshotViews({ ...options, purpose: "snapshot" }, ofViews, (to, transfer) =>
+      dependencies.reports.tell({ kind: "snapshot-closed", to, transfer }),
     );
-    this.#backups = new OpenSnapshotViews({ ...options, purpose: "backup" }, dependencies);
-    this.#increments = new OpenSnapshotViews({ ...options, purpose: "backup" }, dependencies);
+    this.#backups = new OpenSnapshotViews({ ...options, purpose: "backup" }, ofViews);
+    this.#increments = new OpenSnapshotViews({ ...options, purpose: "backup" }, ofViews);
     this.#staging = new SnapshotStaging(dependencies);
   }
 
@@ -91,6 +90,15 @@ export class SnapshotHandler {
       default:
         assertNever(message);
     }
+  }
+
+  /**
+   * Divides one budget among all open views. The receivers, the main thread and the broker count in chunks too, so their memory follows.
+   * Letting a view wait for the budget would keep a joining member out for as long as a slow backup runs.
+   */
+  #chunkBytes({ chunkBytesMax, windowChunks, transferBytes = Infinity }: ChunkOptions): number {
+    const views = this.#snapshots.size + this.#backups.size + this.#increments.size;
+    return Math.min(chunkBytesMax, transferBytes / windowChunks / views);
   }
 
   #openSnapshot({ to, transfer }: Message<"snapshot-open">): void {

@@ -46,6 +46,8 @@ export class SnapshotView implements Disposable {
       readonly store: KeyValueStore<StateColumn>;
       readonly position: AppliedPosition;
       readonly background?: BackgroundPace | undefined;
+      /** This view's present share of the memory for chunks. Default: `chunkBytesMax`. */
+      readonly chunkBytes?: (() => number) | undefined;
       /** The state can't be read. The owner must dispose of the view. */
       readonly failed: (error: unknown) => void;
     },
@@ -94,7 +96,9 @@ export class SnapshotView implements Disposable {
     // Requests may arrive out of order, but never by more than a window.
     if (sequence >= this.#produced + this.options.windowChunks) return true;
     while (sequence >= this.#produced && this.#source.total === undefined) {
-      const columns = this.#rest === undefined ? this.#source.next() : undefined;
+      // The first chunk has the full size, because a backup looks for the state's revision in it.
+      const bytesMax = this.#produced === 0 ? undefined : this.dependencies.chunkBytes?.();
+      const columns = this.#rest === undefined ? this.#source.next(bytesMax) : undefined;
       if (columns === undefined) return false;
       this.#produce(columns);
     }
@@ -112,9 +116,11 @@ export class SnapshotView implements Disposable {
     );
     if (this.#window.length > windowChunks) this.#window.shift();
     this.#produced += 1;
-    this.#rest = this.dependencies.background?.afterRest(() => {
+    const { background } = this.dependencies;
+    const goOn = (): void => {
       this.#rest = undefined;
       this.#answerRequests();
-    });
+    };
+    this.#rest = background?.afterRest(goOn, background.takeBulkRestMs());
   }
 }

@@ -23,6 +23,8 @@ export interface ApplierThreadData {
   /** The last index of the log. */
   readonly logEnd: LogIndex;
   readonly memory: StateMemory;
+  /** Memory is full if `HeapKeeper.roomBytes` is below this. */
+  readonly fullRoomBytes: number;
   /** The memory through which the reader thread gets access to the state. */
   readonly share: SharedArrayBuffer;
   /** See {@link ThreadMeters.memory}. */
@@ -45,6 +47,7 @@ void runThread(APPLIER_CODECS, async (data: ApplierThreadData, owner, keeper) =>
   const background = new BackgroundPace(options.background, {
     clock: systemClock,
     scheduler: systemScheduler,
+    isMemoryFull: () => keeper !== undefined && keeper.roomBytes < data.fullRoomBytes,
   });
   const snapshots = new SnapshotHandler(options, { state, reports, clock: systemClock, background });
   const actor = new ApplierActor(

@@ -137,6 +137,7 @@ export function startApplier(
     compacted: start.compacted.index,
     logEnd: start.tail.at(-1)?.index ?? start.compacted.index,
     memory: stateMemoryOf(budget, options.quotaBytes),
+    fullRoomBytes: budget.shortBytes - budget.fullBytes,
     share: share.memory,
     meters: meters.memory,
     options: {
@@ -164,6 +165,7 @@ export function startApplier(
       syncBytes: Math.min(SYNC_BYTES_MAX, Math.ceil(options.logKeepBytes / 8)),
       chunkBytesMax: SNAPSHOT_CHUNK_BYTES,
       windowChunks: SNAPSHOT_WINDOW_CHUNKS,
+      transferBytes: budget.transferBytes,
     },
   };
   const { report, failed, filesChanged } = handlers;

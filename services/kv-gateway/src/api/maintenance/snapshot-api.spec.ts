@@ -108,6 +108,17 @@ describe("Maintenance.Snapshot", () => {
     },
   );
 
+  it("converts two snapshots one after the other, and sends both", async () => {
+    const { gateway, serve, asked, stop } = build();
+    serve(memberId(1));
+    expect(await Promise.all([call(gateway).ended, call(gateway).ended])).toEqual([undefined, undefined]);
+    const transfers = asked
+      .filter(({ request }) => request.kind === "read")
+      .map(({ request }) => request.transfer);
+    expect(transfers.filter((transfer, at) => transfer !== transfers[at - 1])).toHaveLength(2);
+    stop();
+  });
+
   it("fails without a digest if the member no longer holds its state", async () => {
     const { gateway, serve, stop } = build({
       answers: (request) => request.kind === "read" && request.sequence < 3,

@@ -14,12 +14,14 @@ export interface SnapshotApiDependencies extends SnapshotDependencies {
   readonly directory: MemberDirectory;
 }
 
-/** Snapshots that may run at once. Each takes disk space and about 40 MiB of memory. */
+/** Snapshots that may run at once. Each takes disk space. */
 const SNAPSHOTS_MAX = 2;
 
 /** `Maintenance.Snapshot`: sends the store as an etcd database file, in messages of 32 KiB followed by a SHA-256 digest. */
 export class SnapshotApi {
   readonly #streams = new Set<SnapshotStream>();
+  /** Settles when no snapshot is being converted. A conversion takes about 40 MiB, and two at once on one thread would end no sooner. */
+  #converted: Promise<unknown> = Promise.resolve();
 
   constructor(
     private readonly options: SnapshotApiOptions,
@@ -36,10 +38,11 @@ export class SnapshotApi {
         if (this.#streams.size >= SNAPSHOTS_MAX) return sink.end(definite("too-many-requests"));
         const { directory } = this.options;
         const started = new SnapshotStream(
-          { directory, candidates: this.#candidates() },
+          { directory, candidates: this.#candidates(), turn: this.#converted },
           this.dependencies,
           sink,
         );
+        this.#converted = this.#converted.then(() => started.converted);
         this.#streams.add(started);
         stream = started;
         started.start((outcome) => {

@@ -17,6 +17,8 @@ export interface SnapshotStreamOptions {
   readonly directory: string;
   /** The members to read the state from, in order of preference. */
   readonly candidates: readonly MemberId[];
+  /** Nothing is read before this settles. */
+  readonly turn: Promise<unknown>;
 }
 
 export interface SnapshotDependencies {
@@ -57,12 +59,19 @@ export class SnapshotStream {
   #source: StateChunks | undefined;
   #cancelled = false;
   #wake: (() => void) | undefined;
+  readonly #converted = Promise.withResolvers<void>();
+  readonly #left = Promise.withResolvers<void>();
 
   constructor(
     private readonly options: SnapshotStreamOptions,
     private readonly dependencies: SnapshotDependencies,
     private readonly sink: StreamSink,
   ) {}
+
+  /** Settles when the file is complete, or never will be. Sending it takes little memory. */
+  get converted(): Promise<void> {
+    return this.#converted.promise;
+  }
 
   /** @param ended Called when the temporary file is closed. It gets the failure, if there was one. */
   start(ended: (outcome: RequestFailure | "sent" | "cancelled") => void): void {
@@ -80,6 +89,7 @@ export class SnapshotStream {
   /** Called when the client has left. */
   cancel(): void {
     this.#cancelled = true;
+    this.#left.resolve();
     this.#source?.[Symbol.dispose]();
     this.#wake?.();
   }
@@ -94,10 +104,13 @@ export class SnapshotStream {
   /** Never rejects. */
   async #run(): Promise<RequestFailure | undefined> {
     try {
+      await Promise.race([this.options.turn, this.#left.promise]);
+      if (this.#cancelled) return undefined;
       const source = await this.#open();
       if (!(source instanceof StateChunks)) return source;
       await using file = await SpoolFile.create(this.options.directory);
       const bytes = await this.#fill(file, source);
+      this.#converted.resolve();
       await this.#send(file, bytes);
       return undefined;
     } catch (error) {
@@ -105,6 +118,7 @@ export class SnapshotStream {
       return definite("internal", `the snapshot could not be made: ${messageOf(error)}`);
     } finally {
       this.#source?.[Symbol.dispose]();
+      this.#converted.resolve();
     }
   }
 
