@@ -189,7 +189,7 @@ services:
     environment: *environment
     ports: ["${QUORATE_ADDRESS:-127.0.0.1}:${GATEWAY2_PORT:-22379}:2379"]
 
-  # A volume on the same host is only for trying it out. In production, --target and QUORATE_BACKUP_TARGET above name a share or S3.
+  # A volume on the same host is only for trying it out. In production, --target and QUORATE_BACKUP_TARGET above name a share, or S3 with --encryption-key-file.
   backups1:
     <<: *service
     command:

@@ -20,6 +20,8 @@ spec:
         - --data-dir=/var/lib/etcd
         - --continuous
         - --target=/mnt/backups
+        # A new target in S3 needs this key, or --unencrypted.
+        # - --encryption-key-file=/etc/kubernetes/pki/etcd/backup.key
       env:
         # For a target s3://BUCKET/PREFIX: the keys, in the format of ~/.aws/credentials.
         - name: AWS_SHARED_CREDENTIALS_FILE

@@ -179,6 +179,11 @@ describe("backups of a cluster under load", () => {
     );
     const place = `s3://backups/here?endpoint=${encodeURIComponent(`http://127.0.0.1:${port}`)}`;
     const cluster = ["--cluster", FORMER, ...scene.cluster.serviceFlags];
+    for (const command of ["now", "agent"]) {
+      const { exitCode, stdout, stderr } = await quorate("backup", command, ...cluster, "--target", place);
+      expect(stdout + stderr).toContain("A new target in S3 needs an encryption key");
+      expect(exitCode).not.toBe(0);
+    }
     const made = await quorate(
       "backup",
       "now",

@@ -55,7 +55,7 @@ describe("a backup agent whose object storage is in trouble", () => {
             "--bytes-per-second",
             "1000000000",
           ],
-          ...["--incremental-schedule", "@every 1s"],
+          ...["--incremental-schedule", "@every 1s", "--unencrypted"],
         ],
         logPath: join(folder.path, "agent.log"),
         environment: S3_CREDENTIALS,

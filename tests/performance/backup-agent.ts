@@ -42,7 +42,7 @@ export class BenchAgent extends KeptProcess implements AsyncDisposable {
         ? []
         : ["unshare", "--mount", "sh", "-c", WITH_LIMIT, `${limitMib * 2 ** 20}`]),
       ...[nodeExecutable, serviceMain("quorate"), "backup", "agent", "--data-dir", dataDir, "--continuous"],
-      ...["--target", targetAt(endpoint), "--scratch-directory", folder],
+      ...["--target", targetAt(endpoint), "--unencrypted", "--scratch-directory", folder],
       ...["--full-schedule", "off", "--verify-schedule", verifySchedule],
     ];
     super({ command, logPath });

@@ -143,6 +143,7 @@ backups:
   # A Secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and perhaps AWS_SESSION_TOKEN.
   credentialsSecret: ""
   # A Secret whose key `key` holds the encryption key of the backups: 64 hexadecimal digits. Further lines hold former keys.
+  # A new target in S3 needs it, or `unencrypted: true` in settings.
   encryptionSecret: ""
   # The id of a backup in the target or claim. A new cluster begins with it. It has no effect while any member has data.
   restore: ""

@@ -42,6 +42,8 @@ export interface AgentOptions {
   readonly key: BackupKey | undefined;
   /** The address by which other programs find the store. */
   readonly targetAddress: string;
+  /** A new target in S3 needs no key. */
+  readonly isUnencrypted?: boolean;
   /** The files that open the store. The members remember them for `quorate recover`. */
   readonly files?: Pick<AgentStatus, "encryptionKeyFile" | "s3Files">;
   /** This process has backed up another cluster before, from which this one was not made. */

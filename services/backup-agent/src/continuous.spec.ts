@@ -102,7 +102,7 @@ describe("a continuous backup", () => {
 
   it("needs two requests to a bucket for a piece, and asks no member for a hash", async () => {
     const bed = new ContinuousBed();
-    await bed.begin({ targetAddress: "s3://backups" });
+    await bed.begin({ targetAddress: "s3://backups", isUnencrypted: true });
     await bed.write(1); // opens the folder
     await bed.pass(2 * SECOND);
     const counts = bed.countRequests();

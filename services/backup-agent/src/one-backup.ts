@@ -32,13 +32,15 @@ export interface OneBackupOptions {
   /** A full backup is made, even if the target has lost the earlier ones. */
   readonly beginsAnew: boolean;
   readonly key: BackupKey | undefined;
+  /** A new target in S3 needs no key. */
+  readonly isUnencrypted: boolean;
   /** Default: that of the agent. */
   readonly bytesPerSecondMax: number | undefined;
 }
 
 /** Makes one backup without an agent, for `quorate backup now --target`. @throws As {@link BackupRun} does. */
 export async function makeBackup(
-  { cluster, target, kind, beginsAnew, key, bytesPerSecondMax }: OneBackupOptions,
+  { cluster, target, kind, beginsAnew, key, isUnencrypted, bytesPerSecondMax }: OneBackupOptions,
   dependencies: { readonly transport: Transport; readonly store: BlobStore; readonly logger: Logger },
   signal: AbortSignal,
   progress: (progress: RepositoryProgress) => void,
@@ -64,7 +66,10 @@ export async function makeBackup(
     drawName,
     marksUpTo: () => [],
   });
-  const run = new BackupRun({}, { ...shared, writer, tracker: new HistoryTracker(shared) });
+  const run = new BackupRun(
+    { targetAddress: target, key, isUnencrypted },
+    { ...shared, writer, tracker: new HistoryTracker(shared) },
+  );
   const outcome = await run
     .run(beginsAnew ? "full" : kind, { signal, progress })
     .catch(async (error: unknown) => {

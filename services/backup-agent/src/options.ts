@@ -89,7 +89,12 @@ export const parseAgentOptions = defineOptions({
     encryptionKeyFile: {
       schema: text().optional(),
       description:
-        "File with the encryption key: 32 bytes or 64 hexadecimal digits, not readable by other users. Further lines hold former keys. Without it, backups are not encrypted",
+        "File with the encryption key: 32 bytes or 64 hexadecimal digits, not readable by other users. Further lines hold former keys. A new target in S3 needs it, or --unencrypted",
+    },
+    unencrypted: {
+      schema: onOrOff(),
+      description: "Store backups in a new target in S3 without an encryption key",
+      default: false,
     },
     scratchDirectory: {
       schema: text().optional(),
@@ -114,6 +119,9 @@ export const parseAgentOptions = defineOptions({
       const fault = cronFault(given, timeZone);
       return fault === undefined ? [] : [`${name} "${given}" in ${timeZone} is no schedule: ${fault}`];
     }),
+    ...(others.unencrypted && others.encryptionKeyFile !== undefined
+      ? ["give either --encryption-key-file or --unencrypted"]
+      : []),
     ...checkProbeOptions(others),
     ...checkLogOutputs(others.logOutputs),
   ],

@@ -298,3 +298,45 @@ describe.each(Object.entries(MODES))("a %s agent", (_, mode) => {
     await expect(restored()).rejects.toThrow("at the same time");
   });
 });
+
+describe.each(Object.entries(MODES))("a %s agent with a target in S3", (_, mode) => {
+  const key = new BackupKey(new Uint8Array(32));
+
+  /** Runs one agent after the other, each with a new revision to back up. @returns What the last one has done. */
+  async function afterAgents(...agents: Partial<AgentOptions>[]) {
+    const bed = new TestBed();
+    const count = async () => (await Readable.from(bed.store.list("")).toArray()).length;
+    let result;
+    for (const options of agents) {
+      const before = await count();
+      bed.cluster.revision += 1;
+      bed.cluster.appliedIndex += 1;
+      const agent = bed.start("a", { ...mode, targetAddress: "s3://backups", ...options });
+      await bed.pass(6 * SECOND);
+      bed.requestBackup(true);
+      await bed.pass(2 * SECOND);
+      result = { hasWritten: (await count()) > before, failure: (await bed.status())?.lastFailure?.reason };
+      await agent.stop();
+    }
+    return result;
+  }
+
+  it.each([
+    ["a new target with a key", [{ key }]],
+    ["a new target with --unencrypted", [{ isUnencrypted: true }]],
+    ["an unencrypted chain without either", [{ isUnencrypted: true }, {}]],
+  ])("writes to %s", async (_what, agents) => {
+    expect(await afterAgents(...agents)).toEqual({ hasWritten: true, failure: undefined });
+  });
+
+  it.each([
+    ["a new target", [{}], "needs an encryption key"],
+    ["an encrypted chain", [{ key }, {}], "is encrypted"],
+    ["a chain that has got a key", [{ isUnencrypted: true }, { key }, {}], "is encrypted"],
+  ])("writes nothing in clear to %s", async (_what, agents, reason) => {
+    expect(await afterAgents(...agents)).toEqual({
+      hasWritten: false,
+      failure: expect.stringContaining(reason) as unknown,
+    });
+  });
+});

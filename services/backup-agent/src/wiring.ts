@@ -2,7 +2,15 @@ import { randomBytes, randomInt } from "node:crypto";
 import { hostname, tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { messageOf, systemClock } from "@quorate/base";
-import { BackupKey, DeferredBlobStore, locateBlobStore, s3Expiries, s3FilesIn } from "@quorate/backup";
+import {
+  BackupCatalog,
+  BackupKey,
+  BackupRepository,
+  DeferredBlobStore,
+  locateBlobStore,
+  s3Expiries,
+  s3FilesIn,
+} from "@quorate/backup";
 import { parseClusterName } from "@quorate/protocol";
 import { loadEngine } from "@quorate/restore";
 import {
@@ -22,6 +30,12 @@ import {
 } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { Subjects } from "@quorate/wire";
+import {
+  checkEncryption,
+  EncryptionNeededError,
+  needsChain,
+  type EncryptionChoice,
+} from "./actors/encryption-rule";
 import { BackupAgent } from "./agent";
 import { cronSchedule, NEVER } from "./cron-schedule";
 import { firstConnection } from "./first-connection";
@@ -96,12 +110,14 @@ async function startBound(
   const location = await locateBlobStore(options.target, { create: true, warn });
   // Trouble with the store must not end the agent: Kubernetes would take the member in the same pod out of its Service.
   const store = stack.use(new DeferredBlobStore(location));
-  // A standby agent doesn't use the store, so only this attempt shows its trouble early.
-  store
-    .open()
-    .catch((error: unknown) => logger.warn("the target cannot be used yet", { reason: messageOf(error) }));
-  stack.use(await watchCredentials(options, s3Expiries));
   const cluster = parseClusterName(options.cluster);
+  const encryption = { targetAddress: location.address, key, isUnencrypted: options.unencrypted };
+  // A standby agent doesn't use the store, so only this attempt shows its trouble, or a missing key, early.
+  tryTarget(store, cluster, encryption).catch((error: unknown) => {
+    if (error instanceof EncryptionNeededError) environment.failed(error);
+    else logger.warn("the target cannot be used yet", { reason: messageOf(error) });
+  });
+  stack.use(await watchCredentials(options, s3Expiries));
   const connect = (): Promise<Transport> =>
     connectService(
       { ...options, brokerWaitMs: 0 },
@@ -124,8 +140,7 @@ async function startBound(
       cluster,
       name: options.name,
       host: hostname(),
-      key,
-      targetAddress: location.address,
+      ...encryption,
       files: {
         encryptionKeyFile: encryptionKeyFile && resolve(encryptionKeyFile),
         s3Files: s3FilesIn(process.env),
@@ -170,6 +185,17 @@ async function startBound(
       return owned.disposeAsync();
     },
   };
+}
+
+/** @throws {BlobStoreError | EncryptionNeededError} */
+async function tryTarget(store: DeferredBlobStore, cluster: string, choice: EncryptionChoice): Promise<void> {
+  await store.open();
+  if (!needsChain(choice)) return;
+  const catalog = new BackupCatalog({
+    repository: new BackupRepository({ cluster, key: undefined }, { store }),
+  });
+  await catalog.refresh();
+  checkEncryption(choice, catalog);
 }
 
 /** Returns a random id for one transfer of a member's state. */

@@ -78,7 +78,7 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   "backup now": ["quorate backup now --target ./backups"],
   "backup agent": [
     "quorate backup agent --target ./backups",
-    "quorate backup agent --target s3://backups/prod --full-schedule @daily",
+    "quorate backup agent --target s3://backups/prod --encryption-key-file backup.key --full-schedule @daily",
   ],
   "backup list": ["quorate backup list --from ./backups"],
   "backup prune": ["quorate backup prune --from ./backups --keep-daily 7 --keep-monthly 3 --dry-run"],

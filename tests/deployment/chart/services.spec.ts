@@ -221,7 +221,10 @@ describe("the notes of the chart", () => {
     ["the witness", { witness: { address } }],
     ["the witness", { members: { settings: { witness: address } } }],
     ["the witness", { witness: { address: "s3://b/p" }, networkPolicy: { apiServers: [{ ipBlock: {} }] } }],
-    ["backups.target", { ...SERVICES, backups: { enabled: true, target: "s3://b/p" } }],
+    [
+      "backups.target",
+      { ...SERVICES, backups: { enabled: true, target: "s3://b/p", encryptionSecret: "key" } },
+    ],
     [
       "the collector",
       { members: { env: [{ name: "OTEL_EXPORTER_OTLP_ENDPOINT", value: "http://c:4318" }] } },
@@ -229,6 +232,15 @@ describe("the notes of the chart", () => {
     ["Prometheus", { serviceMonitor: { enabled: true } }],
   ])("warn that the NetworkPolicy blocks %s: %j", (what, values) => {
     expect(warningsOf({ ...PLAIN, ...values })).toEqual([expect.stringContaining(`blocks ${what}`)]);
+  });
+
+  it.each([
+    [1, {}],
+    [0, { encryptionSecret: "key" }],
+    [0, { settings: { unencrypted: true } }],
+  ])("have %d warnings for backups to S3 with %j", (count, more) => {
+    const backups = { enabled: true, target: "s3://b/p", ...more };
+    expect(warningsOf({ ...PLAIN, backups, networkPolicy: { enabled: false } })).toHaveLength(count);
   });
 
   it.each([

@@ -67,7 +67,13 @@ export class AgentProcess implements AgentFacts {
     const unused = [(this.id = drawHex(8))]; // an agent draws its id first
     this.#agent = new BackupAgent(
       {
-        ...{ targetAddress: world.address, key: world.key, host, name: host },
+        ...{
+          targetAddress: world.address,
+          key: world.key,
+          isUnencrypted: world.key === undefined,
+          host,
+          name: host,
+        },
         ...{ cluster: CLUSTER, isContinuous, isUnrelated, retention },
         schedules: { full: every(fullSeconds), incremental, verify },
         ...{ lateAfterMs: (2 * incrementalSeconds + 300) * 1000, bytesPerSecondMax: 1 << 30 },

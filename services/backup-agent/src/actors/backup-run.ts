@@ -19,12 +19,13 @@ import { SourceError, type ClusterView } from "../source/backup-source";
 import type { MemberSource } from "../source/member-source";
 import type { MemberReading } from "../source/member-reading";
 import { BackupAbortedError, type BackupPlace, type BackupWriter, type RunControl } from "./backup-writer";
+import { checkEncryption, type EncryptionChoice } from "./encryption-rule";
 import type { HistoryTracker } from "./history-tracker";
 import { inSpan } from "./in-span";
 import { hasOutgrownBase, KEPT_IN_PLACE, lastOrderIn } from "./stream-rules";
 import type { TargetGuard } from "./target-guard";
 
-export interface BackupRunOptions {
+export interface BackupRunOptions extends EncryptionChoice {
   /**
    * The agent has served another cluster, from which this one was not made. A member that starts on an empty disk begins such a cluster,
    * and a restore would choose its backup. So it gets none while it is older than all backups of the other one.
@@ -90,6 +91,7 @@ export class BackupRun {
   /**
    * @throws {SourceError} No member's state could be read.
    * @throws {OtherClusterError} See `isUnrelated`.
+   * @throws {EncryptionNeededError}
    * @throws {BackupAbortedError} `signal` was aborted.
    * @throws As {@link BackupRepository} does.
    */
@@ -116,6 +118,7 @@ export class BackupRun {
           // A full backup would make a target that was emptied since the last listing look whole.
           await catalog.refresh();
           guard.check(view);
+          checkEncryption(this.options, catalog);
         }
         using reading = await this.#step("open", trace, () =>
           source.open(view, parent, parent?.stream && parent.appliedIndex, control.bytesPerSecond),

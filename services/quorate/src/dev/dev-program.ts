@@ -31,7 +31,10 @@ export function devProgram(): Command {
       "--witness [address]",
       "with --members 2 or 4: stay available after the loss of half of them (a directory in --data-dir)",
     )
-    .option("--backup-target <url>", "run a backup agent that stores backups in this directory, or s3://…")
+    .option(
+      "--backup-target <url>",
+      "run a backup agent that stores backups in this directory, or s3://… with QUORATE_ENCRYPTION_KEY_FILE or QUORATE_UNENCRYPTED=true",
+    )
     .option("--backup-schedule <cron>", "when the agent makes an incremental backup (*/5 * * * *)")
     .option("--event-subjects <on|off>", "also publish each change as a plain NATS message (on)")
     .option(

@@ -27,6 +27,7 @@ export function nowCommand(): Command {
     readonly rate?: string;
     readonly target?: string;
     readonly encryptionKeyFile?: string;
+    readonly unencrypted?: true;
   }
   return clusterCommand("now")
     .description("make an incremental backup: the changes since the last backup")
@@ -41,6 +42,10 @@ export function nowCommand(): Command {
       "make the backup without an agent and store it here: a directory, or s3://BUCKET/PREFIX?endpoint=…",
     )
     .option("--encryption-key-file <file>", "with --target: file with the encryption key")
+    .option(
+      "--unencrypted",
+      "with --target: store the backup in a new target in S3 without an encryption key",
+    )
     .action((flags: Flags) =>
       explained(async () => {
         const isJson = wantsJson(flags);
@@ -48,6 +53,8 @@ export function nowCommand(): Command {
         const bytesPerSecond = flags.rate === undefined ? undefined : rateOf(flags.rate);
         if (target === undefined && flags.encryptionKeyFile !== undefined)
           throw usageError("--encryption-key-file needs --target. The agent has its own key.");
+        if (flags.unencrypted && (target === undefined || flags.encryptionKeyFile !== undefined))
+          throw usageError("--unencrypted needs --target, and doesn't go with --encryption-key-file.");
         await using connection = await BrokerConnection.open(
           flags,
           target === undefined ? "admin" : "backup",
@@ -59,7 +66,14 @@ export function nowCommand(): Command {
             ? backUpByAgent(connection, { full, beginAnew, bytesPerSecond }, progress)
             : backUpHere(
                 connection,
-                { target, full, beginAnew, bytesPerSecond, keyFile: flags.encryptionKeyFile },
+                {
+                  target,
+                  full,
+                  beginAnew,
+                  bytesPerSecond,
+                  keyFile: flags.encryptionKeyFile,
+                  isUnencrypted: flags.unencrypted === true,
+                },
                 progress,
               );
         const notice = await making.finally(() => bar.end());
@@ -106,7 +120,12 @@ async function backUpHere(
     beginAnew,
     bytesPerSecond,
     keyFile,
-  }: WantedBackup & { readonly target: string; readonly keyFile: string | undefined },
+    isUnencrypted,
+  }: WantedBackup & {
+    readonly target: string;
+    readonly keyFile: string | undefined;
+    readonly isUnencrypted: boolean;
+  },
   progress: (notice: BackupNotice) => void,
 ): Promise<BackupNotice> {
   const key = keyFile === undefined ? undefined : await BackupKey.fromFile(keyFile);
@@ -126,6 +145,7 @@ async function backUpHere(
     {
       cluster,
       key,
+      isUnencrypted,
       target: location.address,
       kind: full ? "full" : "incremental",
       beginsAnew: beginAnew === true,

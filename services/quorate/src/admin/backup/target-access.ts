@@ -101,6 +101,7 @@ function targetOf(flags: OutputFlags): ReturnType<typeof findTarget> {
 /** Codes of errors that are shown without a stack. */
 const EXPECTED: readonly unknown[] = [
   "backup-damaged",
+  "backup-encryption-needed",
   "backup-format",
   "backup-key",
   "backup-unreadable",

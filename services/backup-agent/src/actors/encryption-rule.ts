@@ -1,0 +1,37 @@
+/**
+ * Backups hold all data, with the Secrets of Kubernetes, so they go to S3 without a key only if the operator says so. An unencrypted chain
+ * that the target already has goes on, because an upgrade must not stop the backups.
+ */
+import { isRemoteTarget, type BackupCatalog, type BackupKey } from "@quorate/backup";
+
+export interface EncryptionChoice {
+  readonly targetAddress: string;
+  readonly key: BackupKey | undefined;
+  /** The operator has given `--unencrypted`. */
+  readonly isUnencrypted?: boolean | undefined;
+}
+
+export class EncryptionNeededError extends Error {
+  override readonly name = "EncryptionNeededError";
+  readonly code = "backup-encryption-needed";
+}
+
+/** True if backups may be made only where they continue an unencrypted chain. */
+export function needsChain({ targetAddress, key, isUnencrypted }: EncryptionChoice): boolean {
+  return isRemoteTarget(targetAddress) && key === undefined && isUnencrypted !== true;
+}
+
+/** @param catalog Must be loaded. @throws {EncryptionNeededError} */
+export function checkEncryption(choice: EncryptionChoice, catalog: Pick<BackupCatalog, "histories">): void {
+  if (!needsChain(choice)) return;
+  const backups = catalog.histories.flatMap(({ made }) => made);
+  const newest = backups.toSorted((one, other) => one.createdAt - other.createdAt).at(-1);
+  if (newest === undefined)
+    throw new EncryptionNeededError(
+      "A new target in S3 needs an encryption key. Make one with `(umask 077 && openssl rand -hex 32 > backup.key)`, and give it as --encryption-key-file. To store all data there in clear, give --unencrypted",
+    );
+  if (newest.encryption !== undefined)
+    throw new EncryptionNeededError(
+      "The newest backup in the target is encrypted. Give its key as --encryption-key-file. To go on in clear, give --unencrypted",
+    );
+}
