@@ -1,6 +1,7 @@
 import { createHash, hkdfSync } from "node:crypto";
-import { open } from "node:fs/promises";
+import { stat } from "node:fs/promises";
 import { editedText, fileKindOf, messageOf } from "@quorate/base";
+import { FileTooLargeError, readSmallFileAsync } from "@quorate/files";
 import { KeyFileError } from "./errors";
 
 const KEY_BYTES = 32;
@@ -35,16 +36,15 @@ export class BackupKey {
   static async fromFile(path: string): Promise<BackupKey> {
     let content: Buffer;
     try {
-      await using file = await open(path, "r");
-      const stats = await file.stat();
+      const stats = await stat(path);
       if (stats.isDirectory()) throw new KeyFileError(path, "it is a directory: name the file in it");
-      const { mode, size, uid } = stats;
+      const { mode, uid } = stats;
       if (!isPrivate(mode, { owner: uid, user: process.geteuid?.() ?? uid }))
         throw new KeyFileError(path, `others may read it (mode ${(mode & 0o777).toString(8)}): chmod 600 it`);
-      if (size > FILE_BYTES_MAX) throw new KeyFileError(path, "it is too large to be a key");
-      content = await file.readFile();
+      content = await readSmallFileAsync(path, FILE_BYTES_MAX);
     } catch (error) {
       if (error instanceof KeyFileError) throw error;
+      if (error instanceof FileTooLargeError) throw new KeyFileError(path, "it is too large to be a key");
       throw new KeyFileError(path, messageOf(error), error);
     }
     return BackupKey.fromContent(content, path);

@@ -1,11 +1,25 @@
-/** The option `proxyEnv` of Node's HTTP agents. */
-export type Proxies = Readonly<Record<string, string>>;
+/**
+ * Decides which requests go through a proxy. Node's agents get only the result, because they know no CIDR ranges in `NO_PROXY`.
+ */
+
+export interface Proxies {
+  readonly HTTP_PROXY?: string;
+  readonly HTTPS_PROXY?: string;
+  /** The entries of `NO_PROXY`, in lower case. */
+  readonly exempt: readonly string[];
+}
+
+/** An IPv4 or IPv6 address. */
+interface IpAddress {
+  readonly bits: 32 | 128;
+  readonly value: bigint;
+}
 
 /** For a proxy, these are addresses of its own machine. */
 const LOOPBACK = ["localhost", "127.0.0.1", "::1"];
 
 /**
- * Returns the proxy variables in the form that Node reads as curl and the AWS tools do; `undefined` if they name no proxy.
+ * Reads the proxy variables as curl and the AWS tools do; `undefined` if they name no proxy.
  *
  * @param purpose For warnings: `S3`.
  */
@@ -25,26 +39,56 @@ export function proxiesIn(
     else warn(`${name} is ignored for ${purpose}, because it is no address such as http://host:port`);
   }
   if (Object.keys(proxies).length === 0) return undefined;
-  // Node exempts the subdomains of a name only if it begins with a dot.
-  const exempt = valueOf("NO_PROXY")
-    .split(/[\s,]+/)
-    .flatMap((host) => (host === "" ? [] : [host, `.${host}`]));
-  return { ...proxies, NO_PROXY: [...LOOPBACK, ...exempt].join(",") };
+  const exempt =
+    valueOf("NO_PROXY")
+      .toLowerCase()
+      .match(/[^\s,]+/g) ?? [];
+  return { ...proxies, exempt: [...LOOPBACK, ...exempt] };
 }
 
-/** Returns the proxy that requests to `url` go through, if any. */
+/** Returns the proxy that requests to `url` go through, if any. As in curl and Go, a name is not resolved to compare it with a range. */
 export function proxyFor(url: string, proxies: Proxies | undefined): string | undefined {
+  if (proxies === undefined) return undefined;
   const { protocol, hostname, port } = new URL(url);
-  const host = hostname.replace(/^\[|\]$/g, "");
-  const names = [host, `${hostname}:${port || (protocol === "https:" ? 443 : 80)}`];
-  const isExempt = (proxies?.NO_PROXY ?? "")
-    .toLowerCase()
-    .split(",")
-    .some((entry) => {
-      const suffix = /^\*?(\..+)$/.exec(entry)?.[1];
-      return entry === "*" || names.some((name) => (suffix ? `.${name}`.endsWith(suffix) : name === entry));
-    });
-  return isExempt ? undefined : proxies?.[protocol === "https:" ? "HTTPS_PROXY" : "HTTP_PROXY"];
+  const isSecure = protocol === "https:";
+  const address = ipAddressOf(hostname);
+  const isExempt = proxies.exempt.some((entry) => {
+    const [, host = entry, onlyPort] = /^(\[.*\]|[^:]*):(\d+)$/.exec(entry) ?? [];
+    if (onlyPort !== undefined && onlyPort !== (port || (isSecure ? "443" : "80"))) return false;
+    if (host === "*") return true;
+    return address === undefined ? isInDomain(hostname, host) : isInRange(address, host);
+  });
+  return isExempt ? undefined : proxies[isSecure ? "HTTPS_PROXY" : "HTTP_PROXY"];
+}
+
+/** Returns options with which an HTTP agent of Node sends all its requests through `proxy`. */
+export function throughProxy(proxy: string | undefined): { readonly proxyEnv?: Record<string, string> } {
+  return proxy === undefined ? {} : { proxyEnv: { HTTP_PROXY: proxy, HTTPS_PROXY: proxy } };
+}
+
+/** @param domain `example.com`, `.example.com` or `*.example.com`. */
+function isInDomain(name: string, domain: string): boolean {
+  return `.${name}`.endsWith(`.${domain.replace(/^\*?\./, "")}`);
+}
+
+/** @param range `10.0.0.1`, `10.0.0.0/8` or `10.0.0.1-10.0.0.9`, also with IPv6. Any other text contains no address. */
+function isInRange({ bits, value }: IpAddress, range: string): boolean {
+  const [, from = "", length = bits, to = from] = /^([^/-]+)(?:\/(\d+)|-(.+))?$/.exec(range) ?? [];
+  const [first, last] = [ipAddressOf(from), ipAddressOf(to)];
+  if (first?.bits !== bits || last?.bits !== bits || Number(length) > bits) return false;
+  const hostBits = BigInt(bits - Number(length));
+  return value >> hostBits >= first.value >> hostBits && value >> hostBits <= last.value >> hostBits;
+}
+
+function ipAddressOf(text: string): IpAddress | undefined {
+  const isV4 = /^\d+(?:\.\d+){3}$/.test(text);
+  // The parser of URLs checks the address, and leaves only one of its spellings.
+  const host = URL.parse(`http://${isV4 || text.startsWith("[") ? text : `[${text}]`}`)?.hostname;
+  if (host === undefined) return undefined;
+  if (isV4) return { bits: 32, value: host.split(".").reduce((all, part) => all * 256n + BigInt(part), 0n) };
+  const [head = [], tail = []] = host.split("::").map((half) => half.match(/[\da-f]+/g) ?? []);
+  const groups = [...head, ...Array<string>(8 - head.length - tail.length).fill("0"), ...tail];
+  return { bits: 128, value: BigInt(`0x${groups.map((group) => group.padStart(4, "0")).join("")}`) };
 }
 
 function proxyAddress(value: string): string | undefined {

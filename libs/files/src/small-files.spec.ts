@@ -1,12 +1,20 @@
 import { randomBytes } from "node:crypto";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createReadStream, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { FileTooLargeError, readSmallFile, readSmallFileAsync } from "./small-files";
+import { Readable } from "node:stream";
+import {
+  FileTooLargeError,
+  readSmallFile,
+  readSmallFileAsync,
+  readSmallLines,
+  readSmallStream,
+} from "./small-files";
 
 describe.each([
   ["readSmallFile", (path: string, max?: number) => Promise.resolve().then(() => readSmallFile(path, max))],
   ["readSmallFileAsync", readSmallFileAsync],
+  ["readSmallStream", (path: string, max = 2 ** 20) => readSmallStream(createReadStream(path), max)],
 ])("%s", (_name, read) => {
   const directory = mkdtempSync(join(tmpdir(), "quorate-small-files-"));
   const path = join(directory, "file");
@@ -29,5 +37,20 @@ describe.each([
 
   it("passes on the system's error", async () => {
     await expect(read(join(directory, "missing"))).rejects.toMatchObject({ code: "ENOENT" });
+  });
+});
+
+describe("readSmallLines", () => {
+  const linesOf = (chunks: readonly string[]): Promise<unknown[]> =>
+    Readable.from(readSmallLines(Readable.from(chunks.map((text) => Buffer.from(text))), 4))
+      .map(String)
+      .toArray();
+
+  it("joins the parts of a line, and limits each line by itself", async () => {
+    expect(await linesOf(["12", "34\n\n5678\n9"])).toEqual(["1234", "", "5678", "9"]);
+  });
+
+  it("refuses a longer line", async () => {
+    await expect(linesOf(["123", "45\n"])).rejects.toThrow("a line has more than 4 bytes");
   });
 });

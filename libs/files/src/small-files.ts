@@ -1,4 +1,4 @@
-// Reads files that are small if they are the right ones. A wrong path may lead to a disk image or to /dev/zero, which would fill the
+// Reads files and streams that are small if they are the right ones. A wrong path may lead to a disk image or to /dev/zero, which would fill the
 // memory. The bytes are counted as they come, because a pipe or a device has no size.
 /* eslint-disable quorate/no-blocking-calls -- the rule looks at the callers of these functions */
 import { closeSync, openSync, readSync } from "node:fs";
@@ -7,23 +7,24 @@ import { open } from "node:fs/promises";
 /** For settings, certificates and keys. The largest of them are revocation lists. */
 const SETTINGS_BYTES_MAX = 64 * 2 ** 20;
 const CHUNK_BYTES = 16 * 1024;
+const NEWLINE = 0x0a;
 
 export class FileTooLargeError extends Error {
   override readonly name = "FileTooLargeError";
   readonly code = "EFBIG";
 
-  constructor(bytesMax: number) {
-    super(`the file has more than ${bytesMax} bytes`);
+  constructor(bytesMax: number, what = "the file") {
+    super(`${what} has more than ${bytesMax} bytes`);
   }
 }
 
 /** @throws {FileTooLargeError} Or an error of the file system. */
 export function readSmallFile(path: string, bytesMax: number = SETTINGS_BYTES_MAX): Buffer {
-  const content = new Content(bytesMax);
+  const [content, chunk] = [new Content(bytesMax), Buffer.alloc(CHUNK_BYTES)];
   const file = openSync(path, "r");
   try {
-    while (content.add(readSync(file, content.chunk)));
-    return content.all();
+    while (content.add(chunk.subarray(0, readSync(file, chunk))));
+    return content.take();
   } finally {
     closeSync(file);
   }
@@ -34,29 +35,60 @@ export async function readSmallFileAsync(
   path: string,
   bytesMax: number = SETTINGS_BYTES_MAX,
 ): Promise<Buffer> {
-  const content = new Content(bytesMax);
+  const [content, chunk] = [new Content(bytesMax), Buffer.alloc(CHUNK_BYTES)];
   await using file = await open(path, "r");
-  while (content.add((await file.read(content.chunk)).bytesRead));
-  return content.all();
+  while (content.add(chunk.subarray(0, (await file.read(chunk)).bytesRead)));
+  return content.take();
+}
+
+/** Reads a stream to its end, such as standard input. @throws {FileTooLargeError} Or the stream's error. */
+export async function readSmallStream(stream: AsyncIterable<Uint8Array>, bytesMax: number): Promise<Buffer> {
+  const content = new Content(bytesMax, "it");
+  for await (const chunk of stream) content.add(chunk);
+  return content.take();
+}
+
+/**
+ * Yields the lines of a stream without their `\n`. The last one is what follows the last `\n`, and may be empty.
+ *
+ * @throws {FileTooLargeError} A line has more than `bytesMax`.
+ */
+export async function* readSmallLines(
+  stream: AsyncIterable<Uint8Array>,
+  bytesMax: number,
+): AsyncGenerator<Buffer> {
+  const line = new Content(bytesMax, "a line");
+  for await (let rest of stream) {
+    for (let end = rest.indexOf(NEWLINE); end >= 0; end = rest.indexOf(NEWLINE)) {
+      line.add(rest.subarray(0, end));
+      yield line.take();
+      rest = rest.subarray(end + 1);
+    }
+    line.add(rest);
+  }
+  yield line.take();
 }
 
 class Content {
-  /** The next read goes here. */
-  readonly chunk: Buffer = Buffer.alloc(CHUNK_BYTES);
   readonly #parts: Buffer[] = [];
   #bytes = 0;
 
-  constructor(private readonly bytesMax: number) {}
+  constructor(
+    private readonly bytesMax: number,
+    private readonly what?: string,
+  ) {}
 
-  /** Keeps the first `count` bytes of the chunk. Returns false at the end of the file. */
-  add(count: number): boolean {
-    this.#bytes += count;
-    if (this.#bytes > this.bytesMax) throw new FileTooLargeError(this.bytesMax);
-    this.#parts.push(Buffer.from(this.chunk.subarray(0, count)));
-    return count > 0;
+  /** Keeps a copy of `part`. Returns false if it is empty, as at the end of a file. */
+  add(part: Uint8Array): boolean {
+    this.#bytes += part.length;
+    if (this.#bytes > this.bytesMax) throw new FileTooLargeError(this.bytesMax, this.what);
+    this.#parts.push(Buffer.from(part));
+    return part.length > 0;
   }
 
-  all(): Buffer {
-    return Buffer.concat(this.#parts);
+  /** Returns all parts, and begins anew. */
+  take(): Buffer {
+    this.#bytes = 0;
+    return Buffer.concat(this.#parts.splice(0));
   }
 }

@@ -1,9 +1,9 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { createPrivateKey, randomUUID, X509Certificate } from "node:crypto";
-import { mkdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "@quorate/base";
-import { replaceFile } from "@quorate/files";
+import { replaceFile, readSmallFile } from "@quorate/files";
 import { TlsFilesError } from "./certificate-files";
 import { selfSignedCertificate, type SelfSignedRequest } from "./issue-certificate";
 
@@ -71,7 +71,7 @@ function isUsable(files: { readonly cert: string; readonly key: string }): boole
 
 function read(path: string): Buffer | undefined {
   try {
-    return readFileSync(path);
+    return readSmallFile(path);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
     throw error;

@@ -11,10 +11,11 @@ import {
   type ServiceInputTypes,
   type ServiceOutputTypes,
 } from "@aws-sdk/client-s3";
-import { proxyFor, startTimer, backOffMs, type Proxies } from "@quorate/base";
+import { proxyFor, startTimer, backOffMs } from "@quorate/base";
 import { isThrottlingError, isTransientError } from "@smithy/core/retry";
 import type { BlobStoreLocation } from "./blob-store";
 import { BlobStoreError } from "./errors";
+import { ProxyChoosingHandler } from "./s3-connections";
 import { OPEN_BUCKETS } from "./s3-expiries";
 import { S3Keys } from "./s3-keys";
 import { s3Place, type KeyProvider, type S3Place } from "./s3-place";
@@ -298,7 +299,7 @@ function adviceOnWay({ endpoint, region, connections }: S3Place): string {
   const url = endpoint ?? `https://s3.${region}.amazonaws.com`;
   if (!URL.canParse(url)) return "";
   const { pathname } = new URL(url);
-  const isProxied = proxyFor(url, connections.httpAgent.proxyEnv as Proxies | undefined) !== undefined;
+  const isProxied = proxyFor(url, connections.proxies) !== undefined;
   return (
     (isProxied ? ". Requests go through a proxy: to go around it, add the host to NO_PROXY" : "") +
     (pathname === "/" ? "" : `. The endpoint has the path ${pathname}: remove it if the server has none`)
@@ -372,13 +373,9 @@ function clientOf(
       useDualstackEndpoint: false,
       useFipsEndpoint: false,
     }),
-    requestHandler: sharesWith?.config.requestHandler ?? {
-      connectionTimeout: connectMs,
-      socketTimeout: idleMs,
-      httpAgent: connections.httpAgent,
-      // Only the agent can close a connection on which a proxy never opens the tunnel.
-      httpsAgent: { ...connections.httpsAgent, timeout: idleMs },
-    },
+    requestHandler:
+      sharesWith?.config.requestHandler ??
+      new ProxyChoosingHandler(connections, { connectionTimeout: connectMs, socketTimeout: idleMs }),
     // The store repeats requests itself: the SDK doesn't continue a broken read, and stops repeating after a long outage.
     maxAttempts: 1,
     // Many compatible servers refuse the SDK's own checksums, and some proxies never answer `Expect`.

@@ -5,7 +5,6 @@ import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { proxiesIn } from "@quorate/base";
 import { testCertificate, testKey } from "@quorate/testing";
 import { useAwsEnvironment } from "../../testing/aws-environment";
 import { S3BlobStore } from "./s3-blob-store";
@@ -155,8 +154,18 @@ describe("a proxy", () => {
     },
   );
 
-  it("is not used for the subdomains of a name in NO_PROXY", () => {
-    const proxies = proxiesIn({ HTTPS_PROXY: "proxy:3128", NO_PROXY: "svc, example" }, "S3", () => undefined);
-    expect(proxies?.["NO_PROXY"]?.split(",")).toEqual(expect.arrayContaining([".svc", ".example"]));
+  it("is not used for an address range in NO_PROXY", async () => {
+    const environment = { ...KEYS, HTTP_PROXY: hostOf(proxy) };
+    await open(`http://${hostOf(other)}`, { ...environment, NO_PROXY: "svc,127.0.0.0/30" });
+    await open(`http://${hostOf(other)}`, { ...environment, NO_PROXY: "127.0.0.0/31" }, "far");
+    expect(requests).toEqual(["server /b/", `proxy http://${hostOf(other)}/far/`]);
   });
 });
+
+it.each(["AWS_SHARED_CREDENTIALS_FILE", "AWS_CONFIG_FILE", "AWS_WEB_IDENTITY_TOKEN_FILE"])(
+  "refuses a file in %s that never ends",
+  async (name) => {
+    const opening = open(`http://${hostOf(plain)}`, { AWS_ROLE_ARN: "role", [name]: "/dev/zero" });
+    await expect(opening).rejects.toThrow(/\/dev\/zero.*more than \d+ bytes/);
+  },
+);

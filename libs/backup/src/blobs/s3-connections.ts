@@ -1,17 +1,41 @@
-import type { AgentOptions } from "node:https";
 import { createSecureContext, getCACertificates, type SecureContext } from "node:tls";
-import { messageOf, type Proxies } from "@quorate/base";
+import { messageOf, proxyFor, throughProxy, type Proxies } from "@quorate/base";
 import { readSmallFileAsync } from "@quorate/files";
+import { NodeHttpHandler, type NodeHttpHandlerOptions } from "@smithy/node-http-handler";
 
-/** Options for the SDK's request handler. It makes its own agents from them. */
+/** How requests reach S3, STS and SSO. */
 export interface Connections {
-  readonly httpAgent: AgentOptions;
-  readonly httpsAgent: AgentOptions;
+  readonly trust: SecureContext;
+  readonly proxies: Proxies | undefined;
 }
 
-export function connectionsOf(trust: SecureContext, proxies: Proxies | undefined): Connections {
-  const httpAgent = { ...(proxies && { proxyEnv: proxies }) };
-  return { httpAgent, httpsAgent: { ...httpAgent, secureContext: trust } };
+/** A request handler for the SDK that chooses the proxy for each request. Only the request tells the host: the SDK derives it. */
+export class ProxyChoosingHandler {
+  readonly #byProxy = new Map<string | undefined, NodeHttpHandler>();
+
+  constructor(
+    private readonly connections: Connections,
+    private readonly limits: NodeHttpHandlerOptions,
+  ) {}
+
+  readonly handle: NodeHttpHandler["handle"] = (request, options) => {
+    const { protocol, hostname, port } = request;
+    const proxy = proxyFor(`${protocol}//${hostname}:${port ?? ""}`, this.connections.proxies);
+    return this.#byProxy.getOrInsertComputed(proxy, () => this.#handlerFor(proxy)).handle(request, options);
+  };
+
+  destroy(): void {
+    for (const handler of this.#byProxy.values()) handler.destroy();
+  }
+
+  #handlerFor(proxy: string | undefined): NodeHttpHandler {
+    const { limits, connections } = this;
+    const httpAgent = throughProxy(proxy);
+    // Only the agent can close a connection on which a proxy never opens the tunnel.
+    const timeout = limits.socketTimeout ?? limits.requestTimeout;
+    const httpsAgent = { ...httpAgent, secureContext: connections.trust, timeout };
+    return new NodeHttpHandler({ ...limits, httpAgent, httpsAgent });
+  }
 }
 
 /** Trusts the CAs of Node and of the system. Those in the file `bundle` come on top, so that a bundle meant for another server does no harm. */

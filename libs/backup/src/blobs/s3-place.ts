@@ -8,8 +8,8 @@ import { fromTokenFile } from "@aws-sdk/credential-provider-web-identity";
 import { loadSharedConfigFiles } from "@smithy/core/config";
 import { BlobStoreError } from "./errors";
 import { NO_ENDPOINT, parseEndpoint, s3AddressProblem } from "./s3-address";
-import { connectionsOf, trustWith, type Connections } from "./s3-connections";
-import { readProfile, type Profile, type ProfileFiles } from "./s3-profile";
+import { ProxyChoosingHandler, trustWith, type Connections } from "./s3-connections";
+import { readProfile, refuseLargeFiles, type Profile, type ProfileFiles } from "./s3-profile";
 
 /** Returns the current keys. It renews them only if they have an expiry. */
 export type KeyProvider = ReturnType<typeof fromIni>;
@@ -60,7 +60,7 @@ export async function s3Place(url: URL, warn: (text: string) => void = () => und
   const path = url.pathname.replace(/^\/+|\/+$/g, "");
   const escapedPrefix = path === "" ? "" : `${path}/`;
   const trust = await trustWith(env["AWS_CA_BUNDLE"] || profile["ca_bundle"], warn);
-  const connections = connectionsOf(trust, proxiesIn(env, "S3", warn));
+  const connections = { trust, proxies: proxiesIn(env, "S3", warn) };
   const endpointPath = pathOf(endpoint, url.host, warn);
   return {
     bucket: url.host,
@@ -127,11 +127,12 @@ async function keySourceIn(region: string, connections: Connections): Promise<Ke
       credentials: async () => ({ accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) }),
     };
   // Only STS and SSO get these options. The SDK asks the container and the machine without a proxy.
-  const clientConfig = { region, requestHandler: { ...EXCHANGE_LIMITS, ...connections } };
+  const clientConfig = { region, requestHandler: new ProxyChoosingHandler(connections, EXCHANGE_LIMITS) };
   const tokenFile = env["AWS_WEB_IDENTITY_TOKEN_FILE"];
   if (!env["AWS_PROFILE"] && tokenFile && env["AWS_ROLE_ARN"]) {
     const newProvider = (): KeyProvider =>
       fromTokenFile({ roleSessionName: env["AWS_ROLE_SESSION_NAME"] || "quorate", clientConfig });
+    await refuseLargeFiles([tokenFile]);
     const readFiles = (): Promise<string> => readSmallFileAsync(tokenFile).then(String, () => "");
     return { credentials: newProvider(), renewal: { readFiles, firstFiles: await readFiles(), newProvider } };
   }

@@ -1,4 +1,9 @@
 /** Reads the profiles of the AWS tools with the SDK's own loader. Only those who use S3 wait for it to load. */
+import { FileTooLargeError, readSmallFileAsync } from "@quorate/files";
+import { BlobStoreError } from "./errors";
+
+/** Far more than thousands of profiles take. */
+const AWS_FILE_BYTES_MAX = 8 * 2 ** 20;
 
 export interface ProfileFiles {
   readonly filepath: string;
@@ -7,12 +12,13 @@ export interface ProfileFiles {
 
 export type Profile = Readonly<Record<string, string | undefined>>;
 
-/** Its `endpoint_url` is that for S3. @returns `undefined` if neither file has the profile. */
+/** Its `endpoint_url` is that for S3. @returns `undefined` if neither file has the profile. @throws {BlobStoreError} */
 export async function readProfile(
   files: ProfileFiles,
   name: string,
   warn: (text: string) => void = () => undefined,
 ): Promise<Profile | undefined> {
+  await refuseLargeFiles([files.filepath, files.configFilepath]);
   const { loadSharedConfigFiles } = await import("@smithy/core/config");
   const { configFile, credentialsFile } = await loadSharedConfigFiles({ ...files, ignoreCache: true });
   if (!(name in configFile) && !(name in credentialsFile)) return undefined;
@@ -22,4 +28,12 @@ export async function readProfile(
     warn(`${files.configFilepath} has no section [services ${profile["services"]}], so it is ignored`);
   const endpoint = services && services["s3.endpoint_url"];
   return { ...profile, ...(endpoint && { endpoint_url: endpoint }) };
+}
+
+/** The SDK reads a file of any size into memory. It deals with all other errors itself. @throws {BlobStoreError} */
+export async function refuseLargeFiles(paths: readonly string[]): Promise<void> {
+  for (const path of paths)
+    await readSmallFileAsync(path, AWS_FILE_BYTES_MAX).catch((error: unknown) => {
+      if (error instanceof FileTooLargeError) throw new BlobStoreError(path, error.message, error);
+    });
 }

@@ -2,7 +2,7 @@ import { Agent, type AgentOptions } from "node:http";
 import { Agent as HttpsAgent, type RequestOptions } from "node:https";
 import type { Duplex } from "node:stream";
 import { connect, type ConnectionOptions } from "node:tls";
-import { asError, hideQuotedCredentials } from "@quorate/base";
+import { asError, hideQuotedCredentials, throughProxy } from "@quorate/base";
 import { readSmallFileAsync } from "@quorate/files";
 import type { Collector } from "./otlp-settings";
 
@@ -26,9 +26,8 @@ export function exporterOptions(collector: Collector): ExporterOptions {
 }
 
 function agentOptions({ timeoutMs, proxy }: Collector): AgentOptions {
-  const proxyEnv = proxy === undefined ? undefined : { HTTP_PROXY: proxy, HTTPS_PROXY: proxy };
   // The SDK's own timeout begins only once a connection stands.
-  return { keepAlive: true, timeout: timeoutMs, ...(proxyEnv && { proxyEnv }) };
+  return { keepAlive: true, timeout: timeoutMs, ...throughProxy(proxy) };
 }
 
 /** Says why an export has failed. It leaves out the collector's own words, which may repeat a header. */

@@ -1,4 +1,4 @@
-import { buffer as readAll } from "node:stream/consumers";
+import { FileTooLargeError, readSmallLines, readSmallStream } from "@quorate/files";
 import { usageError } from "../terminal/command-error";
 import { wordOf } from "../terminal/word-bytes";
 import { transactionText } from "./txn-text";
@@ -6,11 +6,16 @@ import { trimmed } from "./txn-words";
 
 /** etcdctl's titles of the three blocks. */
 const TITLES = ["compares:", "success requests (get, put, del):", "failure requests (get, put, del):"];
-const NEWLINE = 0x0a;
+/** The most that `--max-request-bytes` of a member allows. */
+const VALUE_BYTES_MAX = 16 * 2 ** 20;
+/** A transaction's text may spell a byte with four characters. */
+const TEXT_BYTES_MAX = 4 * VALUE_BYTES_MAX;
+/** About the memory that a line takes besides its text, in bytes. */
+const LINE_COST = 64;
 
 /** @throws {CommandError} The input is empty. That is mostly an unset variable or a failed command, and would erase the value. */
 export async function readValue(): Promise<Uint8Array> {
-  const value = await readAll(process.stdin);
+  const value = await readSmallStream(process.stdin, VALUE_BYTES_MAX).catch(refuseInput);
   if (value.length > 0) return value;
   throw usageError(
     'There is no value, and standard input is empty. For an empty value, give "" after the key.',
@@ -23,16 +28,19 @@ export async function readValue(): Promise<Uint8Array> {
  * @param isInteractive Prints the title of each block before it is read.
  */
 export async function readTransaction(isInteractive: boolean): Promise<string> {
-  if (!isInteractive && !process.stdin.isTTY) return transactionText(await readAll(process.stdin));
+  if (!isInteractive && !process.stdin.isTTY)
+    return transactionText(await readSmallStream(process.stdin, TEXT_BYTES_MAX).catch(refuseInput));
   const lines: string[] = [];
   const titles = isInteractive ? [...TITLES] : [];
   const printTitle = (): void => {
     const title = titles.shift();
     if (title !== undefined) process.stdout.write(`${title}\n`);
   };
-  let blocks = 0;
+  let [blocks, length] = [0, 0];
   printTitle();
   for await (const line of inputLines()) {
+    length += line.length + LINE_COST;
+    if (length > TEXT_BYTES_MAX) refuseInput(new FileTooLargeError(TEXT_BYTES_MAX, "it"));
     lines.push(line);
     if (trimmed(line) !== "") continue;
     blocks += 1;
@@ -42,15 +50,17 @@ export async function readTransaction(isInteractive: boolean): Promise<string> {
   return lines.join("\n");
 }
 
-/** Node's readline would replace bytes that aren't UTF-8. */
-export async function* inputLines(): AsyncGenerator<string> {
-  let rest = Buffer.alloc(0);
-  for await (const chunk of process.stdin as AsyncIterable<Buffer>) {
-    rest = Buffer.concat([rest, chunk]);
-    for (let end = rest.indexOf(NEWLINE); end >= 0; end = rest.indexOf(NEWLINE)) {
-      yield wordOf(rest.subarray(0, end));
-      rest = rest.subarray(end + 1);
-    }
+/** Node's readline would replace bytes that aren't UTF-8, and has no limit. @throws {CommandError} A line is too long. */
+export async function* inputLines(bytesMax: number = TEXT_BYTES_MAX): AsyncGenerator<string> {
+  try {
+    for await (const line of readSmallLines(process.stdin, bytesMax)) yield wordOf(line);
+  } catch (error) {
+    refuseInput(error);
   }
-  yield wordOf(rest);
+}
+
+function refuseInput(error: unknown): never {
+  throw error instanceof FileTooLargeError
+    ? usageError(`Standard input is too large: ${error.message}.`)
+    : error;
 }

@@ -1,8 +1,9 @@
 /** Reads what `quorate init` has set up on this machine: a member's settings, or the administrator's directory. */
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { s3FilesIn, type S3Files } from "@quorate/backup";
 import { hasErrorCode, messageOf } from "@quorate/base";
+import { readSmallFile } from "@quorate/files";
 import type { KnownBackups } from "@quorate/raft-node";
 import { AdminFiles } from "../installation/admin-files";
 import {
@@ -139,7 +140,7 @@ function settingsIn(files: readonly string[]): Record<string, string> {
 
 function textOf(path: string): string {
   try {
-    return readFileSync(path, "utf8");
+    return readSmallFile(path).toString();
   } catch (cause) {
     if (hasErrorCode(cause, ["ENOENT", "ENOTDIR"])) return "";
     throw new CommandError(

@@ -1,5 +1,6 @@
-import { existsSync, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { readSmallFile } from "@quorate/files";
 import { namesIn, systemReason } from "@quorate/service";
 import { writeJsonFile } from "@quorate/storage";
 import { CommandError } from "../terminal/command-error";
@@ -49,7 +50,7 @@ export function openDataDirectory(options: DataDirectoryOptions): Topology {
 }
 
 export function readTopology(dataDir: string): Topology {
-  return parseTopology(readFileSync(topologyPath(dataDir), "utf8"), topologyPath(dataDir));
+  return parseTopology(readSmallFile(topologyPath(dataDir)).toString(), topologyPath(dataDir));
 }
 
 /** Notes that the cluster has worked. From now on, a member without data has lost it. */

@@ -1,6 +1,7 @@
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { messageOf } from "@quorate/base";
+import { readSmallFile } from "@quorate/files";
 import * as z from "zod";
 import { CommandError } from "../terminal/command-error";
 import { SECRETS } from "./layout";
@@ -63,7 +64,7 @@ export class AdminFiles {
     const file = join(this.#path, PLAN_FILE);
     if (!existsSync(file)) return undefined;
     try {
-      return CLUSTER_PLAN.parse(JSON.parse(readFileSync(file, "utf8")));
+      return CLUSTER_PLAN.parse(JSON.parse(readSmallFile(file).toString()));
     } catch (cause) {
       throw new CommandError(`Can't read ${file}: ${messageOf(cause)}`, 1, { cause });
     }

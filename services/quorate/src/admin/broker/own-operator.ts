@@ -4,10 +4,10 @@
  * A JWT must stop working when its user is removed or gets other permissions. A list of revocations would have to remember every earlier
  * JWT. Instead, each JWT has a signing key of its own, which is then discarded, and the account trusts only the keys of the current JWTs.
  */
-import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { replaceFile } from "@quorate/files";
+import { replaceFile, readSmallFile } from "@quorate/files";
 import { newNkeySeed, publicKeyOfSeed, signNatsJwt, type NkeyKind } from "@quorate/transport-nats";
 import { CommandError, usageError } from "../../terminal/command-error";
 import type { WrittenFile } from "./account-files";
@@ -101,7 +101,7 @@ authorization { timeout: 10 }
 /** Refuses the file of another account, because replacing it would destroy its secret. */
 function ownClaimsIn(path: string, accountSeed: string | undefined): UserClaims | undefined {
   if (!existsSync(path)) return undefined;
-  const claims = claimsOf(readFileSync(path, "utf8"));
+  const claims = claimsOf(readSmallFile(path).toString());
   if (accountSeed !== undefined && claims?.nats?.issuer_account === publicKeyOfSeed(accountSeed))
     return claims;
   throw usageError(
@@ -120,7 +120,7 @@ function claimsOf(creds: string): UserClaims | undefined {
 
 function seedIn(path: string): string | undefined {
   if (!existsSync(path)) return undefined;
-  const seed = readFileSync(path, "utf8").trim();
+  const seed = readSmallFile(path).toString().trim();
   try {
     publicKeyOfSeed(seed);
   } catch (cause) {

@@ -1,5 +1,6 @@
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
+import { readSmallFile } from "@quorate/files";
 import { subjectMatches } from "@quorate/transport";
 import { CommandError } from "../../terminal/command-error";
 import { USERS_FILE, type JwtUsers } from "./operator-files";
@@ -22,14 +23,14 @@ export function writtenRights(out: string, own: string | undefined): Rights | un
     .filter((path) => existsSync(path))
     .sort((one, other) => statSync(other).mtimeMs - statSync(one).mtimeMs);
   if (newest === undefined) return undefined;
-  const rightsAt = (path: string): Rights => rightsIn(readFileSync(path, "utf8"), own);
+  const rightsAt = (path: string): Rights => rightsIn(readSmallFile(path).toString(), own);
   if (!newest.endsWith(USERS_FILE)) return rightsAt(newest);
   const streams = join(out, "streams.txt");
   return new Map([...jwtRightsAt(newest), ...(existsSync(streams) ? rightsAt(streams) : [])]);
 }
 
 function jwtRightsAt(path: string): Rights {
-  const text = readFileSync(path, "utf8");
+  const text = readSmallFile(path).toString();
   try {
     return new Map(
       Object.entries(JSON.parse(text) as JwtUsers).map(([who, { pub, sub }]) => [

@@ -1,7 +1,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync } from "node:fs";
 import { dirname } from "node:path";
-import { replaceFile } from "@quorate/files";
+import { replaceFile, readSmallFile } from "@quorate/files";
 import {
   issueCertificate,
   issueRevocations,
@@ -31,7 +31,7 @@ export class CertificateAuthority {
 
   /** The certificates to trust, in PEM. */
   get trusted(): string {
-    return readFileSync(`${this.path}.crt`, "utf8");
+    return readSmallFile(`${this.path}.crt`).toString();
   }
 
   /** Whether an old CA is still trusted. */
@@ -90,7 +90,7 @@ export class CertificateAuthority {
   }
 
   #pair(): CertificatePair {
-    const key = readFileSync(`${this.path}.key`, "utf8");
+    const key = readSmallFile(`${this.path}.key`).toString();
     const cert = this.#all().find((each) => new X509Certificate(each).checkPrivateKey(createPrivateKey(key)));
     if (cert === undefined)
       throw new CommandError(`${this.path}.key is not the key of a certificate in ${this.path}.crt.`);

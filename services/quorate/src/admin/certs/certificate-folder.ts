@@ -1,8 +1,8 @@
 import { X509Certificate } from "node:crypto";
-import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { appendFileSync, existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
-import { replaceFile } from "@quorate/files";
+import { replaceFile, readSmallFile } from "@quorate/files";
 import { readRevocations, type CertificateRequest } from "@quorate/tls";
 import { CommandError } from "../../terminal/command-error";
 import { CertificateAuthority } from "./certificate-authority";
@@ -115,7 +115,7 @@ export class CertificateFolder {
     for (const owner of this.owners)
       for (const { name, authority } of this.#leavesOf(owner)) {
         const path = join(this.folderOf(owner), `${name}.crt`);
-        if (authority.hasSigned(readFileSync(path, "utf8"))) continue;
+        if (authority.hasSigned(readSmallFile(path).toString())) continue;
         throw new CommandError(`${path} is signed by the old CA. Replace it first: quorate certs renew.`);
       }
     for (const authority of [this.#clients, this.#members]) authority.finish();
@@ -124,11 +124,12 @@ export class CertificateFolder {
 
   /** Revokes all certificates that a client has ever got here. Its folder goes, so that it isn't renewed with the others. */
   revoke(client: string): void {
-    const issued = readFileSync(this.#issuedPath, "utf8")
+    const issued = readSmallFile(this.#issuedPath)
+      .toString()
       .split("\n")
       .map((line) => line.split(" "))
       .flatMap(([serial = "", name]) => (name === client ? [serial] : []));
-    const revoked = readRevocations(readFileSync(this.#revokedPath)).serials;
+    const revoked = readRevocations(readSmallFile(this.#revokedPath)).serials;
     this.#writeRevoked([...new Set([...revoked, ...issued])]);
     rmSync(this.folderOf({ kind: "clients", name: client }), { recursive: true });
     this.#shareWithAll();
@@ -143,7 +144,7 @@ export class CertificateFolder {
   }
 
   #peerCertificateOf(member: string): X509Certificate {
-    return new X509Certificate(readFileSync(join(this.path, "members", member, "peer.crt")));
+    return new X509Certificate(readSmallFile(join(this.path, "members", member, "peer.crt")));
   }
 
   #leavesOf(owner: Owner): readonly Leaf[] {
@@ -168,7 +169,7 @@ export class CertificateFolder {
     const folder = this.folderOf(owner);
     if (owner.kind === "members") {
       replaceFile(join(folder, "peer-ca.crt"), this.#members.trusted, PUBLIC);
-      replaceFile(join(folder, "revoked.crl"), readFileSync(this.#revokedPath, "utf8"), PUBLIC);
+      replaceFile(join(folder, "revoked.crl"), readSmallFile(this.#revokedPath).toString(), PUBLIC);
     }
     replaceFile(join(folder, LAST), this.#clients.trusted, PUBLIC);
   }

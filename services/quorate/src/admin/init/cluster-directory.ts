@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { BackupKey } from "@quorate/backup";
 import { secretPathOf } from "@quorate/broker";
-import { replaceFile } from "@quorate/files";
+import { replaceFile, readSmallFile } from "@quorate/files";
 import { AdminFiles, ADMINISTRATOR, PLAN_FILE, type ClusterPlan } from "../../installation/admin-files";
 import { PORTS, SECRETS, urlOf } from "../../installation/layout";
 import { CommandError } from "../../terminal/command-error";
@@ -106,7 +106,7 @@ export class ClusterDirectory {
     for (const name of this.applications)
       writeFiles(join(this.path, "applications", name), {
         ...filesIn(this.#certificates.folderOf({ kind: "clients", name })),
-        "nats.nkey": readFileSync(secretPathOf(credentials, `client-${name}`), "utf8"),
+        "nats.nkey": readSmallFile(secretPathOf(credentials, `client-${name}`)).toString(),
       });
     writeFiles(this.#admin, { [ENVIRONMENT_FILE]: this.#environment(plan) });
     return replaced;
@@ -115,7 +115,11 @@ export class ClusterDirectory {
   /** A new CA would lock the cluster out, and new NATS secrets its applications. A new key couldn't read its backups. */
   #expectOriginals(s3Credentials: string | undefined): void {
     const s3 = join(this.#admin, SECRETS.s3);
-    if (s3Credentials !== undefined && this.hasS3Credentials && readFileSync(s3, "utf8") !== s3Credentials)
+    if (
+      s3Credentials !== undefined &&
+      this.hasS3Credentials &&
+      readSmallFile(s3).toString() !== s3Credentials
+    )
       throw new CommandError(`${s3} has other credentials. To replace them, delete that file first.`);
     if (!this.hasHandedOutSecrets) return;
     const missing = [
@@ -128,7 +132,7 @@ export class ClusterDirectory {
       );
     const key = join(this.#admin, SECRETS.backupKey);
     // The agent also takes 32 raw bytes, but the copies are made as text.
-    if (!isKeyText(readFileSync(key, "utf8")))
+    if (!isKeyText(readSmallFile(key).toString()))
       throw new CommandError(
         `${key} holds no key of 64 hexadecimal digits. Put back the original, or a machine's copy.`,
       );
@@ -175,7 +179,7 @@ function namesIn(directory: string): string[] {
 
 function filesIn(directory: string, wanted?: readonly string[]): Record<string, string> {
   const names = namesIn(directory).filter((name) => wanted?.includes(name) ?? !name.endsWith(".new"));
-  return Object.fromEntries(names.map((name) => [name, readFileSync(join(directory, name), "utf8")]));
+  return Object.fromEntries(names.map((name) => [name, readSmallFile(join(directory, name)).toString()]));
 }
 
 function writeFiles(directory: string, files: Readonly<Record<string, string>>): void {

@@ -1,9 +1,11 @@
-import { readFile } from "node:fs/promises";
 import { devNull } from "node:os";
 import { isDeepStrictEqual } from "node:util";
 import { readS3Profile } from "@quorate/backup";
 import { messageOf } from "@quorate/base";
+import { readSmallFileAsync } from "@quorate/files";
 import { CommandError, usageError } from "../../terminal/command-error";
+
+const FILE_BYTES_MAX = 2 ** 20;
 
 /**
  * Returns a credentials file for the machines. It has only the profile `default`, because the others are none of their business.
@@ -13,7 +15,7 @@ import { CommandError, usageError } from "../../terminal/command-error";
  */
 export async function s3CredentialsIn(file: string, copy: string): Promise<string> {
   // The loader takes a file that it can't read for an empty one.
-  await readFile(file).catch((cause: unknown) => {
+  await readSmallFileAsync(file, FILE_BYTES_MAX).catch((cause: unknown) => {
     throw new CommandError(`Can't read --s3-credentials: ${messageOf(cause)}.`, 1, { cause });
   });
   const [profile, earlier] = await Promise.all(
@@ -23,7 +25,7 @@ export async function s3CredentialsIn(file: string, copy: string): Promise<strin
     throw usageError(
       `${file} needs the line [default], followed by aws_access_key_id and aws_secret_access_key.`,
     );
-  if (isDeepStrictEqual(profile, earlier)) return await readFile(copy, "utf8");
+  if (isDeepStrictEqual(profile, earlier)) return String(await readSmallFileAsync(copy));
   const lines = Object.entries(profile).map(([name, value]) => `${name} = ${value}\n`);
   return `[default]\n${lines.join("")}`;
 }

@@ -1,4 +1,3 @@
-import { createInterface } from "node:readline";
 import { Command, Option } from "commander";
 import { usageError, CommandError } from "../../terminal/command-error";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
@@ -7,6 +6,8 @@ import { parseOutputFormat, textLine } from "../../output/output-format";
 import { renderNames, renderRole, renderUser, printChange } from "./auth-output";
 import { printCall, withHeader } from "../../connection/printed-call";
 import { withTerminal } from "../../terminal/prompt";
+import { wordBytes } from "../../terminal/word-bytes";
+import { inputLines } from "../../client/standard-input";
 
 interface PasswordFlags extends OutputFlags {
   readonly interactive?: boolean;
@@ -167,7 +168,11 @@ async function typedTwice(user: string): Promise<string> {
   return first;
 }
 
+const PASSWORD_LINE_BYTES_MAX = 64 * 1024;
+
 async function firstLine(): Promise<string> {
-  for await (const line of createInterface({ input: process.stdin })) return line;
+  // As in Node's readline, a CR ends the line too, and bytes that aren't UTF-8 are replaced.
+  for await (const line of inputLines(PASSWORD_LINE_BYTES_MAX))
+    return Buffer.from(wordBytes(line)).toString().split("\r")[0]!;
   return "";
 }
