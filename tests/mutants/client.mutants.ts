@@ -138,7 +138,7 @@ export const CLIENT_MUTANTS: readonly Mutant[] = [
   {
     name: "client-gives-up-silently",
     breaks: "a client tells the leader which writes it has given up",
-    file: "libs/client/src/calls/write-fence.ts",
+    file: "libs/client/src/calls/write-stamper.ts",
     find: "Math.max(this.#givenUp, sequence)",
     replace: "Math.min(this.#givenUp, sequence)",
     ...OF_WRITE_ORDER,

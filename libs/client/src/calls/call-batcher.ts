@@ -14,7 +14,7 @@ import type { WaitsFor } from "../policy/call-policy";
 import type { ClientSpan } from "./client-spans";
 import { traceIdOf } from "./traces";
 import { attempt, failed } from "./transport-failure";
-import type { WriteFence } from "./write-fence";
+import type { WriteStamper } from "./write-stamper";
 import type { WritePlace } from "./write-order";
 
 /** Encoded bytes of one batch. A larger call is sent alone, and the transport splits it. */
@@ -51,7 +51,7 @@ export class CallBatcher {
     private readonly scheduler: Scheduler,
     /** Gets one answer of each batch, which tells the id and the revision of the store. */
     private readonly answered: (response: Uint8Array) => void,
-    private readonly fence: WriteFence,
+    private readonly stamper: WriteStamper,
     /** `undefined`: the client has no credentials. */
     private readonly login?: RequestLogin,
   ) {}
@@ -109,7 +109,7 @@ export class CallBatcher {
     const timeoutMs = batch.reduce((longest, { call }) => Math.max(longest, call.remainingMs), 0);
     const session = this.login?.session ?? ANONYMOUS;
     const isWrite = batch.some(({ call }) => call.writes);
-    const stamp = isWrite ? this.fence.stamp(batch.some(({ place }) => place?.hasEarlier)) : undefined;
+    const stamp = isWrite ? this.stamper.stamp(batch.some(({ place }) => place?.hasEarlier)) : undefined;
     for (const { call } of batch) call.markSent(session, stamp);
     const headers = headersOf(session, batch[0]!.headers, shared);
     const message = { subject: this.subject, payload, timeoutMs, headers, isWrite, stamp };

@@ -20,7 +20,7 @@ import { isTemporary } from "./repeat";
 import type { ClientSpan, ClientSpans } from "./client-spans";
 import { quietly } from "./traces";
 import { attempt, failed } from "./transport-failure";
-import { WriteFence } from "./write-fence";
+import { WriteStamper } from "./write-stamper";
 import { WRITE_PLACE, WriteOrder, type OrderOptions, type WritePlace, type WrittenKeys } from "./write-order";
 
 export interface CallSenderOptions {
@@ -73,7 +73,7 @@ export class CallSender {
   readonly #options: CallSenderOptions;
   readonly #dependencies: CallSenderDependencies;
   readonly #batcher: CallBatcher;
-  readonly #fence: WriteFence;
+  readonly #stamper: WriteStamper;
   readonly #order = new WriteOrder();
   /** The operation of each subject that was called. */
   readonly #operations = new Map<string, string>();
@@ -84,13 +84,13 @@ export class CallSender {
     this.#options = options;
     this.#dependencies = dependencies;
     const { transport, scheduler, answered, login } = dependencies;
-    this.#fence = new WriteFence(dependencies.randomId);
+    this.#stamper = new WriteStamper(dependencies.randomId);
     this.#batcher = new CallBatcher(
       options.subjects.api("kv", "batch"),
       transport,
       scheduler,
       answered,
-      this.#fence,
+      this.#stamper,
       login,
     );
     this.#namedForLeader = { ...options.named, ...NEEDS_LEADER };
@@ -137,7 +137,7 @@ export class CallSender {
     const transmit = (pending: PendingCall<unknown>): void => {
       const { transport, login } = this.#dependencies;
       const session = login?.session ?? ANONYMOUS;
-      const stamp = call.writes ? this.#fence.stamp(false) : undefined;
+      const stamp = call.writes ? this.#stamper.stamp(false) : undefined;
       pending.markSent(session, stamp);
       const headers = headersOf(session, this.#headersOf(call), trace?.traceparent);
       const message = {
@@ -260,7 +260,7 @@ export class CallSender {
     };
     return new PendingCall(
       { writes, decode: withHeader, timeoutMs, lostAfterMs, signal, waitsFor, needsLeader },
-      { clock, login, policy, fence: this.#fence, transmit: sendWhenReady, finished },
+      { clock, login, policy, stamper: this.#stamper, transmit: sendWhenReady, finished },
     ).promise;
   }
 

@@ -8,7 +8,7 @@ import type { AttemptEnd } from "../policy/lane";
 import { BACK_OFF, retryDelayMs } from "../policy/retries";
 import type { ResponseHeader } from "../values/results";
 import { callback, CallDeclaration, MILLISECONDS, SIGNAL, type OptionsOf } from "./options";
-import type { Stamp, WriteFence } from "./write-fence";
+import type { Stamp, WriteStamper } from "./write-stamper";
 
 export const CALL_OPTIONS = {
   /** Milliseconds until the call fails with DEADLINE_EXCEEDED. Default: the client's `timeoutMs`. */
@@ -62,7 +62,7 @@ export interface PendingCallDependencies {
   /** `undefined`: the client has no credentials. */
   readonly login?: RequestLogin | undefined;
   readonly policy?: CallPolicy;
-  readonly fence?: WriteFence;
+  readonly stamper?: WriteStamper;
 }
 
 /** Only a member that has carried out the call gives these. */
@@ -196,8 +196,8 @@ export class PendingCall<T> {
   }
 
   #resend(refusal: Failure): void {
-    const { fence, policy } = this.#dependencies;
-    fence?.learnEpoch(refusal.details!);
+    const { stamper, policy } = this.#dependencies;
+    stamper?.learnEpoch(refusal.details!);
     policy?.attemptEnded(this, this.#options, "stale");
     this.#sent = false;
     this.#resends += 1;
@@ -308,7 +308,7 @@ export class PendingCall<T> {
     if (this.#done) return;
     const outcome = this.#options.writes && unknownOutcome ? "unknown" : "definite";
     // First, because the end of this call lets the next write of its keys go.
-    if (outcome === "unknown" && this.#stamp !== undefined) this.#dependencies.fence?.giveUp(this.#stamp);
+    if (outcome === "unknown" && this.#stamp !== undefined) this.#dependencies.stamper?.giveUp(this.#stamp);
     this.#finish();
     this.#reject(callError(code, { message, name, details }, outcome, cause));
   }

@@ -46,6 +46,8 @@ export class WritePlace {
   #later: WritePlace[] | undefined;
   /** True while it waits for the message of this turn. */
   #isQueued = false;
+  /** How many of the earlier writes are not queued. */
+  #blockers = 0;
   #hasEnded = false;
   #send: (() => void) | undefined;
 
@@ -60,23 +62,24 @@ export class WritePlace {
     if (earlier === this || this.#earlier?.has(earlier) === true) return;
     (this.#earlier ??= new Set()).add(earlier);
     (earlier.#later ??= []).push(this);
+    if (!earlier.#isQueued) this.#blockers += 1;
   }
 
   /** Calls `send` once each earlier write is done, or waits for the message of this turn. */
   whenDue(send: () => void): void {
-    if (this.#isDue) send();
+    if (this.#blockers === 0) send();
     else this.#send = send;
   }
 
   /** Called when it waits for the message of this turn. */
   queued(): void {
-    this.#isQueued = this.mayShareMessage && this.#isDue;
+    this.#setQueued(this.mayShareMessage && this.#blockers === 0);
     if (this.#isQueued) this.#wakeLater();
   }
 
   /** Called when the messages of its turn are being made. */
   dequeued(): void {
-    this.#isQueued = false;
+    this.#setQueued(false);
   }
 
   /** @returns False if an earlier write is neither done nor in this message. */
@@ -94,22 +97,27 @@ export class WritePlace {
   /** Called when the write has succeeded or failed. */
   end(): void {
     this.#hasEnded = true;
-    this.#isQueued = false;
+    this.#setQueued(false);
     this.#send = undefined;
     this.#advance();
   }
 
-  get #isDue(): boolean {
-    return this.#earlier?.values().every((earlier) => earlier.#isQueued) ?? true;
+  #setQueued(isQueued: boolean): void {
+    if (isQueued === this.#isQueued) return;
+    this.#isQueued = isQueued;
+    for (const later of this.#later ?? []) later.#blockers += isQueued ? -1 : 1;
   }
 
   #advance(): void {
     if (this.#hasEnded && !this.hasEarlier) {
       this.onDone(this);
-      for (const later of this.#later ?? []) later.#earlier!.delete(this);
+      for (const later of this.#later ?? []) {
+        later.#earlier!.delete(this);
+        later.#blockers -= 1;
+      }
       this.#wakeLater();
       this.#later = undefined;
-    } else if (this.#send !== undefined && this.#isDue) {
+    } else if (this.#send !== undefined && this.#blockers === 0) {
       const send = this.#send;
       this.#send = undefined;
       send();

@@ -132,7 +132,7 @@ export const FAILURES = {
   // See write-stamp.ts. The client library sends the write again, unless it has given it up.
   "stale-write": [
     UNAVAILABLE,
-    "quorate: the write was made for another leader, or before one that its client has given up",
+    "quorate: the write has arrived too late: the leader has changed, or a later write of its client was first",
   ],
   // No answer came in time. The next two add the reason, as in etcd.
   timeout: [UNAVAILABLE, "etcdserver: request timed out"],

@@ -17,7 +17,7 @@ export interface WriteStamp {
   /** The highest number of a message with a write whose outcome is unknown, or 0. */
   readonly givenUp: number;
   /** True if the message has several writes of one key, which must keep their order. */
-  readonly isOrdered: boolean;
+  readonly repeatsKeys: boolean;
   /** From the last refusal. It means nothing to the client. */
   readonly epoch: string;
 }
@@ -28,21 +28,21 @@ export const NO_EPOCH = "0";
 
 const STAMP = /^(\d{1,16}) (\d{1,15}) (\d{1,15}) ([01]) ([\d.]{1,40})$/;
 
-export function writeStampText({ client, sequence, givenUp, isOrdered, epoch }: WriteStamp): string {
-  return `${client} ${sequence} ${givenUp} ${isOrdered ? 1 : 0} ${epoch}`;
+export function writeStampText({ client, sequence, givenUp, repeatsKeys, epoch }: WriteStamp): string {
+  return `${client} ${sequence} ${givenUp} ${repeatsKeys ? 1 : 0} ${epoch}`;
 }
 
 /** @returns `undefined` if the text is no stamp. */
 export function writeStampOf(text: string): WriteStamp | undefined {
   const fields = STAMP.exec(text);
   if (fields === null) return undefined;
-  const [, client, sequence, givenUp, isOrdered, epoch] = fields;
+  const [, client, sequence, givenUp, repeatsKeys, epoch] = fields;
   if (!Number.isSafeInteger(Number(client))) return undefined;
   return {
     client: Number(client),
     sequence: Number(sequence),
     givenUp: Number(givenUp),
-    isOrdered: isOrdered === "1",
+    repeatsKeys: repeatsKeys === "1",
     epoch: epoch!,
   };
 }

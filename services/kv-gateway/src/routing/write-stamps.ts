@@ -30,9 +30,9 @@ export class WriteStamps {
       for (count = 1; position + count < calls.length && calls[position + count]!.stamp === stamp;)
         count += 1;
       if (stamp === undefined) continue;
-      const { client, sequence, givenUp, isOrdered } = stamp;
-      const after = isOrdered ? (this.#lastProposals.get(stamp) ?? 0) : 0;
-      if (isOrdered) this.#lastProposals.set(stamp, proposal);
+      const { client, sequence, givenUp, repeatsKeys } = stamp;
+      const after = repeatsKeys ? (this.#lastProposals.get(stamp) ?? 0) : 0;
+      if (repeatsKeys) this.#lastProposals.set(stamp, proposal);
       (stamps ??= []).push({
         position,
         count,

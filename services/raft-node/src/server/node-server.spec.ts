@@ -206,14 +206,16 @@ describe("a proposal with stamped commands", () => {
     ]);
   });
 
-  it("is left out if it has passed the proposal with the earlier writes of its keys", () => {
+  it("is left out with all parts of its message if it has passed an earlier part", () => {
     const { propose, told } = build();
-    expect(propose(puts("second"), 2, { stamps: [{ ...STAMP, after: 1 }] })).toEqual({
-      kind: "results",
-      results: [],
-    });
-    propose(puts("first"), 1, { stamps: [STAMP] });
-    propose(puts("second"), 3, { stamps: [{ ...STAMP, after: 1 }] });
+    const part = (key: string, proposal: number, sequence: number, after: number): NodeAnswer | undefined =>
+      propose(puts(key), proposal, { stamps: [{ ...STAMP, sequence, after }] });
+    expect(part("second", 2, 9, 1)).toEqual({ kind: "results", results: [] });
+    part("third", 3, 9, 2);
+    part("first", 1, 9, 0);
+    expect(entriesOf(told)).toEqual([]);
+    part("first", 4, 10, 0);
+    part("second", 5, 10, 4);
     expect(entriesOf(told)).toEqual([hex(puts("first")), hex(puts("second"))]);
   });
 });

@@ -193,7 +193,9 @@ export class NodeServer {
     let stale: number[] | undefined;
     stamps?.forEach((stamp, index) => {
       const isInOrder = stamp.after === 0 || this.#deliveries.has(gateway, stamp.after);
-      if (!isInOrder || !this.#fence.admits(stamp)) (stale ??= []).push(index);
+      // The other parts of the message must not get in without this one, so the whole message counts as given up.
+      const isAdmitted = this.#fence.admits(isInOrder ? stamp : { ...stamp, givenUp: stamp.sequence });
+      if (!isInOrder || !isAdmitted) (stale ??= []).push(index);
     });
     return stale && { generation: this.#fence.generation, stamps: stale };
   }

@@ -6,8 +6,8 @@ export interface Stamp {
   readonly text: string;
 }
 
-/** Makes sure that a write with an unknown outcome doesn't take effect after a later one. `WriteStamp` explains the protocol. */
-export class WriteFence {
+/** Stamps a client's writes, so that one with an unknown outcome can't take effect after a later one. `WriteStamp` explains the protocol. */
+export class WriteStamper {
   #client: number | undefined;
   #sequence = 0;
   #givenUp = 0;
@@ -16,11 +16,11 @@ export class WriteFence {
   /** @param randomId Returns 64 random bits. */
   constructor(private readonly randomId: () => bigint) {}
 
-  /** @param isOrdered The message has several writes of one key. */
-  stamp(isOrdered: boolean): Stamp {
+  /** @param repeatsKeys The message has several writes of one key. */
+  stamp(repeatsKeys: boolean): Stamp {
     const client = (this.#client ??= Number(BigInt.asUintN(53, this.randomId())));
     const sequence = (this.#sequence += 1);
-    const text = writeStampText({ client, sequence, givenUp: this.#givenUp, isOrdered, epoch: this.#epoch });
+    const text = writeStampText({ client, sequence, givenUp: this.#givenUp, repeatsKeys, epoch: this.#epoch });
     return { sequence, text };
   }
 
