@@ -95,9 +95,13 @@ whereEtcdIsInstalled("quorate user, role and auth", () => {
     const printed: string[][] = [[], []];
     for (const { args, input = "" } of script) {
       const place = ["--endpoints", cluster.address()];
+      const confirmed = args.includes("grant-permission") && args.includes("") ? ["--all"] : [];
       const [expected, own] = await Promise.all([
         etcdctl(etcd.address, { args, input }),
-        run(nodeExecutable, [serviceMain("quorate"), ...place, ...args], { input, timeoutMs: 20_000 }),
+        run(nodeExecutable, [serviceMain("quorate"), ...place, ...args, ...confirmed], {
+          input,
+          timeoutMs: 20_000,
+        }),
       ]);
       [expected, own].forEach(({ stdout, exitCode }, at) =>
         printed[at]!.push(`$ ${args.join(" ")}\n${comparable(stdout)}${exitCode === 0 ? "" : "failed"}`),

@@ -1,6 +1,7 @@
 /** JSON that loses nothing without a word. `JSON.stringify` makes `{}` of a `Set` and `null` of `NaN`, and `JSON.parse` rounds long integers. */
 import { types } from "node:util";
 import { described } from "../values/bytes";
+import { isRecord } from "../values/record";
 
 /** The fields of an object, or the elements of an array. */
 export type Fields = Record<string, unknown>;
@@ -38,7 +39,7 @@ function lossOf(given: unknown, converted: unknown): string | undefined {
     if (typeof (given as Fields)["then"] === "function") return lost("a promise", "await it first");
   }
   if (converted === null || typeof converted === "string" || typeof converted === "boolean") return undefined;
-  if (Number.isFinite(converted) || Array.isArray(converted) || hasFields(converted)) return undefined;
+  if (Number.isFinite(converted) || Array.isArray(converted) || isRecord(converted)) return undefined;
   if (typeof converted === "bigint") return lost("a bigint", "give it as text");
   return lost(
     described(converted),
@@ -46,14 +47,9 @@ function lossOf(given: unknown, converted: unknown): string | undefined {
   );
 }
 
-/** True for an object literal, and for an object of the application's own classes. */
-export function hasFields(value: unknown): value is Fields {
-  return Object.prototype.toString.call(value) === "[object Object]";
-}
-
 /** True for an object literal, also of another realm. */
 export function isPlain(value: unknown): value is Fields {
-  if (!hasFields(value) || isRawJSON(value)) return false;
+  if (!isRecord(value) || isRawJSON(value)) return false;
   const prototype: unknown = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }

@@ -9,16 +9,9 @@
  * lets them run without an `await` if the schema is synchronous, so a write keeps its place among the calls.
  */
 import { isDeepStrictEqual, types } from "node:util";
-import {
-  exactJson,
-  hasFields,
-  isPlain,
-  mayHaveLongIntegers,
-  parseExactly,
-  rawJSON,
-  type Fields,
-} from "./exact-json";
+import { exactJson, isPlain, mayHaveLongIntegers, parseExactly, rawJSON, type Fields } from "./exact-json";
 import { parseWith, type OutputOf, type Schema } from "./schema";
+import { isRecord } from "../values/record";
 
 /** Yields a JSON text, and gets the schema's result for it. */
 type Steps<T> = Generator<string, T, unknown>;
@@ -226,7 +219,7 @@ function isSame(one: unknown, other: unknown, seen = new Map<unknown, unknown>()
   if (one === other || (typeof one === "function" && typeof other === "function")) return true;
   const areAlike = Array.isArray(one)
     ? Array.isArray(other) && one.length === other.length
-    : hasFields(one) && hasFields(other) && isPlain(one) === isPlain(other);
+    : isRecord(one) && isRecord(other) && isPlain(one) === isPlain(other);
   if (!areAlike) return isDeepStrictEqual(one, other);
   if (seen.get(one) === other) return true;
   seen.set(one, other);

@@ -6,6 +6,7 @@
  */
 import { invalidArgument } from "../errors";
 import { described } from "../values/bytes";
+import { isRecord } from "../values/record";
 
 /** An option whose values have the type `T`. */
 export interface Option<T> {
@@ -191,9 +192,4 @@ export function withoutOptions(
 /** Returns the same advice for several options that a call doesn't have. */
 export function adviceFor(names: readonly string[], advice: string): Record<string, string> {
   return Object.fromEntries(names.map((name) => [name, advice]));
-}
-
-/** False for arrays, maps, promises and the like, whose entries are no properties. */
-export function isRecord(value: unknown): value is Record<string, unknown> {
-  return Object.prototype.toString.call(value) === "[object Object]";
 }

@@ -20,7 +20,13 @@ export class WriteStamper {
   stamp(repeatsKeys: boolean): Stamp {
     const client = (this.#client ??= Number(BigInt.asUintN(53, this.randomId())));
     const sequence = (this.#sequence += 1);
-    const text = writeStampText({ client, sequence, givenUp: this.#givenUp, repeatsKeys, epoch: this.#epoch });
+    const text = writeStampText({
+      client,
+      sequence,
+      givenUp: this.#givenUp,
+      repeatsKeys,
+      epoch: this.#epoch,
+    });
     return { sequence, text };
   }
 

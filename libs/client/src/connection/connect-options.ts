@@ -4,7 +4,6 @@ import {
   BOOLEAN,
   callback,
   CallDeclaration,
-  isRecord,
   LIMIT,
   option,
   POSITIVE_MILLISECONDS,
@@ -16,6 +15,7 @@ import { invalidArgument } from "../errors";
 import type { CredentialsSource } from "../login/login";
 import { described } from "../values/bytes";
 import type { NatsConnectionLike } from "./nats-connection";
+import { isRecord } from "../values/record";
 
 const FILE = option<string>("the path of a file", (value) => typeof value === "string" && value !== "");
 

@@ -1,12 +1,13 @@
 /** Turns payloads into bytes, and checks them with the schema of a typed queue. */
 import { messageOf } from "@quorate/base";
 import { encoderOf, InvalidValueError } from "../bucket/bucket-entry";
-import { exactJson, hasFields } from "../bucket/exact-json";
+import { exactJson } from "../bucket/exact-json";
 import { readJson } from "../bucket/schema-json";
 import { invalidArgument } from "../errors";
 import { bytesOf, copyIfBytes, type Bytes } from "../values/bytes";
 import type { Job } from "./job";
 import type { QueueContext } from "./queue-context";
+import { isRecord } from "../values/record";
 
 export interface EncodedPayload {
   /** Roughly the size of the bytes. */
@@ -20,7 +21,7 @@ type Context = Pick<QueueContext, "schema" | "keys">;
 /** The bytes are made at once, because the caller may change its object after the call. @throws {QuorateError} INVALID_ARGUMENT */
 export function encodePayload(payload: unknown, { schema, keys }: Context): EncodedPayload {
   if (schema === undefined) {
-    const isJson = Array.isArray(payload) || hasFields(payload);
+    const isJson = Array.isArray(payload) || isRecord(payload);
     const bytes = bytesOf(isJson ? untypedJson(payload, keys.name) : copyIfBytes(payload as Bytes));
     return { size: bytes.length, bytes };
   }

@@ -46,7 +46,10 @@ export class ClusterControls implements TestServices {
   static async connect(fields: ClusterFields): Promise<ClusterControls> {
     const { members, cluster } = fields;
     const servers = members.map(({ natsUrl }) => natsUrl);
-    const client = await QuorateClient.connect({ servers, cluster, name: "@quorate/testcontainers" });
+    const client = await QuorateClient.connect(
+      { servers, cluster, name: "@quorate/testcontainers" },
+      { changesSharedLeases: true },
+    );
     try {
       await untilWritable(client);
       return new ClusterControls(fields, client);

@@ -45,6 +45,8 @@ describe("startTestCluster", () => {
     const client = store.getClient();
     const lease = await client.grantLease(600);
     await client.put("with-lease", "1", { lease: lease.id });
+    await client.put("expiring", "1", { ttlSeconds: 600 });
+    await client.delete("expiring"); // its lease, which other keys could share, stays
     const { revision } = await client.put("without", "1");
     const watch = client.watch(everyKey(), { fromRevision: revision + 1 });
     await watch.started;
@@ -52,7 +54,7 @@ describe("startTestCluster", () => {
     await store.reset();
 
     expect((await client.range(everyKey())).keyValues).toEqual([]);
-    expect(await client.timeToLive(lease.id)).toBeUndefined();
+    expect(await client.leases()).toEqual([]);
     const deleted = [];
     for await (const event of watch) {
       deleted.push([event.type, event.keyValue.keyText, event.keyValue.modRevision]);

@@ -1,4 +1,4 @@
-import { between, everyKey, exactly, prefix, startingAt } from "@quorate/client";
+import { between, everyKey, exactly, operation, prefix, startingAt } from "@quorate/client";
 import { deletedRange, keyRange, rangeOptions, type DeleteFlags } from "./range-flags";
 
 describe("keyRange", () => {
@@ -7,6 +7,13 @@ describe("keyRange", () => {
     expect(keyRange("a", { prefix: true })).toEqual(prefix("a"));
     expect(keyRange("", { prefix: true })).toEqual(everyKey());
   });
+
+  it.each([{ prefix: true }, { fromKey: true }])(
+    "gives etcdctl a range that it may delete for '' with %j",
+    (flags) => {
+      expect(operation.deleteRange(keyRange("", flags))).toEqual(operation.deleteRange(everyKey()));
+    },
+  );
 
   it("refuses contradicting flags and the empty key", () => {
     expect(() => keyRange("a", { prefix: true, rangeEnd: "b" })).toThrow(/exclude one another/);

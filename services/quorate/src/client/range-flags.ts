@@ -65,7 +65,7 @@ export function keyRange(key: Bytes, flags: KeyFlags, end?: Bytes): KeyRange {
   if (ways.length > 1) throw usageError("--prefix, --from-key and --range-end exclude one another.");
   if (flags.exact === true && ways.length > 0) throw usageError("--exact means one key, and not a range.");
   if (flags.prefix === true) return key.length === 0 ? everyKey() : prefix(key);
-  if (flags.fromKey === true) return startingAt(key);
+  if (flags.fromKey === true) return key.length === 0 ? everyKey() : startingAt(key);
   if (key.length === 0) throw usageError("The key is empty. Use --prefix for all keys.", ToolExit.FAILED);
   // An empty end is no end, as in etcdctl. To the cluster it would mean all keys from this one on.
   return rangeEnd?.length ? between(key, rangeEnd) : exactly(key);

@@ -1,4 +1,4 @@
-import { startingAt, type KeyRange, type QuorateClient } from "@quorate/client";
+import { everyKey, startingAt, type KeyRange, type QuorateClient } from "@quorate/client";
 import type { ExportedUsers } from "../export/export-format";
 import { CALL_TIMEOUT_MS } from "../../connection/retries";
 
@@ -47,7 +47,7 @@ export async function writeUsers(
  */
 function grantable(start: Uint8Array, end: Uint8Array | undefined): KeyRange | undefined {
   if (end === undefined) return start.length > 0 ? { start } : undefined;
-  const open = startingAt(start);
+  const open = start.length === 0 ? everyKey() : startingAt(start);
   if (end.length === 0 || Buffer.compare(end, open.end!) === 0) return open;
   return Buffer.compare(open.start, end) < 0 ? { start: open.start, end } : undefined;
 }

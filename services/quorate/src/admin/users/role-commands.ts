@@ -2,16 +2,17 @@ import { everyKey, exactly, type KeyAccess, type KeyRange } from "@quorate/clien
 import { Command } from "commander";
 import { usageError } from "../../terminal/command-error";
 import { clusterCommand, type OutputFlags, rangeArguments } from "../../connection/cluster-command";
+import type { Dialect } from "../../client/dialect";
 import { keyRange, type KeyFlags } from "../../client/range-flags";
 import { rangeText, renderNames, renderRole, printChange } from "./auth-output";
 import { printCall } from "../../connection/printed-call";
 
-type RangeFlags = OutputFlags & Omit<KeyFlags, "rangeEnd">;
+type RangeFlags = OutputFlags & Omit<KeyFlags, "rangeEnd"> & { readonly all?: boolean };
 
 const ACCESSES: readonly string[] = ["read", "write", "readwrite"] satisfies KeyAccess[];
 
 /** `quorate role …`, with the commands of `etcdctl role`. */
-export function roleCommand(): Command {
+export function roleCommand(dialect: Dialect): Command {
   return new Command("role")
     .description("manage roles (RBAC), and the keys that they may use")
     .addCommand(
@@ -53,25 +54,29 @@ export function roleCommand(): Command {
           ),
         ),
     )
-    .addCommand(grantPermissionCommand())
+    .addCommand(grantPermissionCommand(dialect))
     .addCommand(revokePermissionCommand());
 }
 
-function grantPermissionCommand(): Command {
+function grantPermissionCommand(dialect: Dialect): Command {
   return rangeArguments(
     clusterCommand("grant-permission")
       .description("let a role use a key or a range of keys")
       .argument("<role>")
       .argument("<access>", ACCESSES.join(", ")),
-  ).action(
-    async (role: string, text: string, key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags) => {
-      const access = accessOf(text);
-      const range = permittedRange(key, end, flags);
-      await printChange(flags, `Role ${role} updated`, (auth, options) =>
-        auth.grantPermission(role, access, range, options),
-      );
-    },
-  );
+  )
+    .option("--all", "with the key '' and --prefix: confirm that the role may use every key")
+    .action(
+      async (role: string, text: string, key: Uint8Array, end: Uint8Array | undefined, flags: RangeFlags) => {
+        const access = accessOf(text);
+        if (dialect === "quorate" && key.length === 0 && flags.all !== true)
+          throw usageError("The key is empty. To grant every key, give '' --prefix --all.");
+        const range = permittedRange(key, end, flags);
+        await printChange(flags, `Role ${role} updated`, (auth, options) =>
+          auth.grantPermission(role, access, range, options),
+        );
+      },
+    );
 }
 
 function revokePermissionCommand(): Command {
