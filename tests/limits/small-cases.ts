@@ -1,7 +1,6 @@
-import { limitNamed } from "./product-limits";
-import { atOnce, filled, manyKeys, oneByOne, prefixOf, put, type Step } from "./steps";
+import { KEY_BYTES_MAX } from "@quorate/mvcc";
 
-const KEY_BYTES_MAX = limitNamed("KEY_BYTES_MAX");
+import { atOnce, filled, manyKeys, oneByOne, prefixOf, put, type Step } from "./steps";
 
 /** The smallest requests that once failed. */
 export const smallCases: Readonly<Record<string, readonly Step[]>> = {

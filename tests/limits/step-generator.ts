@@ -1,5 +1,6 @@
 import { randomChance, randomInteger, randomPick, type Prng } from "@quorate/base";
 import Long from "long";
+import { KEY_BYTES_MAX } from "@quorate/mvcc";
 import { etcdserverpb } from "@quorate/protocol";
 
 import type { Outcome } from "../compatibility/outcome";
@@ -38,7 +39,6 @@ export const stepClasses = [
 export type StepClass = (typeof stepClasses)[number];
 
 const REQUEST_BYTES_MAX = limitNamed("REQUEST_BYTES_MAX");
-const KEY_BYTES_MAX = limitNamed("KEY_BYTES_MAX");
 const REQUEST_OVERHEAD_MAX = limitNamed("PROPOSAL_OVERHEAD_BYTES");
 /** Concurrent calls with large data. */
 const LARGE_AT_ONCE = 8;

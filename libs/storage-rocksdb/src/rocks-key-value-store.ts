@@ -52,6 +52,8 @@ const MIB = 1024 * 1024;
 export const SMALL_COLUMN_BYTES = MIB;
 /** RocksDB's default. A read that misses the cache loads a whole block. */
 const BLOCK_BYTES_MIN = 4096;
+/** The first and last key of each table stay in memory, and a table has an eighth of the budget. So the tables of a small column must not be tiny. */
+const KEYS_PER_BUDGET = 512;
 /** The binding reads the size of a cache as 32 bits. */
 const CACHE_BYTES_MAX = 4095 * MIB;
 /** For flushes and compactions of one database. More threads would slow down the threads that answer requests. */
@@ -80,12 +82,16 @@ export class RocksKeyValueStore<Column extends string = string> implements KeyVa
       const bytesOf = (total: number): number =>
         smallColumns.includes(name) ? SMALL_COLUMN_BYTES : Math.floor(total / sharing);
       const cacheBytesMax = options.columnCacheBytesMax?.[name] ?? Infinity;
+      const keyBytesMax = options.keyBytesMax?.[name] ?? 0;
       return {
         cacheSize: Math.min(CACHE_BYTES_MAX, cacheBytesMax, bytesOf(options.cacheBytes ?? 32 * MIB)),
         // Otherwise the memory would grow with the store.
         cacheIndexAndFilterBlocks: true,
-        memtableMemoryBudget: bytesOf(options.memtableBytes ?? 64 * MIB),
-        blockSize: Math.max(BLOCK_BYTES_MIN, 2 * (options.keyBytesMax?.[name] ?? 0)),
+        memtableMemoryBudget: Math.max(
+          bytesOf(options.memtableBytes ?? 64 * MIB),
+          smallColumns.includes(name) ? KEYS_PER_BUDGET * keyBytesMax : 0,
+        ),
+        blockSize: Math.max(BLOCK_BYTES_MIN, 2 * keyBytesMax),
         compaction: "level",
         // L2 and deeper levels are compressed anyway. `true` would only add a dictionary to each table. Training it took more processor
         // time than everything else in a put.

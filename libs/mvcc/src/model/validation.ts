@@ -30,7 +30,7 @@ export type RequestError = {
  * Only gateways check it. A log may have longer keys from earlier builds, and all members must apply those alike. Reads, conditions and
  * deletions take keys of any length, so that such keys stay usable.
  */
-export const KEY_BYTES_MAX: number = 8 * 1024;
+export const KEY_BYTES_MAX = 8192;
 
 export interface TxnLimits {
   /** Maximum number of compares, and of operations in each branch. A nested transaction gets what its parent leaves. */
