@@ -1,6 +1,6 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { writeNewCredentials } from "@quorate/broker";
+import { listApplications, writeNewCredentials } from "@quorate/broker";
 import { nodeExecutable } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
 import { TestAuthority, writePair } from "../harness/test-authority";
@@ -15,6 +15,7 @@ describeWithNetwork("a NATS client with a secret", () => {
       const [secret, ca, cert, key] = [path("client-app.nkey"), path("ca"), path("cert"), path("key")];
       const authority = new TestAuthority("ca");
       writeNewCredentials(secret);
+      listApplications(folder.path, ["client-app"], []);
       writeFileSync(ca, authority.pair.cert);
       writePair({ cert, key }, authority.issue({ commonName: "m1", hosts: ["m1"] }));
       await using network = await TestNetwork.create();
@@ -52,6 +53,7 @@ describeWithNetwork("a NATS client with a secret", () => {
     async (_what, command) => {
       await using folder = await temporaryFolder("secrets");
       writeNewCredentials(join(folder.path, "client-app.nkey"));
+      listApplications(folder.path, ["client-app"], []);
       await using network = await TestNetwork.create();
       const member = await network.addHost("m1", "10.9.0.1/24");
       await member.shell(command);

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { writeNewCredentials } from "@quorate/broker";
+import { listApplications, writeNewCredentials } from "@quorate/broker";
 
 import { MemberCluster, type MemberClusterOptions } from "../harness/member-cluster";
 import { certificatesFolder } from "../harness/operator";
@@ -42,6 +42,7 @@ export async function startSecuredMembers(
   const certificates = cleanUp.use(await certificatesFolder()).path;
   const credentialsFile = join(certificates, "client-bench.nkey");
   writeNewCredentials(credentialsFile);
+  listApplications(certificates, ["client-bench"], []);
   const flags = [...(options.flags ?? []), "--nats-clients", certificates];
   const members = await startStackedMembers(cleanUp, { ...options, certificates, flags, natsScheme: "tls" });
   return { ...members, secrets: { certificates, credentialsFile } };

@@ -1,5 +1,6 @@
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { listApplications } from "@quorate/broker";
 import { newBrokerCredentials } from "@quorate/transport-nats";
 
 import { clientPaths } from "../../harness/certificate-folder";
@@ -49,6 +50,7 @@ const RUNTIMES: readonly (readonly [string, CommandLine])[] = [
     const credentialsFile = join(secrets, "client-app.nkey");
     mkdirSync(secrets);
     writeFileSync(credentialsFile, newBrokerCredentials().seed, { mode: 0o600 });
+    listApplications(secrets, ["client-app"], []);
     const certificates = stack.use(await certificatesFolder()).path;
     const flags = ["--nats-clients", secrets];
     const cluster = stack.use(

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { applicationLogins } from "./application-secrets";
+import { applicationLogins, listApplications } from "./application-secrets";
 import { writeNewCredentials } from "./credential-files";
 
 describe("applicationLogins", () => {
@@ -13,6 +13,7 @@ describe("applicationLogins", () => {
     const keys = ["client-b", "client-a"].map((name) => writeNewCredentials(join(folder, `${name}.nkey`)));
     writeNewCredentials(join(folder, "admin-ops.nkey"));
     writeFileSync(join(folder, "notes"), "");
+    listApplications(folder, ["client-a", "client-b", "admin-ops"], []);
     expect(applicationLogins(folder)).toEqual([
       { name: "client-a", roles: ["client"], publicKey: keys[1] },
       { name: "client-b", roles: ["client"], publicKey: keys[0] },
@@ -53,6 +54,7 @@ describe("applicationLogins", () => {
   it("doesn't lift a restriction whose file can't be read", () => {
     writeNewCredentials(join(folder, "client-a.nkey"));
     symlinkSync("client-a.events", join(folder, "client-a.events"));
+    listApplications(folder, ["client-a"], []);
     expect(() => applicationLogins(folder)).toThrow("ELOOP");
   });
 
@@ -60,6 +62,7 @@ describe("applicationLogins", () => {
     expect(() => applicationLogins(folder)).toThrow("has no secret of an application");
     expect(() => applicationLogins(join(folder, "none"))).toThrow("cannot read the directory");
     writeFileSync(join(folder, "client-a.nkey"), "nonsense", { mode: 0o600 });
+    listApplications(folder, ["client-a"], []);
     expect(() => applicationLogins(folder)).toThrow("client-a.nkey");
   });
 });

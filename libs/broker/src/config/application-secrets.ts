@@ -3,10 +3,9 @@
  *
  * Deleting the secret of a removed application would not be enough: operators copy the directory over its older copy at each member, and
  * the file would stay there. So `quorate broker-config` keeps a list beside the secrets, which says of each file whether it is admitted or
- * removed. A file that the list doesn't name is admitted, because operators may add secrets by hand.
+ * removed. Only an admitted file gives access, so a list that is missing or older than the secrets lets no removed application in.
  *
- * An administrator's secret counts only if the list admits it, which only `quorate init` asks for. Operators have copied such files to
- * members before, without meaning to give them access there.
+ * Only `quorate init` asks the list to admit administrators.
  */
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, in a command, or after the operator has changed the files */
 import { readdirSync, writeFileSync } from "node:fs";
@@ -15,7 +14,6 @@ import { editedText, hasErrorCode, messageOf, printable } from "@quorate/base";
 import { readSmallFile } from "@quorate/files";
 import { eventPrefixBytes } from "@quorate/protocol";
 import { BrokerAccessError, identityIn } from "@quorate/transport-nats";
-import { leftOutWithoutList } from "../migrations/secrets-without-list";
 import type { BrokerLogin } from "./broker-users";
 import { notedPrefixes, secretFilesOf, secretPathOf } from "./credential-files";
 
@@ -62,40 +60,44 @@ export function listApplications(
 /**
  * Returns the broker's users for the applications whose secrets are in `folder`. There are none if all were removed.
  *
- * @param unlisted Gets each secret that gives access although the last run of `quorate broker-config` did not name it.
+ * @param unlisted Gets each secret of an application that the list doesn't name.
  * @param options `mayBeEmpty`: missing secrets are no error. `list`: used in place of the directory's list.
- * @throws {BrokerAccessError} The directory, the list or a secret can't be read, or the secrets are missing.
+ * @throws {BrokerAccessError} The directory, the list or a secret can't be read, or the list or the secrets are missing.
  */
 export function applicationLogins(
   folder: string,
   unlisted?: (path: string) => void,
   options: { readonly mayBeEmpty?: boolean; readonly list?: SecretList | undefined } = {},
 ): readonly BrokerLogin[] {
-  const known = options.list ?? readSecretList(folder);
-  const list = known ?? listIn("");
-  const files = filesIn(folder).filter((file) => list.get(file) !== "removed");
+  const present = filesIn(folder);
+  const list = options.list ?? readSecretList(folder);
+  if (list === undefined && present.some((file) => SECRET.test(file)))
+    throw new BrokerAccessError(
+      `--nats-clients: ${folder} has no ${LIST}, which says who is admitted and who is removed. Run quorate broker-config --clients, and copy all of credentials/`,
+    );
+  for (const file of present) if (SECRET.test(file) && !list?.has(file)) unlisted?.(join(folder, file));
+  const files = present.filter((file) => list?.get(file) === "admitted");
   const names = new Set(files.flatMap((file) => SECRET.exec(file)?.[1] ?? []));
-  const areAllRemoved = list.size > 0 && ![...list.values()].includes("admitted");
+  const areAllRemoved = list !== undefined && list.size > 0 && ![...list.values()].includes("admitted");
   if (names.size === 0 && !areAllRemoved && options.mayBeEmpty !== true)
     throw new BrokerAccessError(
       `--nats-clients: ${folder} has no secret of an application. Write them with quorate broker-config --clients`,
     );
-  const leftOut = known === undefined ? leftOutWithoutList(folder, [...names]) : undefined;
   const admins = files.flatMap((file): BrokerLogin[] => {
-    const name = list.get(file) === "admitted" ? ADMIN_SECRET.exec(file)?.[1] : undefined;
+    const name = ADMIN_SECRET.exec(file)?.[1];
     return name === undefined ? [] : [{ name, roles: ["admin"], ...identityIn(join(folder, file)) }];
   });
-  const applications = [...names].map((name): BrokerLogin => {
-    const file = secretFilesOf(name).find((candidate) => files.includes(candidate))!;
-    const isUnlisted = leftOut?.includes(name) ?? !list.has(file);
-    if (isUnlisted) unlisted?.(join(folder, file));
-    return {
-      name,
-      roles: ["client"],
-      hears: notedPrefixes(folder, name)?.map(eventPrefixBytes),
-      ...identityIn(join(folder, file)),
-    };
-  });
+  const applications = [...names].map((name): BrokerLogin => ({
+    name,
+    roles: ["client"],
+    hears: notedPrefixes(folder, name)?.map(eventPrefixBytes),
+    ...identityIn(
+      join(
+        folder,
+        secretFilesOf(name).find((file) => files.includes(file))!,
+      ),
+    ),
+  }));
   return [...applications, ...admins];
 }
 
@@ -107,7 +109,7 @@ export function readSecretList(folder: string): SecretList | undefined {
       `--nats-clients: ${join(folder, LIST)} is incomplete. Copy it again, or run quorate broker-config again`,
     );
   if (text === undefined) return undefined;
-  // To skip such a line would admit the application that it removes.
+  // Another line may admit the application that this one removes.
   const unclear = linesOf(text).find((line) => /removed/i.test(line) && !LIST_LINE.test(line));
   if (unclear !== undefined)
     throw new BrokerAccessError(

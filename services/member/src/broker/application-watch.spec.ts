@@ -14,6 +14,7 @@ describe("ApplicationWatch", () => {
   beforeEach(() => {
     folder = mkdtempSync(join(tmpdir(), "applications-"));
     for (const name of ["a", "b"]) writeNewCredentials(path(name));
+    listApplications(folder, ["client-a", "client-b"], []);
     watch = new ApplicationWatch(folder, SILENT_LOGGER);
   });
   afterEach(() => {
@@ -43,13 +44,12 @@ describe("ApplicationWatch", () => {
     expect([await check(), await check()]).toEqual([undefined, ""]);
     listApplications(folder, ["client-b"], []);
     expect([await check(), await check()]).toEqual([undefined, "client-b"]);
-    expect(warn.mock.calls).toEqual([[expect.stringContaining("stay removed"), expect.anything()]]);
+    expect(warn.mock.calls).toEqual([[expect.stringContaining("stays in force"), expect.anything()]]);
   });
 
-  it("starts without a list, and warns", () => {
-    const warn = jest.spyOn(SILENT_LOGGER, "warn");
-    expect(new ApplicationWatch(folder, SILENT_LOGGER).logins).toHaveLength(2);
-    expect(warn.mock.calls).toEqual([[expect.stringContaining("every secret"), expect.anything()]]);
+  it("doesn't start without a list", () => {
+    rmSync(join(folder, "applications.txt"));
+    expect(() => new ApplicationWatch(folder, SILENT_LOGGER)).toThrow("has no applications.txt");
   });
 
   it("keeps the applications while a file is invalid", async () => {

@@ -6,6 +6,8 @@ import { applicationLogins, readSecretList, type BrokerLogin, type SecretList } 
 import type { Logger } from "@quorate/service";
 
 const CHECK_MS = 1000;
+const COPY_ALL =
+  "run quorate broker-config with all applications, and copy all of credentials/ to this member";
 
 /** Tells the broker which applications have access from now on. */
 type Admit = (logins: readonly BrokerLogin[]) => Promise<void>;
@@ -80,30 +82,22 @@ export class ApplicationWatch {
     const warn = (path: string): void => {
       if (this.#unlisted.has(path)) return;
       this.#unlisted.add(path);
-      this.logger.warn(
-        `${path} gives access, although the last run of quorate broker-config did not name it`,
-        {
-          remedy:
-            "delete the file, or run quorate broker-config again with all applications that should have access",
-        },
-      );
+      this.logger.warn(`${path} gives no access, because applications.txt doesn't name it`, {
+        remedy: COPY_ALL,
+      });
     };
     const list = readSecretList(this.folder);
     this.#list = list ?? this.#list;
     const logins = applicationLogins(this.folder, warn, { ...options, list: this.#list });
-    if (list === undefined && !this.#isListMissing) this.#warnOfMissingList();
+    if (list === undefined && !this.#isListMissing)
+      this.logger.warn(
+        `${this.folder} has no applications.txt: the last one stays in force, but this member can't restart`,
+        {
+          remedy: COPY_ALL,
+        },
+      );
     this.#isListMissing = list === undefined;
     return logins;
-  }
-
-  #warnOfMissingList(): void {
-    const effect =
-      this.#list === undefined
-        ? "every secret there gives access, even that of a removed application"
-        : "removed applications stay removed, but only until this member restarts";
-    this.logger.warn(`${this.folder} has no applications.txt: ${effect}`, {
-      remedy: "run quorate broker-config again, and copy all of credentials/ to this member",
-    });
   }
 }
 

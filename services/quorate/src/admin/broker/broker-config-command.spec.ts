@@ -254,16 +254,15 @@ describe("quorate broker-config", () => {
       expect(admitted({})).toEqual(["client-a", "client-b"]);
     });
 
-    it.each([true, false])(
-      "admits and reports a secret that no run has named (with a list: %s)",
-      (hasList) => {
-        if (!hasList) rmSync(secret("applications.txt"));
-        writeFileSync(secret("client-c.password"), "carl:secret\n", { mode: 0o600 });
-        const unlisted = jest.fn();
-        expect(applicationLogins(secret(""), unlisted)).toHaveLength(3);
-        expect(unlisted.mock.calls).toEqual([[secret("client-c.password")]]);
-      },
-    );
+    it("refuses and reports a secret that the list doesn't name", () => {
+      writeFileSync(secret("client-c.password"), "carl:secret\n", { mode: 0o600 });
+      const unlisted = jest.fn();
+      expect(applicationLogins(secret(""), unlisted).map(({ name }) => name)).toEqual([
+        "client-a",
+        "client-b",
+      ]);
+      expect(unlisted.mock.calls).toEqual([[secret("client-c.password")]]);
+    });
 
     it("refuses a list that was cut off before its removals", () => {
       writeFileSync(secret("applications.txt"), "admitted client-a.nkey\n");
