@@ -2,7 +2,6 @@ import { hexId } from "@quorate/base";
 import type { Member, MemberAddition, MembershipChange, MemberStatus, ResponseHeader } from "@quorate/client";
 import { siteText, type SiteOverview } from "@quorate/inspection";
 import { isMajority } from "@quorate/quorum";
-import { withoutZone } from "@quorate/service";
 import { shellWord, commandName } from "../../terminal/command-name";
 import { headerFields } from "../../output/kv-fields";
 import { headerJson } from "../../output/kv-json";
@@ -143,7 +142,7 @@ function startOf(name: string, added: NamedAddition): string[] {
     "",
     `The variables are for a raft-node. \`${commandName()} member\` finds its ids by itself. Start it with an empty directory${token}:`,
     `  ${commandName()} member --name ${shellWord(name)} --initial-cluster-token ${cluster ?? "TOKEN"} --initial-cluster-state existing \\`,
-    `    --initial-advertise-peer-urls ${shellWord(member.peerUrls.join())} --listen-peer-urls ${shellWord(member.peerUrls.map(everywhere).join())} \\`,
+    `    --initial-advertise-peer-urls ${shellWord(member.peerUrls.join())} --listen-peer-urls ${shellWord(member.peerUrls.join())} \\`,
     `    --initial-cluster ${shellWord(initialCluster(name, added))}`,
   ];
 }
@@ -158,12 +157,6 @@ export function majorityNote(name: string, members: readonly Member[]): string[]
     `The cluster takes no writes until ${name} runs: ${started.length} of ${voters.length} voters are no majority.`,
     `If ${name} can't come, \`${commandName()} doctor\` tells the way out.`,
   ];
-}
-
-/** Returns the listen address for a peer URL, whose host may be a name that only others know. */
-function everywhere(url: string): string {
-  const { protocol, port } = new URL(withoutZone(url));
-  return `${protocol}//0.0.0.0:${port}`;
 }
 
 /** Returns the value of `--initial-cluster` for a new member, as etcdctl prints it. */

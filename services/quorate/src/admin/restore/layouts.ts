@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { join, resolve } from "node:path";
 import { hexId, parseHexId, messageOf } from "@quorate/base";
-import { withoutZone } from "@quorate/service";
+import { isEncryptedUrl } from "@quorate/service";
 import { initialMembersOf, type RestoredMember } from "@quorate/raft-node";
 import { usageError } from "../../terminal/command-error";
 import { shellWord, commandName, flagOf } from "../../terminal/command-name";
@@ -94,7 +94,7 @@ function memberLayout(flags: RestoreFlags, chooseId: ChooseId): Layout {
   };
 }
 
-/** Returns the command that starts the member. Its directory knows the cluster and the other members. */
+/** Returns the command that starts the member, at its advertised host only. Its directory knows the cluster and the other members. */
 function startOf(name: string, dataDir: string, advertised: readonly string[]): string {
   const words = [
     `${commandName()} member`,
@@ -103,14 +103,13 @@ function startOf(name: string, dataDir: string, advertised: readonly string[]): 
   ];
   const [own = PEER_URL_DEFAULT] = advertised;
   if (advertised.join() === PEER_URL_DEFAULT) return words.join(" ");
-  const { protocol, port } = new URL(withoutZone(own));
   const client = own.replace(/(?::\d*)?\/?$/, ":2379");
   return [
     ...words,
     `--initial-advertise-peer-urls ${shellWord(advertised.join())}`,
-    `--listen-peer-urls ${protocol}//0.0.0.0:${port}`,
-    `--advertise-client-urls ${shellWord(client)} --listen-client-urls ${protocol}//0.0.0.0:2379`,
-    ...(protocol === "https:" ? ["(and the flags for its certificates)"] : []),
+    `--listen-peer-urls ${shellWord(advertised.join())}`,
+    `--advertise-client-urls ${shellWord(client)} --listen-client-urls ${shellWord(client)}`,
+    ...(advertised.some(isEncryptedUrl) ? ["(and the flags for its certificates)"] : []),
   ].join(" ");
 }
 
