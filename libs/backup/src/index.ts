@@ -68,7 +68,7 @@ export { loadS3Bucket, locateBlobStore, openBlobStore } from "./blobs/open-blob-
 export { s3AddressProblem } from "./blobs/s3-address";
 export type { Failure as S3Failure, S3Bucket } from "./blobs/s3-bucket";
 export { S3_FILES, s3FilesIn, useS3Files, type S3Files } from "./blobs/s3-files";
-export { readProfile as readS3Profile } from "./blobs/s3-profile";
+export { homeProfileFiles, readProfile as readS3Profile, useHomeProfileFiles } from "./blobs/s3-profile";
 export { s3Expiries } from "./blobs/s3-expiries";
 export * from "./continuity";
 export * from "./known-targets";

@@ -18,7 +18,7 @@ export { checkTakeover } from "./check/check-takeover";
 export { becomeUserOfEtcd } from "./takeover/etcd-user";
 export { prepareTakeover } from "./takeover/prepare";
 export { lockHolder } from "./folder/lock-holder";
-export { becomeOwnerOf } from "./folder/owner";
+export { becomeUser, ownerOf, type Owner } from "./folder/owner";
 export {
   carryOutOrder,
   readOrder,

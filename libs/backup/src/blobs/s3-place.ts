@@ -1,5 +1,3 @@
-import { homedir } from "node:os";
-import { join } from "node:path";
 import { proxiesIn } from "@quorate/base";
 import { readSmallFileAsync } from "@quorate/files";
 import { fromIni } from "@aws-sdk/credential-provider-ini";
@@ -9,7 +7,7 @@ import { loadSharedConfigFiles } from "@smithy/core/config";
 import { BlobStoreError } from "./errors";
 import { NO_ENDPOINT, parseEndpoint, s3AddressProblem } from "./s3-address";
 import { ProxyChoosingHandler, trustWith, type Connections } from "./s3-connections";
-import { readProfile, refuseLargeFiles, type Profile, type ProfileFiles } from "./s3-profile";
+import { homeProfileFiles, readProfile, refuseLargeFiles, type Profile, type ProfileFiles } from "./s3-profile";
 
 /** Returns the current keys. It renews them only if they have an expiry. */
 export type KeyProvider = ReturnType<typeof fromIni>;
@@ -93,10 +91,10 @@ function pathOf(endpoint: URL, bucket: string, warn: (text: string) => void): st
 
 function profileFiles(): ProfileFiles {
   const { env } = process;
-  const folder = join(env["HOME"] ?? homedir(), ".aws");
+  const home = homeProfileFiles();
   return {
-    filepath: env["AWS_SHARED_CREDENTIALS_FILE"] || join(folder, "credentials"),
-    configFilepath: env["AWS_CONFIG_FILE"] || join(folder, "config"),
+    filepath: env["AWS_SHARED_CREDENTIALS_FILE"] || home.filepath,
+    configFilepath: env["AWS_CONFIG_FILE"] || home.configFilepath,
   };
 }
 

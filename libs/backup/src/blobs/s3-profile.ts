@@ -1,4 +1,6 @@
 /** Reads the profiles of the AWS tools with the SDK's own loader. Only those who use S3 wait for it to load. */
+import { homedir } from "node:os";
+import { join } from "node:path";
 import { FileTooLargeError, readSmallFileAsync } from "@quorate/files";
 import { BlobStoreError } from "./errors";
 
@@ -11,6 +13,19 @@ export interface ProfileFiles {
 }
 
 export type Profile = Readonly<Record<string, string | undefined>>;
+
+let home: ProfileFiles | undefined;
+
+/** Returns the files that count unless variables name others. */
+export function homeProfileFiles(): ProfileFiles {
+  const folder = join(process.env["HOME"] ?? homedir(), ".aws");
+  return home ?? { filepath: join(folder, "credentials"), configFilepath: join(folder, "config") };
+}
+
+/** For a process that changes its user, and can't read its home directory afterwards. */
+export function useHomeProfileFiles(files: ProfileFiles): void {
+  home = files;
+}
 
 /** Its `endpoint_url` is that for S3. @returns `undefined` if neither file has the profile. @throws {BlobStoreError} */
 export async function readProfile(

@@ -4,15 +4,28 @@ import { dirname } from "node:path";
 import { loadEngine } from "@quorate/raft-node";
 import { loadFileLocks } from "./file-lock";
 
-/** If root runs this, it goes on as the owner of `path`, or of the nearest directory above it that exists. */
-export async function becomeOwnerOf(path: string): Promise<void> {
-  if (!existsSync(path)) return await becomeOwnerOf(dirname(path));
-  const { uid, gid } = statSync(path);
+export interface Owner {
+  readonly uid: number;
+  readonly gid: number;
+}
+
+/** Returns the owner of `path`, or of the nearest directory above it that exists. */
+export function ownerOf(path: string): Owner {
+  return existsSync(path) ? statSync(path) : ownerOf(dirname(path));
+}
+
+/** If root runs this, it goes on as this user, with the user's groups. */
+export async function becomeUser({ uid, gid }: Owner): Promise<void> {
   if (process.getuid?.() !== 0 || uid === 0) return;
   // That user may be unable to read the program's files.
   loadEngine();
   await loadFileLocks();
-  process.setgroups!([gid]);
+  try {
+    // Node's types lack this function.
+    (process as unknown as { initgroups(user: number, group: number): void }).initgroups(uid, gid);
+  } catch {
+    process.setgroups!([gid]); // the user of a container may have no entry in /etc/passwd
+  }
   process.setgid!(gid);
   process.setuid!(uid);
 }

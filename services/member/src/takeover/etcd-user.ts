@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { becomeOwnerOf } from "../folder/owner";
+import { becomeUser, ownerOf } from "../folder/owner";
 import type { MemberOptions } from "../options/member-options";
 import { folderToTakeOver } from "./prepare";
 
@@ -9,5 +9,5 @@ import { folderToTakeOver } from "./prepare";
  * @throws {StoredMemberError} The folder has no data of etcd that wait for a takeover.
  */
 export async function becomeUserOfEtcd(options: MemberOptions): Promise<void> {
-  await becomeOwnerOf(join(folderToTakeOver(options), "member", "snap", "db"));
+  await becomeUser(ownerOf(join(folderToTakeOver(options), "member", "snap", "db")));
 }

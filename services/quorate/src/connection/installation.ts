@@ -73,10 +73,17 @@ export function installedMember(root = "/"): InstalledMember | undefined {
   };
 }
 
+let kept: InstalledMember | undefined;
+
+/** Reads the settings now for {@link readableMember}, because only root may be able to read some of them. */
+export function keepInstalledMember(): void {
+  kept = readableMember();
+}
+
 /** Like {@link installedMember}, for a command that can do without. */
 export function readableMember(): InstalledMember | undefined {
   try {
-    return installedMember();
+    return kept ?? installedMember();
   } catch (error) {
     if (error instanceof CommandError) return undefined;
     throw error;

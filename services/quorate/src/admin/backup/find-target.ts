@@ -1,8 +1,10 @@
 import { existsSync } from "node:fs";
 import type { AgentStatus } from "@quorate/backup-agent";
+import { ownerOf, type Owner } from "@quorate/member";
 import type { ConnectionFlags } from "../../connection/cluster-address";
-import { installationOf } from "../../connection/cluster-resolver";
+import { clusterAddressOf, installationOf } from "../../connection/cluster-resolver";
 import type { BackupAccess } from "../../connection/installation";
+import { becomeServiceUser } from "../../connection/service-user";
 import { printWarning } from "../../output/print-warning";
 import { CommandError } from "../../terminal/command-error";
 import { BrokerConnection } from "./broker-connection";
@@ -15,11 +17,14 @@ export interface FoundTarget extends BackupAccess {
 
 /**
  * Returns the backups of the cluster that the flags choose: those of its active agent, or else those in the settings of `quorate init`.
+ * The caller will open their files, so on a member's machine root becomes the member's user.
  *
  * @throws {CommandError} Neither is there.
  */
-export async function findTarget(flags: ConnectionFlags): Promise<FoundTarget> {
+export async function findTarget(flags: ConnectionFlags & { readonly from?: string }): Promise<FoundTarget> {
   const installed = installationOf(flags);
+  const owner = installed !== undefined && "owner" in installed ? installed.owner : await memberUserOf(flags);
+  if (owner !== undefined && flags.from === undefined) await becomeServiceUser(owner, flags);
   try {
     return await askAgent(flags);
   } catch (error) {
@@ -30,6 +35,16 @@ export async function findTarget(flags: ConnectionFlags): Promise<FoundTarget> {
     );
     return { ...installed.backups, cluster: installed.cluster };
   }
+}
+
+/** Returns the user of the member with whose secret root logs in, if it does. */
+async function memberUserOf(flags: ConnectionFlags): Promise<Owner | undefined> {
+  if (process.getuid?.() !== 0) return undefined;
+  const address = await clusterAddressOf(flags).catch(() => undefined); // asking the agent reports it
+  const path = address?.flags.brokerCredentials;
+  return path !== undefined && /(?:^|\/)broker\/(?:admin|backup)\.nkey$/.test(path)
+    ? ownerOf(path)
+    : undefined;
 }
 
 /** Returns the backups of the active agent, or `undefined` if none answers. */

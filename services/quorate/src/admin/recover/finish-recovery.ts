@@ -1,6 +1,6 @@
 import { messageOf, parseHexId, pause } from "@quorate/base";
 import { lineageOf, OBSTACLE_TEXTS, orderedAt } from "@quorate/lifecycle";
-import { becomeOwnerOf, carryOutOrder, readOrder, removeOrder } from "@quorate/member";
+import { carryOutOrder, readOrder, removeOrder } from "@quorate/member";
 import { anchorOf, readInPlaceOrder, removeInPlaceOrder, type DataPlace } from "@quorate/member-folder";
 import { recoverInPlace } from "@quorate/raft-node";
 import { CommandError } from "../../terminal/command-error";
@@ -31,7 +31,6 @@ export async function finishRecovery(
   wasRunning = holderOf(place.folder) !== undefined,
 ): Promise<void> {
   const { folder, nodeDir } = place;
-  await becomeOwnerOf(folder);
   let obstacle = "Its log says why";
   let awayMs = wasRunning ? 0 : Infinity;
   for (let waitedMs = 0; hasUnfinished(place); await pause(POLL_MS)) {

@@ -1,5 +1,4 @@
 import { hasVote, isStandby } from "@quorate/quorum";
-import { becomeOwnerOf } from "@quorate/member";
 import { anchorOf, type DataPlace } from "@quorate/member-folder";
 import { readExpectedVoters, writeExpectedVoters } from "@quorate/raft-node";
 import { CommandError } from "../../terminal/command-error";
@@ -20,11 +19,7 @@ export function noteFormerVoters(choice: Choice, clusterId: bigint): void {
 }
 
 /** `quorate recover --voters`: changes the number that a recovered member waits for. @returns The text to print. */
-export async function expectVoters(
-  places: readonly DataPlace[],
-  voters: number,
-  isDryRun: boolean,
-): Promise<string> {
+export function expectVoters(places: readonly DataPlace[], voters: number, isDryRun: boolean): string {
   const place = places.find((one) => expectedIn(one) !== undefined);
   if (place === undefined)
     throw new CommandError(
@@ -32,7 +27,6 @@ export async function expectVoters(
     );
   const change = `${voters} ${voters === 1 ? "voter" : "voters"}, in place of ${expectedIn(place)}`;
   if (isDryRun) return `Without --dry-run, the cluster would count as whole with ${change}.`;
-  await becomeOwnerOf(place.folder);
   writeExpectedVoters(place.folder, [anchorOf(place.nodeDir)!.clusterId], voters);
   return `The cluster now counts as whole with ${change}.`;
 }

@@ -26,13 +26,14 @@ import {
   type Lineage,
   type Survey,
 } from "@quorate/lifecycle";
-import { becomeOwnerOf, defaultFolders, stage, stageFrom, writeOrder } from "@quorate/member";
+import { defaultFolders, ownerOf, stage, stageFrom, writeOrder } from "@quorate/member";
 import { anchorOf, dataPlaceAt, writeInPlaceOrder, type DataPlace } from "@quorate/member-folder";
 import { isStandby } from "@quorate/quorum";
 import { readSources } from "@quorate/raft-node";
 import { RESTORED_REVISION_MAX } from "@quorate/restore";
 import { Command } from "commander";
 import { readableMember } from "../../connection/installation";
+import { becomeServiceUser } from "../../connection/service-user";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { textLines } from "../../output/output-format";
 import { CommandError, usageError } from "../../terminal/command-error";
@@ -151,14 +152,15 @@ export function recoverCommand(): Command {
 }
 
 async function recover(flags: RecoverFlags): Promise<void> {
-  const { dataDir, keep = false, ...connection } = flags;
+  const folders = foldersOf(flags.dataDir);
+  await becomeOwnerOfAll(folders, flags);
+  const { dataDir: _, keep = false, ...connection } = flags;
   const { bumpRevision, voters, use } = flags;
   const bump =
     bumpRevision === undefined ? undefined : countOf("--bump-revision", bumpRevision, RESTORED_REVISION_MAX);
-  const folders = foldersOf(dataDir);
   const places = folders.map(dataPlaceAt);
   if (voters !== undefined)
-    return say(await expectVoters(places, countOf("--voters", voters), flags.dryRun === true));
+    return say(expectVoters(places, countOf("--voters", voters), flags.dryRun === true));
   const begun = places.find(hasUnfinished);
   if (begun !== undefined) {
     say(`A recovery in ${begun.folder} was confirmed, and has not finished.`);
@@ -229,7 +231,6 @@ async function recover(flags: RecoverFlags): Promise<void> {
         "The other half has claimed the witness meanwhile. Nothing was changed. Run the command again.",
       );
   }
-  await becomeOwnerOf(place.folder);
   const wasRunning = holderOf(place.folder) !== undefined;
   const { expected, aside } = isInPlace(choice.chosen)
     ? { expected: orderInPlaceRecovery(choice, revision), aside: undefined }
@@ -367,7 +368,6 @@ async function keepServingSide(
   );
   if (dryRun === true) return say(DRY_RUN);
   if (yes !== true) await confirm("Keep this side? Type yes: ");
-  await becomeOwnerOf(place.folder);
   const wasRunning = holderOf(place.folder) !== undefined;
   const order = { lineage: withLossConfirmed(lineage, otherSide, Date.now()), isSource: false };
   await finishRecovery(place, orderInPlace(place, order), wasRunning);
@@ -412,15 +412,25 @@ function foldersOf(given: readonly string[] | undefined): string[] {
   );
 }
 
+/** Root reads nothing in these directories, and opens no file that they name. */
+async function becomeOwnerOfAll(folders: readonly string[], flags: RecoverFlags): Promise<void> {
+  if (process.getuid?.() !== 0) return;
+  if (new Set(folders.map((folder) => ownerOf(folder).uid)).size > 1)
+    throw usageError(
+      `${folders.join(", ")} belong to different users, so nothing was changed. Give --data-dir only for those of one user, or give them all to the member's user with chown -R.`,
+    );
+  await becomeServiceUser(ownerOf(folders[0]!), flags);
+  for (const folder of folders)
+    expectReadable(folder, "Its owner must be able to enter the directories above it.");
+}
+
 /** To this user, a directory that is closed would look empty. */
-function expectReadable(folder: string): void {
+function expectReadable(folder: string, remedy = "Run the command as root, or as its owner."): void {
   try {
     accessSync(folder, constants.R_OK | constants.X_OK);
   } catch (error) {
     if (!hasErrorCode(error, ["EACCES", "EPERM"])) return;
-    throw new CommandError(
-      `${folder} can't be read, so nothing was changed. Run the command as root, or as its owner.`,
-    );
+    throw new CommandError(`${folder} can't be read, so nothing was changed. ${remedy}`);
   }
 }
 

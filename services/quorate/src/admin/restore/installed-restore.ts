@@ -3,9 +3,9 @@ import { existsSync, lchownSync, mkdirSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { listedIdOf, NoSuchBackupError, type RestorePoint } from "@quorate/backup";
 import { printable } from "@quorate/base";
-import { becomeOwnerOf } from "@quorate/member";
 import { namesIn } from "@quorate/service";
 import { readableMember, type InstalledMember } from "../../connection/installation";
+import { becomeServiceUser } from "../../connection/service-user";
 import { LOCAL_BACKUPS } from "../../installation/layout";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { commandName } from "../../terminal/command-name";
@@ -72,14 +72,21 @@ function isOneOfSeveral(from: string): boolean {
   return member?.backups?.target === LOCAL_BACKUPS && (member.members?.includes(",") ?? true);
 }
 
-/** Gives the data directory to the units' user, as systemd would at their start, and goes on as that user. */
-export async function becomeInstalledUser({ dataDir, owner }: InstalledMember): Promise<void> {
+/**
+ * Goes on as the units' user, who can write the settings that name the backups and their keys. If the member's data directory is restored,
+ * that user gets it first, as systemd would do at the start of the units.
+ */
+export async function becomeInstalledUser(
+  { dataDir, owner }: InstalledMember,
+  flags: RestoreFlags,
+): Promise<void> {
   if (process.getuid?.() !== 0) return;
-  mkdirSync(dirname(dataDir), { recursive: true, mode: 0o700 });
-  for (const path of [dirname(dataDir), dataDir].filter((one) => existsSync(one)))
-    lchownSync(path, owner.uid, owner.gid);
-  // That user could replace the inner directory by a link.
-  await becomeOwnerOf(dirname(dataDir));
+  if (flags.dataDir === dataDir) {
+    mkdirSync(dirname(dataDir), { recursive: true, mode: 0o700 });
+    for (const path of [dirname(dataDir), dataDir].filter((one) => existsSync(one)))
+      lchownSync(path, owner.uid, owner.gid);
+  }
+  await becomeServiceUser(owner, flags);
 }
 
 export function planText(

@@ -111,10 +111,10 @@ async function restore(given: RestoreFlags, installed: InstalledMember | undefin
     );
   const member = installed?.dataDir === given.dataDir ? installed : undefined;
   if (member !== undefined) expectRoom(member);
+  if (installed !== undefined) await becomeInstalledUser(installed, given);
   checkTarget(given.dataDir);
   await using opened = await openKnownPoint(given, installed !== undefined);
   expectBulkData();
-  if (member !== undefined) await becomeInstalledUser(member);
   const { repository, clusterOf, histories, highestRevision } = opened;
   const clusterIds = new Set(histories.map(({ lineage }) => lineage.clusterId));
   await opened.read(async (plan, state) => {

@@ -1,0 +1,88 @@
+/**
+ * A member's files and its backup agent name paths: the backups, their key, credentials for S3. The service's user can write those names,
+ * so a command that opened them as root would let that user read or delete root's files. The command becomes that user first.
+ *
+ * The files that root itself names must stay readable. Each is copied to a file without a name, which only this process has open. Other
+ * processes of that user can't reach it through /proc, because the kernel protects a process that has changed its user.
+ */
+import {
+  accessSync,
+  constants,
+  fchmodSync,
+  fchownSync,
+  mkdtempDisposableSync,
+  openSync,
+  statSync,
+  writeSync,
+} from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { homeProfileFiles, useHomeProfileFiles } from "@quorate/backup";
+import { readSmallFile } from "@quorate/files";
+import { becomeUser, type Owner } from "@quorate/member";
+import { keepInstalledMember } from "./installation";
+
+const FILE_FLAGS = [
+  ...["cacert", "cert", "key", "encryptionKeyFile"],
+  ...["brokerCredentials", "brokerTrustedCaFile", "brokerCertFile", "brokerKeyFile"],
+];
+const FILE_VARIABLES = [
+  ...["ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY", "QUORATE_BROKER_CREDENTIALS"],
+  ...["QUORATE_BROKER_TRUSTED_CA_FILE", "QUORATE_BROKER_CERT_FILE", "QUORATE_BROKER_KEY_FILE"],
+  ...["AWS_SHARED_CREDENTIALS_FILE", "AWS_CONFIG_FILE", "AWS_CA_BUNDLE", "AWS_WEB_IDENTITY_TOKEN_FILE"],
+];
+
+/**
+ * If root runs this, it goes on as `owner`.
+ *
+ * @param flags Those of the command. Paths in them that the owner can't read are replaced, and so are those in the environment.
+ */
+export async function becomeServiceUser(owner: Owner, flags: object): Promise<void> {
+  if (process.getuid?.() !== 0 || owner.uid === 0) return;
+  keepInstalledMember();
+  const profiles = { ...homeProfileFiles() };
+  const places: readonly (readonly [object, readonly string[]])[] = [
+    [flags, FILE_FLAGS],
+    [process.env, FILE_VARIABLES],
+    [profiles, Object.keys(profiles)],
+  ];
+  const files = places.flatMap(([holder, names]) =>
+    names.flatMap((name) => {
+      const given: unknown = Reflect.get(holder, name);
+      return typeof given === "string" ? [{ holder, name, given, copy: copyOf(given, owner) }] : [];
+    }),
+  );
+  await becomeUser(owner);
+  for (const { holder, name, given, copy } of files)
+    if (copy !== undefined && (copy.isOnlyOne || !isReadable(given))) Reflect.set(holder, name, copy.path);
+  useHomeProfileFiles(profiles);
+  // The member's own settings name the same backups.
+  if (!isReadable(process.env["QUORATE_ADMIN_DIR"] ?? "")) delete process.env["QUORATE_ADMIN_DIR"];
+}
+
+/** @returns `undefined` if the file can't be read. Whoever needs it says why. `isOnlyOne`: it was a pipe, which is empty now. */
+function copyOf(
+  path: string,
+  { uid, gid }: Owner,
+): { readonly path: string; readonly isOnlyOne: boolean } | undefined {
+  try {
+    const [stats, content] = [statSync(path), readSmallFile(path)];
+    using directory = mkdtempDisposableSync(join(tmpdir(), "quorate-"));
+    const file = openSync(join(directory.path, "copy"), "w+", 0o600);
+    writeSync(file, content, 0, content.length, 0);
+    fchownSync(file, uid, gid);
+    fchmodSync(file, (stats.mode & 0o777) | 0o400); // a secret that everybody may read is still refused
+    return { path: `/dev/fd/${file}`, isOnlyOne: !stats.isFile() };
+  } catch {
+    return undefined;
+  }
+}
+
+function isReadable(path: string): boolean {
+  try {
+    accessSync(path, constants.R_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
