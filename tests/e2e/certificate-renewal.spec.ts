@@ -126,7 +126,8 @@ describe("certificates, keys and CAs are renewed without a failed request or a l
           issued.ofMember(name, "peer.key"),
         ],
         ...["--peer-trusted-ca-file", issued.ofMember(name, "peer-ca.crt")],
-        ...(name === "m3" ? ["--peer-cert-allowed-hostname=127.0.0.1"] : []),
+        // The brokers of the others listen at their peer URLs themselves.
+        name === "m3" ? "--peer-cert-allowed-hostname=127.0.0.1" : "--peer-skip-client-san-verification",
       );
     for (const name of founders) start(name);
     const listenersAt = (protocol: Protocol, url: (name: string) => string): Listener[] =>

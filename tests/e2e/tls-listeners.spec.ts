@@ -130,6 +130,8 @@ describe("TLS on every listener", () => {
       ...["--listen-nats-url", plan.natsUrl.replace("nats:", "tls:")],
       ...["--cert-file", at("cert"), "--key-file", at("key"), "--trusted-ca-file", at("ca")],
       ...["--peer-cert-file", at("cert"), "--peer-key-file", at("key"), "--peer-trusted-ca-file", at("ca")],
+      // The certificates of these clients are not for their address.
+      "--peer-skip-client-san-verification",
       ...flags,
     );
     const portOf = (url: string): number => Number(url.split(":").at(-1));

@@ -59,14 +59,17 @@ export function portUseOf(pid: number): (port: number) => Promise<boolean> {
 /**
  * Asks for a key at each TCP address from a process without credentials, which belongs to another user if the tests run as root.
  *
+ * @param enter The command that enters the network of these addresses.
  * @returns For each address what it gave: `key by PROTOCOL`, `metrics`, and `broker` if a broker took the connection.
  */
 export async function gainsOfOutsider(
   addresses: readonly string[],
   { cluster, key, value }: Readonly<Record<"cluster" | "key" | "value", string>>,
+  enter: readonly string[] = [],
 ): Promise<readonly (readonly string[])[]> {
   const script = join(__dirname, "outsider.mjs");
-  return JSON.parse(await succeed(nodeExecutable, [script, cluster, key, value, ...addresses])) as string[][];
+  const [program, ...args] = [...enter, nodeExecutable, script, cluster, key, value, ...addresses];
+  return JSON.parse(await succeed(program!, args)) as string[][];
 }
 
 function rowsOf(pid: number, table: string): string[][] {

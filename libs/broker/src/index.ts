@@ -1,4 +1,10 @@
-export { brokerConfig, type BrokerPlan, type RoutesPlan, withRoutes } from "./config/broker-config";
+export {
+  brokerConfig,
+  type BrokerPlan,
+  type RoutesPlan,
+  withOpenRoutes,
+  withRoutes,
+} from "./config/broker-config";
 export {
   accountUsersText,
   brokerUsersText,

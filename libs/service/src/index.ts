@@ -114,6 +114,7 @@ export { startLog } from "./telemetry/start-log";
 export { startTracing, type Tracing } from "./telemetry/start-tracing";
 export * from "./telemetry/trace-context";
 export {
+  checkClientCertificates,
   checkTlsSettings,
   TLS_SETTINGS,
   tlsOptionsOf,

@@ -18,7 +18,9 @@ export class ServerRefusedError extends Error {
   readonly code = "server-refused";
 }
 
-type Target = Pick<ConnectionOptions, "host" | "port" | "path" | "socket" | "ALPNProtocols">;
+type Target = Pick<ConnectionOptions, "host" | "port" | "path" | "socket" | "ALPNProtocols"> & {
+  readonly localAddress?: string;
+};
 
 /** Opens connections with TLS. */
 export class TlsDialer {
@@ -75,6 +77,6 @@ export class TlsDialer {
         expects === "any-host" || isFor(certificate, host)
           ? undefined
           : `its certificate is for ${certificate.subjectAltName ?? "no host"}, not for ${host}`,
-    });
+    }).reason;
   }
 }

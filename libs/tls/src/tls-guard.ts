@@ -12,6 +12,7 @@ import { secureContextOf } from "./secure-context";
 import { hasPlainChain, hasUsage, type TlsRole } from "./certificate-chain";
 import { hasAllowedName, revokedIn, type AllowedNames } from "./certificate-checks";
 import type { CertificatePair } from "./issue-certificate";
+import { namesHosts } from "./peer-address";
 import type { Revocations } from "./revocations";
 import { readTlsFiles, TlsFileWatch, type TlsFiles, type TlsSecrets } from "./tls-files";
 
@@ -21,7 +22,7 @@ export interface TlsGuardOptions {
   readonly pair?: CertificatePair | undefined;
   /** The names that the certificate of the other side may have. Default: any. */
   readonly allowedNames?: AllowedNames | undefined;
-  /** Refuses a certificate that is valid only for clients, also if the other side connects as one. */
+  /** Refuses a certificate that no server could use, also if the other side connects as a client. */
   readonly admitsOnlyServers?: boolean | undefined;
   readonly minVersion?: SecureVersion | undefined;
   readonly maxVersion?: SecureVersion | undefined;
@@ -52,6 +53,11 @@ export interface TlsPeer {
   /** Returns why the certificate is not that of the wanted server. */
   readonly wrongHost?: (certificate: X509Certificate) => string | undefined;
 }
+
+/** Why the other side is refused, or else its certificate. */
+export type TlsVerdict =
+  | { readonly reason: string; readonly certificate?: undefined }
+  | { readonly reason?: undefined; readonly certificate: X509Certificate };
 
 /** More certificates than members and applications have at a time. Older ones are forgotten. */
 const ACCEPTED_MAX = 4096;
@@ -120,18 +126,19 @@ export class TlsGuard {
     return this.#checked;
   }
 
-  /** Returns why the other side is refused. Call it once: Node gives the chain of a socket only to the first caller. */
-  judge(socket: TLSSocket, peer: TlsPeer): string | undefined {
+  /** Call it once: Node gives the chain of a socket only to the first caller. */
+  judge(socket: TLSSocket, peer: TlsPeer): TlsVerdict {
     const shown: X509Certificate[] = [];
     for (let at = socket.getPeerX509Certificate(); at !== undefined; at = at.issuerCertificate)
       shown.push(at);
     const reason = this.#reasonToRefuse(shown, peer);
-    if (reason === undefined && this.options.files.crl !== undefined) {
+    if (reason !== undefined) return { reason };
+    if (this.options.files.crl !== undefined) {
       this.#open.set(socket, shown);
       socket.once("close", () => this.#open.delete(socket));
       if (this.dependencies.revoked !== undefined) this.#remember(shown);
     }
-    return reason;
+    return { certificate: shown[0]! };
   }
 
   #reasonToRefuse(shown: readonly X509Certificate[], peer: TlsPeer): string | undefined {
@@ -147,6 +154,7 @@ export class TlsGuard {
     }
     if (this.options.admitsOnlyServers === true && !hasUsage(own, "server"))
       return "its certificate is valid only for clients";
+    if (this.options.admitsOnlyServers === true && !namesHosts(own)) return "its certificate names no host";
     if (!hasAllowedName(own, this.options.allowedNames ?? {})) return "its certificate has no allowed name";
     return wrongHost?.(own) ?? this.#revocationOf(shown);
   }

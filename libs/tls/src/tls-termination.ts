@@ -1,8 +1,9 @@
-import { constants } from "node:crypto";
+import { constants, type X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { TLSSocket, type SecureVersion } from "node:tls";
 import { startTimer } from "@quorate/base";
+import { isForAddress } from "./peer-address";
 import {
   addressOf,
   systemAuthorities,
@@ -10,11 +11,14 @@ import {
   type RemoteAddress,
   type TlsGuardDependencies,
   type TlsGuardOptions,
+  type TlsVerdict,
 } from "./tls-guard";
 
 export interface TlsOptions extends TlsGuardOptions {
   /** Whether clients need a certificate, signed by `files.trustedCa` or else by a CA that the system trusts. */
   readonly clientCertificates: boolean;
+  /** Refuses a certificate that is not for the address from which it is shown. etcd does that between members. */
+  readonly checksAddress?: boolean | undefined;
   readonly minVersion: SecureVersion;
   readonly maxVersion: SecureVersion;
   /** The protocols of the connections, as ALPN names them. Default: HTTP/2 and HTTP/1.1. */
@@ -108,20 +112,31 @@ export class TlsTermination {
       deadline.cancel();
       deadline = startTimer(ALERT_MS, () => socket.destroy());
     });
-    socket.once("secure", () => {
-      if (isDecided) return;
-      const reason = clientCertificates ? this.#judge(socket) : undefined;
-      if (reason !== undefined) return close(reason);
+    const open = (): void => {
+      // The list of revoked certificates may have changed during a lookup.
+      if (isDecided || socket.destroyed) return;
       isDecided = true;
       deadline.cancel();
       socket.off("end", left);
       socket.authorized = clientCertificates;
       socket.secureConnecting = false;
       this.dependencies.opened(socket);
+    };
+    socket.once("secure", () => {
+      if (isDecided) return;
+      if (!clientCertificates) return open();
+      const { reason, certificate } = this.#judge(socket);
+      if (reason !== undefined) return close(reason);
+      const { remoteAddress } = address;
+      // A connection over a unix socket has no address.
+      if (this.options.checksAddress !== true || remoteAddress === undefined) return open();
+      void isForAddress(certificate, remoteAddress).then((fits) =>
+        fits ? open() : close(wrongAddressText(certificate)),
+      );
     });
   }
 
-  #judge(socket: ServerSocket): string | undefined {
+  #judge(socket: ServerSocket): TlsVerdict {
     const error = socket.ssl.verifyError();
     return this.#guard.judge(socket, { role: "client", chainError: error ? String(error.code) : undefined });
   }
@@ -137,4 +152,11 @@ export class TlsTermination {
     this.#logged.add(refusal);
     this.dependencies.logger?.warn("rejected connection", { ...address, reason });
   }
+}
+
+function wrongAddressText({ subjectAltName }: X509Certificate): string {
+  return (
+    `its certificate is for ${subjectAltName}, not for its address. ` +
+    "If members connect through NAT or a proxy, give --peer-skip-client-san-verification"
+  );
 }

@@ -15,6 +15,7 @@ import {
   QUORATE_VERSION,
   SERVICE_OPTIONS,
   text,
+  checkClientCertificates,
   checkTlsSettings,
   TLS_SETTINGS,
   MEMORY_SETTINGS,
@@ -161,11 +162,10 @@ export function checkGatewaySettings(
     listenMetricsUrls = [],
     listenPageUrls = [],
   } = settings;
+  const urls = [listenClientUrls, listenClientHttpUrls, listenMetricsUrls, listenPageUrls, otherUrls].flat();
   return [
-    ...checkTlsSettings(
-      settings,
-      [listenClientUrls, listenClientHttpUrls, listenMetricsUrls, listenPageUrls, otherUrls].flat(),
-    ),
+    ...checkTlsSettings(settings, urls),
+    ...checkClientCertificates(settings, urls),
     ...checkTokenSettings(settings),
     ...checkInspectionSettings(settings),
     ...checkAuditSettings(settings),

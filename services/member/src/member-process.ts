@@ -140,6 +140,7 @@ export class MemberProcess {
         peerUrls,
         members: () => node.status().members,
         connect: (urls) => this.#host.call(node.mayBeClone() ? [] : urls),
+        hasOthers: () => this.#host.broker?.unlock(),
         store,
         clock: systemClock,
         logger: this.#logger,

@@ -31,7 +31,9 @@ export const OUTGOING = {
       peerTrustedCaFile: ca,
       peerCrlFile: crl,
     });
-    const socket = dialPeer(`https://${HOST}:${port}`, tls, () => socket.write("hello"));
+    const socket = dialPeer(`https://${HOST}:${port}`, { tls, own: { listenPeerUrls: [] } }, () =>
+      socket.write("hello"),
+    );
     return once(socket.resume(), "close");
   },
   "--endpoints": (port, { cert, key, ca }) => {

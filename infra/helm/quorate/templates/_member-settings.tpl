@@ -60,6 +60,11 @@ peer-transport-security:
   key-file: /tls/peer/tls.key
   trusted-ca-file: /tls/peer/ca.crt
   client-cert-auth: true
+  # DNS learns a new pod's address late. So a member is known by the name in its certificate, and not by its address.
+  skip-client-san-verification: true
+  {{- if not (or (index .Values.members.settings "peer-cert-allowed-cn") (index .Values.members.settings "peer-cert-allowed-hostname")) }}
+  allowed-hostname: {{ include "quorate.memberHost" (dict "root" . "ordinal" 0) }}
+  {{- end }}
 {{- end }}
 {{- if not (index .Values.members.settings "shutdown-delay-ms") }}
 # Kubernetes needs about a second to stop sending requests to a pod that ends.

@@ -7,7 +7,13 @@ import { loadSharedConfigFiles } from "@smithy/core/config";
 import { BlobStoreError } from "./errors";
 import { NO_ENDPOINT, parseEndpoint, s3AddressProblem } from "./s3-address";
 import { ProxyChoosingHandler, trustWith, type Connections } from "./s3-connections";
-import { homeProfileFiles, readProfile, refuseLargeFiles, type Profile, type ProfileFiles } from "./s3-profile";
+import {
+  homeProfileFiles,
+  readProfile,
+  refuseLargeFiles,
+  type Profile,
+  type ProfileFiles,
+} from "./s3-profile";
 
 /** Returns the current keys. It renews them only if they have an expiry. */
 export type KeyProvider = ReturnType<typeof fromIni>;

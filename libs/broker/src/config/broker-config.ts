@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 import { withZoneSign } from "@quorate/service";
 import { HANDSHAKE_MS } from "@quorate/tls";
@@ -38,6 +39,8 @@ export interface RoutesPlan {
    * one. True turns the pool off; earlier versions refuse that setting.
    */
   readonly withoutPool?: boolean;
+  /** Greets other brokers, but refuses them all until {@link withOpenRoutes}. */
+  readonly isLocked?: boolean;
 }
 
 /** Paths of PEM files. */
@@ -91,6 +94,7 @@ function clusterLines({
   tls,
   hidesBrokers,
   withoutPool,
+  isLocked,
 }: RoutesPlan): string[] {
   return [
     // Closes a dead connection after some seconds, also one to another broker. By default that takes minutes.
@@ -103,6 +107,8 @@ function clusterLines({
     routesLine(peers),
     ...(hidesBrokers === true ? ["  no_advertise: true"] : []),
     ...(withoutPool === true ? ["  pool_size: -1"] : []),
+    // Nobody gets this password.
+    ...(isLocked === true ? [`  authorization { user: locked, password: ${quoted(randomUUID())} }`] : []),
     ...(tls === undefined ? [] : tlsLines(tls)),
     "}",
   ];
@@ -124,6 +130,11 @@ function tlsLines({ cert, key, trustedCa, cipherSuites }: BrokerTls): string[] {
 /** Returns a configuration in which the broker connects to other brokers than before. */
 export function withRoutes(config: string, peers: readonly string[]): string {
   return config.replace(/^ {2}routes: .*$/m, () => routesLine(peers));
+}
+
+/** Returns a configuration without the lock of {@link RoutesPlan.isLocked}. */
+export function withOpenRoutes(config: string): string {
+  return config.replace(/^ {2}authorization \{ user: locked, .*\n/m, "");
 }
 
 function routesLine(peers: readonly string[]): string {

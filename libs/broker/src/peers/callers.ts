@@ -1,7 +1,7 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { isEncryptedUrl, listenOn, type Logger } from "@quorate/service";
 import { HANDSHAKE_MS, TlsTermination } from "@quorate/tls";
-import { encryptsPlainUrls, reasonForRelay, type PeerOptions } from "./peer-options";
+import { spokenUrls, type PeerOptions } from "./peer-options";
 import { peerTlsOf } from "./peer-tls";
 
 /** A broker's first line has a few hundred bytes. */
@@ -19,10 +19,9 @@ export class Callers implements Disposable {
 
   /** @throws {ListenError} An address is taken. @throws {TlsFilesError} */
   async listen(options: PeerOptions, logger: Logger): Promise<void> {
-    const encryptsAll = encryptsPlainUrls(options) && reasonForRelay(options, []) === undefined;
     const opened = (socket: Socket): void => this.#hear(socket);
-    for (const url of options.listenPeerUrls) {
-      const tls = encryptsAll || isEncryptedUrl(url) ? peerTlsOf(options) : undefined;
+    for (const url of options.listenPeerUrls.map(spokenUrls(options, []))) {
+      const tls = isEncryptedUrl(url) ? peerTlsOf(options) : undefined;
       const termination = tls && new TlsTermination(tls, { now: () => performance.now(), opened, logger });
       const server = createServer((socket) => {
         this.#sockets.add(socket.once("close", () => this.#sockets.delete(socket)));

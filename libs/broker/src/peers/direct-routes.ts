@@ -70,15 +70,9 @@ export function directRoutes(
  * @throws {TlsFilesError} A file can't be used.
  */
 export function reasonInFiles(options: PeerOptions): string | undefined {
-  if (!encryptsPlainUrls(options)) return undefined;
-  const reason = whyBrokerCannotRead({ ...brokerTls(options), flags: PEER_FLAGS });
-  // A relay encrypts no http:// URL.
-  if (reason !== undefined && !options.listenPeerUrls.some(isEncryptedUrl))
-    throw new TlsFilesError(`${reason}. Correct the file, or use https:// peer URLs`, {
-      flag: PEER_FLAGS.cert,
-    });
+  if (!options.listenPeerUrls.some(isEncryptedUrl) && !encryptsPlainUrls(options)) return undefined;
   return (
-    reason ??
+    whyBrokerCannotRead({ ...brokerTls(options), flags: PEER_FLAGS }) ??
     (refusesClientCertificates(options)
       ? "clients and members have the same CA, so certificates that are only for clients must be refused"
       : undefined)

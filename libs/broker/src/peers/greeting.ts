@@ -1,9 +1,10 @@
 import type { Socket } from "node:net";
+import { TLSSocket } from "node:tls";
 import { isEncryptedUrl } from "@quorate/service";
 import { startTimer, type Timer } from "@quorate/base";
 import type { TlsDialer } from "@quorate/tls";
 import { dialPeer } from "./dial-peer";
-import { encryptsPlainUrls, reasonForRelay, type PeerOptions } from "./peer-options";
+import { encryptsPlainUrls, spokenUrls, type PeerOptions } from "./peer-options";
 import { peerDialerOf } from "./peer-tls";
 
 /** What a broker says first to whoever connects to its peer URL. */
@@ -23,12 +24,16 @@ const GREETING_BYTES_MAX = 64 * 1024;
 /** Listens to the brokers of other members without joining them. Their certificates are checked as for any connection between members. */
 export class Greetings {
   readonly #tls: TlsDialer | undefined;
-  readonly #encryptsAll: boolean;
+  readonly #spoken: (url: string) => string;
 
   /** @param urls All that will be asked. @throws {TlsFilesError} */
-  constructor(options: PeerOptions, urls: readonly string[], { isShortLived = false } = {}) {
-    this.#encryptsAll = encryptsPlainUrls(options) && reasonForRelay(options, urls) === undefined;
-    const isEncrypted = this.#encryptsAll || urls.some(isEncryptedUrl);
+  constructor(
+    private readonly options: PeerOptions,
+    urls: readonly string[],
+    { isShortLived = false } = {},
+  ) {
+    this.#spoken = spokenUrls(options, urls);
+    const isEncrypted = encryptsPlainUrls(options, urls) || urls.some(isEncryptedUrl);
     this.#tls = isEncrypted ? peerDialerOf(options, {}, { isShortLived }) : undefined;
   }
 
@@ -39,7 +44,8 @@ export class Greetings {
    */
   of(peerUrl: string, withinMs: number, graceMs = 0): Promise<Greeting | Error> {
     return new Promise((resolve) => {
-      const socket = this.#dial(peerUrl, () => undefined);
+      let isSecured = false;
+      const socket = this.#dial(peerUrl, () => (isSecured = socket instanceof TLSSocket));
       let timer: Timer;
       const end = (found: Greeting | Error): void => {
         timer.cancel();
@@ -52,7 +58,7 @@ export class Greetings {
       };
       wait(withinMs, () => (socket.connecting ? end(timedOut()) : wait(graceMs, () => end(silent()))));
       let text = "";
-      socket.on("error", end).once("close", () => end(new Error("it closed the connection")));
+      socket.on("error", end).once("close", () => end(closed(isSecured && text === "")));
       socket.on("data", (words: Buffer) => {
         text += words.toString("latin1");
         const isOther = !text.startsWith("INFO ".slice(0, text.length));
@@ -84,8 +90,15 @@ export class Greetings {
   }
 
   #dial(peerUrl: string, connected: () => void): Socket {
-    return dialPeer(this.#encryptsAll ? peerUrl.replace(/^http:/, "https:") : peerUrl, this.#tls, connected);
+    return dialPeer(this.#spoken(peerUrl), { tls: this.#tls, own: this.options }, connected);
   }
+}
+
+/** A relay refuses a certificate in this way, because Node can't send an alert after the handshake. */
+function closed(isAfterHandshake: boolean): Error {
+  return isAfterHandshake
+    ? Object.assign(new Error("it closed the connection after the TLS handshake"), { code: "turned-away" })
+    : new Error("it closed the connection");
 }
 
 function silent(): Error {

@@ -6,6 +6,7 @@ const FILES: PeerOptions = {
   peerKeyFile: "/k",
   peerTrustedCaFile: "/ca",
   peerClientCertAuth: true,
+  peerSkipClientSanVerification: true,
 };
 const OTHERS = ["https://10.0.0.2:2380", "https://10.0.0.3:2380"];
 
@@ -29,6 +30,8 @@ describe("reasonForRelay", () => {
     ["--peer-cert-allowed-cn", { peerCertAllowedCn: ["etcd"] }, OTHERS],
     ["--peer-cert-allowed-hostname", { peerCertAllowedHostname: ["etcd.example"] }, OTHERS],
     ["--peer-crl-file", { peerCrlFile: "/crl" }, OTHERS],
+    ["addresses are compared", { peerSkipClientSanVerification: false }, OTHERS],
+    ["--peer-crl-file", { listenPeerUrls: ["http://a:1"], peerCrlFile: "/crl" }, ["http://b:1"]],
     ["--tls-max-version", { tlsMaxVersion: "TLS1.2" }, OTHERS],
     ["host name and some an IP address", {}, ["https://localhost:2380", "https://10.0.0.3:2380"]],
   ])("says %s", (reason, changed, others) => {
@@ -46,6 +49,7 @@ describe("openPeerUrls", () => {
     ],
     ["on this machine", { peerTrustedCaFile: undefined, listenPeerUrls: ["http://127.0.0.1:1"] }, false],
     ["http://", { peerTrustedCaFile: undefined, listenPeerUrls: ["http://0.0.0.0:1"] }, true],
+    ["of several with http://", { listenPeerUrls: ["http://10.0.0.1:1", "http://10.0.0.1:2"] }, true],
     ["without a CA", { peerTrustedCaFile: undefined, peerClientCertAuth: false }, true],
     ["with --peer-auto-tls", { peerCertFile: undefined, peerAutoTls: true }, true],
   ])("tells whether a peer URL %s is open", (_, changed, isOpen) => {

@@ -20,6 +20,8 @@ export interface PeerOptions {
   readonly peerCertAllowedCn?: readonly string[] | undefined;
   readonly peerCertAllowedHostname?: readonly string[] | undefined;
   readonly peerCrlFile?: string | undefined;
+  /** Accepts a member's certificate from any address. */
+  readonly peerSkipClientSanVerification?: boolean | undefined;
   readonly cipherSuites?: readonly string[] | undefined;
   readonly tlsMinVersion?: "TLS1.2" | "TLS1.3" | undefined;
   readonly tlsMaxVersion?: "TLS1.2" | "TLS1.3" | undefined;
@@ -31,42 +33,55 @@ export function usesGeneratedCertificates({ peerAutoTls, peerCertFile }: PeerOpt
 }
 
 /**
- * Returns whether http:// peer URLs are encrypted all the same. The first release did that whenever it had these three files. Its members
- * must find the newer ones during an upgrade.
+ * Returns whether http:// peer URLs are encrypted all the same. Members of 0.4.0 do that if they have these three files, so the others
+ * must too. Beside URLs of another kind, http:// means what it says.
+ *
+ * @param others Peer URLs of the other members.
  */
-export function encryptsPlainUrls({
-  peerCertFile,
-  peerKeyFile,
-  peerTrustedCaFile,
-}: Pick<PeerOptions, "peerCertFile" | "peerKeyFile" | "peerTrustedCaFile">): boolean {
-  return peerCertFile !== undefined && peerKeyFile !== undefined && peerTrustedCaFile !== undefined;
+export function encryptsPlainUrls(options: PeerOptions, others: readonly string[] = []): boolean {
+  return (
+    [options.peerCertFile, options.peerKeyFile, options.peerTrustedCaFile].every(Boolean) &&
+    options.listenPeerUrls.length === 1 &&
+    allUrls(options, others).every((url) => url.startsWith("http:"))
+  );
+}
+
+/** Returns a function that gives a peer URL the scheme that is spoken there. */
+export function spokenUrls(options: PeerOptions, others: readonly string[]): (url: string) => string {
+  return encryptsPlainUrls(options, others) ? (url) => url.replace(/^http:/, "https:") : (url) => url;
+}
+
+function allUrls(options: PeerOptions, others: readonly string[]): string[] {
+  return [...options.listenPeerUrls, ...(options.initialAdvertisePeerUrls ?? []), ...others];
 }
 
 /** Returns the addresses that other machines can reach, and where members need no certificate. */
-export function openPeerUrls(options: PeerOptions): readonly string[] {
-  return peerUrlsWithoutCertificates(options).filter((url) => !isLocalUrl(url));
+export function openPeerUrls(options: PeerOptions, others: readonly string[] = []): readonly string[] {
+  return peerUrlsWithoutCertificates(options, others).filter((url) => !isLocalUrl(url));
 }
 
 /** Returns the addresses where members need no certificate, local ones too. */
-export function peerUrlsWithoutCertificates(options: PeerOptions): readonly string[] {
+export function peerUrlsWithoutCertificates(
+  options: PeerOptions,
+  others: readonly string[] = [],
+): readonly string[] {
   const needsCertificates =
     !usesGeneratedCertificates(options) &&
     (options.peerTrustedCaFile !== undefined || options.peerClientCertAuth === true);
   return options.listenPeerUrls.filter(
-    (url) => !(needsCertificates && (isEncryptedUrl(url) || encryptsPlainUrls(options))),
+    (url) => !(needsCertificates && (isEncryptedUrl(url) || encryptsPlainUrls(options, others))),
   );
 }
 
 /**
  * Returns why a member accepts and opens the connections between members itself, or `undefined` if its broker does. A broker is
- * faster, but nats-server knows only one listen address and one certificate, and always asks for certificates of one CA.
+ * faster, but nats-server knows only one listen address and one certificate, and accepts every certificate of one CA from any address.
  *
  * @param others Peer URLs of the other members.
  */
 export function reasonForRelay(options: PeerOptions, others: readonly string[]): string | undefined {
-  const { listenPeerUrls: listens } = options;
-  const all = [...listens, ...(options.initialAdvertisePeerUrls ?? []), ...others];
-  if (listens.length > 1) return "--listen-peer-urls has several addresses";
+  const all = allUrls(options, others).map(spokenUrls(options, others));
+  if (options.listenPeerUrls.length > 1) return "--listen-peer-urls has several addresses";
   if (all.some((url) => socketPathOf(url) !== undefined)) return "a peer URL is a unix socket";
   if (!all.some(isEncryptedUrl)) return undefined;
   if (!all.every(isEncryptedUrl)) return "some peer URLs are http and some https";
@@ -80,5 +95,7 @@ export function reasonForRelay(options: PeerOptions, others: readonly string[]):
   // The broker would look for one of the names in the certificates of all members that it knows by their IP address.
   const isAddress = others.map((url) => isIP(parseListenUrl(url).host) > 0);
   if (new Set(isAddress).size > 1) return "some peer URLs have a host name and some an IP address";
+  if (options.peerSkipClientSanVerification !== true)
+    return "addresses are compared with certificates, since there is no --peer-skip-client-san-verification";
   return undefined;
 }

@@ -1,9 +1,9 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { messageOf } from "@quorate/base";
 import { PROCESS_FILES, isEncryptedUrl, listenOn } from "@quorate/service";
-import { TlsTermination, type TlsDialer, type TlsOptions } from "@quorate/tls";
+import { TlsTermination, type TlsOptions } from "@quorate/tls";
 import type { RoutesDependencies } from "./broker-routes";
-import { dialPeer } from "./dial-peer";
+import { dialPeer, type PeerCaller } from "./dial-peer";
 import { GossipFilter } from "./gossip-filter";
 import type { LoopbackTls } from "./loopback-tls";
 
@@ -31,7 +31,12 @@ export class PeerRelay {
    */
   async accept(peerUrl: string, brokerPort: number, tls: TlsOptions | undefined): Promise<void> {
     const { loopback, logger, revoked } = this.dependencies;
-    const opened = (socket: Socket): void => this.#join(loopback.connect(brokerPort), socket.setNoDelay());
+    const opened = (socket: Socket): void => {
+      const broker = loopback.connect(brokerPort);
+      // The broker may not listen yet. Without a word, the caller would think that its certificate is refused.
+      broker.once("error", () => broker.bytesRead === 0 && socket.write("INFO "));
+      this.#join(broker, socket.setNoDelay());
+    };
     const termination =
       tls !== undefined && isEncryptedUrl(peerUrl)
         ? new TlsTermination(tls, {
@@ -51,11 +56,11 @@ export class PeerRelay {
   }
 
   /** Returns an address on this machine from which the broker is connected to another member. */
-  async addressFor(peerUrl: string, tls: TlsDialer | undefined): Promise<string> {
+  async addressFor(peerUrl: string, caller: PeerCaller): Promise<string> {
     // The broker tries every second, so a problem is logged only when it changes.
     let problem: string | undefined;
     const { server, port } = await this.dependencies.loopback.listen((broker) => {
-      const socket = dialPeer(peerUrl, tls, () => {
+      const socket = dialPeer(peerUrl, caller, () => {
         this.#join(broker, socket.setTimeout(0));
         // A member that refuses this one's certificate closes the connection after the handshake.
         socket.once("data", () => (problem = undefined));

@@ -7,7 +7,7 @@ import {
   type TlsGuardDependencies,
   type TlsOptions,
 } from "@quorate/tls";
-import { isEncryptedUrl, tlsOptionsOf, type TlsFlags } from "@quorate/service";
+import { tlsOptionsOf, type TlsFlags } from "@quorate/service";
 import { peerUrlsWithoutCertificates, usesGeneratedCertificates, type PeerOptions } from "./peer-options";
 
 export const PEER_FLAGS: TlsFlags = {
@@ -44,18 +44,15 @@ export function peerTlsOf(options: PeerOptions): TlsOptions | undefined {
       files: { ...accepted.files, flags: PEER_FLAGS },
       allowedNames: { commonNames, hostnames },
       admitsOnlyServers: refusesClientCertificates(options),
+      checksAddress: options.peerSkipClientSanVerification !== true,
     }
   );
 }
 
 /** Returns whether members are told from clients by the usage of their certificates. nats-server can't do that, so it takes a relay. */
 export function refusesClientCertificates(options: PeerOptions): boolean {
-  // With a certificate of its own for dialing, a member looks like a client. And a relay encrypts no http:// URL.
-  return (
-    options.peerClientCertFile === undefined &&
-    options.listenPeerUrls.some(isEncryptedUrl) &&
-    trustsClients(options)
-  );
+  // With a certificate of its own for dialing, a member looks like a client.
+  return options.peerClientCertFile === undefined && trustsClients(options);
 }
 
 /** Returns the peer URL at which clients can become members, for the log and `quorate doctor`. */
@@ -69,8 +66,7 @@ export function peerWeaknesses(
       flag: "--peer-trusted-ca-file",
       url,
       text: "clients and members have the same CA, so a client can become a member and read all keys",
-      remedy:
-        "Name the members with --peer-cert-allowed-cn at https:// peer URLs, or give them a CA of their own.",
+      remedy: "Name the members with --peer-cert-allowed-cn, or give them a CA of their own.",
     },
   ];
 }

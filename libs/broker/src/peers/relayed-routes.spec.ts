@@ -1,12 +1,14 @@
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect, createServer, type ConnectionOptions, type Server, type TLSSocket } from "node:tls";
 import { SILENT_LOGGER } from "@quorate/service";
 import { testCertificate, testKey } from "@quorate/testing";
 import { freePort } from "@quorate/programs";
+import { issueCertificate } from "@quorate/tls";
 import type { BrokerRoutes } from "./broker-routes";
 import { reasonInFiles } from "./direct-routes";
+import { Greetings } from "./greeting";
 import type { PeerOptions } from "./peer-options";
 import { peerWeaknesses } from "./peer-tls";
 import { relayedRoutes } from "./relayed-routes";
@@ -93,6 +95,27 @@ describe("relayedRoutes", () => {
     expect(await heard(other, { ...identity("server"), ...strict })).toBe("");
   });
 
+  it.each(["https", "http"])(
+    "refuses a certificate for another address at an %s URL, unless told not to",
+    async (scheme) => {
+      const folder = mkdtempSync(join(tmpdir(), "quorate-peers-"));
+      folders.push(folder);
+      const validity = { validFrom: 0, validUntil: Date.UTC(9999, 0) };
+      const { cert, key } = issueCertificate({ hosts: ["192.0.2.1"], uses: "both", ...validity });
+      const [peerClientCertFile, peerClientKeyFile, ca] = ["cert", "key", "ca"].map((name) =>
+        join(folder, name),
+      );
+      writeFileSync(peerClientCertFile!, cert);
+      writeFileSync(peerClientKeyFile!, key);
+      writeFileSync(ca!, cert + readFileSync(testCertificate("authority"), "utf8"));
+      const elsewhere = { ...identity("server"), peerClientCertFile, peerClientKeyFile };
+      const strict = { ...identity("server"), peerTrustedCaFile: ca };
+      expect(await heard(identity("replacement"), strict, scheme)).toBe(HELLO);
+      expect(await heard(elsewhere, strict, scheme)).toBe("");
+      expect(await heard(elsewhere, { ...strict, peerSkipClientSanVerification: true }, scheme)).toBe(HELLO);
+    },
+  );
+
   it("refuses a certificate that is only for clients if they have the members' CA, or else warns", async () => {
     const shared = { ...identity("server"), trustedCaFile: testCertificate("authority") };
     const dialing = { peerClientCertFile: testCertificate("client"), peerClientKeyFile: testKey("client") };
@@ -114,7 +137,16 @@ describe("relayedRoutes", () => {
       { ...shared, ...dialing, ...https },
       { ...shared, ...http },
     ];
-    expect(cases.map((options) => peerWeaknesses(options).length)).toEqual([0, 0, 1, 1]);
+    expect(cases.map((options) => peerWeaknesses(options).length)).toEqual([0, 0, 1, 0]);
+  });
+
+  it("doesn't seem to refuse a certificate while its broker is down", async () => {
+    const url = `https://127.0.0.1:${await freePort("127.0.0.1", 0)}`;
+    await member({ ...identity("server"), peerCertAllowedCn: ["server"] }, url, []);
+    const greet = (name: "server" | "replacement"): ReturnType<Greetings["of"]> =>
+      new Greetings({ listenPeerUrls: [], ...identity(name) }, [url]).of(url, 60_000);
+    expect(await greet("replacement")).toMatchObject({ code: "turned-away" });
+    expect(await greet("server")).toEqual(new Error("it closed the connection"));
   });
 
   it("lets no other program of the machine speak with the brokers", async () => {

@@ -4,7 +4,7 @@ import { isEncryptedUrl, socketPathOf } from "@quorate/service";
 import { PortReservations } from "@quorate/programs";
 import type { BrokerRoutes, RoutesDependencies, RoutesOptions, RunningBroker } from "./broker-routes";
 import { LoopbackTls } from "./loopback-tls";
-import type { PeerOptions } from "./peer-options";
+import { spokenUrls, type PeerOptions } from "./peer-options";
 import { PeerRelay } from "./peer-relay";
 import { peerDialerOf, peerTlsOf } from "./peer-tls";
 import { RouteList } from "./route-list";
@@ -31,12 +31,15 @@ export async function relayedRoutes(
   const brokerPort = await ports.choose("127.0.0.1", []);
   const known = new Set([...advertised, ...others, NOWHERE].map(addressOf));
   const routes = new RouteList();
+  const spoken = spokenUrls(options, [...others, ...later]);
+  const addressFor = (url: string): Promise<string> =>
+    relay.addressFor(spoken(url), { tls: dialer, own: options });
   let broker: RunningBroker | undefined;
   const connect = (peerUrl: string): void => {
     const address = addressOf(peerUrl);
     if (broker === undefined || known.has(address) || known.size > PEERS_MAX) return;
     known.add(address);
-    void relay.addressFor(peerUrl, dialer).then((url) => {
+    void addressFor(peerUrl).then((url) => {
       routes.add(peerUrl, url);
       broker?.connectTo(routes.urls);
     });
@@ -46,10 +49,12 @@ export async function relayedRoutes(
   const relay = new PeerRelay({ loopback, logger, heardOf, revoked });
   const tls = peerTlsOf(options);
   // As in etcd, the files don't matter if no URL is encrypted.
-  const isEncrypted = [...options.listenPeerUrls, ...advertised, ...others, ...later].some(isEncryptedUrl);
+  const isEncrypted = [...options.listenPeerUrls, ...advertised, ...others, ...later]
+    .map(spoken)
+    .some(isEncryptedUrl);
   const dialer = isEncrypted ? peerDialerOf(options, { logger, revoked }) : undefined;
-  for (const url of options.listenPeerUrls) await relay.accept(url, brokerPort, tls);
-  for (const url of others) routes.add(url, await relay.addressFor(url, dialer));
+  for (const url of options.listenPeerUrls) await relay.accept(spoken(url), brokerPort, tls);
+  for (const url of others) routes.add(url, await addressFor(url));
   const [cert, key] = [join(folder, "loopback.pem"), join(folder, "loopback.key")];
   await writeFile(cert, loopback.cert, { mode: 0o600 });
   await writeFile(key, loopback.key, { mode: 0o600 });

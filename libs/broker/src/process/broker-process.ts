@@ -110,6 +110,11 @@ export class BrokerProcess {
     return this.#routeProblems.keptOut(performance.now());
   }
 
+  /** Notes whether the configuration locks the routes, so that the log can say why a peer is refused. */
+  noteLock(isLocked: boolean): void {
+    this.#routeProblems.isLocked = isLocked;
+  }
+
   start(): void {
     this.#process.start();
   }

@@ -1,5 +1,7 @@
-/** What a broker says when the other side of a route speaks HTTP. Routes have no login, so that is what "authentication" means there. */
+/** What a broker says when the other side of a route speaks HTTP. Open routes have no login, so that is what "authentication" means there. */
 const SPEAKS_HTTP = / - rid:\d+ - (?:authentication error|Router parser ERROR.*(?:TTP\/1|ET \/))/;
+/** What a broker says when the other one has locked its routes. */
+const LOCKED_OUT = / - rid:\d+ - Route Error '?Authorization Violation/;
 const OTHER_CLUSTER = /cluster name "(.*)" does not match "(.*)"/;
 const ABOUT_CLIENT = / - [cw]id:\d+ - /;
 /** A member of another cluster says something by the name under which it calls. */
@@ -21,6 +23,8 @@ export interface RouteProblem {
 
 /** A broker complains about each attempt to connect to another one, many times a second. This lets each problem through only once in a while. */
 export class RouteProblems {
+  /** The broker refuses all other brokers. */
+  isLocked = false;
   readonly #loggedAt = new Map<string, number>();
   readonly #calledAt = new Map<string, number>();
 
@@ -36,7 +40,7 @@ export class RouteProblems {
     if (ABOUT_CLIENT.test(line)) return undefined;
     for (const name of OTHER_CLUSTER.exec(line)?.slice(1) ?? []) this.#calledAt.set(name, now);
     if (CONFLICT.test(line) || KNOCK.test(line)) return { level: "debug", text: line };
-    const problem = problemIn(line);
+    const problem = problemIn(line, this.isLocked);
     if (problem === undefined) return undefined;
     if (now - (this.#loggedAt.get(problem.text) ?? -Infinity) < REPEAT_MS)
       return { level: "debug", text: line };
@@ -46,7 +50,17 @@ export class RouteProblems {
   }
 }
 
-function problemIn(line: string): RouteProblem | undefined {
+function problemIn(line: string, isLocked: boolean): RouteProblem | undefined {
+  if (isLocked && SPEAKS_HTTP.test(line))
+    return {
+      level: "warn",
+      text: "a connection to the peer URL is refused, because this member is alone in its cluster. Add a new member before you start it. If this cluster had other members, this one has lost its data: stop it",
+    };
+  if (LOCKED_OUT.test(line))
+    return {
+      level: "warn",
+      text: "a peer refuses this member, because it is alone in its cluster. Add this member there with `quorate member add`",
+    };
   if (SPEAKS_HTTP.test(line))
     return { level: "info", text: "a peer speaks HTTP, as etcd does. It is reached once it runs as Quorate" };
   const names = OTHER_CLUSTER.exec(line)?.slice(1).sort().join(" and ");

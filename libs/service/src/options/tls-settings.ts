@@ -1,7 +1,7 @@
 import { isEncryptedUrl, withoutZone } from "./listen-url";
 import { integer, listOf, matching, oneOf, onOrOff, text } from "./schemas";
 import { selfSignedCertificate, selfSignedFiles, type TlsOptions } from "@quorate/tls";
-import type { OptionsOf } from "./define-options";
+import { flagName, type OptionsOf } from "./define-options";
 
 /** OpenSSL's names of all suites that etcd accepts for TLS 1.2. The last ones are so weak that OpenSSL has none. */
 const SUITES: ReadonlyMap<string, string | undefined> = new Map([
@@ -123,25 +123,46 @@ export function checkTlsSettings(settings: TlsSettings, urls: readonly string[])
     else if (certFile === undefined && !autoTls)
       problems.push("an https:// or tls:// address needs --cert-file and --key-file, or --auto-tls");
   }
+  const limits = flagsIn(settings, ["clientCrlFile", "clientCertAllowedHostname"]);
+  if (urls.some(isEncryptedUrl) && limits !== "" && !settings.clientCertAuth && !settings.trustedCaFile)
+    problems.push(
+      `${limits} would have no effect: clients are not asked for a certificate. Give --trusted-ca-file, or leave these flags out`,
+    );
   if (VERSIONS[settings.tlsMinVersion] > VERSIONS[settings.tlsMaxVersion])
     problems.push("--tls-min-version is above --tls-max-version");
   return problems;
 }
 
+/** @returns A sentence if the settings restrict clients by their certificates, but none of `urls` could ask for one. */
+export function checkClientCertificates(settings: TlsSettings, urls: readonly string[]): string[] {
+  const given = flagsIn(settings, [
+    "trustedCaFile",
+    "clientCertAuth",
+    "clientCrlFile",
+    "clientCertAllowedHostname",
+  ]);
+  if (given === "" || urls.some(isEncryptedUrl)) return [];
+  return [
+    `${given} would have no effect: no client URL has TLS. Use https:// in --listen-client-urls, or leave these flags out`,
+  ];
+}
+
+/** Lists the flags of those settings that are given. */
+function flagsIn(settings: TlsSettings, names: readonly (keyof TlsSettings)[]): string {
+  return names.flatMap((name) => (settings[name] ? `--${flagName(name)}` : [])).join(", ");
+}
+
 /** @returns One sentence for each setting that has no effect, or another one than its name says. */
 export function tlsWarnings(settings: TlsSettings): string[] {
-  const { certFile, trustedCaFile, clientCertAuth, clientCrlFile, clientCertAllowedHostname } = settings;
+  const { certFile, trustedCaFile, clientCertAuth } = settings;
   const warnings: string[] = [];
   if (settings.autoTls === true && certFile !== undefined)
     warnings.push("--auto-tls has no effect, because there is a --cert-file");
   const weak =
     settings.cipherSuites?.filter((name) => SUITES.has(name) && SUITES.get(name) === undefined) ?? [];
   if (weak.length > 0) warnings.push(`--cipher-suites: ${weak.join(", ")} can't be offered, as too weak`);
-  if (trustedCaFile !== undefined) return warnings;
-  if (clientCertAuth)
+  if (clientCertAuth && trustedCaFile === undefined)
     warnings.push("--client-cert-auth without --trusted-ca-file accepts the CAs that the system trusts");
-  else if (clientCrlFile !== undefined || clientCertAllowedHostname !== undefined)
-    warnings.push("without --trusted-ca-file, no client certificate is requested or checked");
   return warnings;
 }
 

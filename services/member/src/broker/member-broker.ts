@@ -21,6 +21,7 @@ import {
   reasonForRelay,
   relayedRoutes,
   withApplications,
+  withOpenRoutes,
   withRoutes,
   BrokerProcess,
   NatsEntrance,
@@ -34,6 +35,7 @@ import { serverNameOf, type BrokerTitle } from "../joining/broker-names";
 import { advertisedPeerUrls } from "../options/founder-check";
 import type { MemberOptions } from "../options/member-options";
 import { applicationUrls, natsWeaknesses } from "../options/nats-access";
+import { locksPeerUrlsWhileAlone } from "../options/peer-access";
 import { autoTlsDirectoryOf, type MemberSettings } from "../settings/service-options";
 import { ApplicationWatch } from "./application-watch";
 import { knowsRoutePools } from "./broker-version";
@@ -44,6 +46,8 @@ export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault" | 
     /** See {@link NatsEntrance.gatewayWay}. `undefined`: applications connect to the broker itself. */
     readonly gatewayWay: ShortWay | undefined;
     readonly lameDuck: NatsEntrance["lameDuck"] | undefined;
+    /** Lets other members in from now on: see {@link locksPeerUrlsWhileAlone}. */
+    unlock(): void;
   };
 
 export interface MemberBrokerDependencies {
@@ -52,6 +56,8 @@ export interface MemberBrokerDependencies {
   readonly peers: readonly string[];
   /** Peer URLs that the broker doesn't call until `connect` names them. */
   readonly avoided?: readonly string[] | undefined;
+  /** A recovery waits for former members, whose peer URLs may be unknown. */
+  readonly expectsMembers: boolean;
   readonly title: Omit<BrokerTitle, "member">;
   readonly logger: Logger;
   /** Called when the certificate of a member or an application is revoked. */
@@ -69,7 +75,8 @@ export async function startMemberBroker(
     throw new StoredMemberError(
       `nats-server is not installed. Install it with ${natsServerInstallation()}, or give the addresses of running brokers with --nats-url.`,
     );
-  const openUrls = openPeerUrls(options);
+  const { peers, avoided = [], expectsMembers } = dependencies;
+  const openUrls = openPeerUrls(options, [...settings.givenPeers, ...peers]);
   if (openUrls.length > 0)
     logger.warn("INSECURE: whoever reaches these addresses can act as a member of the cluster", {
       urls: openUrls,
@@ -91,6 +98,8 @@ export async function startMemberBroker(
         remedy: "name one address of this machine in --listen-nats-url, or use tls://",
       },
     );
+  const isAlone = [...settings.givenPeers, ...peers, ...avoided].length === 0 && !expectsMembers;
+  let isLocked = isAlone && locksPeerUrlsWhileAlone(options);
   const config = writeBrokerConfig(
     settings.dataDir,
     {
@@ -104,7 +113,12 @@ export async function startMemberBroker(
       entranceUrl: options.natsEntranceUrl,
       pendingBytesMax: memoryBudget(options.memoryLimit).brokerPendingBytes,
       filesMax: openFilesMax(),
-      routes: { cluster: options.brokerCluster, withoutPool: knowsRoutePools(program), ...routes.plan },
+      routes: {
+        cluster: options.brokerCluster,
+        withoutPool: knowsRoutePools(program),
+        isLocked,
+        ...routes.plan,
+      },
     },
     { applications: applications?.logins, anonymousPassword: entrance?.password },
   );
@@ -117,6 +131,7 @@ export async function startMemberBroker(
       process.exit(EXIT.brokerUnavailable);
     },
   });
+  broker.noteLock(isLocked);
   broker.start();
   const reload = (): Promise<void> => entrance?.betweenLogins(() => broker.reload()) ?? broker.reload();
   let rewritten = Promise.resolve();
@@ -147,6 +162,14 @@ export async function startMemberBroker(
     gatewayWay: entrance?.gatewayWay(cluster),
     lameDuck: entrance?.lameDuck,
     keptOut: () => broker.keptOut(),
+    unlock: () => {
+      if (!isLocked) return;
+      broker.noteLock((isLocked = false));
+      reconfigure(withOpenRoutes).catch((error: unknown) => {
+        broker.noteLock((isLocked = true)); // the next call tries again
+        logger.warn("cannot open the peer URL for other members", { error });
+      });
+    },
     connect: (peerUrls) => routes.connect(peerUrls),
     redial: (peerUrls) => routes.redial(peerUrls),
     listening: async () => {

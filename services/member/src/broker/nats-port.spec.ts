@@ -4,7 +4,12 @@ import { join } from "node:path";
 import { natsAccessOf, type NatsAccess } from "../options/nats-access";
 import { NatsPorts } from "./nats-port";
 
-const DEFAULTS = natsAccessOf({ clientCertAuth: false, trustedCaFile: undefined, natsInboxes: "private" });
+const DEFAULTS = natsAccessOf({
+  listenClientUrls: ["http://localhost:2379"],
+  clientCertAuth: false,
+  trustedCaFile: undefined,
+  natsInboxes: "private",
+});
 
 describe("NatsPorts", () => {
   let dataDir: string;

@@ -8,7 +8,7 @@ const SELF = { memberId: 1n, peers: ["http://b:1"] } as unknown as Identity;
 function scene(ownUrl = "http://a:1") {
   const time = new VirtualTime();
   const writes: ({ readonly peers: readonly string[] } & PromiseWithResolvers<void>)[] = [];
-  const [connect, warn] = [jest.fn(), jest.fn()];
+  const [connect, warn, hasOthers] = [jest.fn(), jest.fn(), jest.fn()];
   let members: NodeMember[] = [];
   const store = ({ peers }: Identity): Promise<void> => {
     writes.push({ peers, ...Promise.withResolvers<void>() });
@@ -18,6 +18,7 @@ function scene(ownUrl = "http://a:1") {
     peerUrls: [ownUrl],
     members: () => members,
     connect,
+    hasOthers,
     store,
     clock: time,
     logger: { warn },
@@ -31,10 +32,17 @@ function scene(ownUrl = "http://a:1") {
     await new Promise(setImmediate);
     time.advance(1000);
   };
-  return { writes, connect, warn, apply, written: () => writes.map(({ peers }) => peers.join()) };
+  return { writes, hasOthers, connect, warn, apply, written: () => writes.map(({ peers }) => peers.join()) };
 }
 
 describe("the peer URLs of the other members", () => {
+  it("are let in as soon as a member is added, before its first start", async () => {
+    const { hasOthers, apply } = scene();
+    expect(hasOthers).not.toHaveBeenCalled();
+    await apply("", "http://b:1");
+    expect(hasOthers).toHaveBeenCalled();
+  });
+
   it("reach the broker while the disk hangs, and the file in their order", async () => {
     const { writes, connect, apply, written } = scene();
     for (const url of ["http://b:1", "http://b:2", "http://b:3", "http://b:4"]) await apply("b", url);

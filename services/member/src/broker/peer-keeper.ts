@@ -10,6 +10,8 @@ export interface PeerKeeperDependencies {
   readonly members: () => readonly Pick<NodeMember, "id" | "name" | "peerUrls">[];
   /** Lets the broker connect to these URLs, in addition to those that it knows. */
   readonly connect: (peerUrls: readonly string[]) => void;
+  /** Called at each check while the cluster has other members, also ones that have not started yet. */
+  readonly hasOthers: () => void;
   readonly store: (identity: Identity) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Pick<Logger, "warn">;
@@ -45,6 +47,7 @@ export class PeerKeeper implements Disposable {
     const { members, connect, peerUrls } = this.dependencies;
     const all = members();
     if (all.length === 0) return; // a member that joins has not applied anything yet
+    if (all.length > 1) this.dependencies.hasOthers();
     const others = membersToCall({ id: this.#stored.memberId, peerUrls }, all, this.#stored.peers);
     // A new member connects by itself at its first start.
     connect(usableUrls(others.filter(({ name }) => name !== "")));

@@ -20,6 +20,7 @@ import {
   type UnfinishedWork,
 } from "@quorate/lifecycle";
 import {
+  anchorOf,
   changeRecord,
   hasBegun,
   hasInPlaceOrder,
@@ -41,7 +42,13 @@ import {
   STAGED_DATA,
 } from "@quorate/member-folder";
 import { parseClusterName } from "@quorate/protocol";
-import { NodeHost, type GivenNodeOptions, type PeerAccess, type WatchedHost } from "@quorate/raft-node";
+import {
+  NodeHost,
+  readExpectedVoters,
+  type GivenNodeOptions,
+  type PeerAccess,
+  type WatchedHost,
+} from "@quorate/raft-node";
 import type { Logger } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { brokerAccess, connectWithRetry } from "@quorate/transport-nats";
@@ -247,6 +254,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
         settings,
         peers,
         avoided,
+        expectsMembers: (readExpectedVoters(this.#root, anchorOf(settings.nodeDir)?.clusterId) ?? 1) > 1,
         title,
       });
       await this.broker.listening();

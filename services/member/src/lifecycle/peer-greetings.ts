@@ -145,7 +145,11 @@ async function hear(
   }: { readonly purpose: GreetingPurpose; readonly graceMs: number; readonly ownId: string | undefined },
   greetings: Greetings,
 ): Promise<Heard[number]> {
-  const greeting = await greetings.of(url, WITHIN_MS[purpose], graceMs);
+  const greet = (): ReturnType<Greetings["of"]> => greetings.of(url, WITHIN_MS[purpose], graceMs);
+  const first = await greet();
+  // A member that has just exited closes its connections in the same way.
+  const greeting =
+    purpose === "join" && "code" in first && first.code === "turned-away" ? await greet() : first;
   const final = (problem: string): NoGreeting => ({ url, problem, isFinal: true });
   if ("server" in greeting) {
     const { member, ancestors } = titleIn(greeting.server);
@@ -161,9 +165,9 @@ async function hear(
   if (code === "no-broker") return final(`it is no member of Quorate. ${PEER_URL}`);
   if (code === "server-refused")
     return final(`its certificate is refused (${reason}). Check --peer-trusted-ca-file. ${PEER_URL}`);
-  if (/^ERR_SSL_.*ALERT/.test(code))
+  if (/^ERR_SSL_.*ALERT/.test(code) || (purpose === "join" && code === "turned-away"))
     return final(
-      `it refuses this member's certificate (${reason}). --peer-cert-file needs one from the CA of the members`,
+      `it refuses this member's certificate (${reason}). --peer-cert-file needs one from the CA of the members, for this machine's address`,
     );
   if (code.startsWith("ERR_SSL_")) return final(`it doesn't speak TLS (${reason}). ${PEER_URL}`);
   return { url, problem: reason, isFinal: false };

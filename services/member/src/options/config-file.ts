@@ -3,6 +3,7 @@ import { readSmallFile } from "@quorate/files";
 import { ConfigurationError } from "@quorate/service";
 import { plainName, type GivenFlag } from "./etcd-flags";
 import { etcdFlag } from "./etcd-flag-table";
+import type { IgnoredSetting } from "./ignored-settings";
 import { isSettings, settingsIn, type Setting, type Settings, type SingleValue } from "./yaml-settings";
 
 /** The groups of etcd's configuration file, with the flag for each name in them. */
@@ -35,23 +36,24 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "discovery-config": { endpoints: "discovery-endpoints", token: "discovery-token" },
 };
 
-/** These groups restrict who may connect. A member that ignored one of their settings would let in more than its operator expects. */
-const SECURITY_GROUPS = ["client-transport-security", "peer-transport-security"];
-/** A member may ignore this setting, because it only weakens a check. */
-const WEAKENS = "skip-client-san-verification";
+/** Matches the two groups that restrict who may connect, also if their names are mistyped. */
+const SECURITY_GROUP = /transport|security/;
 
 export interface ConfigurationFile {
   readonly given: readonly GivenFlag[];
   /** Settings that no flag has, or that stand in a later document of the file. */
-  readonly unknown: readonly string[];
+  readonly ignored: readonly IgnoredSetting[];
 }
 
 /** One setting of the file. */
 interface Line {
   /** Its name, behind that of its group. */
   readonly source: string;
-  /** `undefined`: it has no effect. */
-  readonly flag: string | undefined;
+  /** The flag that it sets, or that its author has probably meant. */
+  readonly flag: string;
+  /** The file's format has no such setting in this group. */
+  readonly isUnknown?: boolean;
+  readonly isForSecurity?: boolean;
   readonly setting: Setting;
 }
 
@@ -59,23 +61,26 @@ interface Line {
  * Reads a configuration file in etcd's format, which is YAML with the names of flags.
  *
  * @param isFlag Says whether a member has a flag of this name. etcd ignores unknown settings.
- * @throws {ConfigurationError} The file can't be read, has another format, or has a setting for security that would have no effect.
+ * @throws {ConfigurationError} The file can't be read, or has another format.
  */
 export function flagsOfFile(path: string, isFlag: (name: string) => boolean): ConfigurationFile {
   const given: GivenFlag[] = [];
-  const unknown: string[] = [];
+  const ignored: IgnoredSetting[] = [];
   for (const [at, document] of documentsIn(path).entries()) {
-    for (const { source, flag, setting } of linesOf(path, document)) {
+    for (const { source, flag, setting, isUnknown, isForSecurity = false } of linesOf(path, document)) {
       // etcd reads only the first document.
-      if (at === 0 && flag !== undefined && isFlag(flag)) pushAll(given, flagOf(path, source, flag, setting));
-      else if (!restricts(source, setting)) unknown.push(source);
+      if (at === 0 && !isUnknown && isFlag(flag)) pushAll(given, flagOf(path, source, flag, setting));
       else {
-        const why = at === 0 ? "a member has no such setting" : "it stands behind a line with ---";
-        throw unusable(path, `has ${source}, which would have no effect: ${why}`);
+        const why =
+          at === 0
+            ? `a member has no such setting. Correct it in ${path}, or remove it`
+            : `it stands behind a line with --- in ${path}. Remove that line`;
+        const value = isSettings(setting) ? "a group" : valueOf(flag, setting);
+        ignored.push({ source, name: flag, value, why, isForSecurity });
       }
     }
   }
-  return { given, unknown };
+  return { given, ignored };
 }
 
 function documentsIn(path: string): Settings[] {
@@ -98,30 +103,43 @@ function documentsIn(path: string): Settings[] {
 function linesOf(path: string, document: Settings): Line[] {
   return [...document].flatMap(([name, setting]): Line[] => {
     if (setting === undefined) return [];
-    if (!Object.hasOwn(GROUPS, name)) return [{ source: name, flag: plainName(name), setting }];
+    const isGroup = Object.hasOwn(GROUPS, name);
+    const isForSecurity = SECURITY_GROUP.test(name) && isSettings(setting);
+    if (!isGroup && !isForSecurity) return [{ source: name, flag: plainName(name), setting }];
     if (!isSettings(setting)) throw unusable(path, `${name} needs names and their values`);
-    const flags = new Map(Object.entries(GROUPS[name]!));
-    return [...setting].flatMap(([inner, each]) =>
-      each === undefined ? [] : [{ source: `${name}.${inner}`, flag: flags.get(inner), setting: each }],
-    );
+    const flags = new Map(Object.entries(GROUPS[name] ?? {}));
+    return [...setting].flatMap(([inner, each]): Line[] => {
+      if (each === undefined) return [];
+      const flag = flags.get(inner) ?? (isForSecurity ? meantFlag(name, inner) : `${name}.${inner}`);
+      return [
+        { source: `${name}.${inner}`, flag, isUnknown: !flags.has(inner), isForSecurity, setting: each },
+      ];
+    });
   });
 }
 
-/** True for a setting of a security group that asks for something. An empty or false one doesn't. */
-function restricts(source: string, setting: Setting): boolean {
-  if (!SECURITY_GROUPS.some((group) => source.startsWith(`${group}.`)) || source.endsWith(WEAKENS))
-    return false;
-  return isSettings(setting) || [setting].flat().some(({ value }) => value !== "" && value !== false);
+/** People write the names of flags into the groups for security, with or without `peer-`. */
+function meantFlag(group: string, name: string): string {
+  const side = group.includes("peer") ? "peer" : "client";
+  const flags = new Map(Object.entries(GROUPS[`${side}-transport-security`]!));
+  if (name.endsWith("skip-client-san-verification")) return "peer-skip-client-san-verification";
+  const isOfBoth = /^(?:cipher-suites|tls-m..-version)$/.test(name);
+  if (side === "client" || isOfBoth || name.startsWith("peer-")) return flags.get(name) ?? name;
+  return flags.get(name) ?? `peer-${name}`;
 }
 
 function flagOf(path: string, source: string, name: string, setting: Setting): GivenFlag[] {
   if (isSettings(setting)) throw unusable(path, `${source} needs a single value`);
-  const text = [setting]
+  const text = valueOf(name, setting);
+  // Only an empty token means something else than no token.
+  return text === "" && name !== "initial-cluster-token" ? [] : [{ source, name, value: text }];
+}
+
+function valueOf(name: string, setting: Exclude<Setting, Settings>): string {
+  return [setting]
     .flat()
     .map((single) => textOf(name, single))
     .join(",");
-  // Only an empty token means something else than no token.
-  return text === "" && name !== "initial-cluster-token" ? [] : [{ source, name, value: text }];
 }
 
 /** Returns the value as a flag has it. A file has durations in nanoseconds, and more words for true and false. */

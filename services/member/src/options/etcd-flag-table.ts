@@ -52,6 +52,7 @@ const TRACING = "tracing is set by OTEL_* variables";
 const HASH_CHECK = "--corrupt-check-time compares the members";
 const OWN_CONNECTIONS = "a member doesn't connect to its own client addresses";
 const SLOW_REQUESTS = "metrics and traces show slow requests";
+const ZERO = "0 means the default.";
 const OLD = "it has no effect in etcd either";
 
 /**
@@ -160,11 +161,8 @@ export const ETCD_FLAGS = {
     "peer-cert-allowed-hostname": works("text"),
     "peer-auto-tls": works("switch"),
     "peer-crl-file": works("text"),
-    "peer-skip-client-san-verification": ignored(
-      "switch",
-      "the address of a peer is not compared with its certificate",
-    ),
-    "self-signed-cert-validity": works("integer"),
+    "peer-skip-client-san-verification": works("switch"),
+    "self-signed-cert-validity": works("integer", ZERO),
     "cipher-suites": works("text"),
     "tls-min-version": works("text"),
     "tls-max-version": works("text"),
@@ -173,8 +171,8 @@ export const ETCD_FLAGS = {
   },
   Auth: {
     "auth-token": works("text"),
-    "auth-token-ttl": works("integer"),
-    "bcrypt-cost": works("integer"),
+    "auth-token-ttl": works("integer", ZERO),
+    "bcrypt-cost": works("integer", "A cost below 4 means the default."),
   },
   "Profiling and monitoring": {
     "listen-metrics-urls": works("text"),
@@ -249,7 +247,8 @@ export const ETCD_FLAGS = {
 
 /** Flags that are handled before all others. */
 export const ETCD_COMMAND_FLAGS = {
-  "config-file": "A YAML file in etcd's format. Other flags and variables are ignored then, with a warning.",
+  "config-file":
+    "A YAML file in etcd's format. Other flags and variables are ignored then, with a warning. One for security that the file doesn't fulfil is refused.",
   "feature-gates": "`InitialCorruptCheck` works. The others have no effect.",
   version: "Prints the version of etcd whose API is served.",
   help: "`quorate member run --help` and `etcd --help` print the options. `quorate member --help` lists subcommands.",

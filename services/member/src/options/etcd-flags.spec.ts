@@ -53,10 +53,6 @@ describe("parseEtcdFlags", () => {
 
   it.each([
     [["--snapshot-count", "10000"], "--snapshot-count has no effect: --snapshot-catchup-entries sets"],
-    [
-      ["--experimental-peer-skip-client-san-verification"],
-      "--experimental-peer-skip-client-san-verification has no effect",
-    ],
     [["--enable-pprof"], "--enable-pprof has no effect"],
     [["--pre-vote=false"], "--pre-vote has no effect: Pre-Vote is always on"],
     [["--unsafe-no-fsync"], "--unsafe-no-fsync has no effect"],

@@ -37,6 +37,13 @@ const RANGES: Readonly<Record<string, readonly [min: number, max: number]>> = {
   "snapshot-catchup-entries": [1, 100_000_000],
 };
 
+/** etcd takes its default in place of a smaller number. Generated configuration files have 0 for "not set". */
+const DEFAULT_BELOW: Readonly<Record<string, number | undefined>> = {
+  "auth-token-ttl": 1,
+  "bcrypt-cost": 4,
+  "self-signed-cert-validity": 1,
+};
+
 /** Texts that have more forms in etcd than here. */
 const TEXTS: Readonly<Record<string, ((text: string) => string) | undefined>> = {
   "initial-cluster": itemsOf,
@@ -212,6 +219,7 @@ function optionOf(
     return isOn === undefined ? [`--${option}=${value}`] : [isOn ? `--${option}` : `--no-${option}`];
   }
   if (value === undefined) return [`--${option}`];
+  if (Number(value) >= 0 && Number(value) < (DEFAULT_BELOW[option] ?? 0)) return [];
   const [min, max] = RANGES[option] ?? [-Infinity, Infinity];
   const possible = known?.value === "integer" ? Math.min(max, Math.max(min, Number(value))) : undefined;
   if (possible === undefined || possible === Number(value)) return [`--${option}=${value}`];

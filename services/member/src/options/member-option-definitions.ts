@@ -92,7 +92,7 @@ export const MEMBER_OPTIONS = {
       "nats://HOST:PORT, tls://HOST:PORT or off",
     ).optional(),
     description:
-      "Address of this member's broker for applications. Unless given: nats://127.0.0.1:4222, or the next free port, and only with a secret if clients need certificates. With tls://, the certificates and rules of --listen-client-urls count here, too",
+      "Address of this member's broker for applications. Unless given: nats://127.0.0.1:4222, or the next free port, and only with a secret if clients need certificates or have only unix sockets. With tls://, the certificates and rules of --listen-client-urls count here, too",
   },
   natsClients: {
     schema: text().optional(),
@@ -144,6 +144,12 @@ export const MEMBER_OPTIONS = {
   peerCertAllowedHostname: {
     schema: listOf(text()).optional(),
     description: "Allowed host names: the certificate of another member must have one of them",
+  },
+  peerSkipClientSanVerification: {
+    schema: onOrOff(),
+    description:
+      "Accept a member's certificate from any address, also from one that it doesn't name. For members behind NAT or a proxy",
+    default: false,
   },
   peerCrlFile: {
     schema: text().optional(),

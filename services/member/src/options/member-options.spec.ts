@@ -23,6 +23,14 @@ function optionsOf(parse: typeof parseMemberOptions): InformationRequest["option
 
 const HTTPS = ["--listen-peer-urls=https://127.0.0.1:1", "--peer-cert-file=c", "--peer-key-file=k"];
 
+const TLS_FILE = `
+listen-client-urls: https://127.0.0.1:1
+listen-peer-urls: https://127.0.0.1:2
+client-transport-security: { cert-file: c, key-file: k, trusted-ca-file: ca, ca-file: ./ca }
+peer-transport-security:
+  { cert-file: c, key-file: k, trusted-ca-file: ca, ca-file: ca, peer-client-cert-auth: true, peer-key-file: k }
+`;
+
 describe("parseMemberOptions", () => {
   let directory: string;
 
@@ -115,7 +123,9 @@ describe("parseMemberOptions", () => {
   it("takes the settings for security from behind a merge key", () => {
     const yaml =
       "x: &tls { client-cert-allowed: 1, allowed-cn: app }\nclient-transport-security: { <<: *tls }";
-    expect(() => parsedFile(yaml)).toThrow("has client-transport-security.client-cert-allowed");
+    expect(() => parsedFile(yaml)).toThrow(
+      "client-transport-security.client-cert-allowed: would have no effect",
+    );
   });
 
   it.each([
@@ -126,6 +136,11 @@ describe("parseMemberOptions", () => {
       "client-transport-security: { allowed-cn: a }\nClient-Transport-Security: { auto-tls: false }",
       "allowed-cn",
     ],
+    ["name: a\n---\ntrusted-ca-file: ca", "behind a line with ---"],
+    ["client-transport-security: { ca-file: ca }", "client-transport-security.ca-file"],
+    [`${TLS_FILE}ca-file: other`, "ca-file: would have no effect"],
+    ["peer-transport-security: { peer-client-cert-auth: true }", "peer-client-cert-auth: would"],
+    ["client_transport_security: { client-cert-auth: true }", "client_transport_security.client-cert-auth"],
     ["client-transport-security: { <<: *missing }", "&missing"],
     ["client-transport-security: &self { <<: *self }", "nested"],
   ])("doesn't start without a setting for security: %j", (yaml, text) => {
@@ -137,6 +152,49 @@ describe("parseMemberOptions", () => {
     expect(parsedFile(`client-transport-security: ${group}`).warnings).toEqual([
       expect.stringMatching(/allowed-cn, .*ca-file, .*other, .*verification$/),
     ]);
+  });
+
+  it("starts with ignored settings for security that are in force anyway", () => {
+    const env = { ETCD_CLIENT_CERT_AUTH: "true", ETCD_PEER_CA_FILE: "ca", ETCD_AUTH_TOKEN: "simple" };
+    const flags = [
+      "--cert-file=c",
+      "--auto-tls=false",
+      "--peer-client-cert-auth",
+      "--tls-min-version=TLS1.2",
+    ];
+    expect(parsedFile(TLS_FILE, env, ...flags, "--listen-client-urls=https://a:1").options).toMatchObject({
+      trustedCaFile: "ca",
+      peerTrustedCaFile: "ca",
+    });
+  });
+
+  it.each([
+    "--client-cert-auth",
+    "--cert-file=c",
+    "--client-crl-file=crl",
+    "--peer-cert-allowed-cn=m",
+    "--tls-min-version=TLS1.3",
+    "--auth-token=jwt,sign-method=HS256",
+    "--nats-clients=secrets",
+    "--listen-nats-url=off",
+    "--audit-log=audit",
+    "--listen-client-urls=https://a:1",
+  ])("doesn't start if the configuration file overrides %s", (flag) => {
+    const [name = "", value = "true"] = flag.split(/=(.*)/);
+    const variable = `ETCD_${name.slice(2).toUpperCase().replaceAll("-", "_")}`;
+    expect(() => parsedFile("name: a", {}, flag)).toThrow(`${name}: would have no effect`);
+    expect(() => parsedFile("name: a", { [variable]: value })).toThrow(`${variable}: would have no effect`);
+  });
+
+  it("doesn't start with a CA in a variable of etcd 3.3 alone", () => {
+    expect(() => parseMemberOptions([], { ETCD_CA_FILE: "ca" })).toThrow(
+      "ETCD_CA_FILE: would have no effect",
+    );
+  });
+
+  it("takes 0 for the default where etcd does", () => {
+    const { options } = parsedFile("bcrypt-cost: 0\nauth-token-ttl: 0\nself-signed-cert-validity: 0");
+    expect(options).toMatchObject({ bcryptCost: 10, tokenTtlMs: 300_000, selfSignedCertValidity: 1 });
   });
 
   it("reads every type of value in a configuration file", () => {
@@ -267,6 +325,12 @@ describe("parseMemberOptions", () => {
     ],
     [["--log-outputs=stderr,/nowhere/logs/etcd.log"], "/nowhere/logs/etcd.log can't be written"],
     [[...HTTPS, "--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=b"], "exclude each other"],
+    [["--client-cert-auth"], "--client-cert-auth would have no effect: no client URL has TLS"],
+    [["--peer-trusted-ca-file=ca"], "--peer-trusted-ca-file would have no effect: no peer URL has TLS"],
+    [[...HTTPS, "--peer-crl-file=crl"], "--peer-crl-file would have no effect: members are not asked"],
+    [[...HTTPS, "--peer-cert-allowed-cn=a"], "--peer-cert-allowed-cn would have no effect"],
+    [[HTTPS[0]!, "--peer-auto-tls", "--peer-client-cert-auth"], "nobody checks the certificates"],
+    [[...HTTPS, "--peer-trusted-ca-file=ca", "--nats-url=nats://a:1"], "Secure the brokers"],
   ])("refuses %j", (argv, problem) => {
     expect(() => parseMemberOptions(argv, {})).toThrow(problem);
   });

@@ -24,6 +24,8 @@ import { foundersOfDns } from "./dns-discovery";
 import { etcdFlag } from "./etcd-flag-table";
 import { flagsOfArguments, flagsOfEnvironment, parseEtcdFlags, type GivenFlag } from "./etcd-flags";
 import { checkFounders, foundingPeerUrls } from "./founder-check";
+import { unmetSettings, type IgnoredSetting } from "./ignored-settings";
+import { checkPeerAccess } from "./peer-access";
 import { checkPeerTls } from "./option-checks";
 import { MEMBER_OPTIONS } from "./member-option-definitions";
 import { natsAccessOf, type NatsAccess } from "./nats-access";
@@ -82,6 +84,8 @@ export type MemberOptions = ReturnType<typeof parse> &
     readonly givenCluster: string | undefined;
     /** `--listen-nats-url`, if it was given. */
     readonly givenNatsUrl: string | undefined;
+    /** `--listen-peer-urls` was given. */
+    readonly namesPeerUrls: boolean;
     /** What it asks to be if the cluster has no member of its name. */
     readonly requestedRole: RequestedRole;
   };
@@ -156,25 +160,42 @@ export function parseMemberOptions(
     env["QUORATE_CONFIG_FILE"];
   const unknownOwn = unknownVariables(env, [...parse.variables, "QUORATE_CONFIG_FILE"]);
   const warnings = variableWarnings(file ? unknownOwn : [...variables.unknown, ...unknownOwn]);
+  const former = flagsOfEnvironment(env, (name) => name.endsWith("ca-file") && !isFlag(name)).given.map(
+    (flag) => ({ ...flag, why: "a member has no such variable. Correct its name, or remove it" }),
+  );
+  const own = ownVariables(env);
   if (!file) {
-    const own = ownVariables(env);
     const stronger = new Set([...ofLine, ...own].map(({ name }) => name));
     const weaker = variables.given.filter(({ name }) => !stronger.has(name));
     pushAll(warnings, unused);
+    refuseUnmet(former.filter(counts), [...weaker, ...own, ...ofLine]);
     return finish([...weaker, ...ofLine].filter(counts), line.rest, env, warnings);
   }
-  const { given, unknown } = flagsOfFile(file, isFlag);
-  if (unknown.length > 0)
-    warnings.push(`${file} has unknown settings without an effect: ${unknown.join(", ")}`);
-  const overridden = [...ofLine, ...variables.given, ...ownVariables(env)]
-    .map(({ source }) => source)
-    .filter((source) => !BESIDE_A_FILE.includes(source));
+  const { given, ignored } = flagsOfFile(file, isFlag);
+  const overridden = [...ofLine, ...variables.given, ...own]
+    .filter(({ source }) => !BESIDE_A_FILE.includes(source))
+    .map((flag) => ({
+      ...flag,
+      why: `only the configuration file counts. Move the setting into ${file}, or remove it`,
+    }));
+  refuseUnmet([...ignored, ...overridden, ...former].filter(counts), given);
+  if (ignored.length > 0)
+    warnings.push(`${file} has unknown settings without an effect: ${sourcesOf(ignored)}`);
   if (overridden.length > 0)
     warnings.push(
-      `only the configuration file ${file} counts, so these have no effect: ${overridden.join(", ")}`,
+      `only the configuration file ${file} counts, so these have no effect: ${sourcesOf(overridden)}`,
     );
   const beside = Object.fromEntries(BESIDE_A_FILE.map((variable) => [variable, env[variable]]));
   return finish(given.filter(counts), line.rest, beside, warnings);
+}
+
+function refuseUnmet(ignored: readonly IgnoredSetting[], given: readonly GivenFlag[]): void {
+  const problems = unmetSettings(ignored, given);
+  if (problems.length > 0) throw new ConfigurationError(problems);
+}
+
+function sourcesOf(flags: readonly GivenFlag[]): string {
+  return flags.map(({ source }) => source).join(", ");
 }
 
 function finish(
@@ -192,11 +213,18 @@ function finish(
     hasData: hasData({ name: name || MEMBER_OPTIONS.name.default, dataDir: dataDir || undefined }),
   });
   const parsed = parse([...translated.args, ...rest], env);
-  const options = { ...parsed, initialCluster: parsed.initialCluster ?? discoveredFounders(parsed) };
+  const options = {
+    ...parsed,
+    ...(parsed.join !== undefined && ({ initialClusterState: "existing", autoHeal: true } as const)),
+    initialCluster: parsed.initialCluster ?? discoveredFounders(parsed),
+    namesPeerUrls: Boolean(valueOf("listen-peer-urls") || env["QUORATE_LISTEN_PEER_URLS"]),
+  };
+  const open = options.natsUrl === undefined ? checkPeerAccess(options) : [];
+  if (open.length > 0)
+    throw new ConfigurationError(open.map((allowed) => ({ source: "", given: undefined, allowed })));
   return {
     options: {
       ...options,
-      ...(options.join !== undefined && { initialClusterState: "existing", autoHeal: true }),
       initialAdvertisePeerUrls:
         (hasData(options) ? undefined : foundingPeerUrls(options)) ??
         options.initialAdvertisePeerUrls ??

@@ -3,6 +3,7 @@ import { natsWeaknesses } from "./nats-access";
 
 const TLS = "--listen-client-urls=https://127.0.0.1:2379 --cert-file=c --key-file=k";
 const CERTIFICATES = `${TLS} --client-cert-auth`;
+const SOCKET = "--listen-client-urls=unix://client:0";
 const PLAIN = "--listen-nats-url=nats://127.0.0.1:4222";
 const ENCRYPTED = "--listen-nats-url=tls://127.0.0.1:4443";
 
@@ -11,6 +12,10 @@ describe("the broker of a member", () => {
     ["--name=m", "anybody", true, []],
     [TLS, "anybody", true, []],
     [CERTIFICATES, "with-secret", false, []],
+    [SOCKET, "with-secret", false, []],
+    [`${SOCKET},http://127.0.0.1:2379`, "anybody", true, []],
+    [`${SOCKET} --listen-client-http-urls=http://127.0.0.1:2379`, "anybody", true, []],
+    [`${SOCKET} ${PLAIN}`, "anybody", true, []],
     [`${TLS} --trusted-ca-file=ca`, "with-secret", false, []],
     [`${CERTIFICATES} ${PLAIN}`, "anybody", true, ["--listen-nats-url"]],
     [`${CERTIFICATES} ${PLAIN} --nats-clients=secrets`, "with-secret", true, []],

@@ -1,10 +1,12 @@
-import { isEncryptedUrl, type TlsSettings } from "@quorate/service";
+import { isEncryptedUrl, socketPathOf, type TlsSettings } from "@quorate/service";
 
 /** Where the broker listens for applications, unless that port is taken. */
 export const NATS_URL_DEFAULT = "nats://127.0.0.1:4222";
 
 /** The options of a member that decide who gets to its broker. */
 export interface NatsAccessSettings extends Pick<TlsSettings, "trustedCaFile" | "clientCertAuth"> {
+  readonly listenClientUrls: readonly string[];
+  readonly listenClientHttpUrls?: readonly string[] | undefined;
   readonly listenNatsUrl?: string | undefined;
   readonly natsClients?: string | undefined;
   readonly natsInboxes: "private" | "shared";
@@ -26,6 +28,12 @@ export function needsClientCertificates(
   return settings.clientCertAuth || settings.trustedCaFile !== undefined;
 }
 
+/** Returns whether every user of the machine gets in at the client URLs. The directory of a unix socket may keep them out. */
+export function admitsLocalUsers(settings: NatsAccessSettings): boolean {
+  const urls = [...settings.listenClientUrls, ...(settings.listenClientHttpUrls ?? [])];
+  return !needsClientCertificates(settings) && urls.some((url) => socketPathOf(url) === undefined);
+}
+
 /** The broker is as closed as the client port, unless the operator has named a plain address for it. */
 export function natsAccessOf(settings: NatsAccessSettings): NatsAccess {
   const { listenNatsUrl: given, natsClients } = settings;
@@ -41,7 +49,7 @@ export function natsAccessOf(settings: NatsAccessSettings): NatsAccess {
   // The broker itself would cut off an application that is slow or busy.
   if (natsClients !== undefined)
     return { listenNatsUrl: url, natsEntranceUrl: url, natsAdmits: "with-secret" };
-  return needsCertificates && given === undefined
+  return given === undefined && !admitsLocalUsers(settings)
     ? { listenNatsUrl: url, natsEntranceUrl: undefined, natsAdmits: "with-secret" }
     : { listenNatsUrl: url, natsEntranceUrl: url, natsAdmits: "anybody" };
 }

@@ -1,16 +1,27 @@
-import { isEncryptedUrl } from "@quorate/service";
-import type { PeerOptions } from "@quorate/broker";
+import { encryptsPlainUrls, usesGeneratedCertificates, type PeerOptions } from "@quorate/broker";
+import { flagName, isEncryptedUrl } from "@quorate/service";
 
 /** `natsUrl`: the brokers run already, and have their own settings. */
 type PeerTlsOptions = PeerOptions & { readonly natsUrl?: readonly string[] | undefined };
 
-/** Checks the flags for TLS between members by etcd's rules. @returns A sentence for each broken rule. */
+/** These options decide which certificates a member accepts from the others. */
+const RESTRICTIONS = [
+  "peerTrustedCaFile",
+  "peerClientCertAuth",
+  "peerCrlFile",
+  "peerCertAllowedCn",
+  "peerCertAllowedHostname",
+] as const;
+
+/** Checks the flags for TLS between members. @returns A sentence for each broken rule. */
 export function checkPeerTls(options: PeerTlsOptions): string[] {
-  if (options.natsUrl !== undefined) return [];
-  const problems: string[] = [];
+  const given = RESTRICTIONS.filter((name) => options[name]).map((name) => `--${flagName(name)}`);
+  const why = given.length === 0 ? undefined : whyNoCertificateIsChecked(options);
+  const problems = why === undefined ? [] : [`${given.join(", ")} would have no effect: ${why}`];
+  if (options.natsUrl !== undefined) return problems;
   if ((options.peerCertFile === undefined) !== (options.peerKeyFile === undefined))
     problems.push("--peer-cert-file and --peer-key-file need each other");
-  if (!options.listenPeerUrls.some(isEncryptedUrl)) return problems;
+  if (!hasPeerTls(options)) return problems;
   if ((options.peerClientCertFile === undefined) !== (options.peerClientKeyFile === undefined))
     problems.push("--peer-client-cert-file and --peer-client-key-file need each other");
   if (options.peerCertFile === undefined && !options.peerAutoTls)
@@ -18,4 +29,20 @@ export function checkPeerTls(options: PeerTlsOptions): string[] {
   if (options.peerCertAllowedCn !== undefined && options.peerCertAllowedHostname !== undefined)
     problems.push("--peer-cert-allowed-cn and --peer-cert-allowed-hostname exclude each other");
   return problems;
+}
+
+function hasPeerTls(options: PeerOptions): boolean {
+  return options.listenPeerUrls.some(isEncryptedUrl) || encryptsPlainUrls(options);
+}
+
+function whyNoCertificateIsChecked(options: PeerTlsOptions): string | undefined {
+  const remedy = "or leave these flags out";
+  if (options.natsUrl !== undefined)
+    return "with --nats-url, members meet at those brokers. Secure the brokers, and leave these flags out";
+  if (!hasPeerTls(options)) return `no peer URL has TLS. Use https:// in --listen-peer-urls, ${remedy}`;
+  if (usesGeneratedCertificates(options))
+    return `nobody checks the certificates of --peer-auto-tls. Give --peer-cert-file and --peer-key-file, ${remedy}`;
+  if (options.peerTrustedCaFile === undefined && options.peerClientCertAuth !== true)
+    return `members are not asked for a certificate. Give --peer-trusted-ca-file, ${remedy}`;
+  return undefined;
 }

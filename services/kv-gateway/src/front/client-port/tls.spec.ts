@@ -166,6 +166,8 @@ describe("checkTlsSettings", () => {
     [{ certFile: undefined, keyFile: undefined }, ["https://a:1"], "needs --cert-file and --key-file"],
     [{ certFile: undefined, keyFile: undefined }, ["unixs://a"], "needs --cert-file and --key-file"],
     [{ tlsMinVersion: "TLS1.3", tlsMaxVersion: "TLS1.2" }, [], "above --tls-max-version"],
+    [{ clientCrlFile: "x" }, ["https://a:1"], "--client-crl-file would have no effect"],
+    [{ clientCertAllowedHostname: ["x"] }, ["https://a:1"], "--client-cert-allowed-hostname would have no"],
   ])("names what %j lacks", (settings, urls, problem) => {
     expect(checkTlsSettings({ ...SETTINGS, ...settings }, urls)).toEqual([expect.stringContaining(problem)]);
   });
@@ -193,8 +195,6 @@ describe("tlsWarnings", () => {
       ["TLS_RSA_WITH_RC4_128_SHA can't"],
     ],
     [{ clientCertAuth: true, clientCrlFile: "x" }, ["the CAs that the system trusts"]],
-    [{ clientCrlFile: "x" }, ["no client certificate is requested"]],
-    [{ clientCertAllowedHostname: ["x"] }, ["no client certificate is requested"]],
   ])("names what %j doesn't do", (settings, warnings) => {
     expect(tlsWarnings({ ...SETTINGS, ...settings })).toEqual(
       warnings.map((text) => expect.stringContaining(text) as string),

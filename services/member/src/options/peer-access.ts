@@ -1,0 +1,36 @@
+/**
+ * Whoever gets in at a peer URL can read and change all keys. A member always has one, by default `http://localhost:2380`, which every user
+ * of the machine reaches. So a member that is alone in its cluster refuses all peers there, until a client has added another member.
+ *
+ * Not every lone member does that. One that has lost its data may take itself for alone, and only the calls of the others tell it better.
+ */
+import { peerUrlsWithoutCertificates, type PeerOptions } from "@quorate/broker";
+import { isLocalUrl, socketPathOf } from "@quorate/service";
+import { admitsLocalUsers, type NatsAccessSettings } from "./nats-access";
+
+export interface PeerAccessSettings extends PeerOptions, NatsAccessSettings {
+  /** `--listen-peer-urls` was given. */
+  readonly namesPeerUrls: boolean;
+  /** New members add themselves at a peer URL. */
+  readonly autoHeal: boolean;
+}
+
+export function locksPeerUrlsWhileAlone(options: PeerAccessSettings): boolean {
+  const isUnwanted = !options.namesPeerUrls || !admitsLocalUsers(options);
+  return isUnwanted && !options.autoHeal && isOpenOnlyLocally(options);
+}
+
+/** Returns a sentence if the flags would open a port that they don't name to users whom the client URLs refuse. */
+export function checkPeerAccess(options: PeerAccessSettings): string[] {
+  if (options.namesPeerUrls || !options.autoHeal || admitsLocalUsers(options) || !isOpenOnlyLocally(options))
+    return [];
+  return [
+    `with --auto-heal or --join, every user of this machine could join at ${options.listenPeerUrls.join()}, and read the keys that the client URLs protect. ` +
+      "Give --listen-peer-urls, with https:// and --peer-trusted-ca-file or with unix://",
+  ];
+}
+
+function isOpenOnlyLocally(options: PeerOptions): boolean {
+  const open = peerUrlsWithoutCertificates(options).filter((url) => socketPathOf(url) === undefined);
+  return open.length > 0 && options.listenPeerUrls.every(isLocalUrl);
+}
