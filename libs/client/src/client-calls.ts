@@ -1,5 +1,5 @@
 /** The options of the calls of `QuorateClient`. */
-import { BOOLEAN, CallDeclaration, ID } from "./calls/options";
+import { BOOLEAN, CallDeclaration, ID, withoutOptions } from "./calls/options";
 import { CALL_OPTIONS } from "./calls/pending-call";
 import { HISTORY_OPTIONS } from "./history/key-history";
 import { TTL_OPTIONS } from "./kv/expiring-leases";
@@ -20,6 +20,11 @@ import { PART_ADVICE } from "./kv/transaction";
 import { RECIPE_OPTIONS } from "./recipes/recipe-dependencies";
 
 const WRITE_OPTIONS = { ...GUARD_OPTIONS, ...CALL_OPTIONS };
+
+export const checkTxnOptions = withoutOptions("txn", { guard: "Give the guard to txn().if." });
+export const checkPrefixOptions = withoutOptions("a namespace or a bucket", {
+  ttlSeconds: "Give it to each write.",
+});
 
 export const CALLS = {
   get: new CallDeclaration("get", { ...READ_OPTIONS, keysOnly: BOOLEAN, ...CALL_OPTIONS }, READ_ADVICE),

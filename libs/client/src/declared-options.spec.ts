@@ -13,10 +13,13 @@ const bucket = client.bucket("bucket/", { parse: (value: unknown) => value });
 const queue = client.queue("queue");
 const election = client.election("election");
 const guard = compare.missing("absent");
+const watch = client.watch("k");
 let job: Job, session: Session, informer: ReturnType<typeof client.informer>;
 
 type Call = (options: never) => unknown;
-type Untyped = Record<string, (key: string, options: unknown) => unknown>;
+/** Returns a method as a program without types calls it. */
+const untyped = (of: object, method: string): ((...given: unknown[]) => unknown) =>
+  (of as Record<string, (...given: unknown[]) => unknown>)[method]!.bind(of);
 const inTx =
   (call: (tx: Transaction, options: never) => unknown): Call =>
   (options) =>
@@ -49,12 +52,12 @@ const CALLS: Record<string, readonly Call[]> = {
   waitFor: [(o) => informer.waitFor(1, o)],
   transact: [(o) => client.transact((tx) => tx.put("k", "v"), o), (o) => job.finish(() => undefined, o)],
   "tx.get": [
-    inTx((tx, o) => (tx as unknown as Untyped)["get"]!("k", o)),
-    inTx((tx, o) => (bucket.in(tx) as unknown as Untyped)["get"]!("k", o)),
+    inTx((tx, o) => untyped(tx, "get")("k", o)),
+    inTx((tx, o) => untyped(bucket.in(tx), "get")("k", o)),
   ],
   "tx.delete": [
-    inTx((tx, o) => (tx as unknown as Untyped)["delete"]!("k", o)),
-    inTx((tx, o) => (bucket.in(tx) as unknown as Untyped)["delete"]!("k", o)),
+    inTx((tx, o) => untyped(tx, "delete")("k", o)),
+    inTx((tx, o) => untyped(bucket.in(tx), "delete")("k", o)),
   ],
   "tx.put": [inTx((tx, o) => tx.put("k", "v", o)), inTx((tx, o) => bucket.in(tx).put("k", 1, o))],
   "tx.range": [inTx((tx, o) => tx.range("k", o))],
@@ -76,10 +79,21 @@ const CALLS: Record<string, readonly Call[]> = {
     (o) => client.mutex("m").tryLock(o),
     (o) => election.campaign("v", o),
   ],
+  txn: [(o) => untyped(client, "txn")(o)],
+  "a namespace or a bucket": [
+    (o) => untyped(client, "namespace")("n/", o),
+    (o) => untyped(client, "bucket")("b/", { parse: String }, o),
+  ],
+  "job.giveBack": [(o) => untyped(job, "giveBack")(o)],
+  "informer.events": [(o) => untyped(informer, "events")(o)],
+  forEach: [
+    (o) => untyped(watch, "forEach")(String, o),
+    (o) => untyped(informer.events(), "forEach")(String, o),
+  ],
   observe: [(o) => election.observe(o).next()],
   "a lock or an election of a session": [
-    (o) => (session as unknown as Untyped)["mutex"]!("m", o),
-    (o) => (session as unknown as Untyped)["election"]!("e", o),
+    (o) => untyped(session, "mutex")("m", o),
+    (o) => untyped(session, "election")("e", o),
   ],
   queue: [(o) => client.queue("other", o)],
   "queue.add": [(o) => queue.add("job", o)],

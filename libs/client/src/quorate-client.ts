@@ -52,7 +52,7 @@ import type { RequestLogin } from "./calls/login-session";
 import { checkCredentialsSource, Login } from "./login/login";
 import { ClusterMembership } from "./admin/cluster-membership";
 import { KeySpace } from "./kv/key-space";
-import { CALLS } from "./client-calls";
+import { CALLS, checkPrefixOptions, checkTxnOptions } from "./client-calls";
 import { SECONDS } from "./calls/options";
 import { PLAIN_CALL, type CallOptions } from "./calls/pending-call";
 import { LooseEnds } from "./queue/loose-ends";
@@ -409,7 +409,7 @@ export class QuorateClient implements AsyncDisposable {
         "NOT_FOUND",
         "Cannot touch the key: it doesn't exist, or has expired",
         "definite",
-        { cause },
+        { cause, failure: "key-not-found" },
       );
     }
   }
@@ -536,7 +536,9 @@ export class QuorateClient implements AsyncDisposable {
   }
 
   /** Builds a transaction: `txn().if(compare.missing("k")).then(operation.put("k", "v")).else(operation.get("k")).commit()`. */
-  txn(): TransactionBuilder<CallOptions, TransactionResult> {
+  txn(): TransactionBuilder<CallOptions, TransactionResult>;
+  txn(extra?: unknown): TransactionBuilder<CallOptions, TransactionResult> {
+    checkTxnOptions(extra);
     return new TransactionBuilder((plan, options = {}) => this.#commit(plan, options));
   }
 
@@ -782,7 +784,9 @@ export class QuorateClient implements AsyncDisposable {
    *
    * @throws {QuorateError} INVALID_ARGUMENT: the prefix is empty, or a string that ends with a letter or a digit.
    */
-  namespace(prefix: Bytes): QuorateClient {
+  namespace(prefix: Bytes): QuorateClient;
+  namespace(prefix: Bytes, extra?: unknown): QuorateClient {
+    checkPrefixOptions(extra);
     const keys = this.#keys.within(prefix);
     return new QuorateClient(this.#options, this.#dependencies, undefined, { root: this.#root, keys });
   }
@@ -793,7 +797,9 @@ export class QuorateClient implements AsyncDisposable {
    * @param schema An object with a `parse` function, or a Standard Schema, such as those of Zod, Valibot and ArkType.
    * @throws {QuorateError} INVALID_ARGUMENT: the prefix is not valid for a namespace, or the schema can't check values.
    */
-  bucket<S extends Schema>(prefix: Bytes, schema: S): Bucket<S> {
+  bucket<S extends Schema>(prefix: Bytes, schema: S): Bucket<S>;
+  bucket<S extends Schema>(prefix: Bytes, schema: S, extra?: unknown): Bucket<S> {
+    checkPrefixOptions(extra);
     return new Bucket(prefix, schema, this.namespace(prefix), { root: this.#root, keys: this.#keys });
   }
 

@@ -55,7 +55,7 @@ function adviceFor(code: string, message: unknown): string | undefined {
   if (code === "CERT_HAS_EXPIRED")
     return "the broker's certificate has expired: renew it, and reload the broker";
   if (code === "SERVER_OPT_NA" && message === "tls")
-    return "the broker has no TLS: give it a certificate, or use nats:// without a CA or certificate";
+    return "the broker has no TLS: give it a certificate, or use nats:// without any option for TLS";
   return /^ERR_SSL_.*ALERT_(?:CERTIFICATE_REQUIRED|BAD_CERTIFICATE|UNKNOWN_CA)/.test(code)
     ? CLIENT_CERTIFICATE_ADVICE
     : undefined;

@@ -67,8 +67,9 @@ export class BucketWatch<S extends Schema>
   }
 
   /** Calls `handler` for one event after the other, in the trace of its write. Resolves at the end. If the handler throws, that is the end. */
-  forEach(handler: (event: BucketEvent<OutputOf<S>>) => unknown): Promise<void> {
-    return handleEach(this, handler);
+  forEach(handler: (event: BucketEvent<OutputOf<S>>) => unknown): Promise<void>;
+  forEach(handler: (event: BucketEvent<OutputOf<S>>) => unknown, extra?: unknown): Promise<void> {
+    return handleEach(this, handler, extra);
   }
 
   /** Ends the watch. A loop calls it when it is left. */

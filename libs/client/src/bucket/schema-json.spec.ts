@@ -53,6 +53,27 @@ describe("the JSON that is stored for a value", () => {
       { ids: [1], password: "p" },
       { ids: [1] },
     ],
+    [
+      "makes a Set of another name",
+      z.object({ ids: z.array(z.int()) }).transform(({ ids }) => ({ all: new Set(ids) })),
+      { ids: [1], password: "p" },
+      { ids: [1] },
+    ],
+    [
+      "demands secrets and then drops them",
+      z
+        .object({
+          name: z.string(),
+          pin: z.int(),
+          hint: z.string(),
+          password: z.string().min(6),
+          again: z.string(),
+        })
+        .refine(({ password, again }) => password === again)
+        .transform(({ name }) => ({ title: name })),
+      { name: "a", pin: 1234, hint: "pet", password: "Rex-42", again: "Rex-42" },
+      { name: "a", pin: 0, hint: "", password: "Xxx-00", again: "Xxx-00" },
+    ],
     ["hides its input", { parse: (raw) => new Wrapper(raw) }, { a: 1 }, { a: 1 }],
     ["hides its input in a field", { parse: (raw) => ({ inner: new Wrapper(raw) }) }, { a: 1 }, { a: 1 }],
   ])("fits a schema that %s", async (_what, schema, given, expected) => {

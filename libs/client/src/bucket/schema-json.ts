@@ -4,6 +4,7 @@
  * Readers pass the stored JSON through the schema. So it must give them the same result as the writer got, each time, and it should hold
  * nothing that the schema drops. The schema's result itself does that, unless the schema transforms values: then its result is no valid
  * input, or would be transformed twice. Such a value is stored in its input form, with the defaults and without the fields that the schema ignores.
+ * A field that the schema demands and then drops, such as a password, is blanked.
  *
  * A schema doesn't describe itself, so all of this is found out by parsing. The steps are generators that yield each text to parse. That
  * lets them run without an `await` if the schema is synchronous, so a write keeps its place among the calls.
@@ -85,6 +86,7 @@ function* storedForm(input: unknown, result: unknown): Steps<unknown> {
   for (const form of [withDefaults(input, result), input]) {
     if (!(yield* gives(form, result))) continue;
     for (const [holder, name] of (yield* ignoredFields(form, result, input)).flat()) delete holder[name];
+    yield* blankDroppedFields(form, result, input);
     return form;
   }
   throw new TypeError(
@@ -101,8 +103,8 @@ function* gives(value: unknown, result: unknown): Steps<boolean> {
   }
 }
 
-/** Finds the fields of `form` that have no effect on `result`. @param given The value before defaults were added to it. */
-function* ignoredFields(form: unknown, result: unknown, given: unknown): Steps<FieldGroup[]> {
+/** Returns the fields of `form` that `result` lacks, or none if the result may hide them. @param given The value before defaults were added to it. */
+function missingFields(form: unknown, result: unknown, given: unknown): FieldGroup[] {
   const groups = new Map<string, FieldGroup>();
   const collect = (part: unknown, made: unknown, original: unknown, path: string): boolean => {
     if (!isContainer(part)) return true;
@@ -118,7 +120,37 @@ function* ignoredFields(form: unknown, result: unknown, given: unknown): Steps<F
       (name) => has(original, name) || isTransparent(fieldOf(made, name)),
     );
   };
-  if (!collect(form, result, given, "") || groups.size === 0) return [];
+  return collect(form, result, given, "") ? [...groups.values()] : [];
+}
+
+/** Overwrites the texts and numbers in `form` that the schema needs, but that don't show in `result`. */
+function* blankDroppedFields(form: unknown, result: unknown, given: unknown): Steps<void> {
+  // Equal values change together, because a schema may compare a password with its repetition.
+  const byValue = Map.groupBy(missingFields(form, result, given).flat(), ([holder, name]) => holder[name]);
+  for (const [value, fields] of byValue.entries().take(PROBED_PATHS_MAX))
+    for (const standIn of [...blanksFor(value), value]) {
+      for (const [holder, name] of fields) holder[name] = standIn;
+      if (standIn === value || (yield* gives(form, result))) break;
+    }
+}
+
+/** The second blank of a text has its length and pattern, which a schema may demand. */
+function blanksFor(value: unknown): unknown[] {
+  if (typeof value === "number") return [0];
+  if (typeof value !== "string") return [];
+  return [
+    "",
+    value
+      .replace(/\p{Lu}/gu, "X")
+      .replace(/\p{Ll}|\p{Lo}/gu, "x")
+      .replace(/\d/g, "0"),
+  ];
+}
+
+/** Finds the fields of `form` that have no effect on `result`. */
+function* ignoredFields(form: unknown, result: unknown, given: unknown): Steps<FieldGroup[]> {
+  const all = missingFields(form, result, given);
+  if (all.length === 0) return [];
   function* areIgnored(tried: readonly FieldGroup[]): Steps<boolean> {
     const fields = tried.flat().map(([holder, name]) => [holder, name, holder[name]] as const);
     let isIgnored = true;
@@ -129,7 +161,6 @@ function* ignoredFields(form: unknown, result: unknown, given: unknown): Steps<F
     for (const [holder, name, value] of fields) holder[name] = value;
     return isIgnored;
   }
-  const all = [...groups.values()];
   if (yield* areIgnored(all)) return all;
   const ignored: FieldGroup[] = [];
   for (const group of all.slice(0, PROBED_PATHS_MAX))
@@ -208,10 +239,11 @@ function jsonCopy(value: unknown): unknown {
 
 /** True if a comparison sees all that a value holds. */
 function isTransparent(value: unknown, seen = new Set<unknown>()): boolean {
-  if (!isContainer(value)) return Object(value) !== value || types.isDate(value);
+  const isCollection = types.isSet(value) || types.isMap(value);
+  if (!isCollection && !isContainer(value)) return Object(value) !== value || types.isDate(value);
   if (seen.has(value)) return true;
   seen.add(value);
-  return Object.values(value).every((each) => isTransparent(each, seen));
+  return (isCollection ? [...value] : Object.values(value)).every((each) => isTransparent(each, seen));
 }
 
 /** Compares two results. A missing field is the same as `undefined`, and functions, which each parse makes anew, don't count. */

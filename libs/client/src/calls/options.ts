@@ -71,6 +71,8 @@ export const REVISION = numberThat(
   (n) => Number.isSafeInteger(n) && n >= 0,
 );
 export const SECONDS = numberThat("a number of seconds above 0", (n) => n > 0 && n < Infinity);
+/** The cluster raises the TTL of a lease to its minimum. */
+export const LEASE_SECONDS = numberThat("a number of seconds", (n) => n >= 0 && n < Infinity);
 export const MILLISECONDS = numberThat("a number of milliseconds", (n) => n >= 0);
 export const POSITIVE_MILLISECONDS = numberThat("a number of milliseconds above 0", (n) => n > 0);
 /** A delay is often computed from a time, which may have passed. So it may be negative. */

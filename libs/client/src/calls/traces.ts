@@ -1,4 +1,5 @@
 import { AsyncLocalStorage } from "node:async_hooks";
+import { withoutOptions } from "./options";
 
 // Uses the application's own OpenTelemetry without importing it. Every copy of `@opentelemetry/api` 1.x finds the registered context
 // manager and tracer provider, and the span of a context, under these two symbols.
@@ -127,11 +128,15 @@ export function inTraceOf<T>({ traceparent }: Traced, work: () => T): T {
   return isSampled(traceparent) && TRACEPARENT.test(traceparent!) ? inTrace(traceparent!, work) : work();
 }
 
+const checkForEachOptions = withoutOptions("forEach", { signal: "Give it to the watch or the informer." });
+
 /** Calls `handler` for one event after the other, each in the trace of its write. An error of the handler ends the events. */
 export async function handleEach<E extends Traced>(
   events: AsyncIterable<E>,
   handler: (event: E) => unknown,
+  extra?: unknown,
 ): Promise<void> {
+  checkForEachOptions(extra);
   // Otherwise a handler that calls `enterWith` would leave its context to the next event.
   const inCallersContext = AsyncLocalStorage.snapshot();
   for await (const event of events) await inCallersContext(() => inTraceOf(event, () => handler(event)));

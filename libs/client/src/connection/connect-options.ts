@@ -17,7 +17,10 @@ import { described } from "../values/bytes";
 import type { NatsConnectionLike } from "./nats-connection";
 import { isRecord } from "../values/record";
 
-const FILE = option<string>("the path of a file", (value) => typeof value === "string" && value !== "");
+const FILE = option<string>(
+  "the path of a file, and not empty",
+  (value) => typeof value === "string" && value !== "",
+);
 
 export const CLIENT_OPTIONS = {
   /**

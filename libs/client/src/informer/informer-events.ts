@@ -38,8 +38,9 @@ export class InformerEvents<T>
   }
 
   /** Calls `handler` for one event after the other, in the trace of its write. Resolves at the end. If the handler throws, that is the end. */
-  forEach(handler: (event: InformerEvent<T>) => unknown): Promise<void> {
-    return handleEach(this, handler);
+  forEach(handler: (event: InformerEvent<T>) => unknown): Promise<void>;
+  forEach(handler: (event: InformerEvent<T>) => unknown, extra?: unknown): Promise<void> {
+    return handleEach(this, handler, extra);
   }
 
   /** Ends the events. A loop calls it when it is left. */

@@ -20,7 +20,15 @@ import { RevisionWaiters } from "./revision-waiters";
 import { JsonError } from "../json";
 import { READ_ADVICE } from "../kv/requests";
 import { WAIT_OPTIONS, type WaitOptions } from "../calls/wait-options";
-import { AMOUNT, callback, CallDeclaration, required, SIGNAL, type OptionsOf } from "../calls/options";
+import {
+  AMOUNT,
+  callback,
+  CallDeclaration,
+  required,
+  SIGNAL,
+  withoutOptions,
+  type OptionsOf,
+} from "../calls/options";
 
 const DECODE = {
   ...callback<Decode<unknown>>(),
@@ -44,6 +52,7 @@ export type InformerOptions<T> = { readonly decode: Decode<T> } & Omit<
   "decode"
 >;
 const INFORMER = new CallDeclaration("informer", INFORMER_OPTIONS, READ_ADVICE);
+const checkEventsOptions = withoutOptions("informer.events", { signal: "Give it to informer." });
 const WAIT_FOR = new CallDeclaration("waitFor", WAIT_OPTIONS);
 
 /** The range holds more keys than the informer may cache. */
@@ -166,7 +175,9 @@ export class Informer<T> implements AsyncDisposable {
   }
 
   /** Starts a listener, which first gets an `added` event for each cached key. There may be any number of listeners. */
-  events(): InformerEvents<T> {
+  events(): InformerEvents<T>;
+  events(extra?: unknown): InformerEvents<T> {
+    checkEventsOptions(extra);
     const listener = new InformerEvents<T>(
       { pendingMax: this.options.pendingMax ?? PENDING_MAX },
       { ended: (events) => void this.#listeners.delete(events) },

@@ -40,9 +40,16 @@ const SHARED_MARK = 0x5154_544cn;
 /** @throws {QuorateError} INVALID_ARGUMENT: the call would also change when other keys with the same TTL expire. */
 export function refuseSharedLease(id: bigint, verb: "renew" | "revoke"): void {
   if (id >> 32n !== SHARED_MARK) return;
-  const instead = verb === "renew" ? "Call touch(key, ttlSeconds) for one key" : "Delete the key";
+  const instead = verb === "renew" ? "Write the key again, as touch(key, ttlSeconds) does" : "Delete the key";
   throw invalidArgument(
     `Cannot ${verb} the lease ${id.toString(16)}: keys that were written with ttlSeconds share it. ${instead}, or give it a lease of its own`,
+  );
+}
+
+/** A shared lease may be gone, because it was revoked or this process was frozen. Or it has a key that the user may no longer write. */
+export function mayBeDueToLease(error: unknown): boolean {
+  return (
+    (error instanceof QuorateError && error.code === "NOT_FOUND") || isRefusal(error, "permission-denied")
   );
 }
 
@@ -93,8 +100,8 @@ export class ExpiringLeases {
       try {
         return await attempt();
       } catch (error) {
-        if (!(error instanceof QuorateError && error.code === "NOT_FOUND")) throw error;
-        // Somebody revoked the lease, or this process was frozen. The write was refused, so it is safe to repeat.
+        if (!mayBeDueToLease(error)) throw error;
+        // The write was refused, so it is safe to repeat.
         this.forget(ttlSeconds);
         return attempt();
       }

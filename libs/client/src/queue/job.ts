@@ -23,9 +23,10 @@ import { traceIn } from "./job-trace";
 import { attemptsOf, CRASH_SUSPECT, excusedOf, type Excused } from "./queue-keys";
 import { jsonOf } from "../json";
 import type { WorkerLease } from "./worker-lease";
-import { CallDeclaration, DELAY } from "../calls/options";
+import { CallDeclaration, DELAY, withoutOptions } from "../calls/options";
 
 const RELEASE = new CallDeclaration("job.release", { delayMs: DELAY });
+const checkGiveBackOptions = withoutOptions("job.giveBack", { delayMs: "Give it to release." });
 
 /** A job with its payload. */
 export class StoredJob {
@@ -234,7 +235,9 @@ export class Job extends StoredJob implements AsyncDisposable {
    * Ends this attempt as a failure. The job waits again at its old place, or is dead if this was its last attempt. While `work` is being
    * stopped, the call is free like `release`. Does nothing if the job isn't held any more.
    */
-  async giveBack(): Promise<void> {
+  giveBack(): Promise<void>;
+  async giveBack(extra?: unknown): Promise<void> {
+    checkGiveBackOptions(extra);
     if (this.#isTimedOut) return;
     await (this.#stop?.aborted === true ? this.excuse(0) : this.fail("the job was given back", 0));
   }

@@ -31,13 +31,13 @@ import {
   CallDeclaration,
   DELAY,
   required,
-  SECONDS,
+  LEASE_SECONDS,
   type OptionsOf,
 } from "../calls/options";
 
 export const QUEUE_OPTIONS = {
   /** Seconds until the jobs of a worker that died are ready again. Default: 10. The cluster raises it to its minimum. */
-  ttlSeconds: SECONDS,
+  ttlSeconds: LEASE_SECONDS,
   /** After so many attempts a job is dead: it is kept, but not taken any more. Give all workers the same. Default: 5. */
   attemptsMax: AMOUNT,
   /** Called when this client has moved a job to the dead ones. Default: a warning of the process. */

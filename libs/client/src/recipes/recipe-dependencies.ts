@@ -8,14 +8,14 @@ import type { RangeResult, TransactionResult } from "../values/results";
 import type { TransactionBuilder } from "../kv/transaction";
 import type { Watch, WatchOptions } from "../watch/watch";
 import type { ClaimSource } from "./claim-source";
-import { SECONDS, type OptionsOf } from "../calls/options";
+import { LEASE_SECONDS, type OptionsOf } from "../calls/options";
 
 export const RECIPE_OPTIONS = {
   /**
    * Seconds until a lock or a leadership is free again after its holder died. Default: 10. The cluster raises it to its
    * minimum.
    */
-  ttlSeconds: SECONDS,
+  ttlSeconds: LEASE_SECONDS,
 };
 export type RecipeOptions = OptionsOf<typeof RECIPE_OPTIONS>;
 

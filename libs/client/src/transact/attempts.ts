@@ -8,7 +8,7 @@ import { isRefusal } from "../calls/refusals";
 import { isTemporary, repeat } from "../calls/repeat";
 import type { Admission } from "../policy/admission";
 import { step } from "../policy/retries";
-import type { ExpiringLeases } from "../kv/expiring-leases";
+import { mayBeDueToLease, type ExpiringLeases } from "../kv/expiring-leases";
 import type { KeySpace } from "../kv/key-space";
 import type { RangeOptions } from "../kv/requests";
 import { operation } from "../kv/transaction";
@@ -153,8 +153,8 @@ export class Attempts<T> {
     } catch (error) {
       if (!(error instanceof QuorateError) || error.outcome === "unknown") throw error;
       if (isTemporary(error)) return this.#failed(error);
-      if (error.code === "NOT_FOUND" && this.#ttls !== undefined && !this.#hasNewLeases) {
-        // Somebody has revoked a lease, or the store was restored. If new ones don't help, it was a lease of the caller.
+      if (mayBeDueToLease(error) && this.#ttls !== undefined && !this.#hasNewLeases) {
+        // If new leases don't help, the cause is a key or a lease of the caller.
         this.#hasNewLeases = true;
         for (const seconds of this.#ttls) this.dependencies.expiring.forget(seconds);
         return this.#failed(error);

@@ -169,8 +169,9 @@ export class Watch
   }
 
   /** Calls `handler` for one event after the other, in the trace of its write. Resolves at the end. If the handler throws, that is the end. */
-  forEach(handler: (event: WatchEvent) => unknown): Promise<void> {
-    return handleEach(this, handler);
+  forEach(handler: (event: WatchEvent) => unknown): Promise<void>;
+  forEach(handler: (event: WatchEvent) => unknown, extra?: unknown): Promise<void> {
+    return handleEach(this, handler, extra);
   }
 
   /** Ends the watch. A loop calls it when it is left. */

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { messageOf } from "@quorate/base";
 import { exactly, type HeldLock, type QuorateClient, type RangeResult } from "@quorate/client";
 import type { Command } from "commander";
-import { CommandError } from "../terminal/command-error";
+import { CommandError, usageError } from "../terminal/command-error";
 import { wordBytes } from "../terminal/word-bytes";
 import { clusterCommand, type OutputFlags } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
@@ -26,6 +26,9 @@ export function lockCommand(dialect: Dialect): Command {
     .argument("[command...]", "command after --, whose exit code is returned")
     .option("--ttl <seconds>", "time until the lock is released if this process crashes", "10")
     .action(async (name: Uint8Array, words: readonly string[], flags: LockFlags) => {
+      if (dialect === "quorate" && name.length === 0) throw usageError("The name of the lock is empty.");
+      if (dialect === "quorate" && words.length === 0 && process.argv.at(-1) === "--")
+        throw usageError("The command after -- is missing. To hold the lock until Ctrl-C, leave -- out.");
       const format = parseOutputFormat(flags.writeOut);
       const ttlSeconds = wholeNumber("--ttl", flags.ttl, { min: -Infinity });
       process.exitCode = await withClient({ ...flags, followsQuorum: true }, (client) =>
