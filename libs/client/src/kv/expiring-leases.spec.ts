@@ -1,5 +1,9 @@
+import { VirtualTime } from "@quorate/base";
 import { RecipeBench } from "../../testing/recipe-bench";
+import { QuorateError, type QuorateErrorCode } from "../errors";
+import type { Failure } from "../failure";
 import { prefix } from "../values/key-range";
+import { ExpiringLeases } from "./expiring-leases";
 
 describe("a key with a time to live", () => {
   it("lives that long after its last write, and up to a tenth longer", async () => {
@@ -133,5 +137,21 @@ describe("a lease that keys with a TTL share", () => {
     await expect(other.touch("a", undefined as never)).rejects.toThrow("seconds above 0");
     await bench.pass(2000);
     expect(bench.cluster.keys).toEqual([]);
+  });
+});
+
+describe("ExpiringLeases", () => {
+  const refusal = (code: QuorateErrorCode, failure: Failure): QuorateError =>
+    new QuorateError(code, failure, "definite", { failure });
+
+  it("takes another id if one is in use, and another lease if one has a key that the user may not write", async () => {
+    let draws = 0n;
+    const grant = jest.fn((ttlSeconds: number, id: bigint) => Promise.resolve({ id, ttlSeconds }));
+    grant.mockRejectedValueOnce(refusal("FAILED_PRECONDITION", "lease-exists"));
+    const leases = new ExpiringLeases(grant as never, () => (draws += 1n), new VirtualTime(), 1000);
+    const write = jest.fn(({ lease }: { lease: bigint }) => Promise.resolve(BigInt.asUintN(32, lease)));
+    expect(await leases.write({ ttlSeconds: 60 }, write)).toBe(2n);
+    write.mockRejectedValueOnce(refusal("PERMISSION_DENIED", "permission-denied"));
+    expect(await leases.write({ ttlSeconds: 60 }, write)).toBe(3n);
   });
 });
