@@ -134,14 +134,12 @@ whereEtcdIsInstalled("HTTP/JSON compared with etcd", () => {
 
 /** Removes fields that differ between any two clusters, and `details`, which etcd sends since 3.6. */
 function comparable({ status, text, json, headers }: HttpAnswer): object {
-  const cors = ["origin", "methods", "headers"].map((name) => headers.get(`access-control-allow-${name}`));
   const allow = headers.get("allow")?.replace(", HEAD", ""); // pages answer HEAD, too, which etcd refuses
-  if (typeof json !== "object" || json === null) return { status, cors, allow, text };
+  if (typeof json !== "object" || json === null) return { status, allow, text };
   const { details: _details, result, ...answer } = json as Body & { details?: unknown; result?: Body };
   const { header, ...rest } = result ?? answer;
   return {
     status,
-    cors,
     allow,
     isStream: result !== undefined,
     json: { ...rest, revision: header?.revision },

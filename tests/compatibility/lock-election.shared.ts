@@ -267,7 +267,7 @@ function comparable({ status, text }: HttpAnswer): object {
   const isLate = text.includes("context deadline exceeded");
   const isAdded = (line: string, field: string): boolean => {
     if (["details", "http_status"].includes(field)) return true;
-    if (isLate && ["code", "grpc_code", "http_code"].includes(field)) return true;
+    if (isLate && ["code", "grpc_code", "http_code", "http_status"].includes(field)) return true;
     return field === "code" && line.startsWith('{"error":{');
   };
   const lines = text.split("\n").filter((line) => line !== "");

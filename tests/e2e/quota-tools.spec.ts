@@ -45,7 +45,7 @@ describe("quotas in a cluster with users", () => {
     const address = `127.0.0.1:${(await freePorts(1))[0]}`;
     metrics = new HttpCaller(address);
     cluster.start("m1");
-    cluster.start("m2", "--listen-metrics-urls", `http://${address}`);
+    cluster.start("m2", "--metrics-with-names", "--listen-metrics-urls", `http://${address}`);
     await cluster.leader();
     const connect = async (user?: string): Promise<QuorateClient> =>
       owned.use(

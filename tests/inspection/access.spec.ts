@@ -27,6 +27,7 @@ describeWith(["chromium"], "a member with users, and with its page at another ad
       "--auto-tls",
       "--listen-metrics-urls",
       `http://${metrics}`,
+      "--metrics-with-names",
       "--bcrypt-cost",
       "4",
     ];
@@ -75,7 +76,7 @@ describeWith(["chromium"], "a member with users, and with its page at another ad
     expect([exitCode, stderr]).toEqual([1, expect.stringContaining("role root")]);
   });
 
-  it("names prefixes and users only at the address for metrics", async () => {
+  it("names prefixes and users only at the address for metrics, where a flag asks for it", async () => {
     await http.post("/v3/kv/range", { key: base64("open/a") }, await as("guest"));
     await eventually("the metrics", { withinMs, everyMs: 500 }, async () => {
       const { text } = await new HttpCaller(metrics).get("/metrics");
@@ -116,7 +117,13 @@ describeWith(["chromium"], "a member with users, and with its page at another ad
     expect(await tab.page.title()).not.toContain("At risk");
     expect(await tab.card("Services").count()).toBe(0);
     await tab.openKey("open/a");
+    const token = await tab.page.evaluate<string>(`sessionStorage.getItem("token")`);
+    const statusWithToken = async (): Promise<number> =>
+      (await http.post("/v3/kv/range", { key: base64("open/a") }, { Authorization: token })).status;
+    expect(await statusWithToken()).toBe(200);
     await tab.press("Log out guest");
+    await tab.page.getByLabel("Password").waitFor();
+    expect(await statusWithToken()).toBe(401);
     await logIn("root", "secret");
     await tab.page.getByLabel("Allow editing").check();
     await tab.press("Edit");
@@ -124,6 +131,30 @@ describeWith(["chromium"], "a member with users, and with its page at another ad
     await tab.press("Save");
     await tab.sees("History", "-value +édited");
     expect(tab.errors).toEqual([]);
+  });
+
+  it("stops naming prefixes and users in the metrics when authentication is turned on", async () => {
+    await using other = new Scene();
+    const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+    await other.start({
+      members: 1,
+      flags: ["--listen-metrics-urls", `http://${address}`, "--bcrypt-cost=4"],
+    });
+    await other.put("hidden/a", "value");
+    const text = async (): Promise<string> => (await new HttpCaller(address).get("/metrics")).text;
+    await eventually("the prefix", { withinMs, everyMs: 500 }, async () =>
+      (await text()).includes("hidden/"),
+    );
+    const api = new HttpCaller(other.address());
+    await api.post("/v3/auth/user/add", { name: "root", password: "secret" });
+    await api.post("/v3/auth/user/grant", { user: "root", role: "root" });
+    expect((await api.post("/v3/auth/enable", {})).status).toBe(200);
+    await eventually(
+      "no prefix",
+      { withinMs, everyMs: 100 },
+      async () => !(await text()).includes("hidden/"),
+    );
+    expect(await text()).toContain("etcd_server_has_leader 1");
   });
 
   it("serves no page with --page off", async () => {

@@ -22,10 +22,11 @@ export class Tab implements AsyncDisposable {
     page.on("dialog", (dialog) => void dialog.accept());
   }
 
-  static async open(): Promise<Tab> {
+  /** @param flags More flags for the browser. */
+  static async open(...flags: readonly string[]): Promise<Tab> {
     const browser = await chromium.launch({
       executablePath: findProgram("chromium")!,
-      args: ["--disable-gpu", "--disable-quic"],
+      args: ["--disable-gpu", "--disable-quic", ...flags],
     });
     return new Tab(
       await browser.newPage({ ignoreHTTPSErrors: true, viewport: { width: 1200, height: 640 } }),

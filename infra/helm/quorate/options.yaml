@@ -113,6 +113,7 @@ kv-gateway:
   - cors-origins
   - enable-grpc-gateway
   - host-whitelist
+  - metrics-with-names
   - page
   - listen-page-urls
   - prefix-depth

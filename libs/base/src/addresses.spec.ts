@@ -1,4 +1,4 @@
-import { hideCredentials, hideQuotedCredentials, splitLogin } from "./addresses";
+import { hideCredentials, isServerAddress, hideQuotedCredentials, splitLogin } from "./addresses";
 
 describe("hideCredentials", () => {
   it.each([
@@ -59,5 +59,33 @@ describe("splitLogin", () => {
     ["svc@a", "a", "svc"],
   ])("splits %s", (given, address, login) => {
     expect(splitLogin(given)).toEqual({ address, login });
+  });
+});
+
+describe("isServerAddress", () => {
+  it.each([
+    "a",
+    "a.b_c:4222",
+    "tls://10.0.0.1:1/",
+    "nats://[fe80::1%eth0]:1",
+    "::1",
+    "nats://svc:a/b?c@d@a:1",
+  ])("takes %s", (given) => {
+    expect(isServerAddress(given)).toBe(true);
+  });
+
+  it.each([
+    "",
+    "nats://svc:hunter2",
+    "nats://svc:123456",
+    "nats://abc:dec0de:4222",
+    "nats://svc:1234/a:4222",
+    "nats://svc;hunter2#a:4222",
+    "nats://svc:hunter2%40a:4222",
+    "nats://a:4222?password=hunter2",
+    "nats://a:4222@svc:hunter2",
+    "nats://svc hunter2 a",
+  ])("refuses %j", (given) => {
+    expect(isServerAddress(given)).toBe(false);
   });
 });

@@ -13,6 +13,10 @@ const PATH = /^(?:[/.]|\w+:\/\/\/|s3:\/\/[^/:@]+\/(?!.*\?))(?!.*:\/)/s;
 /** A value in double quotes, or a word, with a colon and a later `@`. */
 const LOGIN_IN_SENTENCE = /(?<=")[^"\s:]*:[^"]*@[^"]*(?=")|(?<![^\s"'`=(])[^\s"'`=(:]+:\S*@[^\s"'`]*/g;
 
+/** A name or an IP address, with or without a port. An IPv6 address needs brackets only before a port. */
+const SERVER =
+  /^(?:(?:[\p{L}\p{N}_.-]+|\[[\da-f:.]+(?:%\w+)?\])(?::(\d{1,5}))?|(?=.*::|(?:.*:){7})[\da-f]{0,4}(?::[\da-f]{0,4}){2,7})\/?$/iu;
+
 export interface SplitAddress {
   /** The address without its login. */
   readonly address: string;
@@ -26,6 +30,14 @@ export function splitLogin(given: string): SplitAddress {
   const end = given.lastIndexOf("@");
   if (end < 0) return { address: given, login: undefined };
   return { address: scheme + given.slice(end + 1), login: given.slice(scheme.length, end) };
+}
+
+/**
+ * True for `[SCHEME://][LOGIN@]HOST[:PORT]`. Never show an address for which this is false: nobody can tell which part of it is a password.
+ */
+export function isServerAddress(given: string): boolean {
+  const found = SERVER.exec(splitLogin(given).address.replace(SCHEME, "").trim());
+  return found !== null && Number(found[1] ?? 0) <= 65_535;
 }
 
 /** Returns a value for people to read, without the logins and queries of its addresses. It may be a list, or no address at all. */

@@ -29,5 +29,13 @@ export {
   MESSAGE_OVERHEAD_BYTES,
 } from "./messages";
 export { SharedMessages } from "./shared-messages";
-export { firstValue, invalidTimeoutText, isGrpc, RESPONSE_HEADERS, timeoutMsOf, trailersOf } from "./headers";
+export {
+  failureHeaders,
+  firstValue,
+  invalidTimeoutText,
+  isGrpc,
+  RESPONSE_HEADERS,
+  timeoutMsOf,
+  trailersOf,
+} from "./headers";
 export { GO_CODE_NAMES, GrpcCode, type GrpcStatus } from "./status";

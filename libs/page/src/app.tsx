@@ -152,6 +152,8 @@ function Verdict({ value, error }: Loaded<Overview | undefined>): VNode {
 }
 
 function logOut(): void {
-  session.logOut();
-  location.reload();
+  void session
+    .logOut()
+    .catch(() => alert("The cluster has not confirmed the logout. Your token stays valid until it expires."))
+    .finally(() => location.reload());
 }

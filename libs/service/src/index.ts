@@ -59,12 +59,12 @@ export {
   answer,
   answerJson,
   answerText,
-  CORS_HEADERS,
   queryOf,
   type HttpHandler,
   type HttpRequest,
   type HttpResponse,
 } from "./pages/http-exchange";
+export { HttpAccess, type AccessOptions, type ConnectionHandler } from "./pages/http-access";
 export { createHttp1Server } from "./pages/http1-server";
 export { ensureFree, listenOn, ListenError } from "./pages/listen";
 export { pageHandler, pathOf } from "./pages/page-handler";

@@ -45,9 +45,15 @@ export class SimpleTokens implements TokenProvider {
     this.#uses = new TokenUses(options, dependencies);
   }
 
-  issue({ tokenKey }: AuthState, { name, since }: Pick<User, "name" | "since">): { readonly token: string } {
+  issue(
+    { tokenKey }: AuthState,
+    { name, since }: Pick<User, "name" | "since">,
+    { isSession } = { isSession: false },
+  ): { readonly token: string } {
     const issuedAt = this.dependencies.now();
-    const claims = [Buffer.from(name).toString("base64url"), issuedAt.toString(36), since.toString(36)];
+    // With a negative time of issue, the token has expired for every process that remembers no use of it.
+    const claimedAt = isSession ? -issuedAt : issuedAt;
+    const claims = [Buffer.from(name).toString("base64url"), claimedAt.toString(36), since.toString(36)];
     const text = `${claims.join(".")}-${clusterInTokens(this.dependencies)}`;
     const signature = signatureOf(tokenKey, text);
     // The time of issue is by this machine's clock. The others learn the token's age, which holds on any clock.
@@ -59,13 +65,19 @@ export class SimpleTokens implements TokenProvider {
   callerOf({ tokenKey }: AuthState, token: string): Caller | undefined {
     const known = this.#verified.get(token);
     const verified = known?.tokenKey === tokenKey ? known : this.#verify(tokenKey, token);
-    if (verified === undefined) return undefined;
+    if (verified === undefined || this.#uses.hasEnded(verified.id)) return undefined;
     const { ttlMs } = this.options;
     const now = this.dependencies.now();
     const unusedMs = now - (this.#uses.lastOf(verified.id) ?? verified.issuedAt);
     if (unusedMs > ttlMs) return undefined;
     if (unusedMs >= Math.max(USE_MS_MIN, ttlMs / USES_PER_TTL)) this.#uses.note(verified.id, now);
     return verified.caller;
+  }
+
+  end({ tokenKey }: AuthState, token: string): boolean {
+    const verified = this.#verify(tokenKey, token);
+    if (verified !== undefined) this.#uses.end(verified.id);
+    return verified !== undefined;
   }
 
   start(): Subscription {

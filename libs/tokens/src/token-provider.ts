@@ -32,7 +32,14 @@ export type IssuedToken = { readonly token: string } | "check-only-key";
 
 /** Issues and checks the tokens of logged-in users. */
 export interface TokenProvider {
-  issue(state: AuthState, user: Pick<User, "name" | "since">): IssuedToken;
+  /** @param options.isSession The token ends if all gateways and fan-outs forget it. Others then count from their issue. */
+  issue(
+    state: AuthState,
+    user: Pick<User, "name" | "since">,
+    options?: { readonly isSession: boolean },
+  ): IssuedToken;
+  /** Ends a token at all gateways and fan-outs, if its kind allows that. @returns False if it is none of this cluster's. */
+  end?(state: AuthState, token: string): boolean;
   /** Returns who the token belongs to; `undefined` if it is false or has ended. */
   callerOf(state: AuthState, token: string): Caller | undefined;
   /** Begins the work in the background: exchanging the uses of simple tokens with other services, or following key files. */

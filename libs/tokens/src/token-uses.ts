@@ -7,15 +7,22 @@ const { TokenUses: Message } = quorate.internal.v1;
 
 /** Tokens that are remembered. The least recently used are forgotten first, and then count from their issue. */
 const TOKENS_MAX = 100_000;
+/** Ended tokens that are remembered. An older one has usually expired by then, and a session's token is invalid without a use. */
+const ENDED_MAX = 10_000;
 /** Uses within this time share a message. */
 const COLLECT_MS = 20;
 const MESSAGE_USES_MAX = 2000;
 
-/** When each simple token was last used, at any gateway or fan-out of the cluster. A lost message only makes a token end earlier. */
+/**
+ * When each simple token was last used, at any gateway or fan-out of the cluster, and which ones have ended. A lost use only makes a token end
+ * earlier. A lost end is told again as soon as somebody reports a use of that token.
+ */
 export class TokenUses {
   /** By the id of the token. The least recently used comes first. */
   readonly #usedAt = new Map<string, number>();
-  /** The tokens whose last use the others don't know yet. */
+  /** The oldest comes first. */
+  readonly #ended = new Set<string>();
+  /** The tokens whose last use or end the others don't know yet. */
   readonly #untold = new Set<string>();
   /** Set while uses are shared. */
   #cluster: TokenCluster | undefined;
@@ -39,8 +46,18 @@ export class TokenUses {
   /** Notes a new token, and tells the others before its owner can show it to them. */
   noteIssue(id: string, now: number): void {
     this.note(id, now);
-    this.#timer?.cancel();
-    if (this.#cluster !== undefined) this.#tell(this.#cluster);
+    this.#tellNow();
+  }
+
+  hasEnded(id: string): boolean {
+    return this.#ended.has(id);
+  }
+
+  /** Ends a token, and tells the others before its owner hears of it. */
+  end(id: string): void {
+    this.#rememberEnd(id);
+    this.#tellSoon([id]);
+    this.#tellNow();
   }
 
   share(): Subscription {
@@ -55,7 +72,7 @@ export class TokenUses {
         if (status !== "connected") return;
         // Both sides have missed what happened without a connection.
         ask();
-        this.#tellSoon(this.#usedAt.keys());
+        this.#tellAll();
       }),
     ];
     ask();
@@ -70,10 +87,15 @@ export class TokenUses {
 
   #heard(payload: Uint8Array): void {
     try {
-      const { uses, wantsAll } = decodeMessage("TokenUses", Message, payload);
+      const { uses, ended, wantsAll } = decodeMessage("TokenUses", Message, payload);
       const now = this.dependencies.now();
-      for (const { id, ageMs } of uses) this.#remember(id ?? "", now - (ageMs ?? 0));
-      if (wantsAll) this.#tellSoon(this.#usedAt.keys());
+      for (const id of ended) this.#rememberEnd(id);
+      for (const use of uses) {
+        const id = use.id ?? "";
+        if (this.#ended.has(id)) this.#tellSoon([id]);
+        else this.#remember(id, now - (use.ageMs ?? 0));
+      }
+      if (wantsAll) this.#tellAll();
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
     }
@@ -86,6 +108,22 @@ export class TokenUses {
     if (this.#usedAt.size > TOKENS_MAX) this.#usedAt.delete(this.#usedAt.keys().next().value!);
   }
 
+  #rememberEnd(id: string): void {
+    this.#usedAt.delete(id);
+    this.#ended.add(id);
+    if (this.#ended.size > ENDED_MAX) this.#ended.delete(this.#ended.values().next().value!);
+  }
+
+  #tellAll(): void {
+    this.#tellSoon(this.#usedAt.keys());
+    this.#tellSoon(this.#ended);
+  }
+
+  #tellNow(): void {
+    this.#timer?.cancel();
+    if (this.#cluster !== undefined) this.#tell(this.#cluster);
+  }
+
   #tellSoon(ids: Iterable<string>): void {
     const cluster = this.#cluster;
     if (cluster === undefined) return;
@@ -96,16 +134,18 @@ export class TokenUses {
   /** Sends ages, because the clocks of the machines may differ. */
   #tell({ transport, subjects }: TokenCluster): void {
     const now = this.dependencies.now();
-    const all = Array.from(this.#untold, (id) => ({
+    const ended = [...this.#untold.intersection(this.#ended)];
+    const all = Array.from(this.#untold.difference(this.#ended), (id) => ({
       id,
       ageMs: Math.max(0, now - (this.#usedAt.get(id) ?? 0)),
     }));
     const live = all.filter(({ ageMs }) => ageMs <= this.options.ttlMs);
     this.#untold.clear();
     this.#timer = undefined;
-    for (let at = 0; at < live.length; at += MESSAGE_USES_MAX) {
-      const uses = live.slice(at, at + MESSAGE_USES_MAX);
-      transport.publish(subjects.tokenUses, Message.encode({ uses }).finish());
+    for (let at = 0; at < Math.max(live.length, ended.length); at += MESSAGE_USES_MAX) {
+      const to = at + MESSAGE_USES_MAX;
+      const message = { uses: live.slice(at, to), ended: ended.slice(at, to) };
+      transport.publish(subjects.tokenUses, Message.encode(message).finish());
     }
   }
 }

@@ -72,6 +72,31 @@ describe("a simple token", () => {
     expect(heard.join()).not.toContain(token.split(".").at(-1)!.slice(0, 10));
   });
 
+  it("ends at every gateway after a logout, also at a new one, and leaves the user's other tokens valid", () => {
+    const { time, join } = broker();
+    const [first, second] = [join(), join()];
+    const token = issuedBy(first);
+    time.advance(1);
+    const other = issuedBy(first);
+    expect([second.end!(state, token), second.end!(state, `${other}x`)]).toEqual([true, false]);
+    const started = (time.advance(50), join());
+    time.advance(100);
+    for (const tokens of [first, second, started])
+      expect([token, other].map((each) => tokens.callerOf(state, each))).toEqual([undefined, caller]);
+  });
+
+  it("of a session holds only while some gateway remembers it, so a restart can't undo its logout", () => {
+    const { time, join } = broker();
+    time.advance(5000);
+    const [first, second] = [join(), join()];
+    const { token } = first.issue(state, ann, { isSession: true }) as { readonly token: string };
+    time.advance(50);
+    expect(second.callerOf(state, token)).toEqual(caller);
+    const restarted = broker();
+    restarted.time.advance(5050);
+    expect(restarted.join().callerOf(state, token)).toBeUndefined();
+  });
+
   it("is refused by another cluster with the same key", () => {
     const { join } = broker();
     const token = issuedBy(join(0xc1n));

@@ -101,7 +101,7 @@ describe("brokerAccess", () => {
     [
       "a password without its @",
       () => ({ natsUrl: ["nats://u:hunter2a:1"] }),
-      /address nats:..u:… has no port/,
+      /^The broker's address is not like nats:..HOST:PORT [^:]*:..USER:PASSWORD@HOST:PORT. It is not shown/,
     ],
     ["a stray %", () => ({ natsUrl: ["nats://u:100%@a:1"] }), /^The login in nats:..…@a:1 has a %/],
     ["users that differ", () => ({ natsUrl: ["u:p@a:1", "b:2"] }), /same user and password/],

@@ -1,7 +1,7 @@
 /* eslint-disable quorate/no-blocking-calls -- `nats` asks for the secret synchronously, at each login */
 import { statSync } from "node:fs";
 import { resolve } from "node:path";
-import { editedText, hideCredentials, messageOf, splitLogin } from "@quorate/base";
+import { editedText, hideCredentials, isServerAddress, messageOf, splitLogin } from "@quorate/base";
 import { readSmallFile } from "@quorate/files";
 import type { Auth } from "nats";
 import { BrokerTls, type BrokerTlsSettings } from "./broker-tls";
@@ -47,14 +47,15 @@ const USER_AND_PASSWORD = /^([^\s:]{1,64}):(.+)$/;
  */
 export function brokerAccess(settings: BrokerSettings): BrokerAccess {
   const { natsUrl, brokerCredentials } = settings;
+  // The errors of the `nats` package would have the whole address, in which a password may have lost its `@`.
+  const invalidAt = natsUrl.findIndex((url) => !isServerAddress(url));
+  if (invalidAt >= 0)
+    throw new BrokerAccessError(
+      `The broker's address${natsUrl.length > 1 ? ` number ${invalidAt + 1}` : ""} is not like nats://HOST:PORT or nats://USER:PASSWORD@HOST:PORT. ` +
+        "It is not shown, because it may hold a password",
+    );
   const urls = natsUrl.map(splitCredentials);
   const servers = urls.map(({ server }) => server);
-  // The errors of the `nats` package would have the whole address, in which a password may have lost its `@`.
-  const mistyped = servers.map(hideCredentials).find((shown) => shown.endsWith(":…"));
-  if (mistyped !== undefined)
-    throw new BrokerAccessError(
-      `The broker's address ${mistyped} has no port after its colon, and no @ after a password`,
-    );
   const tls = BrokerTls.of(servers, settings);
   const [inUrl] = urls.flatMap(({ user, pass }) => (user === undefined ? [] : [{ user, pass }]));
   const access = { servers, ...(tls && { tls }) };

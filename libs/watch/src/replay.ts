@@ -48,6 +48,7 @@ export class Part {
  * @param events Whole revisions, in order.
  * @param partBytesMax A part is sent at the end of the revision in which it reaches this size.
  * @param send Sends `part` to the group. Returns false if it can't. The group then gets nothing more in this call.
+ * With `isLast`, none of the remaining events is for the group.
  * @param putOff Called instead of `send` as soon as the groups before this one are sure to fill the stream. So a stream with
  * thousands of watchers costs little more than what it has room for.
  * @returns The groups that have been sent everything.
@@ -56,7 +57,7 @@ export function replay(
   watchers: Iterable<Watcher>,
   events: readonly WatchEvent[],
   partBytesMax: number,
-  send: (group: ReplayGroup, part: Part) => boolean,
+  send: (group: ReplayGroup, part: Part, isLast: boolean) => boolean,
   putOff?: (group: ReplayGroup, part: Part) => void,
 ): Iterable<ReplayGroup> {
   const waiting = grouped(watchers);
@@ -72,8 +73,8 @@ export function replay(
     waiting.delete(group);
     index.deleteAll(group.first.ranges, group);
   };
-  const flush = (group: ReplayGroup): void => {
-    if (group.part !== undefined && !send(group, takePart(group))) stop(group);
+  const flush = (group: ReplayGroup, isLast: boolean): void => {
+    if (group.part !== undefined && !send(group, takePart(group), isLast)) stop(group);
   };
   const overfull = new Map<StreamGroups, number>();
   const trim = (room: number, { groups }: StreamGroups): void => {
@@ -111,9 +112,9 @@ export function replay(
       overfull.forEach(trim);
       overfull.clear();
     }
-    full.forEach(flush);
+    for (const group of full) flush(group, false);
   }
-  for (const group of [...waiting]) flush(group);
+  for (const group of [...waiting]) flush(group, true);
   return waiting;
 }
 

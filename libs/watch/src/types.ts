@@ -77,7 +77,10 @@ export type WatchItem =
       readonly kind: "events";
       /** At least one. Each of them gets all the events. */
       readonly watchers: readonly WatcherNumber[];
-      /** The revision for the answer header: that of a new event, or the store's revision for past events. */
+      /**
+       * The revision for the response header. The watchers have all events up to it, because etcd's clients resume after it. So in a
+       * catch-up, only the last item has the store's newest revision.
+       */
       readonly revision: Revision;
       /** The watchers have been sent everything before this revision. */
       readonly next: Revision;

@@ -207,7 +207,7 @@ describe("WatchHub", () => {
     expect(bench.wantedFrom()).toBe(8);
     bench.history(8, 13, [event("a", 11), event("a", 12)]);
     expect(bench.wantedFrom()).toBeUndefined();
-    expect(bench.told()).toEqual(["1/2: a@5 a@7 revision=12 next=8", "1/2: a@11 a@12 revision=12 next=13"]);
+    expect(bench.told()).toEqual(["1/2: a@5 a@7 revision=7 next=8", "1/2: a@11 a@12 revision=12 next=13"]);
     bench.feed([event("a", 13)]);
     expect(bench.told()).toEqual(["1/1,2: a@13 revision=13 next=14"]);
   });
@@ -284,7 +284,7 @@ describe("WatchHub", () => {
     expect(bench.told()).toEqual([]);
     expect(bench.wantedFrom()).toBe(11);
     bench.history(11, 14, [event("a", 12)]);
-    expect(bench.told()).toEqual(["1/1: a@12 revision=14 next=13", "1/1: a@14 revision=14 next=15"]);
+    expect(bench.told()).toEqual(["1/1: a@12 revision=13 next=13", "1/1: a@14 revision=14 next=15"]);
   });
 
   it("ignores the revisions of a batch that it has already", () => {
@@ -365,7 +365,7 @@ describe("WatchHub", () => {
     bench.command(1, create(1, one("a"), 5));
     bench.history(5, 11, [event("a", 5), event("a", 6), event("a", 6), event("a", 6), event("a", 7)]);
     expect(bench.told().slice(1)).toEqual([
-      "1/1: a@5 a@6 a@6 a@6 revision=10 next=7",
+      "1/1: a@5 a@6 a@6 a@6 revision=6 next=7",
       "1/1: a@7 revision=10 next=8",
     ]);
   });
@@ -391,11 +391,11 @@ describe("WatchHub", () => {
         delivered.push(...bench.told());
       }
       expect(delivered).toEqual([
-        "1/1: a@11 revision=12 next=11.2",
-        "1/1: a@11 a@11 revision=12 next=11.4",
-        "1/1: a@11 revision=12 next=12",
-        "1/2: b@11 revision=12 next=11.2",
-        "1/2: b@11 revision=12 next=12",
+        "1/1: a@11 revision=10 next=11.2",
+        "1/1: a@11 a@11 revision=10 next=11.4",
+        "1/1: a@11 revision=11 next=12",
+        "1/2: b@11 revision=10 next=11.2",
+        "1/2: b@11 revision=11 next=12",
         "1/1: a@12 revision=12 next=13",
       ]);
       expect(bench.hub.unsyncedCount).toBe(0);
@@ -415,7 +415,7 @@ describe("WatchHub", () => {
         withPrevious: false,
         events: log.slice(5, 6),
       });
-      expect(bench.told()).toEqual(["1/1: b@11 b@11 revision=12 next=11.5", "1/1:  revision=12 next=12"]);
+      expect(bench.told()).toEqual(["1/1: b@11 b@11 revision=10 next=11.5", "1/1:  revision=11 next=12"]);
     });
 
     it("continues within a revision that the subscriber got in part from another fan-out", () => {
@@ -426,7 +426,7 @@ describe("WatchHub", () => {
       expect(bench.hub.nextHistoryQuery()).toEqual({ from: place(11, 3), withPrevious: false });
       bench.readHistory(log, 100);
       bench.readHistory(log, 100);
-      expect(bench.told()).toEqual(["1/1: a@11 a@11 revision=12 next=12", "1/1: a@12 revision=12 next=13"]);
+      expect(bench.told()).toEqual(["1/1: a@11 a@11 revision=11 next=12", "1/1: a@12 revision=12 next=13"]);
     });
 
     it("ends a watcher if the revision is compacted before its last part", () => {
@@ -436,8 +436,8 @@ describe("WatchHub", () => {
       bench.readHistory(log, 2);
       bench.hub.historyCompacted(revision(12), bench.hub.nextHistoryQuery()!);
       expect(bench.told()).toEqual([
-        "1/1: a@11 revision=12 next=11.2",
-        "1/1: a@11 a@11 revision=12 next=11.4",
+        "1/1: a@11 revision=10 next=11.2",
+        "1/1: a@11 a@11 revision=10 next=11.4",
         "1/compacted 1 at=12",
       ]);
     });
@@ -465,7 +465,7 @@ describe("WatchHub", () => {
         bench.readHistory([big, ...log.slice(0, 3), big, ...log.slice(3)], 2);
       expect(bench.told()).toEqual([
         "1/compacted 2 at=12",
-        "1/1: a@11 a@11 a@11 a@11 revision=12 next=12",
+        "1/1: a@11 a@11 a@11 a@11 revision=11 next=12",
         "1/1: a@12 revision=12 next=13",
       ]);
     });

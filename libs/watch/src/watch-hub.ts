@@ -550,7 +550,7 @@ export class WatchHub {
       watchers,
       events,
       itemBytesMax,
-      (group, part) => this.#sendPart(group, part),
+      (group, part, isLast) => this.#sendPart(group, part, isLast ? ((next - 1) as Revision) : part.last),
       putOff,
     );
     for (const { watchers: upToDate } of served) {
@@ -595,7 +595,7 @@ export class WatchHub {
     const item = {
       kind: "events",
       watchers: watchers.map(({ number }) => number),
-      revision: Math.max(this.revision, sub > 0 ? main : main - 1) as Revision,
+      revision: (main - 1) as Revision,
       next: main,
       ...(sub > 0 ? { nextSub: sub } : {}),
       events,
@@ -607,7 +607,8 @@ export class WatchHub {
     return true;
   }
 
-  #sendPart(group: ReplayGroup, part: Part): boolean {
+  /** @param revision With this part, the group has all its events up to here. */
+  #sendPart(group: ReplayGroup, part: Part, revision: Revision): boolean {
     const {
       first: { stream },
       watchers,
@@ -619,7 +620,7 @@ export class WatchHub {
     this.#push(stream, {
       kind: "events",
       watchers: watchers.map(({ number }) => number),
-      revision: Math.max(this.revision, part.last) as Revision, // a node's history may be ahead of the feed
+      revision,
       next: (part.last + 1) as Revision,
       events: part.events,
     });

@@ -143,6 +143,11 @@ export class WatchSubscriber {
     return this.#commands;
   }
 
+  /** True if the source still has past events to send to this watcher. */
+  isBehind(watcher: WatcherNumber): boolean {
+    return this.#position.behind.has(watcher);
+  }
+
   /** Returns the next message to the source. It repeats each command until a delivery confirms it. */
   control(): Control {
     return { ack: this.#consumed, firstCommand: this.#firstCommand, commands: [...this.#commands] };

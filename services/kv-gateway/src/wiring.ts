@@ -282,7 +282,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
   );
   const servesJson = options.enableGrpcGateway === "true";
   const api = httpApi(
-    { messageBytesMax, servesJson },
+    { messageBytesMax, servesJson, metricsWithNames: options.metricsWithNames },
     {
       ...parts,
       registry,

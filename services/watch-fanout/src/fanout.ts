@@ -266,6 +266,11 @@ export class Fanout {
     return this.#follower.isFed;
   }
 
+  /** Whether its members have known no leader for some seconds. The cluster may then have events that don't arrive here. */
+  get isCutOff(): boolean {
+    return this.#actor.isStarved;
+  }
+
   /** Resolves once applications can discover it. It serves gateways at once. */
   async start(): Promise<void> {
     const { transport, subjects, clock } = this.dependencies;
@@ -325,7 +330,7 @@ export class Fanout {
   #instanceFor(subject: string): InstanceOptions {
     return {
       subjects: [subject],
-      state: () => (this.isFed && !this.#actor.isStarved ? "spread" : "unready"),
+      state: () => (this.isFed && !this.isCutOff ? "spread" : "unready"),
     };
   }
 

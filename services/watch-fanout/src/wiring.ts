@@ -75,6 +75,9 @@ export async function startFanout(
       ready: [
         brokerCheck(() => later.transport?.status ?? "disconnected"),
         instantCheck("feed", () => (later.fanout?.isFed === true ? undefined : "no node sends its feed")),
+        instantCheck("leader", () =>
+          later.fanout?.isCutOff === true ? "it reaches no member that knows a leader" : undefined,
+        ),
         stopNotice.check,
       ],
     }),

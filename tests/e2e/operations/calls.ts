@@ -102,6 +102,7 @@ export const CALLS: Readonly<Record<OperationName, Call | ((scenario: Scenario) 
   "etcdserverpb.Auth/AuthEnable": { isAnonymous: true },
   "etcdserverpb.Auth/AuthStatus": {},
   "quorate.api.v1.Tokens/ReplaceKey": {},
+  "quorate.api.v1.Tokens/LogOut": {},
 
   "quorate.api.v1.Quotas/QuotaSet": {
     body: { prefix: key, limits: { keys: 5 } },

@@ -8,6 +8,8 @@ import { isBusy, isExhaustedForNow } from "./refusals";
 const refused = (message: string, name?: string, details?: string) =>
   callError("RESOURCE_EXHAUSTED", { message, name, details }, "definite");
 
+const prefixOf = (error: Error) => error instanceof QuotaError && [...(error.prefix ?? [])];
+
 describe("a refusal", () => {
   it("is known by its name, whatever its text says", () => {
     expect(refused("reworded", "compacted").failure).toBe("compacted");
@@ -41,7 +43,7 @@ describe("a refusal", () => {
       limit: 5,
       used: 4,
     });
-    expect([...(error as QuotaError).prefix!]).toEqual([0, 34, 255]);
+    expect(prefixOf(error)).toEqual([0, 34, 255]);
     expect(isBusy(error)).toBe(false);
 
     const ofUser = {
@@ -63,9 +65,9 @@ describe("a refusal", () => {
     (name) => {
       const text =
         'quorate: quota exceeded: prefix "no leader" has a limit of 5 written bytes a second and uses 9. Try again in 20 ms';
-      const error = refused(text, name) as QuotaError;
+      const error = refused(text, name);
       expect(error).toMatchObject({ failure: "quota-exceeded", resource: "writeRate", used: 9, retryMs: 20 });
-      expect([...error.prefix!]).toEqual([...utf8("no leader")]);
+      expect(prefixOf(error)).toEqual([...utf8("no leader")]);
     },
   );
 });

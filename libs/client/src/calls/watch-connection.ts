@@ -191,6 +191,20 @@ export class WatchConnection {
     return this.#subscriber.hasUnsentCommands;
   }
 
+  /** True if the fan-out still has past events to send to this watcher. */
+  isBehind(watcher: WatcherNumber): boolean {
+    return this.#subscriber.isBehind(watcher);
+  }
+
+  /** Leaves a fan-out that answers but is of no use. The stream goes on at the one that is chosen next. */
+  move(): void {
+    if (this.#closed || this.#isReopening) return;
+    this.#isReopening = true;
+    this.#asksOthers = true;
+    this.#closeStream();
+    this.#open();
+  }
+
   /** Opens the stream. The first `create` does it too. */
   open(): void {
     if (this.#subscriber.stream === undefined) this.#open();

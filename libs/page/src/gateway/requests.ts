@@ -3,13 +3,17 @@ export class RefusedError extends Error {
   constructor(
     message: string,
     readonly code: number,
+    /** The name of the failure. Streams send none. */
+    private readonly failure: string | null = null,
   ) {
     super(message.replace(/^etcdserver: /, ""));
   }
 
   get needsLogin(): boolean {
     return (
-      this.code === UNAUTHENTICATED || /user name is empty|revision of auth store is old/.test(this.message)
+      this.code === UNAUTHENTICATED ||
+      this.failure === "user-name-empty" ||
+      this.failure === "auth-revision-old"
     );
   }
 }
@@ -17,6 +21,7 @@ export class RefusedError extends Error {
 export const PERMISSION_DENIED = 7;
 export const OUT_OF_RANGE = 11;
 const UNAUTHENTICATED = 16;
+const LOG_OUT_MS = 5000;
 
 /** The login lasts as long as the tab. It is no cookie, so other sites can't make the browser send it. */
 export const session = {
@@ -30,7 +35,7 @@ export const session = {
   },
 
   async logIn(name: string, password: string): Promise<void> {
-    this.logOut();
+    forgetLogin();
     // With this in place of a token, a login also works without a leader. The page then shows only the members.
     const response = await post("auth/authenticate", { name, password }, undefined, "health");
     const { token } = (await response.json()) as { token: string };
@@ -38,11 +43,18 @@ export const session = {
     sessionStorage.setItem("user", name);
   },
 
-  logOut(): void {
-    sessionStorage.removeItem("token");
-    sessionStorage.removeItem("user");
+  /** Ends the token at the cluster, so that a copy of it is of no use. This tab forgets it even if that fails. */
+  async logOut(): Promise<void> {
+    const ended = post("auth/logout", {}, AbortSignal.timeout(LOG_OUT_MS));
+    forgetLogin();
+    await ended;
   },
 };
+
+function forgetLogin(): void {
+  sessionStorage.removeItem("token");
+  sessionStorage.removeItem("user");
+}
 
 /** Calls the HTTP/JSON API. @throws {RefusedError} */
 export async function call<Answer>(path: string, request: object, signal?: AbortSignal): Promise<Answer> {
@@ -89,7 +101,9 @@ async function post(
   });
   if (response.ok) return response;
   const isJson = response.headers.get("Content-Type")?.includes("json") === true;
-  throw isJson ? refusalIn(await response.text()) : new Error(`HTTP status ${response.status}`);
+  throw isJson
+    ? refusalIn(await response.text(), response.headers.get("Quorate-Error"))
+    : new Error(`HTTP status ${response.status}`);
 }
 
 interface Status {
@@ -98,8 +112,8 @@ interface Status {
 }
 
 /** Streams wrap their status in `error`. */
-function refusalIn(json: string): RefusedError {
+function refusalIn(json: string, failure: string | null = null): RefusedError {
   const body = JSON.parse(json) as Status & { readonly error?: string | Status };
   const { message, code } = typeof body.error === "object" ? body.error : body;
-  return new RefusedError(message, code);
+  return new RefusedError(message, code, failure);
 }

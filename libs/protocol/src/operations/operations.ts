@@ -118,6 +118,12 @@ const ROWS = {
   "etcdserverpb.Auth/RoleRevokePermission": { permission: "root", audit: "admin" },
 
   "quorate.api.v1.Tokens/ReplaceKey": { permission: "root", audit: "admin", subject: "auth.replacetokenkey" },
+  "quorate.api.v1.Tokens/LogOut": {
+    permission: "anyone",
+    audit: "login",
+    subject: "auth.logout",
+    rate: "outside-quotas",
+  },
 
   // Brokers let clients call these as they do those of `auth`: the cluster itself lets only root change quotas.
   "quorate.api.v1.Quotas/QuotaSet": {

@@ -29,6 +29,8 @@ export interface OptionDefinition<Schema extends z.ZodType = z.ZodType> {
   readonly preset?: string;
   /** The value never appears in errors or in the help text. */
   readonly secret?: boolean;
+  /** An invalid value never appears in errors, because nobody can tell which part of it is the password. */
+  readonly mayHoldPassword?: boolean;
 }
 
 /** Another name of an option, which takes other values. */
@@ -286,7 +288,8 @@ function problemOf(
   if (value === undefined) return { source, given: undefined, allowed: `is required, ${needs}` };
   return {
     source,
-    given: setting.option.secret === true ? undefined : printed(value),
+    given:
+      setting.option.secret === true || setting.option.mayHoldPassword === true ? undefined : printed(value),
     allowed: needs,
   };
 }

@@ -1,3 +1,4 @@
+import { isServerAddress } from "@quorate/base";
 import * as z from "zod";
 import { parseDurationMs } from "./duration";
 
@@ -58,6 +59,11 @@ export function matching(pattern: RegExp, allowed: string): z.ZodType<string> {
     .regex(new RegExp(`^(?:${pattern.source})$`, pattern.flags))
     .describe(allowed);
 }
+
+export const brokerAddress: z.ZodType<string> = z
+  .string()
+  .refine((given) => /^(?:nats:\/\/|tls:\/\/|(?!\w+:\/\/))/.test(given) && isServerAddress(given))
+  .describe("a broker address such as nats://127.0.0.1:4222");
 
 export function oneOf<const T extends string>(...values: readonly T[]): z.ZodType<T> {
   return z.enum(values as readonly [T, ...T[]]).describe(`one of ${values.join(", ")}`);

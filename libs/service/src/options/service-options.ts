@@ -4,7 +4,7 @@ import { clusterNameOf } from "./cluster-token";
 import { listenUrl } from "./listen-url";
 import { LOG_OPTIONS } from "./log-options";
 import { checkTlsSettings, PAGE_TLS_SETTINGS, type TlsSettings } from "./tls-settings";
-import { integer, listOf, matching, text } from "./schemas";
+import { brokerAddress, integer, listOf, matching, text } from "./schemas";
 
 /** Options for the login to the brokers. A broker's URL can have a user and a password instead. */
 export const BROKER_OPTIONS = {
@@ -38,9 +38,8 @@ export const SERVICE_OPTIONS = {
     alias: { flag: "initial-cluster-token", schema: matching(/.*/s, "any text").transform(clusterNameOf) },
   },
   natsUrl: {
-    schema: listOf(
-      matching(/(nats:\/\/|tls:\/\/)?([^\s,]*@)?[^\s,/]+/, "a broker address such as nats://127.0.0.1:4222"),
-    ),
+    schema: listOf(brokerAddress),
+    mayHoldPassword: true,
     description: "Addresses of the NATS servers (brokers)",
     default: ["nats://127.0.0.1:4222"],
   },

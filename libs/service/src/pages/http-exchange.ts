@@ -47,13 +47,6 @@ export interface HttpResponse {
 /** Answers the requests for one path, also invalid ones. The answer may be sent later. */
 export type HttpHandler = (request: HttpRequest, response: HttpResponse) => void;
 
-/** Allows requests from every origin, as etcd does by default. */
-export const CORS_HEADERS: OutgoingHttpHeaders = {
-  "Access-Control-Allow-Origin": "*",
-  "Access-Control-Allow-Methods": "POST, GET, OPTIONS, PUT, DELETE",
-  "Access-Control-Allow-Headers": "accept, content-type, authorization",
-};
-
 export function answer(
   response: HttpResponse,
   status: number,
@@ -62,7 +55,7 @@ export function answer(
   headers: OutgoingHttpHeaders = {},
 ): void {
   const own = { "Content-Type": contentType, "Content-Length": body.length };
-  response.writeHead(status, { ...CORS_HEADERS, ...own, ...headers });
+  response.writeHead(status, { ...own, ...headers });
   response.end(body);
 }
 

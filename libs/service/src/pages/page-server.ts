@@ -7,8 +7,9 @@ import { registerProcessMetrics } from "../metrics/process-metrics";
 import { exportMetrics } from "../telemetry/metric-export";
 import { isEncryptedUrl } from "../options/listen-url";
 import { tlsOptionsOf, type TlsSettings } from "../options/tls-settings";
-import { answer, type HttpHandler } from "./http-exchange";
+import { answer } from "./http-exchange";
 import type { HealthCheck } from "./health-check";
+import { HttpAccess, type ConnectionHandler } from "./http-access";
 import { createHttp1Server } from "./http1-server";
 import { listenOn, planListeners } from "./listen";
 import { PROCESS_FILES } from "../metrics/open-files";
@@ -53,8 +54,14 @@ export class PageServer implements AsyncDisposable {
   readonly #tls: TlsTermination | undefined;
   #metricExport: AsyncDisposable | undefined;
 
-  private constructor(handler: HttpHandler, tls: TlsOptions | undefined, logger: TlsDependencies["logger"]) {
-    this.#http = createHttp1Server(LIMITS, handler);
+  private constructor(
+    handler: ConnectionHandler,
+    tls: TlsOptions | undefined,
+    logger: TlsDependencies["logger"],
+  ) {
+    this.#http = createHttp1Server(LIMITS, (request, response) =>
+      handler(request, response, "encrypted" in request.socket),
+    );
     // Node keeps track of connections only after "listening", and this server never listens. Without that it could neither end those that
     // are late, nor close any.
     this.#http.emit("listening");
@@ -86,7 +93,8 @@ export class PageServer implements AsyncDisposable {
         (_request, response) => answer(response, 200, METRICS_CONTENT_TYPE, utf8(registry.text())),
       ],
     ]);
-    const server = new PageServer(pageHandler(pages), urls.some(isEncryptedUrl) ? tls : undefined, logger);
+    const handler = new HttpAccess({ ownUrls: urls }).guard(pageHandler(pages));
+    const server = new PageServer(handler, urls.some(isEncryptedUrl) ? tls : undefined, logger);
     try {
       planListeners(urls);
       for (const url of urls) await server.#listen(url);

@@ -1,7 +1,7 @@
 import { ROOT, SYSTEM, type AuthCommand, type KeyPermission, type User } from "@quorate/auth";
 import type { TokenProvider } from "@quorate/tokens";
 import type { ActorRef, Clock } from "@quorate/base";
-import { decodeMessage, etcdserverpb, HEALTH_IS_ENOUGH } from "@quorate/protocol";
+import { decodeMessage, etcdserverpb, HEALTH_IS_ENOUGH, quorate } from "@quorate/protocol";
 import { encodeAuthCommand, permissionOf, rangeOf, wirePermission } from "@quorate/wire";
 import type { AuthSnapshot, AuthView } from "../middleware/auth/auth-view";
 import { healthToken } from "../middleware/auth/health-token";
@@ -117,6 +117,20 @@ export class AuthApi {
         if ("code" in result) return done({ kind: "failed", failure: result });
         if (!result.access.state.isEnabled) return fail(done, "auth-not-enabled");
         this.#propose({ action: "set-token-key", tokenKey: drawTokenKey(), replaces: true }, context, done);
+      });
+    });
+
+  readonly logOut: ApiMethod = (_bytes, context, done) =>
+    this.dependencies.calls.checked(context, done, () => {
+      const { view, tokens } = this.dependencies;
+      view.currentOrKnown((result) => {
+        if ("code" in result) return done({ kind: "failed", failure: result });
+        const { state } = result.access;
+        const { token = "" } = context;
+        const user = tokens.callerOf(state, token)?.user;
+        if (user !== undefined) context.observer?.identified(user);
+        const ended = tokens.end?.(state, token) ?? false;
+        done({ kind: "ok", bytes: quorate.api.v1.LogOutResponse.encode({ ended }).finish() });
       });
     });
 
@@ -238,7 +252,9 @@ export class AuthApi {
   #issue({ access, header }: AuthSnapshot, user: User, context: CallContext, done: AnswerCallback): void {
     const { view, tokens, drawTokenKey } = this.dependencies;
     if (access.state.tokenKey !== "") {
-      const issued = tokens.issue(access.state, user);
+      // Only the web UI logs in like this. Its token must stay ended after a logout, even if all gateways restart.
+      const isSession = context.token === HEALTH_IS_ENOUGH && context.client?.protocol === "http";
+      const issued = tokens.issue(access.state, user, { isSession });
       if (typeof issued === "string") return fail(done, issued);
       return done({
         kind: "ok",

@@ -75,6 +75,7 @@ export const HANDLERS: Readonly<Record<OperationName, Handler>> = {
   "etcdserverpb.Auth/RoleRevokePermission": { call: ({ auth }) => auth.roleRevokePermission },
 
   "quorate.api.v1.Tokens/ReplaceKey": { call: ({ auth }) => auth.replaceTokenKey },
+  "quorate.api.v1.Tokens/LogOut": { call: ({ auth }) => auth.logOut },
 
   "quorate.api.v1.Quotas/QuotaSet": {
     call: ({ quotas, quotaGuard }) => quotaGuard.announcing("set", quotas.set),

@@ -1,11 +1,11 @@
-import { listOf, oneOf, text } from "@quorate/service";
+import { listOf, oneOf, onOrOff, text } from "@quorate/service";
 
 /** Options for what HTTP serves to whom, to be spread into those of a process. */
 export const ACCESS_SETTINGS = {
   corsOrigins: {
-    schema: listOf(text()),
-    description: "Origins whose web pages may send requests over HTTP, such as https://example.com; *: all",
-    default: ["*"],
+    schema: listOf(text()).optional(),
+    description:
+      "Other origins whose web pages may send requests over HTTP, such as https://example.com; *: all. Unless given, none",
   },
   enableGrpcGateway: {
     schema: oneOf("true", "false"),
@@ -14,9 +14,14 @@ export const ACCESS_SETTINGS = {
     default: "true",
   },
   hostWhitelist: {
-    schema: listOf(text()),
+    schema: listOf(text()).optional(),
     description:
-      "Host names that HTTP requests without TLS may be addressed to, against DNS rebinding; *: all",
-    default: ["*"],
+      "The only hosts that HTTP requests without TLS may be addressed to; *: all. Unless given, browsers must use an IP address, localhost or an advertised name, against DNS rebinding",
+  },
+  metricsWithNames: {
+    schema: onOrOff(),
+    description:
+      "Serves the metrics that name prefixes, queues, users and applications at --listen-metrics-urls although authentication is on. They need no login",
+    default: false,
   },
 } as const;

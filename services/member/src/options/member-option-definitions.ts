@@ -106,7 +106,8 @@ export const MEMBER_OPTIONS = {
     default: "private",
   },
   natsUrl: {
-    schema: listOf(text()).optional(),
+    schema: SERVICE_OPTIONS.natsUrl.schema.optional(),
+    mayHoldPassword: true,
     description:
       "Addresses of brokers that run already. This member then starts none, and peer URLs are only names. The variable is ETCD_NATS_URL: QUORATE_NATS_URL is left to the client commands",
   },

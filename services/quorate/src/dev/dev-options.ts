@@ -1,3 +1,4 @@
+import { isServerAddress } from "@quorate/base";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { EVENT_PREFIX_FORM, isEventPrefix } from "@quorate/protocol";
@@ -227,7 +228,7 @@ function clientUrl(text: string): string {
 
 function checkNatsUrl(text: string): void {
   const url = URL.canParse(text) ? new URL(text) : undefined;
-  if (url === undefined || !["nats:", "tls:"].includes(url.protocol) || url.hostname === "") {
-    throw usageError(`--nats-url: "${text}" is not like nats://127.0.0.1:4222.`);
+  if (url === undefined || !["nats:", "tls:"].includes(url.protocol) || !isServerAddress(text)) {
+    throw usageError("--nats-url is not like nats://127.0.0.1:4222.");
   }
 }

@@ -24,7 +24,7 @@ function events(next: number, encoded: readonly Uint8Array[], nextSub?: number):
   return {
     kind: "events",
     watchers,
-    revision: next as Revision,
+    revision: (next - 1) as Revision,
     next: next as Revision,
     events: encoded,
     ...part,
@@ -34,6 +34,7 @@ function events(next: number, encoded: readonly Uint8Array[], nextSub?: number):
 interface Message {
   readonly sequence: number;
   readonly next_revision: string;
+  readonly header: { readonly revision: string };
   readonly events: readonly { readonly kv: { readonly key: string } }[];
 }
 
@@ -61,6 +62,19 @@ describe("JsonWatch", () => {
       [2, "b", "5.1"],
       [3, "c", "6"],
     ]);
+  });
+
+  it("keeps the revision in each header below the events that are still to come", () => {
+    const { sent } = open({ key: "", prefix: true, start_revision: 4 });
+    const messages = sent(events(8, [put("a", 4), put("b", 7), put("c", 7)]));
+    expect(messages.map(({ header }) => header.revision)).toEqual(["6", "6", "7"]);
+  });
+
+  it("names in a heartbeat the store's revision only once it has caught up", () => {
+    const request = readJsonRequest(utf8('{"key":"a","start_revision":4}'), "text/json");
+    const watch = new JsonWatch(request, { messageBytes: 1, watchBytes: 1000 });
+    const heartbeats = [true, false].map((isBehind) => watch.heartbeat(9 as Revision, isBehind, origin));
+    expect(heartbeats.map((text) => (JSON.parse(text) as Message).header.revision)).toEqual(["3", "9"]);
   });
 
   it("goes on exactly after the last message that arrived, wherever one is lost", () => {

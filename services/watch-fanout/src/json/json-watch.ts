@@ -71,7 +71,9 @@ export class JsonWatch {
   heartbeat(revision: Revision, isBehind: boolean, origin: WatchOrigin): string {
     if (!isBehind && this.#place.revision <= revision)
       this.#place = { revision: (revision + 1) as Revision, events: 0 };
-    return this.#message({}, revision, origin);
+    // While the watch catches up, the header must not pass the events that are still to come.
+    const reached = isBehind ? Math.min(revision, Math.max(0, this.#place.revision - 1)) : revision;
+    return this.#message({}, reached as Revision, origin);
   }
 
   /** The last message of a watch that can go on elsewhere. It has no number, so that subscribers ask again. */
@@ -110,7 +112,7 @@ export class JsonWatch {
       this.#last = { revision, events: earlier + 1 };
       if (revision === from.revision && earlier < from.events) continue; // the subscriber has it from an earlier watch
       if (bytes >= this.options.messageBytes) {
-        yield this.#eventsMessage(texts, item.revision, origin);
+        yield this.#eventsMessage(texts, (revision - 1) as Revision, origin); // this event is still to come
         texts = [];
         bytes = 0;
       }

@@ -63,6 +63,8 @@ const ANSWER_MS = 1000;
 /** Half the longest string of the JavaScript engine, because an answer may be converted to JSON. */
 const WATCH_ANSWER_BYTES_MAX = 256 * 1024 * 1024;
 const SHARED_WINDOW_BYTES_MIN = 16 * 1024;
+/** For this long after a fan-out was found cut off, the near one is not preferred. It may be the one. */
+const AVOID_NEAR_MS = 10_000;
 const OWN_SHARE = shareOfSender({});
 
 /** Opens watch streams. Each has its own stream from a fan-out. */
@@ -77,6 +79,7 @@ export class WatchApi {
   readonly #openRequests: Pick<Transport, "request">;
   readonly #allWaiting = { bytes: 0 };
   #opened = 0;
+  #foundCutOffAt = -Infinity;
 
   constructor(
     private readonly options: WatchApiOptions,
@@ -89,13 +92,25 @@ export class WatchApi {
         (subject === subjects.watchOpen ? fanouts : transport).request(subject, ...rest),
     };
     this.#turns = newWatchTurns(scheduler);
-    this.probe = new WatchProbe((delivered) => this.#connect(OWN_SHARE, delivered), clock);
+    this.probe = new WatchProbe(
+      (delivered) =>
+        this.#connect(OWN_SHARE, (_items, _delivery, { isCutOff }) => {
+          // Without any leader there are no events to miss.
+          if (isCutOff === true && tracker.leader !== undefined) this.#foundCutOffAt = clock.now();
+          else delivered();
+        }),
+      clock,
+    );
     this.#unserved = new UnservedStreams({
       clock,
       isLed: (timeoutMs, tell) => {
         const member = tracker.leader?.member;
         if (member === undefined) return tell(false);
         queries.status(member, timeoutMs, (status) => tell(status?.leader !== undefined));
+      },
+      move: (stream) => {
+        this.#foundCutOffAt = clock.now();
+        stream.move();
       },
       giveUp: (stream) =>
         stream.fail(
@@ -223,8 +238,9 @@ export class WatchApi {
     consumer: ConstructorParameters<typeof WatchConnection>[1]["consumer"],
     lost?: () => void,
   ): WatchConnection {
-    const { subjects, prng } = this.dependencies;
-    const { nearFanout } = this.options;
+    const { subjects, prng, clock } = this.dependencies;
+    const nearFanout =
+      clock.now() - this.#foundCutOffAt < AVOID_NEAR_MS ? undefined : this.options.nearFanout;
     this.#opened += 1;
     return new WatchConnection(
       {

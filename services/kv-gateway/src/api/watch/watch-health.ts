@@ -71,7 +71,7 @@ export interface UnservedStream {
 }
 
 /**
- * Ends the streams that no fan-out serves although the cluster works. Their clients would take the silence for a store without
+ * Moves streams away from a fan-out that is cut off, and ends those that no fan-out serves although the cluster works. Their clients would take the silence for a store without
  * changes. While the cluster itself is away, nothing changes, and the streams wait for it.
  */
 export class UnservedStreams<Stream extends UnservedStream> {
@@ -84,6 +84,8 @@ export class UnservedStreams<Stream extends UnservedStream> {
       readonly clock: Clock;
       /** Asks whether a leader answers. */
       readonly isLed: (timeoutMs: number, tell: (isLed: boolean) => void) => void;
+      /** Asks a stream to leave its fan-out, which is cut off from a leader that this gateway reaches. */
+      readonly move: (stream: Stream) => void;
       readonly giveUp: (stream: Stream) => void;
     },
   ) {}
@@ -101,7 +103,7 @@ export class UnservedStreams<Stream extends UnservedStream> {
   }
 
   #round(): void {
-    const { clock, isLed, giveUp } = this.dependencies;
+    const { clock, isLed, move, giveUp } = this.dependencies;
     this.#timer = clock.setTimer(UNSERVED.roundMs, () => this.#round());
     for (const stream of this.#rounds.keys()) if (!stream.isUnserved && !stream.isCutOff) this.forget(stream);
     if (this.#rounds.size === 0) return;
@@ -112,6 +114,7 @@ export class UnservedStreams<Stream extends UnservedStream> {
           ? rounds + 1 >= UNSERVED.rounds
           : stream.isCutOff && rounds + 1 >= CUT_OFF_ROUNDS;
         if (led && isOver) giveUp(stream);
+        else if (led && stream.isCutOff && !stream.isUnserved) move(stream);
       }
     });
   }

@@ -326,6 +326,70 @@ describe("WatchStream", () => {
     },
   );
 
+  it("moves a stream away from a fan-out that is cut off while the cluster works, and goes on after its last event", () => {
+    const bench = new Bench();
+    bench.create();
+    bench.received();
+    bench.fanout.put("a", 11);
+    bench.fanout.isCutOff = true;
+    bench.received(2500);
+    expect(bench.fanout.wanted.slice(0, 2)).toEqual([[0], [12]]);
+    bench.fanout.isCutOff = false;
+    bench.fanout.put("a", 12);
+    expect([bench.received(10_000), bench.failure]).toEqual([["0@12 12"], undefined]);
+  });
+
+  it("doesn't count a fan-out that is cut off as serving watches, unless there is no leader at all", () => {
+    const bench = new Bench();
+    const verdicts: unknown[] = [];
+    const check = (): void => {
+      bench.parts.gateway.watch.probe.check((fault) => verdicts.push(fault));
+      bench.received(5000);
+    };
+    check();
+    bench.fanout.isCutOff = true;
+    check();
+    bench.parts.nodes[0].follows(undefined, 5);
+    bench.received();
+    check();
+    expect(verdicts).toEqual([undefined, "no fan-out serves watches", undefined]);
+  });
+
+  it.each([false, true])(
+    "names in a catch-up only revisions whose events it has sent (fragments: %s)",
+    (fragment) => {
+      const bench = new Bench();
+      for (let revision = 11; revision <= 16; revision += 1)
+        bench.fanout.put("a", revision, "v".repeat(60_000));
+      bench.create({ startRevision: 11 as Revision, fragment });
+      const [created, ...pieces] = bench.received();
+      expect([created, pieces.length > 1]).toEqual(["0@16 created", true]);
+      for (const piece of pieces) expect(piece).toMatch(/^0@(\d+) (?:\d+,)*\1$/);
+    },
+  );
+
+  it("confirms a cancel during a catch-up with the last revision that it has sent", () => {
+    const bench = new Bench();
+    for (let revision = 11; revision <= 70; revision += 1)
+      bench.fanout.put("a", revision, "v".repeat(15_000));
+    bench.reads = false;
+    bench.create({ startRevision: 11 as Revision, prevKv: true });
+    bench.create({ startRevision: 11 as Revision });
+    bench.create({ startRevision: 11 as Revision, noDelete: true });
+    bench.time.advance(20);
+    for (const watchId of [0n, 1n, 2n]) bench.stream.receive({ kind: "cancel", watchId });
+    bench.reads = true;
+    bench.stream.drained();
+    const responses = bench.received();
+    const revisions = ["0", "1", "2"].map((id) => {
+      const own = responses.filter((text) => text.startsWith(`${id}@`));
+      const sent = /(\d+)$/.exec(own.at(-2)!)?.[1] ?? "10";
+      expect(own.at(-1)).toBe(`${id}@${sent} canceled`);
+      return Number(sent);
+    });
+    expect(Math.min(...revisions)).toBeLessThan(70);
+  });
+
   it("keeps a stream whose fan-out is cut off with the whole cluster, and hears of the leader 2 s late", () => {
     const bench = new Bench();
     const [node] = bench.parts.nodes;

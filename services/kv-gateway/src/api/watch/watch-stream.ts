@@ -102,6 +102,8 @@ interface ClientWatcher {
   readonly number: WatcherNumber;
   /** The store's revision when the watcher was created. `undefined` until then. */
   createdAt: Revision | undefined;
+  /** The client has been sent all its events up to this revision. */
+  reached: Revision;
   /** True if it was cancelled before its creation was confirmed. Both are confirmed, in this order. */
   isCanceled: boolean;
   /** Set if the gateway has cancelled it. */
@@ -239,6 +241,11 @@ export class WatchStream {
 
   get isCutOff(): boolean {
     return this.#isCutOff;
+  }
+
+  /** Goes on at another fan-out, if there is a better one. The client notices nothing. */
+  move(): void {
+    this.#connection.move();
   }
 
   /** Called when the stream has lost its fan-out. What that one has said no longer counts. */
@@ -400,6 +407,7 @@ export class WatchStream {
       request,
       number,
       createdAt: undefined,
+      reached: Math.max(0, request.startRevision - 1) as Revision,
       isCanceled: false,
       isActive: false,
       span,
@@ -475,12 +483,15 @@ export class WatchStream {
 
   #finishCancel(watcher: ClientWatcher): void {
     const { cancelReason } = watcher;
+    // A client may go on after the revision in the header, so that must not pass events which this watcher has not got.
+    const mayLackEvents =
+      cancelReason !== undefined || this.#deliveries.size > 0 || this.#connection.isBehind(watcher.number);
     if (this.#byId.delete(watcher.watchId)) this.#count(-bytesOf(watcher.request));
     if (this.#byNumber.has(watcher.number)) this.#connection.cancel(watcher.number);
     this.#forget(watcher);
     this.#answerWith({
       watchId: watcher.watchId,
-      revision: this.#newestRevision,
+      revision: mayLackEvents ? Math.min(watcher.reached, this.#newestRevision) : this.#newestRevision,
       canceled: true,
       ...(cancelReason === undefined ? {} : { cancelReason }),
     });
@@ -530,6 +541,7 @@ export class WatchStream {
     switch (item.kind) {
       case "created":
         watcher.createdAt = item.revision;
+        watcher.reached = (item.next - 1) as Revision;
         this.#expect(-hubBytesOf(watcher.request.range));
         watcher.span?.end(undefined, item.revision);
         watcher.span = undefined;
@@ -584,6 +596,7 @@ export class WatchStream {
       else if (watchers.length === 1 && events.length === 1)
         this.#answerWithEvent(watcher, revision, events[0]!);
       else idBytes.push(watcher.idBytes);
+      watcher.reached = revision;
     }
     if (idBytes.length === 0) return;
     const rest = encodeWatchResponse({ origin: this.#origin, revision, watchId: SHARED_ID, events });
@@ -611,7 +624,7 @@ export class WatchStream {
       this.#forget(watcher);
       return this.#answerWith({
         watchId,
-        revision: part.revision,
+        revision: watcher.reached,
         canceled: true,
         ...withName(definite("message-too-large", cancelReason)).fields,
       });

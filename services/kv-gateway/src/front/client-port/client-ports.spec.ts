@@ -39,8 +39,6 @@ describe("ClientPorts", () => {
         maxConnections: 100,
         maxConnectionsPerAddress: 100,
         maxConcurrentStreams: 100,
-        corsOrigins: ["*"],
-        hostWhitelist: ["*"],
         certFile: testCertificate("server"),
         keyFile: testKey("server"),
         clientCertAuth: false,
@@ -89,6 +87,37 @@ describe("ClientPorts", () => {
     const [{ "grpc-status": grpcStatus }] = (await trailers) as [Record<string, unknown>];
     return [...pages.map(({ status, text }) => `${status} ${text}`), Number(grpcStatus)];
   }
+
+  it("refuses the pages of other origins at every address, also over gRPC-web and in an upgrade to WebSocket", async () => {
+    const more = { listenPageUrls: [ANY_PORT], listenMetricsUrls: [ANY_PORT], corsOrigins: ["https://own"] };
+    const { urls } = await listen(more);
+    const statusAt = async (
+      url: string,
+      version: "HTTP/1.1" | "HTTP/2",
+      method: string,
+      headers: Record<string, string>,
+    ) => {
+      using client = new VersionedClient(version, url);
+      const call = client.start(method, "/etcdserverpb.KV/Put", headers);
+      call.body.end(method === "POST" ? new Uint8Array(5) : undefined);
+      const answer = await call.answered();
+      answer.body.resume();
+      return answer.status;
+    };
+    for (const url of [...urls.client, ...urls.page, ...urls.metrics])
+      for (const [origin, status] of [
+        ["https://other", 403],
+        ["https://own", 200],
+      ] as const) {
+        const statuses = [
+          await statusAt(url, "HTTP/1.1", "POST", { origin }),
+          await statusAt(url, "HTTP/1.1", "GET", { origin, connection: "Upgrade", upgrade: "websocket" }),
+          await statusAt(url, "HTTP/2", "POST", { origin }),
+          await statusAt(url, "HTTP/2", "POST", { origin, "content-type": "application/grpc-web+proto" }),
+        ];
+        expect([url, origin, statuses]).toEqual([url, origin, [status, status, status, status]]);
+      }
+  });
 
   it.each([
     [true, expect.any(String)],

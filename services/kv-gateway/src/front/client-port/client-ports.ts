@@ -1,5 +1,8 @@
 import type { Socket } from "node:net";
 import {
+  HttpAccess,
+  type AccessOptions,
+  type ConnectionHandler,
   answerText,
   isEncryptedUrl,
   tlsOptionsOf,
@@ -12,7 +15,6 @@ import {
 } from "@quorate/service";
 import type { TlsOptions } from "@quorate/tls";
 import { type GrpcServerDependencies, type GrpcServerOptions, GrpcServer } from "../grpc/server";
-import { accessControl, type AccessOptions, type ConnectionHandler } from "../http/access-control";
 import type { HttpApi } from "../http/http-api";
 import { withLivePage } from "../http/live-page";
 import type { PageCode } from "../http/page-code";
@@ -22,7 +24,7 @@ import { Http1Server, type Http1ServerOptions } from "../http/http1-server";
 import { serveOverHttp2 } from "../http/http2-exchange";
 import { ClientPort, type ProtocolServers } from "./client-port";
 
-export interface ClientPortsOptions extends TlsSettings, AutoTlsSettings, AccessOptions {
+export interface ClientPortsOptions extends TlsSettings, AutoTlsSettings, Omit<AccessOptions, "ownUrls"> {
   readonly listenClientUrls: readonly string[];
   /** If set, HTTP is served here, and the client URLs serve only gRPC. */
   readonly listenClientHttpUrls?: readonly string[] | undefined;
@@ -38,7 +40,7 @@ export interface ClientPortsOptions extends TlsSettings, AutoTlsSettings, Access
   readonly maxConcurrentStreams: number;
 }
 
-export interface ClientPortsDependencies extends Omit<GrpcServerDependencies, "others"> {
+export interface ClientPortsDependencies extends Omit<GrpcServerDependencies, "others" | "admitsPage"> {
   readonly api: HttpApi;
   /** Default: no page is served. */
   readonly page?: (() => PageCode | undefined) | undefined;
@@ -104,17 +106,34 @@ export class ClientPorts {
       listenPageUrls = [],
     } = options;
     const { api, methods, page } = dependencies;
-    const withPage = accessControl(options, page ? withLivePage(page, api.everything) : api.everything);
-    const everything = listenPageUrls.length === 0 ? withPage : accessControl(options, api.everything);
+    const ownUrls = [
+      ...(options.advertiseClientUrls ?? []),
+      ...[listenClientUrls, listenClientHttpUrls, listenPageUrls, listenMetricsUrls].flat(),
+    ];
+    const access = new HttpAccess({ ...options, ownUrls });
+    // As in etcd, the whitelist doesn't keep monitoring out. Browsers may use its names.
+    const whitelisted = options.hostWhitelist?.map((host) => `http://${host}`) ?? [];
+    const metricsAccess = new HttpAccess({
+      corsOrigins: options.corsOrigins,
+      ownUrls: [...ownUrls, ...whitelisted],
+    });
+    const withPage = page ? withLivePage(page, api.everything) : api.everything;
+    const everything = listenPageUrls.length === 0 ? withPage : api.everything;
     const http = listenClientHttpUrls.length > 0 ? refuseHttp : everything;
     for (const warning of tlsWarnings(options)) dependencies.logger.warn(warning);
     const ports = new ClientPorts(options, dependencies);
     try {
       ports.#urls = {
-        client: await ports.#open(listenClientUrls, methods, http),
-        http: await ports.#open(listenClientHttpUrls, NO_METHODS, everything),
-        page: await ports.#open(listenPageUrls, NO_METHODS, withPage),
-        metrics: await ports.#open(listenMetricsUrls, NO_METHODS, api.pages, ports.#metricsLimits),
+        client: await ports.#open(listenClientUrls, methods, http, access),
+        http: await ports.#open(listenClientHttpUrls, NO_METHODS, everything, access),
+        page: await ports.#open(listenPageUrls, NO_METHODS, withPage, access),
+        metrics: await ports.#open(
+          listenMetricsUrls,
+          NO_METHODS,
+          api.pages,
+          metricsAccess,
+          ports.#metricsLimits,
+        ),
       };
     } catch (error) {
       ports.close();
@@ -148,12 +167,18 @@ export class ClientPorts {
   async #open(
     urls: readonly string[],
     methods: GrpcServerDependencies["methods"],
-    http: ConnectionHandler,
+    http: HttpHandler,
+    access: HttpAccess,
     limits = this.#limits,
   ): Promise<string[]> {
     if (urls.length === 0) return [];
     const { logger, api: _, ...dependencies } = this.dependencies;
-    const server = new ClientPortServer(this.#serverOptions(), { ...dependencies, methods, http });
+    const server = new ClientPortServer(this.#serverOptions(), {
+      ...dependencies,
+      methods,
+      http: access.guard(http),
+      admitsPage: (headers, isEncrypted) => access.refusalOf({ headers }, isEncrypted) === undefined,
+    });
     this.#servers.push(server);
     const opened: string[] = [];
     for (const sameAddress of groupByAddress(urls)) {

@@ -60,6 +60,8 @@ export interface GrpcServerDependencies {
   readonly meters: CallMeters;
   readonly failed: FailureListener;
   readonly others: OtherRequest;
+  /** Judges a call that has an `Origin`, as those of gRPC-web have. If it says false, the call goes to `others`, which refuses it. */
+  readonly admitsPage?: (headers: IncomingHttpHeaders, isEncrypted: boolean) => boolean;
   /** Called when a client reaches a limit. */
   readonly limitReached?: LimitListener;
   /** See `FirstChecks`. Here it ends a connection. */
@@ -153,7 +155,7 @@ export class GrpcServer implements AsyncDisposable {
     address: string,
   ): void {
     const client: ClientOrigin = { protocol: "grpc", address };
-    const { clock, others, metBug } = this.dependencies;
+    const { clock, others, admitsPage, metBug } = this.dependencies;
     this.#sessions.add(session);
     this.dependencies.slowReaders?.add(session, session);
     keepAlive(session, this.options.keepalive ?? KEEPALIVE, clock, isEncrypted);
@@ -162,7 +164,8 @@ export class GrpcServer implements AsyncDisposable {
     if (metBug !== undefined) session.on("bug", metBug);
     session.on("stream", (stream: Http2Stream, headers: IncomingHttpHeaders) => {
       if (stream.closed) return; // the client has already reset it
-      if (isGrpc(headers)) this.#call(stream, headers, client, certifiedName);
+      const isRefused = headers.origin !== undefined && admitsPage?.(headers, isEncrypted) === false;
+      if (isGrpc(headers) && !isRefused) this.#call(stream, headers, client, certifiedName);
       else others(stream, headers, isEncrypted, address);
     });
   }

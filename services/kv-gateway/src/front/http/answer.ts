@@ -1,6 +1,6 @@
 import type { OutgoingHttpHeaders } from "node:http";
 import { utf8 } from "@quorate/base";
-import { answerJson, CORS_HEADERS, type HttpResponse } from "@quorate/service";
+import { answerJson, type HttpResponse } from "@quorate/service";
 import type { GrpcStatus } from "@quorate/grpc";
 
 /** The HTTP status for each gRPC code, by its number (grpc-gateway: runtime/errors.go). */
@@ -34,5 +34,5 @@ export function retryAfter(retryMs: number): string {
 
 /** Sends the headers of an answer whose length is not known yet. */
 export function beginStream(response: HttpResponse, status: number): void {
-  response.writeHead(status, { ...CORS_HEADERS, "Content-Type": "application/json" });
+  response.writeHead(status, { "Content-Type": "application/json" });
 }

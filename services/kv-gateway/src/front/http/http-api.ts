@@ -33,6 +33,8 @@ export interface HttpApiOptions {
 
   /** Default: true. False: only the pages are served. */
   readonly servesJson?: boolean;
+  /** True if the addresses for metrics show names although authentication is on. */
+  readonly metricsWithNames?: boolean;
 }
 
 export interface HttpApiDependencies {
@@ -75,7 +77,7 @@ export interface HttpApi {
   readonly everything: HttpHandler;
   /** Serves only the metrics, health and version pages, for `--listen-metrics-urls`. */
   readonly pages: HttpHandler;
-  /** The metrics that `pages` serves. */
+  /** All metrics, for the collector that the operator has named. */
   readonly metrics: MetricSource;
   /** The checks of `/livez`. */
   readonly liveChecks: readonly HealthCheck[];
@@ -114,17 +116,17 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     dependencies.namedMetrics,
   );
   const named = (): string => dependencies.namedMetrics?.text() ?? "";
+  // /metrics asks for no user. So nobody may learn names there that roles hide.
+  const namedIfOpen = (): string => (gateway.users.access?.state.isEnabled === false ? named() : "");
   const pages = new Map([
     ["/version", versionPage],
-    ["/metrics", metricsPage(metrics, named)],
+    ["/metrics", metricsPage(metrics, options.metricsWithNames === true ? named : namedIfOpen)],
     healthPage(registry, (query, tell) =>
       checks.overall(query.getAll("exclude"), query.get("serializable") === "true", tell),
     ),
     ...probePages("livez", checks.livez, registry),
     ...probePages("readyz", [...checks.readyz, ...(dependencies.memberChecks ?? [])], registry),
   ]);
-  // /metrics asks for no user. So clients must not learn names there that their roles hide from them.
-  const namedIfOpen = (): string => (gateway.users.access?.state.isEnabled === false ? named() : "");
   const clientPages = new Map([...pages, ["/metrics", metricsPage(metrics, namedIfOpen)]]);
   const rpcs = rpcRoutes(methods, {
     failed,

@@ -66,7 +66,6 @@ describe.each([
   ])("answers %s %s with %d", async (method, path, status, text) => {
     const answer = await client.ask(method, path);
     expect(answer).toMatchObject({ status, text: expect.stringMatching(text) as unknown });
-    expect(answer.headers["access-control-allow-origin"]).toBe("*");
     expect(new Date(String(answer.headers["date"])).getTime()).toBeGreaterThan(0);
   });
 

@@ -32,16 +32,6 @@ describe("Http1Server", () => {
     ]);
   });
 
-  it("allows calls from web pages of any origin", async () => {
-    const response = await fetch(`${api.url}/v3/kv/range`, { method: "OPTIONS" });
-    expect([response.status, await response.text()]).toEqual([200, ""]);
-    for (const { headers } of [response, await api.post("/v3/kv/put", put), await api.get("/version")]) {
-      expect(headers.get("access-control-allow-origin")).toBe("*");
-      expect(headers.get("access-control-allow-methods")).toBe("POST, GET, OPTIONS, PUT, DELETE");
-      expect(headers.get("access-control-allow-headers")).toBe("accept, content-type, authorization");
-    }
-  });
-
   it("closes the connection of a client that sends an endless body", async () => {
     const socket = api.connection();
     socket.send("POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nContent-Length: 100000000\r\n\r\n");

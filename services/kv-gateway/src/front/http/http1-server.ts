@@ -2,9 +2,8 @@ import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { startTimer } from "@quorate/base";
-import { createHttp1Server, HEADERS_MS } from "@quorate/service";
+import { type ConnectionHandler, createHttp1Server, HEADERS_MS } from "@quorate/service";
 import type { ClientLimit, LimitListener } from "../../middleware/limits/limit-counters";
-import type { ConnectionHandler } from "./access-control";
 
 export interface Http1ServerOptions {
   /** How long the headers of a request may take, in milliseconds. Default {@link HEADERS_MS}. */

@@ -1,8 +1,7 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
-import type { HttpRequest, HttpResponse } from "@quorate/service";
+import { type ConnectionHandler, type HttpRequest, type HttpResponse } from "@quorate/service";
 import { ErrorCode, type Http2Stream } from "@quorate/grpc";
 import type { OtherRequest } from "../grpc/server";
-import type { ConnectionHandler } from "./access-control";
 
 /** Lets `handler` answer requests over HTTP/2. */
 export function serveOverHttp2(handler: ConnectionHandler): OtherRequest {

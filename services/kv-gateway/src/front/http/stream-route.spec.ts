@@ -66,6 +66,7 @@ describe("a stream over HTTP/JSON", () => {
     const failure = {
       grpc_code: 11,
       http_code: 400,
+      http_status: "Bad Request",
       message: "etcdserver: mvcc: required revision has been compacted",
       code: 11,
       details: [],

@@ -1,3 +1,4 @@
+import { STATUS_CODES } from "node:http";
 import { Deque, type Instant, messageOf, utf8 } from "@quorate/base";
 import type {
   HttpHandler,
@@ -219,9 +220,16 @@ function unreadable(type: string, error: unknown): RequestFailure {
   return definite("malformed", `Cannot read JSON of ${type}: ${messageOf(error)}`);
 }
 
-/** Has the fields of all etcd versions: 3.5 and earlier send the first three, later versions the last ones. */
+/** Has the fields of all etcd versions: 3.5 and earlier send the first four, later versions the last ones. */
 function errorLine(status: GrpcStatus): Uint8Array {
   const { code, message } = status;
-  const error = { grpc_code: code, http_code: httpStatusOf(status), message, code, details: [] };
+  const httpCode = httpStatusOf(status);
+  // APISIX puts `http_status` into a string, and crashes without it. 499 has no standard name.
+  const http = {
+    http_code: httpCode,
+    message,
+    http_status: STATUS_CODES[httpCode] ?? "Client Closed Request",
+  };
+  const error = { grpc_code: code, ...http, code, details: [] };
   return utf8(`${JSON.stringify({ error })}\n`);
 }

@@ -1,9 +1,16 @@
+import { failureHeaders } from "@quorate/grpc";
 import { rpcSchemaOf, operationNamed } from "@quorate/protocol";
 import { answerJson, type HttpHandler, type HttpResponse, RETRY_MS } from "@quorate/service";
 import { type ApiMethod, limited, fail } from "../../call/api-method";
 import { jsonMethod } from "../../call/json-method";
 import type { JsonText } from "../../call/json-text";
-import { definite, statusOf, tooManyRequests, type FailureListener } from "../../call/request-failure";
+import {
+  identityOf,
+  definite,
+  statusOf,
+  tooManyRequests,
+  type FailureListener,
+} from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import { metered } from "../../middleware/metrics/call-meters";
 import { answerError, beginStream } from "./answer";
@@ -53,7 +60,10 @@ function show(response: HttpResponse, name: string, outcome: CallOutcome, failed
   if (outcome.kind === "ok") return answerJson(response, 200, outcome.bytes);
   const status = statusOf(outcome.failure);
   failed(name, status, outcome.failure.unknownOutcome, outcome.failure.traceparent);
-  answerError(response, status, outcome.failure.unknownOutcome ? { "Quorate-Outcome": "unknown" } : {});
+  answerError(response, status, {
+    ...failureHeaders(identityOf(outcome.failure)),
+    ...(outcome.failure.unknownOutcome && { "Quorate-Outcome": "unknown" }),
+  });
 }
 
 /** Makes a long text as fast as the client reads it. Other work gets a turn of the event loop after each piece. */

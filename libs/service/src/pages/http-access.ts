@@ -1,0 +1,122 @@
+/**
+ * Keeps the web pages of other sites out. A browser lets any page send a POST to any address, also to `localhost` and with the user's client
+ * certificate. It only hides the response. There are two defences:
+ *
+ * - The browser names the page in `Origin`. That must be this server, or an origin of `--cors`.
+ * - With DNS rebinding, a page gives its own host name the address of this server, and so has the same origin. Then `Host` has that name.
+ *   With TLS the browser notices this itself, because the certificate is for another name.
+ *
+ * Other programs send no `Origin`, and may use any name for this server.
+ */
+import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http";
+import { isIP } from "node:net";
+import { answerText, type HttpRequest, type HttpResponse } from "./http-exchange";
+
+/** Answers a request. @param isEncrypted Whether its connection uses TLS. */
+export type ConnectionHandler = (request: HttpRequest, response: HttpResponse, isEncrypted: boolean) => void;
+
+export interface AccessOptions {
+  /** Other origins whose web pages may send requests and read the responses. `*`: all. */
+  readonly corsOrigins?: readonly string[] | undefined;
+  /** As in etcd, the only hosts that any request without TLS may be addressed to. `*`: all. */
+  readonly hostWhitelist?: readonly string[] | undefined;
+  /** The URLs that this server listens at or advertises. Without a whitelist, browsers may use their host names. */
+  readonly ownUrls: readonly string[];
+}
+
+const CORS_HEADERS: OutgoingHttpHeaders = {
+  "Access-Control-Allow-Methods": "POST, GET, OPTIONS, PUT, DELETE",
+  "Access-Control-Allow-Headers": "accept, content-type, authorization",
+};
+
+/** Decides which requests an HTTP port serves. */
+export class HttpAccess {
+  readonly #origins: ReadonlySet<string>;
+  readonly #whitelist: ReadonlySet<string> | undefined;
+  readonly #knownNames: ReadonlySet<string>;
+
+  constructor({ corsOrigins = [], hostWhitelist, ownUrls }: AccessOptions) {
+    this.#origins = new Set(corsOrigins.map((origin) => origin.toLowerCase().replace(/\/$/, "")));
+    this.#whitelist = hostWhitelist && new Set(hostWhitelist.map((host) => host.toLowerCase()));
+    // A proxy may pass on the name under which it serves the web UI. The pages of `--cors` are trusted anyway.
+    const authorities = [...ownUrls, ...corsOrigins].map((url) => url.split("/")[2] ?? "");
+    this.#knownNames = new Set(authorities.map(hostIn));
+  }
+
+  /** Returns a handler that refuses what this port doesn't serve, and lets the pages of `--cors` read the other responses. */
+  guard(handler: ConnectionHandler): ConnectionHandler {
+    return (request, response, isEncrypted) => {
+      const refusal = this.refusalOf(request, isEncrypted);
+      if (refusal !== undefined) return answerText(response, refusal.status, `${refusal.text}\n`);
+      const { origin } = request.headers;
+      if (this.#origins.has("*"))
+        addHeaders(response, { ...CORS_HEADERS, "Access-Control-Allow-Origin": "*" });
+      else if (origin !== undefined && this.#origins.has(origin))
+        addHeaders(response, { ...CORS_HEADERS, "Access-Control-Allow-Origin": origin, Vary: "Origin" });
+      handler(request, response, isEncrypted);
+    };
+  }
+
+  /** Returns `undefined` if the request may be served. */
+  refusalOf(
+    request: Pick<HttpRequest, "method" | "headers">,
+    isEncrypted: boolean,
+  ): { readonly status: number; readonly text: string } | undefined {
+    const { headers } = request;
+    if (!this.#allowsOrigin(headers, isEncrypted))
+      return { status: 403, text: "Web pages of this origin may not send requests. Add it to --cors." };
+    if (isEncrypted || (this.#whitelist === undefined && !isFromBrowser(request))) return undefined;
+    const host = hostIn(authorityOf(headers));
+    if (this.#allowsHost(host)) return undefined;
+    const remedy =
+      this.#whitelist === undefined
+        ? "Use https, an IP address or an advertised name, or add this origin to --cors"
+        : "Use https, or add it to --host-whitelist";
+    return { status: 421, text: `The host ${JSON.stringify(host)} of this request is unknown. ${remedy}.` };
+  }
+
+  #allowsOrigin(headers: IncomingHttpHeaders, isEncrypted: boolean): boolean {
+    const { origin, "sec-fetch-site": site } = headers;
+    if (origin === undefined || this.#origins.has("*") || this.#origins.has(origin)) return true;
+    // The browser's own verdict also holds behind a proxy that changes the scheme or the host.
+    if (site !== undefined) return site === "same-origin";
+    return origin === `${isEncrypted ? "https" : "http"}://${authorityOf(headers).toLowerCase()}`;
+  }
+
+  #allowsHost(host: string): boolean {
+    if (this.#whitelist !== undefined) return this.#whitelist.has("*") || this.#whitelist.has(host);
+    // Browsers don't ask DNS for the names below `localhost`.
+    const isLocal = host === "localhost" || host.endsWith(".localhost");
+    return isLocal || isIP(host) !== 0 || (host !== "" && this.#knownNames.has(host));
+  }
+}
+
+/**
+ * A browser names the origin in every request but a GET or HEAD of the same origin, and sends `Sec-Fetch-*` only with TLS or to `localhost`.
+ * Some let a page replace `User-Agent`, but none lets it remove `Accept-Language`. Node's `fetch` sends that too, with `Sec-Fetch-Mode`.
+ */
+function isFromBrowser({ method, headers }: Pick<HttpRequest, "method" | "headers">): boolean {
+  if (headers.origin !== undefined || headers["sec-fetch-site"] !== undefined) return true;
+  if (method !== "GET" && method !== "HEAD") return false;
+  return (
+    headers["user-agent"]?.startsWith("Mozilla/") === true ||
+    (headers["accept-language"] !== undefined && headers["sec-fetch-mode"] === undefined)
+  );
+}
+
+function addHeaders(response: HttpResponse, more: OutgoingHttpHeaders): void {
+  const writeHead = response.writeHead.bind(response);
+  response.writeHead = (status, headers) => writeHead(status, { ...more, ...headers });
+}
+
+/** Returns the host without its port. */
+function hostIn(authority: string): string {
+  return authority
+    .toLowerCase()
+    .replace(/:\d*$/, "")
+    .replace(/^\[(.*)\]$/, "$1");
+}
+
+function authorityOf(headers: IncomingHttpHeaders): string {
+  return headers.host ?? String(headers[":authority"] ?? "");
+}
