@@ -31,7 +31,7 @@ describe("a peer that connects from 10.0.0.1", () => {
     ["DNS:*.other.svc", false],
   ])("with a certificate for %s is accepted: %s", async (subjectAltName, isAccepted) => {
     const checkIP = (address: string) => (subjectAltName?.endsWith(`:${address}`) ? address : undefined);
-    const certificate = { subjectAltName, checkIP } as X509Certificate;
+    const certificate = { subjectAltName, checkIP } as unknown as X509Certificate;
     expect(await isForAddress(certificate, "10.0.0.1", LOOKUPS)).toBe(isAccepted);
   });
 });
