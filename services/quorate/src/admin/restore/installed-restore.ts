@@ -77,7 +77,7 @@ function isOneOfSeveral(from: string): boolean {
  * that user gets it first, as systemd would do at the start of the units.
  */
 export async function becomeInstalledUser(
-  { dataDir, owner }: InstalledMember,
+  { dataDir, owner, backups }: InstalledMember,
   flags: RestoreFlags,
 ): Promise<void> {
   if (process.getuid?.() !== 0) return;
@@ -86,7 +86,8 @@ export async function becomeInstalledUser(
     for (const path of [dirname(dataDir), dataDir].filter((one) => existsSync(one)))
       lchownSync(path, owner.uid, owner.gid);
   }
-  await becomeServiceUser(owner, flags);
+  // The flags have been completed by those settings, and root must not read a key that only they name.
+  await becomeServiceUser(owner, flags.encryptionKeyFile === backups?.encryptionKeyFile ? {} : flags);
 }
 
 export function planText(
