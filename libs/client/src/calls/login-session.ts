@@ -1,4 +1,3 @@
-import { type FailureReport } from "./access-error";
 import { TAKES_PARTS, type Headers } from "@quorate/transport";
 
 /** What one login has brought. A refused request names the session that it was sent with. */
@@ -31,8 +30,10 @@ export const ANONYMOUS = sessionOf(undefined);
 
 /** The login that all requests of a client share. */
 export interface RequestLogin {
-  /** Why a login that is under way must be repeated. It is empty, or the end of a message. */
-  readonly whyRepeated?: FailureReport | undefined;
+  /** Why a login that is under way must be repeated. */
+  readonly whyRepeated?: string | undefined;
+  /** The name of that failure. */
+  readonly nameRepeated?: string | undefined;
   /** The user of the newest token, if it tells one. */
   readonly user?: string | undefined;
   /** The newest session, also while the next login is under way. */

@@ -129,7 +129,8 @@ export class PendingCall<T> {
     const retried = this.#retried;
     if (retried !== undefined && this.#dependencies.clock.now() - retried.at < BACK_OFF.maxMs)
       return retried.why;
-    return this.#sent ? undefined : this.#dependencies.login?.whyRepeated;
+    const { whyRepeated: message, nameRepeated: name } = this.#dependencies.login ?? {};
+    return this.#sent || message === undefined ? undefined : { message, name };
   }
 
   get writes(): boolean {

@@ -112,7 +112,15 @@ export class Login implements RequestLogin {
     return this.#isReady && this.secrecy?.() === undefined;
   }
 
-  get whyRepeated(): FailureReport | undefined {
+  get whyRepeated(): string | undefined {
+    return this.#repeated?.message;
+  }
+
+  get nameRepeated(): string | undefined {
+    return this.#repeated?.name;
+  }
+
+  get #repeated(): FailureReport | undefined {
     return this.#call?.isDone === false ? this.#call.whyRepeated : undefined;
   }
 
