@@ -43,7 +43,6 @@ export function compareExports(root: string): { readonly compared: number; reado
   const paths = { "@quorate/*": [join(root, "libs/*/src/index.ts")] };
   const program = ts.createProgram(entries.flat(), { ...OPTIONS, paths }, host);
   const checker = program.getTypeChecker();
-  const comparison = new Comparison(checker);
   const exportsOf = (path: string): Map<string, ts.Symbol> => {
     const all = checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(path)!)!);
     const target = (one: ts.Symbol) =>
@@ -51,6 +50,8 @@ export function compareExports(root: string): { readonly compared: number; reado
     const isCurrent = (one: ts.Symbol): boolean => !one.declarations?.some(ts.getJSDocDeprecatedTag);
     return new Map(all.filter(isCurrent).map((one) => [one.name, target(one)]));
   };
+  const exported = new Set(entries.flatMap(([oldEntry]) => [...exportsOf(oldEntry).values()]));
+  const comparison = new Comparison(checker, exported);
   for (const [oldEntry, newEntry] of entries) {
     const today = exportsOf(newEntry);
     for (const [name, old] of exportsOf(oldEntry)) {
@@ -73,7 +74,11 @@ class Comparison {
   readonly findings: string[] = [];
   readonly seen = new Map<unknown, Set<string>>();
 
-  constructor(private readonly checker: ts.TypeChecker) {}
+  /** @param exported All that the release exports. */
+  constructor(
+    private readonly checker: ts.TypeChecker,
+    private readonly exported: ReadonlySet<ts.Symbol>,
+  ) {}
 
   /** A program can both make and read an object of an exported type, so its fields must stay, and stay required. */
   fields(old: ts.Type, now: ts.Type, place: string): void {
@@ -149,6 +154,7 @@ class Comparison {
         this.findings.push(`${owner}.${name} is now required`);
     for (const form of [ts.SignatureKind.Call, ts.SignatureKind.Construct]) {
       checker.getSignaturesOfType(old, form).forEach((signature) => {
+        if (form === ts.SignatureKind.Construct && this.#needsInternals(signature)) return;
         const overloads = checker.getSignaturesOfType(now, form);
         // An overload that needs more arguments takes none of the old calls that lack them.
         const fitting = overloads.filter((one) => this.#requiredBy(one) <= this.#requiredBy(signature));
@@ -161,6 +167,20 @@ class Comparison {
         else this.#signatures(signature, match, owner, isInput);
       });
     }
+  }
+
+  /** Only the library can call a constructor that needs one of its classes or interfaces which it doesn't export. */
+  #needsInternals(signature: ts.Signature): boolean {
+    return signature.parameters
+      .slice(0, this.#requiredBy(signature))
+      .map((parameter) => this.checker.getTypeOfSymbol(parameter))
+      .flatMap((type) => (type.isIntersection() ? type.types : type))
+      .some((type) => {
+        const named = type.getSymbol();
+        if (named === undefined || !(named.flags & (ts.SymbolFlags.Class | ts.SymbolFlags.Interface)))
+          return false;
+        return !named.declarations![0]!.getSourceFile().isDeclarationFile && !this.exported.has(named);
+      });
   }
 
   #requiredBy({ parameters }: ts.Signature): number {

@@ -336,11 +336,12 @@ export class QuorateClient implements AsyncDisposable {
     const known = CALLS.put.check(options);
     if (known.guard !== undefined || known.keepTtl === true)
       return this.#putIf({ key, verb: "put" }, value, known);
-    const request = putRequest(key, value, known);
+    const ownKey = copyIfBytes(key);
+    const request = putRequest(ownKey, value, known);
     if (known.ttlSeconds !== undefined) {
       const { ttlSeconds, ...others } = known;
-      const [ownKey, ownValue] = [copyIfBytes(key), copyIfBytes(value)];
-      return this.inOrder(key, others, (ordered) =>
+      const ownValue = copyIfBytes(value);
+      return this.inOrder(ownKey, others, (ordered) =>
         this.#shared.expiring.write({ ...ordered, ttlSeconds }, (leased) =>
           this.put(ownKey, ownValue, { ...ordered, ...leased }),
         ),
@@ -935,7 +936,11 @@ export class QuorateClient implements AsyncDisposable {
     options: Options,
     write: (options: Options) => Promise<T>,
   ): Promise<T> {
-    return this.#shared.sender.inOrder(this.#keys.request({ key: bytesOf(key, "key") }), options, write);
+    return this.#shared.sender.inOrder(
+      this.#keys.request({ key: bytesOf(copyIfBytes(key), "key") }),
+      options,
+      write,
+    );
   }
 
   /** @internal For a watch stream that the command line opens itself. */

@@ -7,10 +7,9 @@
  * That alone would allow one write of a key for each round trip. But the cluster keeps the order within one message. So a write may also
  * leave in the same message as those before it.
  */
-import { binaryString } from "@quorate/base";
-import { isUnbounded } from "../values/key-range";
+import { everyKey, includes, type KeyRange } from "../values/key-range";
 
-/** A key or a range, as the cluster knows it. */
+/** A key or a range, as the cluster knows it. Its bytes must not change while the write is pending. */
 export interface WrittenKeys {
   readonly key?: Uint8Array | null;
   readonly rangeEnd?: Uint8Array | null;
@@ -23,15 +22,12 @@ export interface OrderOptions {
   readonly [WRITE_PLACE]?: WritePlace | undefined;
 }
 
-/** Keys as binary strings. `end` is excluded, and `undefined` stands for no end. */
-interface Interval {
-  readonly start: string;
-  readonly end: string | undefined;
-}
-
-const EVERY_KEY: Interval = { start: "", end: undefined };
+const EVERY_KEY: readonly WrittenKeys[] = [{ key: everyKey().start, rangeEnd: everyKey().end! }];
+const NOTHING: readonly WrittenKeys[] = [];
 /** Each write is compared with all pending deletes of ranges. Beyond so many, the next one counts as a write of every key and replaces them. */
 const RANGE_WRITES_MAX = 64;
+/** So many places that are done may stay in the list of pending ones, beyond as many as are pending. */
+const DONE_PLACES_MAX = 1024;
 
 /** A write's place among those of its keys. */
 export class WritePlace {
@@ -51,8 +47,11 @@ export class WritePlace {
   #hasEnded = false;
   #send: (() => void) | undefined;
 
-  /** @param onDone Called when it and all earlier writes of its keys have ended. */
-  constructor(private readonly onDone: (place: WritePlace) => void) {}
+  /** @param onDone Called when it and all earlier writes of its keys have ended. From then on `written` is empty. */
+  constructor(
+    public written: readonly WrittenKeys[],
+    private readonly onDone: (place: WritePlace) => void,
+  ) {}
 
   get hasEarlier(): boolean {
     return this.#earlier !== undefined && this.#earlier.size > 0;
@@ -105,13 +104,16 @@ export class WritePlace {
   #setQueued(isQueued: boolean): void {
     if (isQueued === this.#isQueued) return;
     this.#isQueued = isQueued;
-    for (const later of this.#later ?? []) later.#blockers += isQueued ? -1 : 1;
+    if (this.#later !== undefined) for (const later of this.#later) later.#blockers += isQueued ? -1 : 1;
   }
 
   #advance(): void {
     if (this.#hasEnded && !this.hasEarlier) {
       this.onDone(this);
-      for (const later of this.#later ?? []) {
+      this.written = NOTHING;
+      this.#message = undefined;
+      if (this.#later === undefined) return;
+      for (const later of this.#later) {
         later.#earlier!.delete(this);
         later.#blockers -= 1;
       }
@@ -142,13 +144,17 @@ export class WritePlace {
   }
 }
 
-/** The pending writes of one client, by their keys. */
+/** The pending writes of one client. */
 export class WriteOrder {
-  readonly #lastOfKey = new Map<string, WritePlace>();
-  readonly #rangesOf = new Map<WritePlace, readonly Interval[]>();
+  /** By the hash of the key, because strings as keys would cost a put 5 %. Keys with the same hash only wait for each other needlessly. */
+  readonly #lastOfKey = new Map<number, WritePlace>();
+  readonly #rangeWrites = new Set<WritePlace>();
+  /** All places that later writes wait for. Those that are done are removed now and then. */
+  #places: WritePlace[] = [];
+  #pruneAbove = DONE_PLACES_MAX;
 
   get isEmpty(): boolean {
-    return this.#lastOfKey.size === 0 && this.#rangesOf.size === 0;
+    return this.#lastOfKey.size === 0 && this.#rangeWrites.size === 0;
   }
 
   /**
@@ -157,47 +163,59 @@ export class WriteOrder {
    * @param holdsLater False: later writes don't wait for this one.
    */
   enter(written: readonly WrittenKeys[], holdsLater = true): WritePlace {
-    const keys: string[] = [];
-    let ranges: Interval[] = [];
-    for (const { key, rangeEnd } of written) {
-      const start = binaryString(key!);
-      if (rangeEnd == null) keys.push(start);
-      else ranges.push({ start, end: isUnbounded(rangeEnd) ? undefined : binaryString(rangeEnd) });
-    }
-    const replacesAll = holdsLater && ranges.length > 0 && this.#rangesOf.size >= RANGE_WRITES_MAX;
-    if (replacesAll) ranges = [EVERY_KEY];
-    const place = new WritePlace((done) => this.#forget(done, keys));
-    this.#followEarlier(place, keys, ranges);
+    const hasRange = written.some(isRange);
+    const replacesAll = holdsLater && hasRange && this.#rangeWrites.size >= RANGE_WRITES_MAX;
+    const place = new WritePlace(replacesAll ? EVERY_KEY : written, this.#forget);
+    if (hasRange || this.#rangeWrites.size > 0)
+      for (const earlier of hasRange ? this.#places : this.#rangeWrites)
+        if (overlap(earlier.written, place.written)) place.follow(earlier);
     if (replacesAll) {
-      this.#lastOfKey.clear();
-      this.#rangesOf.clear();
+      this.#places = [];
+      this.#rangeWrites.clear();
     }
-    if (!holdsLater) return place;
-    for (const key of keys) this.#lastOfKey.set(key, place);
-    if (ranges.length > 0) this.#rangesOf.set(place, ranges);
+    for (const keys of place.written) {
+      if (isRange(keys)) continue;
+      const hash = hashOf(keys.key!);
+      const last = this.#lastOfKey.get(hash);
+      if (last !== undefined) place.follow(last);
+      if (holdsLater) this.#lastOfKey.set(hash, place);
+    }
+    if (holdsLater) this.#add(place, hasRange);
     return place;
   }
 
-  #followEarlier(place: WritePlace, keys: readonly string[], ranges: readonly Interval[]): void {
-    for (const key of keys) {
-      const last = this.#lastOfKey.get(key);
-      if (last !== undefined) place.follow(last);
-    }
-    for (const range of ranges)
-      for (const [key, last] of this.#lastOfKey) if (includes(range, key)) place.follow(last);
-    if (this.#rangesOf.size === 0) return;
-    const meets = (other: Interval): boolean =>
-      keys.some((key) => includes(other, key)) ||
-      ranges.some((range) => includes(other, range.start) || includes(range, other.start));
-    for (const [earlier, others] of this.#rangesOf) if (others.some(meets)) place.follow(earlier);
+  #add(place: WritePlace, hasRange: boolean): void {
+    if (hasRange) this.#rangeWrites.add(place);
+    if (this.#places.push(place) <= this.#pruneAbove) return;
+    this.#places = this.#places.filter(({ written }) => written.length > 0);
+    this.#pruneAbove = 2 * this.#places.length + DONE_PLACES_MAX;
   }
 
-  #forget(place: WritePlace, keys: readonly string[]): void {
-    for (const key of keys) if (this.#lastOfKey.get(key) === place) this.#lastOfKey.delete(key);
-    this.#rangesOf.delete(place);
-  }
+  readonly #forget = (place: WritePlace): void => {
+    for (const keys of place.written) {
+      if (isRange(keys)) this.#rangeWrites.delete(place);
+      else {
+        const hash = hashOf(keys.key!);
+        if (this.#lastOfKey.get(hash) === place) this.#lastOfKey.delete(hash);
+      }
+    }
+  };
 }
 
-function includes({ start, end }: Interval, key: string): boolean {
-  return key >= start && (end === undefined || key < end);
+function isRange({ rangeEnd }: WrittenKeys): boolean {
+  return rangeEnd != null;
+}
+
+function overlap(some: readonly WrittenKeys[], others: readonly WrittenKeys[]): boolean {
+  const rangeOf = ({ key, rangeEnd }: WrittenKeys): KeyRange => ({ start: key!, end: rangeEnd ?? undefined });
+  return some.some((one) =>
+    others.some((other) => includes(rangeOf(one), other.key!) || includes(rangeOf(other), one.key!)),
+  );
+}
+
+/** FNV-1a, cut to the 30 bits that V8 stores without an allocation. */
+function hashOf(key: Uint8Array): number {
+  let hash = 0x811c9dc5;
+  for (let at = 0; at < key.length; at += 1) hash = Math.imul(hash ^ key[at]!, 0x01000193);
+  return hash >>> 2;
 }

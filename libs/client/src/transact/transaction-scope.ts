@@ -1,7 +1,7 @@
 import { binaryString, bytesOfBinaryString, compareBytes, concatBytes, textOf } from "@quorate/base";
 import { invalidArgument, QuorateError } from "../errors";
 import { bytesOf, copyIfBytes, described, type Bytes } from "../values/bytes";
-import { between, exactly, isUnbounded, rangeOf, type KeyRange } from "../values/key-range";
+import { between, exactly, includes, rangeOf, type KeyRange } from "../values/key-range";
 import { KeyValue } from "../values/key-value";
 import type { RangeResult, ResponseHeader } from "../values/results";
 import { keepsTtl, refuseLeaseBesideTtl, type TimeToLiveOptions } from "../kv/expiring-leases";
@@ -392,11 +392,6 @@ export function outside<T extends Condition | Operation>(step: T): T {
 function putOf(key: Uint8Array, value: Uint8Array, options: { readonly lease?: bigint | undefined }): Write {
   const after = { key, value, createRevision: 0, modRevision: 0, version: 0, lease: options.lease ?? 0n };
   return { operation: operation.put(key, value, options), after: new KeyValue(after) };
-}
-
-function includes({ start, end }: KeyRange, key: Uint8Array): boolean {
-  if (end === undefined) return compareBytes(key, start) === 0;
-  return compareBytes(key, start) >= 0 && (isUnbounded(end) || compareBytes(key, end) < 0);
 }
 
 function scopeOf(tx: Transaction): TransactionScope | undefined {

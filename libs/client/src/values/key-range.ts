@@ -1,5 +1,5 @@
 import { types } from "node:util";
-import { afterPrefix } from "@quorate/base";
+import { afterPrefix, compareBytes } from "@quorate/base";
 import { bytesOf, described, copyIfBytes, type Bytes } from "./bytes";
 import { invalidArgument, type QuorateError } from "../errors";
 
@@ -90,6 +90,11 @@ export function everyKey(): KeyRange {
 /** Whether the `end` of a range stands for no upper bound. To etcd, an empty one means the same as a zero byte. */
 export function isUnbounded(end: Uint8Array): boolean {
   return end.length === 0 || (end.length === 1 && end[0] === 0);
+}
+
+export function includes({ start, end }: KeyRange, key: Uint8Array): boolean {
+  if (end === undefined) return compareBytes(key, start) === 0;
+  return compareBytes(key, start) >= 0 && (isUnbounded(end) || compareBytes(key, end) < 0);
 }
 
 function boundOf(key: Bytes, name: "start" | "end" = "start"): Uint8Array {
