@@ -352,6 +352,13 @@ describe("the members of the chart", () => {
 describe("the processes beside members, in the external topology,", () => {
   const pods = podsOf(renderChart(EXTERNAL));
 
+  it("have members that start with a certificate for peers in the values", async () => {
+    const [member] = await optionsOfPods(over(OWN_BROKERS, { tls: { peer: { secretName: "p" } } }));
+    expect(member!.options.peerTrustedCaFile).toBeUndefined();
+    // A member's id depends on this URL.
+    expect(member!.options.initialAdvertisePeerUrls).toEqual([expect.stringMatching(/^https:/)]);
+  });
+
   it("get options that their programs accept, and wait for brokers that start late", async () => {
     const argsOf = (name: string): string[] =>
       containerNamed(pods, name).args!.map((arg) => arg.replace("$(POD_NAME)", "pod-0"));

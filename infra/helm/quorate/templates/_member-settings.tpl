@@ -54,7 +54,8 @@ client-transport-security:
   client-cert-auth: true
   {{- end }}
 {{- end }}
-{{- if $tls.peer.secretName }}
+{{- /* In the other topologies members meet at the brokers, and refuse settings for a peer port. */}}
+{{- if and $tls.peer.secretName (eq .Values.topology "stacked") }}
 peer-transport-security:
   cert-file: /tls/peer/tls.crt
   key-file: /tls/peer/tls.key
