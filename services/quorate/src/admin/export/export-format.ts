@@ -75,7 +75,8 @@ const bytes = z.hex().transform((value): Uint8Array => new Uint8Array(Buffer.fro
 const users = z.object({
   /** Whether requests needed a user. */
   authentication: z.boolean(),
-  /** A user without a hash has no password. */
+  /** The source tells the hashes of passwords, so a user without one had no password there. */
+  knowsPasswords: z.boolean().optional(),
   users: z.array(
     z.object({ name: z.string(), passwordHash: z.string().optional(), roles: z.array(z.string()) }),
   ),
@@ -192,8 +193,9 @@ export function decodeTypedKey(line: string): Pick<KeyValueFields, "key" | "valu
   return typedKey.parse(JSON.parse(line));
 }
 
-/** True if there are users, and none has a password. That is so in every export from an etcd, whose API doesn't tell the hashes. */
-export function lacksPasswords({ users }: ExportedUsers): boolean {
+/** True if the users may have had passwords that the file lacks. That is so in every export from an etcd, whose API doesn't tell the hashes. */
+export function lacksPasswords({ users, knowsPasswords }: ExportedUsers): boolean {
+  if (knowsPasswords === true) return false;
   return users.length > 0 && users.every(({ passwordHash }) => passwordHash === undefined);
 }
 

@@ -1,11 +1,11 @@
 import { AccessError, type QuorateClient } from "@quorate/client";
 import { withRetries } from "../../connection/retries";
 import type { ExportedQuota } from "./export-format";
+import { isQuorate } from "./server-kind";
 
 /** Reads all quotas. There are none if this user isn't root, or if the server is an etcd. */
 export async function readQuotas(client: QuorateClient): Promise<ExportedQuota[]> {
-  const { storageVersion } = await withRetries((options) => client.status(options));
-  if (!/\+quorate\.\d+$/.test(storageVersion)) return [];
+  if (!(await isQuorate(client))) return [];
   const quotas = await withRetries((options) => client.quotas.list(undefined, options));
   try {
     // Other users get only some of the quotas, without an error.

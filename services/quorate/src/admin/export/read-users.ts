@@ -1,9 +1,11 @@
 import { AccessError, type QuorateClient } from "@quorate/client";
 import { withRetries } from "../../connection/retries";
 import type { ExportedUsers } from "./export-format";
+import { isQuorate } from "./server-kind";
 
 /** Reads all users, with the hashes of their passwords, and all roles. @returns `undefined` if there are none, or if this user isn't root. */
-export async function readUsers({ auth }: QuorateClient): Promise<ExportedUsers | undefined> {
+export async function readUsers(client: QuorateClient): Promise<ExportedUsers | undefined> {
+  const { auth } = client;
   try {
     const { enabled: authentication } = await withRetries((options) => auth.status(options));
     const users: ExportedUsers["users"] = [];
@@ -20,7 +22,8 @@ export async function readUsers({ auth }: QuorateClient): Promise<ExportedUsers 
         permissions: permissions.map(({ access, range: { start, end } }) => ({ access, start, end })),
       });
     }
-    return users.length + roles.length > 0 ? { authentication, users, roles } : undefined;
+    if (users.length + roles.length === 0) return undefined;
+    return { authentication, knowsPasswords: await isQuorate(client), users, roles };
   } catch (error) {
     if (!(error instanceof AccessError) || error.reason !== "permission-denied") throw error;
     process.stderr.write("Users and roles are left out, because only root may read them.\n");

@@ -65,6 +65,7 @@ function usersIn(reader: DatabaseReader): ExportedUsers | undefined {
   if (users.size + roles.size === 0) return undefined;
   return {
     authentication: isEnabled,
+    knowsPasswords: true,
     users: [...users.values()].map(({ name, passwordHash, noPassword, roles: granted }) => ({
       name,
       roles: [...granted],

@@ -15,12 +15,12 @@ import { requireQuorum, forEachConcurrently } from "../../connection/retries";
 import { acceptStaleOption, type StaleFlags } from "./stale-database";
 import { writeQuotas } from "./write-quotas";
 import { writeUsers } from "./write-users";
-import { requireUsableRoot } from "./usable-root";
+import { requireUsableLogins } from "./usable-logins";
 
 interface ImportFlags extends OutputFlags, StaleFlags {
   readonly skipHashCheck?: boolean;
   readonly intoNonEmpty?: boolean;
-  readonly rootByCertificate?: boolean;
+  readonly withoutPasswords?: boolean;
 }
 
 /** etcd's limit of operations in a transaction. */
@@ -47,7 +47,10 @@ export function importCommand(): Command {
       "--into-non-empty",
       "import into a cluster that has keys; existing keys with the same name are overwritten",
     )
-    .option("--root-by-certificate", "turn authentication on although root has no password")
+    .option(
+      "--without-passwords",
+      "turn authentication on although root or other users have no password; they log in with client certificates, or get passwords later",
+    )
     .action(async (path: string, flags: ImportFlags) => {
       const format = parseOutputFormat(flags.writeOut);
       using file = openInput(path);
@@ -78,7 +81,7 @@ async function importContents(
         "same name",
     );
   }
-  if (users !== undefined) await requireUsableRoot(client, users, flags.rootByCertificate === true);
+  if (users !== undefined) await requireUsableLogins(client, users, flags.withoutPasswords === true);
   await target.requireFitting(contents.keys());
   await using renewer = new LeaseRenewer(target);
   const progress = new ProgressLine(process.stderr);

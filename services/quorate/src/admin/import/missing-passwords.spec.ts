@@ -11,6 +11,9 @@ const folder = mkdtempSync(join(tmpdir(), "quorate-passwords-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 afterEach(() => jest.restoreAllMocks());
 
+let storageVersion: string;
+beforeEach(() => (storageVersion = "3.6.0"));
+
 /** The hash of each user's password. etcd answers as if no user had one. */
 type Users = Readonly<Record<string, string | undefined>>;
 
@@ -24,7 +27,7 @@ async function run(
   const result = { stderr: "", isEnabled: command === "export" };
   const client = {
     members: () => [],
-    status: () => ({ clusterId: 1n, revision: 1, storageVersion: "3.6.0" }),
+    status: () => ({ clusterId: 1n, revision: 1, storageVersion }),
     range: () => ({ header: { clusterId: 1n }, revision: 1, count: 0, more: false, keyValues: [] }),
     quotas: { list: () => Promise.resolve([]) },
     auth: {
@@ -62,9 +65,21 @@ describe("an export without passwords, such as that of an etcd", () => {
     await expect(run("import", {})).rejects.toThrow("root would have no password. Nothing was imported");
   });
 
-  it("is imported into a cluster whose root has a password, and never leaves it open", async () => {
+  it("is refused if other users than root would lose their passwords", async () => {
     await run("export", FROM_ETCD);
-    const { stderr, isEnabled } = await run("import", { root: "hash" });
+    await expect(run("import", { root: "hash" })).rejects.toThrow("no password: ann. Nothing was imported");
+    expect((await run("import", { root: "hash", ann: "hash" })).isEnabled).toBe(true);
+  });
+
+  it("is imported if it is from Quorate, whose users had none", async () => {
+    storageVersion = "3.6.0+quorate.12";
+    expect((await run("export", { root: undefined, ann: undefined })).stderr).toBe("");
+    expect((await run("import", { root: "hash" })).isEnabled).toBe(true);
+  });
+
+  it("is imported with --without-passwords, and never leaves the cluster open", async () => {
+    await run("export", FROM_ETCD);
+    const { stderr, isEnabled } = await run("import", { root: "hash" }, "--without-passwords");
     expect(isEnabled).toBe(true);
     expect(stderr).toMatch(/have no password.*: ann\.\nAuthentication is on now/);
   });
@@ -81,8 +96,8 @@ describe("an export with passwords", () => {
 
   it("needs a flag if root logs in by a certificate", async () => {
     expect((await run("export", { root: undefined, ann: "hash" })).stderr).toBe("");
-    await expect(run("import", {})).rejects.toThrow("--root-by-certificate");
-    expect((await run("import", {}, "--root-by-certificate")).isEnabled).toBe(true);
+    await expect(run("import", {})).rejects.toThrow("--without-passwords");
+    expect((await run("import", {}, "--without-passwords")).isEnabled).toBe(true);
   });
 
   it("is refused if the cluster's own root has no password", async () => {

@@ -21,6 +21,7 @@ import { bringBack, endedLeases, keysText, needsLease } from "./undelete-writes"
 import { conflictWarnings } from "./conflicts";
 import { deletionWarning, objectKeyOf } from "./kubernetes-objects";
 import { isEncrypted } from "./kubernetes-values";
+import { requireWritableKeys } from "./long-keys";
 import { missingKeys } from "./missing-keys";
 import { checkResult } from "./result-check";
 import { backupsOf, undo, type UndoFlags } from "./undo";
@@ -105,6 +106,7 @@ async function undelete(key: Uint8Array, flags: UndeleteFlags): Promise<void> {
     const ended = await endedLeases(lastValues, client);
     const keys = found.filter(({ previous }) => !ended.has(previous.lease) || !needsLease(previous));
     const values = keys.map(({ previous }) => previous);
+    if (flags.yes === true) await requireWritableKeys(values, client);
     const objects = objectSteps(values);
     const order = writeOrder(objects);
     for (const warning of orderWarnings(order)) printWarning(warning);

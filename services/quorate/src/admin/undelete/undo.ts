@@ -17,6 +17,7 @@ import type { BackupChoice } from "../restore/restore-flags";
 import { momentOf } from "./as-of";
 import { conflictWarnings } from "./conflicts";
 import { deletionWarning, isNamespaceName, KUBERNETES_PREFIX, placeInNamespace } from "./kubernetes-objects";
+import { requireWritableKeys } from "./long-keys";
 import { namespaceNotes, type Namespace } from "./namespace-notes";
 import { currentHeader, pastKeys, type KeySelection, type PastKeys } from "./past-keys";
 import { pinnedMoment, planName, planNamed } from "./plan-name";
@@ -94,6 +95,10 @@ async function carryOutAndCheck(
   client: QuorateClient,
 ): Promise<void> {
   const { steps, revisionBefore } = plan;
+  await requireWritableKeys(
+    steps.filter(isWrite).map(({ past }) => past),
+    client,
+  );
   const say = (line: string): void => void process.stderr.write(textLine(line));
   if (steps.some(isWrite)) say(`To take this undo back: ${takeBackCommand(givenWords(), revisionBefore)}`);
   if (steps.some(({ action }) => action === "create"))

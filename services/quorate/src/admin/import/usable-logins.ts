@@ -1,19 +1,20 @@
 import type { QuorateClient } from "@quorate/client";
 import { withRetries } from "../../connection/retries";
 import { CommandError } from "../../terminal/command-error";
-import type { ExportedUsers } from "../export/export-format";
+import { lacksPasswords, type ExportedUsers } from "../export/export-format";
 
 /**
- * Checks that somebody can still administer the cluster after the import has turned authentication on.
+ * Checks that root and the imported users can still log in after the import has turned authentication on.
  *
- * @param rootByCertificate Root logs in with a client certificate, and so needs no password.
- * @throws {CommandError} Root would be missing, or lack its role or a password.
+ * @param withoutPasswords Users without a password log in with a client certificate, or get a password later.
+ * @throws {CommandError} Root would be missing, or lack its role or a password. Or other users would lose their passwords.
  */
-export async function requireUsableRoot(
+export async function requireUsableLogins(
   { auth }: Pick<QuorateClient, "auth">,
-  { authentication, users }: ExportedUsers,
-  rootByCertificate: boolean,
+  exported: ExportedUsers,
+  withoutPasswords: boolean,
 ): Promise<void> {
+  const { authentication, users } = exported;
   // Only root may read the users, so this also fails early for another user.
   const existing = await withRetries((options) => auth.users(options));
   if (!authentication || (await withRetries((options) => auth.status(options))).enabled) return;
@@ -30,11 +31,21 @@ export async function requireUsableRoot(
       `${refusal} there would be no user root with the role root. Nothing was imported.`,
       "First run `quorate user add root`, if it is missing, and `quorate user grant-role root root`.",
     ]);
-  if (!root.passwordHash && !rootByCertificate)
+  if (withoutPasswords) return;
+  const snapshot =
+    "An export from an etcd has no passwords. To keep them, import a file of `etcdctl snapshot save`.";
+  if (!root.passwordHash)
     throw new CommandError([
       `${refusal} root would have no password. Nothing was imported.`,
-      "An export from an etcd has no passwords. To keep them, import a file of `etcdctl snapshot save`.",
+      snapshot,
       "Or first add root with a password: `quorate user add root` and `quorate user grant-role root root`.",
-      "If root logs in with a client certificate, add --root-by-certificate.",
+      "If root logs in with a client certificate, add --without-passwords.",
+    ]);
+  const lockedOut = users.map(({ name }) => name).filter((name) => !existing.includes(name));
+  if (lacksPasswords(exported) && lockedOut.length > 0)
+    throw new CommandError([
+      `${refusal} these users would have no password: ${lockedOut.join(", ")}. Nothing was imported.`,
+      snapshot,
+      "If they log in with client certificates, or get passwords later, add --without-passwords.",
     ]);
 }

@@ -1,0 +1,8 @@
+import type { QuorateClient } from "@quorate/client";
+import { withRetries } from "../../connection/retries";
+
+/** False if the server is an etcd. */
+export async function isQuorate(client: Pick<QuorateClient, "status">): Promise<boolean> {
+  const { storageVersion } = await withRetries((options) => client.status(options));
+  return /\+quorate\.\d+$/.test(storageVersion);
+}
