@@ -74,10 +74,22 @@ export function installedMember(root = "/"): InstalledMember | undefined {
 }
 
 let kept: InstalledMember | undefined;
+let keptAdmin: ReturnType<typeof readAdminDirectory> | undefined;
 
-/** Reads the settings now for {@link readableMember}, because only root may be able to read some of them. */
-export function keepInstalledMember(): void {
+/**
+ * Reads the settings now for {@link readableMember} and {@link adminDirectory}, because only root may be able to read some of them.
+ *
+ * @returns What {@link adminDirectory} returns from now on. The caller may replace its paths.
+ */
+export function keepInstallation(): AdminDirectory | undefined {
   kept = readableMember();
+  const path = process.env["QUORATE_ADMIN_DIR"];
+  try {
+    keptAdmin = path ? readAdminDirectory(path) : undefined;
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error; // else whoever needs the directory reports it
+  }
+  return keptAdmin?.directory;
 }
 
 /** Like {@link installedMember}, for a command that can do without. */
@@ -102,6 +114,16 @@ export function adminDirectory(
 ): AdminDirectory | undefined {
   const path = env["QUORATE_ADMIN_DIR"];
   if (!path) return undefined;
+  const { addresses, directory } = keptAdmin ?? readAdminDirectory(path);
+  const isOwn = (url: string): boolean => addresses.includes(url.replace(/^(?:https:\/\/)?/, "https://"));
+  return endpoints && !endpoints.split(",").every(isOwn) ? undefined : directory;
+}
+
+/** @returns Also the client addresses of its cluster. */
+function readAdminDirectory(path: string): {
+  readonly addresses: readonly string[];
+  readonly directory: AdminDirectory;
+} {
   const files = new AdminFiles(path);
   const plan = files.readPlan();
   if (plan === undefined)
@@ -109,10 +131,8 @@ export function adminDirectory(
       `QUORATE_ADMIN_DIR is ${path}, but quorate init has written nothing there. Run it again, and read its env.sh.`,
     );
   const addresses = plan.members.map(({ hosts }) => urlOf("https", hosts, PORTS.clients));
-  const isOwn = (url: string): boolean => addresses.includes(url.replace(/^(?:https:\/\/)?/, "https://"));
-  if (endpoints && !endpoints.split(",").every(isOwn)) return undefined;
   const { cacert, cert, key } = files.certificate;
-  return {
+  const directory: AdminDirectory = {
     cluster: plan.cluster,
     login: {
       natsUrl: plan.members.map(({ hosts }) => urlOf("tls", hosts, PORTS.nats)).join(),
@@ -125,6 +145,7 @@ export function adminDirectory(
       s3Files: existsSync(files.s3Credentials) ? { credentialsFile: files.s3Credentials } : undefined,
     },
   };
+  return { addresses, directory };
 }
 
 function s3SettingsIn(variables: Readonly<Record<string, string>>): S3Files {

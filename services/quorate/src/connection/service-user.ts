@@ -20,7 +20,7 @@ import { join } from "node:path";
 import { homeProfileFiles, useHomeProfileFiles } from "@quorate/backup";
 import { readSmallFile } from "@quorate/files";
 import { becomeUser, type Owner } from "@quorate/member";
-import { keepInstalledMember } from "./installation";
+import { keepInstallation } from "./installation";
 
 const FILE_FLAGS = [
   ...["cacert", "cert", "key", "encryptionKeyFile"],
@@ -35,16 +35,20 @@ const FILE_VARIABLES = [
 /**
  * If root runs this, it goes on as `owner`.
  *
- * @param flags Those of the command. Paths in them that the owner can't read are replaced, and so are those in the environment.
+ * @param flags Those of the command. Paths in them that the owner can't read are replaced, and so are those in the environment and in
+ * the directory of `admin/env.sh`.
  */
-export async function becomeServiceUser(owner: Owner, flags: object): Promise<void> {
+export async function becomeServiceUser(owner: Owner, flags: object = {}): Promise<void> {
   if (process.getuid?.() !== 0 || owner.uid === 0) return;
-  keepInstalledMember();
+  const admin = keepInstallation();
   const profiles = { ...homeProfileFiles() };
   const places: readonly (readonly [object, readonly string[]])[] = [
     [flags, FILE_FLAGS],
     [process.env, FILE_VARIABLES],
     [profiles, Object.keys(profiles)],
+    [admin?.login ?? {}, FILE_FLAGS],
+    [admin?.backups ?? {}, FILE_FLAGS],
+    [admin?.backups.s3Files ?? {}, ["credentialsFile"]],
   ];
   const files = places.flatMap(([holder, names]) =>
     names.flatMap((name) => {
@@ -56,8 +60,6 @@ export async function becomeServiceUser(owner: Owner, flags: object): Promise<vo
   for (const { holder, name, given, copy } of files)
     if (copy !== undefined && (copy.isOnlyOne || !isReadable(given))) Reflect.set(holder, name, copy.path);
   useHomeProfileFiles(profiles);
-  // The member's own settings name the same backups.
-  if (!isReadable(process.env["QUORATE_ADMIN_DIR"] ?? "")) delete process.env["QUORATE_ADMIN_DIR"];
 }
 
 /** @returns `undefined` if the file can't be read. Whoever needs it says why. `isOnlyOne`: it was a pipe, which is empty now. */

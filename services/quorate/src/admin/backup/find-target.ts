@@ -3,7 +3,7 @@ import type { AgentStatus } from "@quorate/backup-agent";
 import { ownerOf, type Owner } from "@quorate/member";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { clusterAddressOf, installationOf } from "../../connection/cluster-resolver";
-import type { BackupAccess } from "../../connection/installation";
+import { readableMember, type BackupAccess } from "../../connection/installation";
 import { becomeServiceUser } from "../../connection/service-user";
 import { printWarning } from "../../output/print-warning";
 import { CommandError } from "../../terminal/command-error";
@@ -22,9 +22,9 @@ export interface FoundTarget extends BackupAccess {
  * @throws {CommandError} Neither is there.
  */
 export async function findTarget(flags: ConnectionFlags & { readonly from?: string }): Promise<FoundTarget> {
+  const owner = flags.from === undefined ? await memberUserOf(flags) : undefined;
+  if (owner !== undefined) await becomeServiceUser(owner, flags);
   const installed = installationOf(flags);
-  const owner = installed !== undefined && "owner" in installed ? installed.owner : await memberUserOf(flags);
-  if (owner !== undefined && flags.from === undefined) await becomeServiceUser(owner, flags);
   try {
     return await askAgent(flags);
   } catch (error) {
@@ -37,14 +37,17 @@ export async function findTarget(flags: ConnectionFlags & { readonly from?: stri
   }
 }
 
-/** Returns the user of the member with whose secret root logs in, if it does. */
+/** Returns the user of that cluster's member on this machine, if root runs this. It doesn't matter with whose secret root logs in. */
 async function memberUserOf(flags: ConnectionFlags): Promise<Owner | undefined> {
   if (process.getuid?.() !== 0) return undefined;
+  const installed = installationOf(flags);
+  if (installed !== undefined && "owner" in installed) return installed.owner;
   const address = await clusterAddressOf(flags).catch(() => undefined); // asking the agent reports it
   const path = address?.flags.brokerCredentials;
-  return path !== undefined && /(?:^|\/)broker\/(?:admin|backup)\.nkey$/.test(path)
-    ? ownerOf(path)
-    : undefined;
+  if (path !== undefined && /(?:^|\/)broker\/(?:admin|backup)\.nkey$/.test(path)) return ownerOf(path);
+  const member = readableMember();
+  const cluster = installed?.cluster ?? (address?.isDevelopment === false ? address.cluster : undefined);
+  return member?.cluster === cluster ? member?.owner : undefined;
 }
 
 /** Returns the backups of the active agent, or `undefined` if none answers. */

@@ -1,6 +1,6 @@
 /** `quorate restore` without `--from`, on a machine that `quorate init` has set up. */
-import { existsSync, lchownSync, mkdirSync } from "node:fs";
-import { dirname, resolve } from "node:path";
+import { accessSync, constants, existsSync, lchownSync, mkdirSync } from "node:fs";
+import { basename, dirname, resolve } from "node:path";
 import { listedIdOf, NoSuchBackupError, type RestorePoint } from "@quorate/backup";
 import { printable } from "@quorate/base";
 import { namesIn } from "@quorate/service";
@@ -75,6 +75,8 @@ function isOneOfSeveral(from: string): boolean {
 /**
  * Goes on as the units' user, who can write the settings that name the backups and their keys. If the member's data directory is restored,
  * that user gets it first, as systemd would do at the start of the units.
+ *
+ * @throws {CommandError} That user can't create another directory that the flags name.
  */
 export async function becomeInstalledUser(
   { dataDir, owner, backups }: InstalledMember,
@@ -86,8 +88,29 @@ export async function becomeInstalledUser(
     for (const path of [dirname(dataDir), dataDir].filter((one) => existsSync(one)))
       lchownSync(path, owner.uid, owner.gid);
   }
-  // The flags have been completed by those settings, and root must not read a key that only they name.
-  await becomeServiceUser(owner, flags.encryptionKeyFile === backups?.encryptionKeyFile ? {} : flags);
+  // Root reads the files in the flags that it passes on. It must not do so for a key that the settings have filled in.
+  const isKeyFromSettings = flags.encryptionKeyFile === backups?.encryptionKeyFile;
+  if (isKeyFromSettings) await becomeServiceUser(owner);
+  else await becomeServiceUser(owner, flags);
+  if (flags.dataDir === dataDir || canCreate(flags.dataDir)) return;
+  const key =
+    backups?.encryptionKeyFile === undefined ? "" : ` --encryption-key-file ${backups.encryptionKeyFile}`;
+  throw new CommandError([
+    `Without --from, the restore runs as the member's user, who can't write to ${flags.dataDir}. Nothing was changed.`,
+    `Give a --data-dir that this user can create, such as /var/tmp/${basename(flags.dataDir)}.`,
+    `Or restore as root: name the backups with --from ${printable(flags.from)}${printable(key)}, and the member with --name and --same-members.`,
+  ]);
+}
+
+/** Whether this user may fill the directory, or else the nearest one above it that exists. */
+function canCreate(path: string): boolean {
+  if (!existsSync(path)) return canCreate(dirname(path));
+  try {
+    accessSync(path, constants.W_OK | constants.X_OK);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 export function planText(
