@@ -143,4 +143,40 @@ const SETUPS: readonly (readonly [string, (local: Localize, folder: string) => L
       expect(log.includes("INSECURE")).toBe(title.includes("INSECURE"));
     },
   );
+
+  it("admit peers only while the member has others, and doctor says which", async () => {
+    await using folder = await temporaryFolder("listeners");
+    const dataDir = join(folder.path, "data");
+    const [peer, other] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [string, string];
+    const flags = [
+      ...[`--data-dir=${dataDir}`, `--listen-client-urls=unix://${folder.path}/client`],
+      ...[`--listen-peer-urls=http://${peer}`, "--listen-nats-url=off"],
+    ];
+    const command = [nodeExecutable, serviceMain("quorate"), "member", ...flags];
+    const member = new KeptProcess({ command, logPath: join(folder.path, "log") });
+    await using _running = { [Symbol.asyncDispose]: () => member.kill() };
+    member.start();
+    const quorate = (...words: string[]): ReturnType<typeof run> =>
+      run(nodeExecutable, [serviceMain("quorate"), ...words, "--data-dir", dataDir], { timeoutMs: 30_000 });
+    const within = { withinMs: 40_000 };
+    await eventually(
+      "a write",
+      within,
+      async () => (await quorate("put", "/secret", "hunter2")).exitCode === 0,
+    );
+    const { cluster } = JSON.parse(readFileSync(join(dataDir, "member.json"), "utf8")) as { cluster: string };
+    const untilPeerGives = (gains: string): Promise<unknown> =>
+      eventually(`the peer URL to give "${gains}"`, within, async () => {
+        const [found] = await gainsOfOutsider([peer], { cluster, key: "/secret", value: "hunter2" });
+        return found!.join() === gains;
+      });
+
+    expect((await quorate("doctor")).stdout).not.toContain(`${peer} of default is open`);
+    const added = await quorate("member", "add", "m2", "--learner", `--peer-urls=http://${other}`);
+    await untilPeerGives("broker");
+    expect((await quorate("doctor")).stdout).toContain(`${peer} of default is open`);
+    const [, id] = /Member +(\w+) added/.exec(added.stdout)!;
+    expect(await quorate("member", "remove", id!)).toMatchObject({ exitCode: 0 });
+    await untilPeerGives("");
+  });
 });

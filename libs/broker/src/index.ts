@@ -2,6 +2,7 @@ export {
   brokerConfig,
   type BrokerPlan,
   type RoutesPlan,
+  withLockedRoutes,
   withOpenRoutes,
   withRoutes,
 } from "./config/broker-config";

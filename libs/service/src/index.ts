@@ -13,6 +13,7 @@ export {
 export {
   defineOptions,
   flagName,
+  givenFlags,
   optionsOfProcess,
   valuesOf,
   type Environment,

@@ -157,6 +157,6 @@ export class TlsTermination {
 function wrongAddressText({ subjectAltName }: X509Certificate): string {
   return (
     `its certificate is for ${subjectAltName}, not for its address. ` +
-    "If members connect through NAT or a proxy, give --peer-skip-client-san-verification"
+    "Give that member a certificate with this address. Or, if members connect through NAT or a proxy, give --peer-skip-client-san-verification"
   );
 }

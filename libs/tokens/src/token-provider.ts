@@ -32,7 +32,8 @@ export type IssuedToken = { readonly token: string } | "check-only-key";
 
 /** Issues and checks the tokens of logged-in users. */
 export interface TokenProvider {
-  /** @param options.isSession The token ends if all gateways and fan-outs forget it. Others then count from their issue. */
+  /** @param options.isSession The token ends once no gateway or fan-out remembers a use of it, as after a restart of all. Any other
+   * token then stays valid for its TTL from the time of its issue. */
   issue(
     state: AuthState,
     user: Pick<User, "name" | "since">,

@@ -162,10 +162,10 @@ export function checkGatewaySettings(
     listenMetricsUrls = [],
     listenPageUrls = [],
   } = settings;
-  const urls = [listenClientUrls, listenClientHttpUrls, listenMetricsUrls, listenPageUrls, otherUrls].flat();
+  const forClients = [listenClientUrls, listenClientHttpUrls, listenPageUrls, otherUrls].flat();
   return [
-    ...checkTlsSettings(settings, urls),
-    ...checkClientCertificates(settings, urls),
+    ...checkTlsSettings(settings, [...forClients, ...listenMetricsUrls]),
+    ...checkClientCertificates(settings, forClients),
     ...checkTokenSettings(settings),
     ...checkInspectionSettings(settings),
     ...checkAuditSettings(settings),

@@ -77,8 +77,8 @@ export interface GatewayEnvironment extends Pick<InspectionDependencies, "offerN
   readonly otherAddresses?: readonly string[];
   /** The addresses at which applications reach the broker that this process runs. */
   readonly ownBrokerUrls?: readonly string[] | undefined;
-  /** Addresses on which this process lets in members without a certificate. */
-  readonly openPeerAddresses?: readonly string[];
+  /** Returns the addresses on which this process now lets in members without a certificate. */
+  readonly openPeerAddresses?: () => readonly string[];
   readonly weaknesses?: GatewaySecurity["weaknesses"];
   /** Further certificates of this process, whose expiry is reported. */
   readonly otherCertificates?: CertificateFiles;

@@ -140,7 +140,7 @@ export class MemberProcess {
         peerUrls,
         members: () => node.status().members,
         connect: (urls) => this.#host.call(node.mayBeClone() ? [] : urls),
-        hasOthers: () => this.#host.broker?.unlock(),
+        setAlone: (isAlone) => this.#host.broker?.setAlone(isAlone),
         store,
         clock: systemClock,
         logger: this.#logger,
@@ -193,7 +193,10 @@ export class MemberProcess {
         "--peer-client-cert-file": this.options.peerClientCertFile,
         "--peer-trusted-ca-file": this.options.peerTrustedCaFile,
       },
-      openPeerAddresses: natsUrl === undefined ? peerUrlsWithoutCertificates(this.options) : [],
+      openPeerAddresses: () =>
+        natsUrl === undefined && this.#host.broker?.isLocked !== true
+          ? peerUrlsWithoutCertificates(this.options)
+          : [],
       weaknesses:
         natsUrl === undefined ? [...natsWeaknesses(this.options), ...peerWeaknesses(this.options)] : [],
       memberChecks: [...node.readiness.member, voteCheck(() => node.status()), node.diskCheck],

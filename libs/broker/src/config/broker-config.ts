@@ -107,8 +107,7 @@ function clusterLines({
     routesLine(peers),
     ...(hidesBrokers === true ? ["  no_advertise: true"] : []),
     ...(withoutPool === true ? ["  pool_size: -1"] : []),
-    // Nobody gets this password.
-    ...(isLocked === true ? [`  authorization { user: locked, password: ${quoted(randomUUID())} }`] : []),
+    ...(isLocked === true ? [lockLine()] : []),
     ...(tls === undefined ? [] : tlsLines(tls)),
     "}",
   ];
@@ -135,6 +134,16 @@ export function withRoutes(config: string, peers: readonly string[]): string {
 /** Returns a configuration without the lock of {@link RoutesPlan.isLocked}. */
 export function withOpenRoutes(config: string): string {
   return config.replace(/^ {2}authorization \{ user: locked, .*\n/m, "");
+}
+
+/** Returns a configuration with that lock, in which the broker calls no other broker either. */
+export function withLockedRoutes(config: string): string {
+  return withOpenRoutes(config).replace(/^ {2}routes: .*$/m, () => `${routesLine([])}\n${lockLine()}`);
+}
+
+/** Nobody gets this password. */
+function lockLine(): string {
+  return `  authorization { user: locked, password: ${quoted(randomUUID())} }`;
 }
 
 function routesLine(peers: readonly string[]): string {

@@ -33,7 +33,8 @@ export class PeerRelay {
     const { loopback, logger, revoked } = this.dependencies;
     const opened = (socket: Socket): void => {
       const broker = loopback.connect(brokerPort);
-      // The broker may not listen yet. Without a word, the caller would think that its certificate is refused.
+      // A caller takes a connection that closes without a byte for a refusal of its certificate. So send some if the broker doesn't listen
+      // yet. A member that exits can't do that, and for this case the caller greets twice: see `hear` in peer-greetings.ts.
       broker.once("error", () => broker.bytesRead === 0 && socket.write("INFO "));
       this.#join(broker, socket.setNoDelay());
     };

@@ -298,3 +298,8 @@ function printed(value: unknown): string {
   if (Array.isArray(value)) return value.map(printed).join(",");
   return typeof value === "string" ? value : (JSON.stringify(value) ?? String(value));
 }
+
+/** Lists the flags of those options that are given and not off, with commas. */
+export function givenFlags<Options>(options: Options, names: readonly (keyof Options & string)[]): string {
+  return names.flatMap((name) => (options[name] ? `--${flagName(name)}` : [])).join(", ");
+}

@@ -1,7 +1,7 @@
 import { isEncryptedUrl, withoutZone } from "./listen-url";
 import { integer, listOf, matching, oneOf, onOrOff, text } from "./schemas";
 import { selfSignedCertificate, selfSignedFiles, type TlsOptions } from "@quorate/tls";
-import { flagName, type OptionsOf } from "./define-options";
+import { givenFlags, type OptionsOf } from "./define-options";
 
 /** OpenSSL's names of all suites that etcd accepts for TLS 1.2. The last ones are so weak that OpenSSL has none. */
 const SUITES: ReadonlyMap<string, string | undefined> = new Map([
@@ -123,7 +123,7 @@ export function checkTlsSettings(settings: TlsSettings, urls: readonly string[])
     else if (certFile === undefined && !autoTls)
       problems.push("an https:// or tls:// address needs --cert-file and --key-file, or --auto-tls");
   }
-  const limits = flagsIn(settings, ["clientCrlFile", "clientCertAllowedHostname"]);
+  const limits = givenFlags(settings, ["clientCrlFile", "clientCertAllowedHostname"]);
   if (urls.some(isEncryptedUrl) && limits !== "" && !settings.clientCertAuth && !settings.trustedCaFile)
     problems.push(
       `${limits} would have no effect: clients are not asked for a certificate. Give --trusted-ca-file, or leave these flags out`,
@@ -135,7 +135,7 @@ export function checkTlsSettings(settings: TlsSettings, urls: readonly string[])
 
 /** @returns A sentence if the settings restrict clients by their certificates, but none of `urls` could ask for one. */
 export function checkClientCertificates(settings: TlsSettings, urls: readonly string[]): string[] {
-  const given = flagsIn(settings, [
+  const given = givenFlags(settings, [
     "trustedCaFile",
     "clientCertAuth",
     "clientCrlFile",
@@ -145,11 +145,6 @@ export function checkClientCertificates(settings: TlsSettings, urls: readonly st
   return [
     `${given} would have no effect: no client URL has TLS. Use https:// in --listen-client-urls, or leave these flags out`,
   ];
-}
-
-/** Lists the flags of those settings that are given. */
-function flagsIn(settings: TlsSettings, names: readonly (keyof TlsSettings)[]): string {
-  return names.flatMap((name) => (settings[name] ? `--${flagName(name)}` : [])).join(", ");
 }
 
 /** @returns One sentence for each setting that has no effect, or another one than its name says. */

@@ -75,6 +75,25 @@ describe("HttpAccess", () => {
   });
 
   it.each([
+    ["/health", undefined],
+    ["/livez?verbose", undefined],
+    ["/readyz/linearizable_read", undefined],
+    ["/health/../metrics", 421],
+    ["/healthy", 421],
+    ["/metrics", 421],
+  ])("refuses %s at another host name with %s, and with a whitelist always", (url, status) => {
+    const request = { method: "GET", url, headers: { host: "alias:2379", ...BROWSER } };
+    expect(new HttpAccess({ ownUrls: [] }).refusalOf(request, false)?.status).toBe(status);
+    expect(new HttpAccess({ ownUrls: [], hostWhitelist: ["a"] }).refusalOf(request, false)?.status).toBe(421);
+  });
+
+  it.each([{ origin: "http://other" }, BROWSER])("advises no flag that the server lacks: %j", (headers) => {
+    const request = { method: "GET", url: "/metrics", headers: { host: "alias", ...headers } };
+    const { text } = new HttpAccess({ ownUrls: [], isFixed: true }).refusalOf(request, false)!;
+    expect(text).not.toMatch(/--cors|advertised/);
+  });
+
+  it.each([
     [{ host: "good" }, 200],
     [{ host: "good:2379" }, 200],
     [{ host: undefined, ":authority": "good:2379" }, 200],

@@ -22,7 +22,12 @@ export interface AccessOptions {
   readonly hostWhitelist?: readonly string[] | undefined;
   /** The URLs that this server listens at or advertises. Without a whitelist, browsers may use their host names. */
   readonly ownUrls: readonly string[];
+  /** The server has neither `--cors` nor advertised names, so a refusal doesn't advise them. */
+  readonly isFixed?: boolean;
 }
+
+/** These pages tell nothing about keys. Uptime monitors and PowerShell ask for them under any name, and look like browsers. */
+const PROBE_PATH = /^\/(?:health|(?:livez|readyz)(?:\/[\w-]+)?)(?:\?|$)/;
 
 const CORS_HEADERS: OutgoingHttpHeaders = {
   "Access-Control-Allow-Methods": "POST, GET, OPTIONS, PUT, DELETE",
@@ -34,8 +39,10 @@ export class HttpAccess {
   readonly #origins: ReadonlySet<string>;
   readonly #whitelist: ReadonlySet<string> | undefined;
   readonly #knownNames: ReadonlySet<string>;
+  readonly #isFixed: boolean;
 
-  constructor({ corsOrigins = [], hostWhitelist, ownUrls }: AccessOptions) {
+  constructor({ corsOrigins = [], hostWhitelist, ownUrls, isFixed = false }: AccessOptions) {
+    this.#isFixed = isFixed;
     this.#origins = new Set(corsOrigins.map((origin) => origin.toLowerCase().replace(/\/$/, "")));
     this.#whitelist = hostWhitelist && new Set(hostWhitelist.map((host) => host.toLowerCase()));
     // A proxy may pass on the name under which it serves the web UI. The pages of `--cors` are trusted anyway.
@@ -59,20 +66,30 @@ export class HttpAccess {
 
   /** Returns `undefined` if the request may be served. */
   refusalOf(
-    request: Pick<HttpRequest, "method" | "headers">,
+    request: Pick<HttpRequest, "method" | "url" | "headers">,
     isEncrypted: boolean,
   ): { readonly status: number; readonly text: string } | undefined {
     const { headers } = request;
     if (!this.#allowsOrigin(headers, isEncrypted))
-      return { status: 403, text: "Web pages of this origin may not send requests. Add it to --cors." };
-    if (isEncrypted || (this.#whitelist === undefined && !isFromBrowser(request))) return undefined;
+      return {
+        status: 403,
+        text: `Web pages of this origin may not send requests.${this.#isFixed ? "" : " Add it to --cors."}`,
+      };
+    const needsKnownHost =
+      this.#whitelist !== undefined || (isFromBrowser(request) && !PROBE_PATH.test(request.url ?? ""));
+    if (isEncrypted || !needsKnownHost) return undefined;
     const host = hostIn(authorityOf(headers));
     if (this.#allowsHost(host)) return undefined;
-    const remedy =
-      this.#whitelist === undefined
-        ? "Use https, an IP address or an advertised name, or add this origin to --cors"
-        : "Use https, or add it to --host-whitelist";
-    return { status: 421, text: `The host ${JSON.stringify(host)} of this request is unknown. ${remedy}.` };
+    return {
+      status: 421,
+      text: `The host ${JSON.stringify(host)} of this request is unknown. ${this.#hostRemedy()}.`,
+    };
+  }
+
+  #hostRemedy(): string {
+    if (this.#whitelist !== undefined) return "Use https, or add it to --host-whitelist";
+    if (this.#isFixed) return "Use https or an IP address";
+    return "Use https, an IP address or an advertised name, or add this origin to --cors";
   }
 
   #allowsOrigin(headers: IncomingHttpHeaders, isEncrypted: boolean): boolean {

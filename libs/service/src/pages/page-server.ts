@@ -93,7 +93,7 @@ export class PageServer implements AsyncDisposable {
         (_request, response) => answer(response, 200, METRICS_CONTENT_TYPE, utf8(registry.text())),
       ],
     ]);
-    const handler = new HttpAccess({ ownUrls: urls }).guard(pageHandler(pages));
+    const handler = new HttpAccess({ ownUrls: urls, isFixed: true }).guard(pageHandler(pages));
     const server = new PageServer(handler, urls.some(isEncryptedUrl) ? tls : undefined, logger);
     try {
       planListeners(urls);

@@ -33,7 +33,7 @@ export interface InspectionDependencies extends Pick<GatewayReporterOptions, "of
   readonly otherCertificates?: CertificateFiles;
   readonly otherAddresses?: readonly string[];
   readonly ownBrokerUrls?: readonly string[] | undefined;
-  readonly openPeerAddresses?: readonly string[];
+  readonly openPeerAddresses?: () => readonly string[];
   readonly weaknesses?: GatewaySecurity["weaknesses"];
 }
 
@@ -43,9 +43,8 @@ export async function startInspection(
   dependencies: InspectionDependencies,
 ): Promise<RunningInspection> {
   const { gateway, registry, transport, otherCertificates, ownBrokerUrls, queueGroupClients } = dependencies;
-  const openAddresses = openAddressesOf(options, dependencies);
   const security = (): GatewaySecurity => ({
-    openAddresses,
+    openAddresses: openAddressesOf(options, dependencies),
     weaknesses: dependencies.weaknesses ?? [],
     hasAuditLog: options.auditLog !== undefined,
     nodeVersion: process.versions.node,
@@ -96,7 +95,7 @@ export async function startInspection(
 
 function openAddressesOf(
   options: GatewayProcessOptions,
-  { otherAddresses = [], openPeerAddresses = [] }: InspectionDependencies,
+  { otherAddresses = [], openPeerAddresses = () => [] }: InspectionDependencies,
 ): OpenAddressFacts[] {
   const {
     listenClientUrls,
@@ -107,7 +106,7 @@ function openAddressesOf(
   const forClients = [...listenClientUrls, ...listenClientHttpUrls, ...listenPageUrls, ...otherAddresses];
   return [
     ...withoutCertificates(forClients, options).map((url) => ({ url, isFor: "clients" as const })),
-    ...openPeerAddresses.map((url) => ({ url, isFor: "members" as const })),
+    ...openPeerAddresses().map((url) => ({ url, isFor: "members" as const })),
     ...withoutCertificates(listenMetricsUrls, options).map((url) => ({ url, isFor: "metrics" as const })),
   ];
 }

@@ -21,6 +21,7 @@ import {
   reasonForRelay,
   relayedRoutes,
   withApplications,
+  withLockedRoutes,
   withOpenRoutes,
   withRoutes,
   BrokerProcess,
@@ -46,8 +47,10 @@ export type MemberBroker = Pick<BrokerProcess, "listening" | "stop" | "fault" | 
     /** See {@link NatsEntrance.gatewayWay}. `undefined`: applications connect to the broker itself. */
     readonly gatewayWay: ShortWay | undefined;
     readonly lameDuck: NatsEntrance["lameDuck"] | undefined;
-    /** Lets other members in from now on: see {@link locksPeerUrlsWhileAlone}. */
-    unlock(): void;
+    /** Whether it refuses all peers: see {@link locksPeerUrlsWhileAlone}. */
+    readonly isLocked: boolean;
+    /** Locks or unlocks the peer URLs, if this member's are locked while it is alone. */
+    setAlone(isAlone: boolean): void;
   };
 
 export interface MemberBrokerDependencies {
@@ -98,8 +101,8 @@ export async function startMemberBroker(
         remedy: "name one address of this machine in --listen-nats-url, or use tls://",
       },
     );
-  const isAlone = [...settings.givenPeers, ...peers, ...avoided].length === 0 && !expectsMembers;
-  let isLocked = isAlone && locksPeerUrlsWhileAlone(options);
+  const locksWhileAlone = locksPeerUrlsWhileAlone(options) && !expectsMembers && avoided.length === 0;
+  let isLocked = locksWhileAlone && [...settings.givenPeers, ...peers].length === 0;
   const config = writeBrokerConfig(
     settings.dataDir,
     {
@@ -162,12 +165,15 @@ export async function startMemberBroker(
     gatewayWay: entrance?.gatewayWay(cluster),
     lameDuck: entrance?.lameDuck,
     keptOut: () => broker.keptOut(),
-    unlock: () => {
-      if (!isLocked) return;
-      broker.noteLock((isLocked = false));
-      reconfigure(withOpenRoutes).catch((error: unknown) => {
-        broker.noteLock((isLocked = true)); // the next call tries again
-        logger.warn("cannot open the peer URL for other members", { error });
+    get isLocked() {
+      return isLocked;
+    },
+    setAlone: (isAlone) => {
+      if (!locksWhileAlone || isLocked === isAlone) return;
+      broker.noteLock((isLocked = isAlone));
+      reconfigure(isAlone ? withLockedRoutes : withOpenRoutes).catch((error: unknown) => {
+        broker.noteLock((isLocked = !isAlone)); // the next call tries again
+        logger.warn(`cannot ${isAlone ? "lock" : "open"} the peer URL`, { error });
       });
     },
     connect: (peerUrls) => routes.connect(peerUrls),

@@ -8,7 +8,7 @@ const SELF = { memberId: 1n, peers: ["http://b:1"] } as unknown as Identity;
 function scene(ownUrl = "http://a:1") {
   const time = new VirtualTime();
   const writes: ({ readonly peers: readonly string[] } & PromiseWithResolvers<void>)[] = [];
-  const [connect, warn, hasOthers] = [jest.fn(), jest.fn(), jest.fn()];
+  const [connect, warn, setAlone] = [jest.fn(), jest.fn(), jest.fn()];
   let members: NodeMember[] = [];
   const store = ({ peers }: Identity): Promise<void> => {
     writes.push({ peers, ...Promise.withResolvers<void>() });
@@ -18,7 +18,7 @@ function scene(ownUrl = "http://a:1") {
     peerUrls: [ownUrl],
     members: () => members,
     connect,
-    hasOthers,
+    setAlone,
     store,
     clock: time,
     logger: { warn },
@@ -32,15 +32,36 @@ function scene(ownUrl = "http://a:1") {
     await new Promise(setImmediate);
     time.advance(1000);
   };
-  return { writes, hasOthers, connect, warn, apply, written: () => writes.map(({ peers }) => peers.join()) };
+  const removeOther = (passingMs: number): void => {
+    members = members.slice(0, 1);
+    time.advance(passingMs);
+  };
+  return {
+    removeOther,
+    writes,
+    setAlone,
+    connect,
+    warn,
+    apply,
+    written: () => writes.map(({ peers }) => peers.join()),
+  };
 }
 
 describe("the peer URLs of the other members", () => {
   it("are let in as soon as a member is added, before its first start", async () => {
-    const { hasOthers, apply } = scene();
-    expect(hasOthers).not.toHaveBeenCalled();
+    const { setAlone, apply } = scene();
+    expect(setAlone).not.toHaveBeenCalled();
     await apply("", "http://b:1");
-    expect(hasOthers).toHaveBeenCalled();
+    expect(setAlone).toHaveBeenLastCalledWith(false);
+  });
+
+  it("are locked out again after the last one has had time to learn of its removal", async () => {
+    const { setAlone, apply, removeOther } = scene();
+    await apply("b", "http://b:1");
+    removeOther(2000);
+    expect(setAlone).not.toHaveBeenCalledWith(true);
+    removeOther(1000);
+    expect(setAlone).toHaveBeenLastCalledWith(true);
   });
 
   it("reach the broker while the disk hangs, and the file in their order", async () => {

@@ -10,14 +10,16 @@ export interface PeerKeeperDependencies {
   readonly members: () => readonly Pick<NodeMember, "id" | "name" | "peerUrls">[];
   /** Lets the broker connect to these URLs, in addition to those that it knows. */
   readonly connect: (peerUrls: readonly string[]) => void;
-  /** Called at each check while the cluster has other members, also ones that have not started yet. */
-  readonly hasOthers: () => void;
+  /** Gets false at each check while the cluster has other members, also ones that have not started yet, and true once they are gone. */
+  readonly setAlone: (isAlone: boolean) => void;
   readonly store: (identity: Identity) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Pick<Logger, "warn">;
 }
 
 const CHECK_MS = 1000;
+/** A member counts as alone after so many checks. Until then, the last other one can still learn that it was removed. */
+const CHECKS_UNTIL_ALONE = 3;
 
 /**
  * Follows the peer URLs of the other members. The running broker gets them, and so does `member.json` for the next start. Members
@@ -27,6 +29,7 @@ export class PeerKeeper implements Disposable {
   #stored: Identity;
   #isStoring = false;
   #hasWarned = false;
+  #checksAlone = 0;
   readonly #timer: Timer;
 
   /** @param stored What `member.json` holds now. */
@@ -47,7 +50,9 @@ export class PeerKeeper implements Disposable {
     const { members, connect, peerUrls } = this.dependencies;
     const all = members();
     if (all.length === 0) return; // a member that joins has not applied anything yet
-    if (all.length > 1) this.dependencies.hasOthers();
+    const hasOthers = all.some(({ id }) => id !== this.#stored.memberId);
+    this.#checksAlone = hasOthers ? 0 : this.#checksAlone + 1;
+    if (hasOthers || this.#checksAlone >= CHECKS_UNTIL_ALONE) this.dependencies.setAlone(!hasOthers);
     const others = membersToCall({ id: this.#stored.memberId, peerUrls }, all, this.#stored.peers);
     // A new member connects by itself at its first start.
     connect(usableUrls(others.filter(({ name }) => name !== "")));

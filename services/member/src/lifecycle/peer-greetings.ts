@@ -147,7 +147,8 @@ async function hear(
 ): Promise<Heard[number]> {
   const greet = (): ReturnType<Greetings["of"]> => greetings.of(url, WITHIN_MS[purpose], graceMs);
   const first = await greet();
-  // A member that has just exited closes its connections in the same way.
+  // A connection that closes without a byte means a refused certificate, or a member that has just exited. A second try tells them apart.
+  // The third cause, a broker that doesn't listen yet, is ruled out at the other end: see `PeerRelay.accept`.
   const greeting =
     purpose === "join" && "code" in first && first.code === "turned-away" ? await greet() : first;
   const final = (problem: string): NoGreeting => ({ url, problem, isFinal: true });

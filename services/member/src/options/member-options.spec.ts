@@ -327,6 +327,22 @@ describe("parseMemberOptions", () => {
     [[...HTTPS, "--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=b"], "exclude each other"],
     [["--client-cert-auth"], "--client-cert-auth would have no effect: no client URL has TLS"],
     [["--peer-trusted-ca-file=ca"], "--peer-trusted-ca-file would have no effect: no peer URL has TLS"],
+    [
+      ["--cert-file=c", "--key-file=k", "--trusted-ca-file=ca", "--listen-metrics-urls=https://a:1"],
+      "--trusted-ca-file would have no effect: no client URL has TLS",
+    ],
+    [
+      [
+        ...[
+          "--peer-cert-file=c",
+          "--peer-key-file=k",
+          "--peer-trusted-ca-file=ca",
+          "--listen-peer-urls=http://a:1",
+        ],
+        ...["--name=a", "--initial-cluster=a=http://a:1,b=https://b:1"],
+      ],
+      "--peer-trusted-ca-file would have no effect: no peer URL has TLS",
+    ],
     [[...HTTPS, "--peer-crl-file=crl"], "--peer-crl-file would have no effect: members are not asked"],
     [[...HTTPS, "--peer-cert-allowed-cn=a"], "--peer-cert-allowed-cn would have no effect"],
     [[HTTPS[0]!, "--peer-auto-tls", "--peer-client-cert-auth"], "nobody checks the certificates"],

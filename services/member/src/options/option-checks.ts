@@ -1,8 +1,13 @@
 import { encryptsPlainUrls, usesGeneratedCertificates, type PeerOptions } from "@quorate/broker";
-import { flagName, isEncryptedUrl } from "@quorate/service";
+import { parseInitialCluster } from "@quorate/member-folder";
+import { givenFlags, isEncryptedUrl } from "@quorate/service";
 
-/** `natsUrl`: the brokers run already, and have their own settings. */
-type PeerTlsOptions = PeerOptions & { readonly natsUrl?: readonly string[] | undefined };
+interface PeerTlsOptions extends PeerOptions {
+  /** The brokers run already, and have their own settings. */
+  readonly natsUrl?: readonly string[] | undefined;
+  readonly initialCluster?: string | undefined;
+  readonly join?: readonly string[] | undefined;
+}
 
 /** These options decide which certificates a member accepts from the others. */
 const RESTRICTIONS = [
@@ -15,9 +20,9 @@ const RESTRICTIONS = [
 
 /** Checks the flags for TLS between members. @returns A sentence for each broken rule. */
 export function checkPeerTls(options: PeerTlsOptions): string[] {
-  const given = RESTRICTIONS.filter((name) => options[name]).map((name) => `--${flagName(name)}`);
-  const why = given.length === 0 ? undefined : whyNoCertificateIsChecked(options);
-  const problems = why === undefined ? [] : [`${given.join(", ")} would have no effect: ${why}`];
+  const given = givenFlags(options, RESTRICTIONS);
+  const why = given === "" ? undefined : whyNoCertificateIsChecked(options);
+  const problems = why === undefined ? [] : [`${given} would have no effect: ${why}`];
   if (options.natsUrl !== undefined) return problems;
   if ((options.peerCertFile === undefined) !== (options.peerKeyFile === undefined))
     problems.push("--peer-cert-file and --peer-key-file need each other");
@@ -31,15 +36,18 @@ export function checkPeerTls(options: PeerTlsOptions): string[] {
   return problems;
 }
 
-function hasPeerTls(options: PeerOptions): boolean {
-  return options.listenPeerUrls.some(isEncryptedUrl) || encryptsPlainUrls(options);
+function hasPeerTls(options: PeerTlsOptions): boolean {
+  const founders = options.initialCluster === undefined ? [] : parseInitialCluster(options.initialCluster);
+  const others = [...founders.flatMap(({ peerUrls }) => peerUrls), ...(options.join ?? [])];
+  return options.listenPeerUrls.some(isEncryptedUrl) || encryptsPlainUrls(options, others);
 }
 
 function whyNoCertificateIsChecked(options: PeerTlsOptions): string | undefined {
   const remedy = "or leave these flags out";
   if (options.natsUrl !== undefined)
     return "with --nats-url, members meet at those brokers. Secure the brokers, and leave these flags out";
-  if (!hasPeerTls(options)) return `no peer URL has TLS. Use https:// in --listen-peer-urls, ${remedy}`;
+  if (!hasPeerTls(options))
+    return `no peer URL has TLS at this member. Use https:// in --listen-peer-urls, ${remedy}`;
   if (usesGeneratedCertificates(options))
     return `nobody checks the certificates of --peer-auto-tls. Give --peer-cert-file and --peer-key-file, ${remedy}`;
   if (options.peerTrustedCaFile === undefined && options.peerClientCertAuth !== true)

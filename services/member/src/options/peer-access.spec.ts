@@ -12,7 +12,7 @@ describe("the peer URL of a lone member", () => {
     [SOCKET, true],
     [`${MTLS} ${LOCAL}`, true],
     [LOCAL, false],
-    ["--auto-heal", false],
+    [`${LOCAL} --auto-heal`, false],
     [`${MTLS} ${LOCAL} --auto-heal`, false],
     [`${MTLS} --listen-peer-urls=http://10.0.0.1:2380`, false],
     [`${SOCKET} --listen-peer-urls=unix://peer:0`, false],
@@ -21,10 +21,12 @@ describe("the peer URL of a lone member", () => {
     expect(locksPeerUrlsWhileAlone(parseMemberOptions(flags.split(" "), {}).options)).toBe(isLocked);
   });
 
-  it.each([`${MTLS} --auto-heal`, `${SOCKET} --join=http://127.0.0.1:1`])(
-    "must be named with %s",
-    (flags) => {
-      expect(() => parseMemberOptions(flags.split(" "), {})).toThrow("Give --listen-peer-urls");
-    },
-  );
+  it.each([
+    "--auto-heal",
+    "--join=http://127.0.0.1:1",
+    `${MTLS} --auto-heal`,
+    `${SOCKET} --join=http://127.0.0.1:1`,
+  ])("must be named with %s", (flags) => {
+    expect(() => parseMemberOptions(flags.split(" "), {})).toThrow("Give --listen-peer-urls");
+  });
 });

@@ -1,6 +1,6 @@
 /**
  * Whoever gets in at a peer URL can read and change all keys. A member always has one, by default `http://localhost:2380`, which every user
- * of the machine reaches. So a member that is alone in its cluster refuses all peers there, until a client has added another member.
+ * of the machine reaches. So a member that is alone in its cluster refuses all peers there, while it has no other member.
  *
  * Not every lone member does that. One that has lost its data may take itself for alone, and only the calls of the others tell it better.
  */
@@ -20,12 +20,11 @@ export function locksPeerUrlsWhileAlone(options: PeerAccessSettings): boolean {
   return isUnwanted && !options.autoHeal && isOpenOnlyLocally(options);
 }
 
-/** Returns a sentence if the flags would open a port that they don't name to users whom the client URLs refuse. */
+/** Returns a sentence if the flags would open a port that they don't name to users whom the client URLs refuse, or may refuse once authentication is on. */
 export function checkPeerAccess(options: PeerAccessSettings): string[] {
-  if (options.namesPeerUrls || !options.autoHeal || admitsLocalUsers(options) || !isOpenOnlyLocally(options))
-    return [];
+  if (options.namesPeerUrls || !options.autoHeal || !isOpenOnlyLocally(options)) return [];
   return [
-    `with --auto-heal or --join, every user of this machine could join at ${options.listenPeerUrls.join()}, and read the keys that the client URLs protect. ` +
+    `with --auto-heal or --join, every user of this machine could join at ${options.listenPeerUrls.join()}, and read all keys without a login. ` +
       "Give --listen-peer-urls, with https:// and --peer-trusted-ca-file or with unix://",
   ];
 }

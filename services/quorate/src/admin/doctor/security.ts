@@ -72,7 +72,7 @@ function addressAdvice(
     return isLocalUrl(url)
       ? undefined
       : open(
-          "read metrics, with prefixes of keys and names of users",
+          hasUsers ? "read metrics" : "read metrics, with prefixes of keys",
           "Use a firewall, or https:// with --trusted-ca-file.",
         );
   const scheme = /^(?:nats|tls):/.test(url) ? "tls://" : "https://";
