@@ -298,7 +298,7 @@ export class BackupRepository {
     const key = keyOf(manifest, this.key);
     if (encryption === undefined && key !== undefined) throw notEncrypted(id);
     if (encryption !== undefined && key === undefined)
-      throw new BackupKeyError(id, "it is encrypted: name the file that holds its key");
+      throw new BackupKeyError(id, "it is encrypted: give its key as --encryption-key-file");
     const counted = new CountedBytes(
       fetched ? each(await fetched) : this.#stored(manifest),
       progress,

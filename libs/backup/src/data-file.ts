@@ -198,7 +198,7 @@ async function readHead(
   if (format !== FORMAT) throw new BackupFormatError(id, format);
   const isEncrypted = start[MAGIC.length + 1] === 1;
   if (isEncrypted && key === undefined)
-    throw new BackupKeyError(id, "it is encrypted: name the file that holds its key");
+    throw new BackupKeyError(id, "it is encrypted: give its key as --encryption-key-file");
   if (!isEncrypted && key !== undefined)
     throw new BackupKeyError(id, "it is not encrypted, and a key was given");
   const salt = start.subarray(MAGIC.length + 2, MAGIC.length + 2 + SALT_BYTES);

@@ -213,7 +213,10 @@ export function keyOf(
 
 /** With a key, only encrypted backups are accepted. */
 export function notEncrypted(name: string): BackupKeyError {
-  return new BackupKeyError(name, "it is not encrypted, so the key does not vouch for it: leave the key out");
+  return new BackupKeyError(
+    name,
+    "it is not encrypted, so the key does not vouch for it. To use a backup from before the key, leave the key out and name it with --backup. Or delete it",
+  );
 }
 
 function parse(name: string, body: string): Manifest & { readonly steps: readonly number[] } {

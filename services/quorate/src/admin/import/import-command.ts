@@ -86,8 +86,7 @@ async function importContents(
   await using renewer = new LeaseRenewer(target);
   const progress = new ProgressLine(process.stderr);
   await forEachConcurrently(leases, async (lease) => {
-    await target.grant(lease);
-    renewer.granted(lease);
+    if (await target.grant(lease)) renewer.granted(lease);
   });
   const inAll = async (what: string, work: (keys: readonly CurrentKey[]) => Promise<void>): Promise<void> => {
     await forEachConcurrently(batchesOf(contents.keys()), async (keys) => {

@@ -67,12 +67,22 @@ export class ImportTarget {
     }
   }
 
-  /** Grants a lease with the same id and TTL. An existing one is kept as it is. */
-  async grant({ id, ttlSeconds }: ImportedLease): Promise<void> {
+  /**
+   * Grants a lease with the same id and TTL.
+   *
+   * @returns False if the cluster had it before. It must not be renewed then, because other keys may expire with it.
+   */
+  async grant({ id, ttlSeconds }: ImportedLease): Promise<boolean> {
+    let attempts = 0;
     try {
-      await withRetries((options) => this.client.grantLease(ttlSeconds, { ...options, id }));
+      await withRetries((options) => {
+        attempts += 1;
+        return this.client.grantLease(ttlSeconds, { ...options, id });
+      });
+      return true;
     } catch (error) {
       if (!(error instanceof QuorateError) || error.failure !== "lease-exists") throw error;
+      return attempts > 1; // the answer to an earlier attempt was lost
     }
   }
 
