@@ -1139,7 +1139,6 @@ export class QuorateClient implements AsyncDisposable {
       login,
       spans,
       policy,
-      randomId: this.#randomId,
       answered: (response) => (store.last = tryDecode(headerOf, response)),
       // Queues release their jobs while the client is being closed.
       isClosed: () => this.#closed && ![...this.#open].some((open) => open instanceof LooseEnds),

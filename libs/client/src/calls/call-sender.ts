@@ -44,8 +44,6 @@ export interface CallSenderDependencies {
   /** Gets one answer of each batch, which tells the id and the revision of the store. */
   readonly answered: (response: Uint8Array) => void;
   readonly isClosed: () => boolean;
-  /** Returns 64 random bits. */
-  readonly randomId: () => bigint;
   /** Returns what a write that begins now must wait for, if anything. */
   readonly beforeWrite: () => Promise<void> | undefined;
 }
@@ -73,7 +71,7 @@ export class CallSender {
   readonly #options: CallSenderOptions;
   readonly #dependencies: CallSenderDependencies;
   readonly #batcher: CallBatcher;
-  readonly #stamper: WriteStamper;
+  readonly #stamper = new WriteStamper();
   readonly #order = new WriteOrder();
   /** The operation of each subject that was called. */
   readonly #operations = new Map<string, string>();
@@ -84,7 +82,6 @@ export class CallSender {
     this.#options = options;
     this.#dependencies = dependencies;
     const { transport, scheduler, answered, login } = dependencies;
-    this.#stamper = new WriteStamper(dependencies.randomId);
     this.#batcher = new CallBatcher(
       options.subjects.api("kv", "batch"),
       transport,

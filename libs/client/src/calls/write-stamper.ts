@@ -1,3 +1,4 @@
+import { randomInt } from "node:crypto";
 import { epochIn, NO_EPOCH, writeStampText } from "@quorate/protocol";
 
 /** The stamp of one message of writes. */
@@ -8,20 +9,16 @@ export interface Stamp {
 
 /** Stamps a client's writes, so that one with an unknown outcome can't take effect after a later one. `WriteStamp` explains the protocol. */
 export class WriteStamper {
-  #client: number | undefined;
+  readonly #client = randomInt(2 ** 47, 2 ** 48);
   #sequence = 0;
   #givenUp = 0;
   #epoch = NO_EPOCH;
 
-  /** @param randomId Returns 64 random bits. */
-  constructor(private readonly randomId: () => bigint) {}
-
   /** @param repeatsKeys The message has several writes of one key. */
   stamp(repeatsKeys: boolean): Stamp {
-    const client = (this.#client ??= Number(BigInt.asUintN(53, this.randomId())));
     const sequence = (this.#sequence += 1);
     const text = writeStampText({
-      client,
+      client: this.#client,
       sequence,
       givenUp: this.#givenUp,
       repeatsKeys,
