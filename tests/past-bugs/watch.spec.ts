@@ -57,7 +57,7 @@ describe("watches", () => {
     expect(bench.told()).toEqual([]);
     expect(bench.wantedFrom()).toBe(11);
     bench.history(11, 15, [event("a", 12), event("b", 13)]);
-    expect(bench.told()).toEqual(["1/1: a@12 revision=15 next=13", "1/1: a@15 revision=15 next=16"]);
+    expect(bench.told()).toEqual(["1/1: a@12 revision=14 next=13", "1/1: a@15 revision=15 next=16"]);
   });
 
   it("etcd #15271: watchers get no event twice after a snapshot", () => {

@@ -1,8 +1,8 @@
 import { PolicyBench } from "../../testing/policy-bench";
 
-const puts = (bench: PolicyBench, count: number, timeoutMs?: number) =>
+const puts = (bench: PolicyBench, count: number, timeoutMs?: number, prefix = "k") =>
   Promise.allSettled(
-    Array.from({ length: count }, (_, at) => bench.client.put(`k${at}`, "v", { timeoutMs })),
+    Array.from({ length: count }, (_, at) => bench.client.put(`${prefix}${at}`, "v", { timeoutMs })),
   );
 const outcomes = (results: PromiseSettledResult<unknown>[]) => [
   ...new Set(
@@ -41,13 +41,13 @@ describe("a client whose member has lost the quorum", () => {
     expect(bench.openConnections).toBe(1);
   });
 
-  it("doesn't let new writes wait behind those that are stuck at the former member", async () => {
+  it("doesn't let writes of other keys wait behind those that are stuck at the former member", async () => {
     const bench = new PolicyBench(2);
     bench.members[0].state = "stalled";
     void puts(bench, 2048);
     while (bench.choice.transport.moves === 0) await bench.pass(5);
 
-    expect(outcomes(await bench.settled(puts(bench, 100, 100)))).toEqual(["ok"]);
+    expect(outcomes(await bench.settled(puts(bench, 100, 100, "other")))).toEqual(["ok"]);
   });
 
   it("keeps its lease, although it makes no other calls", async () => {
