@@ -18,7 +18,7 @@ const SERVICES: [string, Parser, RegExp][] = [
   [
     "backup-agent",
     parseAgentOptions,
-    /^(?:target|continuous|.*-schedule|time-zone|keep-.*|encryption-key-file|scratch-directory|late-after|bytes-per-second)$/,
+    /^(?:target|continuous|.*-schedule|time-zone|keep-.*|encryption-key-file|unencrypted|scratch-directory|late-after|bytes-per-second)$/,
   ],
 ];
 
