@@ -148,23 +148,40 @@ function isDeclaredOptions(node) {
   return ts.isTypeAliasDeclaration(node) && node.type.getText().includes("OptionsOf<");
 }
 
+/** The types whose fields a type has too. */
+function parentsOf(node) {
+  if (isDeclaredOptions(node))
+    return (node.type.types ?? []).map((part) => part.getText()).filter((text) => /^\w+$/.test(text));
+  return (node.heritageClauses ?? []).flatMap((clause) =>
+    clause.types.map((type) => type.getText().replace(/<.*/s, "")),
+  );
+}
+
 let compiled;
 
 /** The type of such options comes from their declaration, so only the compiler can list its fields. */
-function declaredOptionsOf({ name }) {
+function declaredOptionsOf(node) {
   const index = join(libraries, "client/dist/index.d.ts");
   compiled ??= ts.createProgram([index], { strict: true, module: ts.ModuleKind.NodeNext, types: [] });
   const checker = compiled.getTypeChecker();
   const module = checker.getSymbolAtLocation(compiled.getSourceFile(index));
-  const alias = checker.getAliasedSymbol(checker.tryGetMemberInModuleExports(name.text, module));
-  return checker.getPropertiesOfType(checker.getDeclaredTypeOfSymbol(alias)).map((field) => {
-    const type = checker.getNonNullableType(checker.getTypeOfSymbol(field));
-    const mark = field.flags & ts.SymbolFlags.Optional ? "?" : "";
-    return {
-      signature: `${field.name}${mark}: ${checker.typeToString(type)}`,
-      comment: commentOf(field.declarations[0]),
-    };
-  });
+  const fieldsNamed = (name) => {
+    const alias = checker.getAliasedSymbol(checker.tryGetMemberInModuleExports(name, module));
+    return checker.getPropertiesOfType(checker.getDeclaredTypeOfSymbol(alias));
+  };
+  const inherited = parentsOf(node)
+    .flatMap(fieldsNamed)
+    .map(({ name }) => name);
+  return fieldsNamed(node.name.text)
+    .filter(({ name }) => !inherited.includes(name))
+    .map((field) => {
+      const type = checker.getNonNullableType(checker.getTypeOfSymbol(field));
+      const mark = field.flags & ts.SymbolFlags.Optional ? "?" : "";
+      return {
+        signature: `${field.name}${mark}: ${checker.typeToString(type)}`,
+        comment: commentOf(field.declarations[0]),
+      };
+    });
 }
 
 function signatureOf(node) {
@@ -193,9 +210,7 @@ function headOf(node) {
 function section(name, { node, kind }, { declarations, table }) {
   const link = (text) => linked(text, declarations);
   const parts = [`### ${name}`];
-  const parents = (node.heritageClauses ?? [])
-    .flatMap((clause) => clause.types.map((type) => type.getText().replace(/<.*/s, "")))
-    .filter((parent) => declarations.has(parent) && parent !== name);
+  const parents = parentsOf(node).filter((parent) => declarations.has(parent) && parent !== name);
   if (kind === "function") parts.push(`\`${signatureOf(node)}\``);
   if (kind === "type" && isTelling(node.type))
     parts.push(`\`\`\`ts\n${textWithoutComments(node).replace(/^export (?:declare )?/, "")}\n\`\`\``);

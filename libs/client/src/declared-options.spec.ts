@@ -241,10 +241,12 @@ it("takes a key-value or an entry as options: it gives its lease, and no conditi
   const keyValue = (await bench.settled(client.get("bucket/leased")))!;
   const entry = (await bench.settled(bucket.get("leased")))!;
   await bench.settled(client.put("bucket/leased", "2", keyValue));
-  await bench.settled(client.put("bucket/leased", "3", { ...keyValue, previous: true }));
+  await bench.settled(client.put("bucket/leased", "3", { ...(keyValue as object), previous: true }));
   await bench.settled(client.transact((tx) => tx.put("bucket/leased", "4", keyValue)));
   await bench.settled(bucket.put("leased", 5, entry));
   expect(await bench.settled(client.get("bucket/leased"))).toMatchObject({ text: "5", lease: id });
-  await expect(client.put("k", "v", { ...keyValue, ttl: 5 } as never)).rejects.toThrow('no option "ttl"');
+  await expect(client.put("k", "v", { ...(keyValue as object), ttl: 5 } as never)).rejects.toThrow(
+    'no option "ttl"',
+  );
   expect(await bench.settled(client.delete("bucket/leased", keyValue))).toMatchObject({ deleted: 1 });
 });

@@ -3,7 +3,7 @@ import type { Revision } from "@quorate/mvcc";
 import type { RevisionTraces } from "@quorate/protocol";
 import type { WatcherNumber, WatchItem } from "@quorate/watch";
 import type { WatchStream } from "../calls/client-transport";
-import { invalidArgument, QuorateError } from "../errors";
+import { QuorateError } from "../errors";
 import { bytesOf, type Bytes } from "../values/bytes";
 import { everyKey, rangeOf, type KeyRange } from "../values/key-range";
 import { rangePages, type RangeCall } from "../kv/range-pages";
@@ -36,7 +36,6 @@ const DECODE = {
 };
 
 export const INFORMER_OPTIONS = {
-  /** Decodes the value of a key. If it throws, only that key becomes invalid, see {@link InformerEvent}. */
   decode: required(DECODE),
   /** Key-values read at once. Default: 500. It is halved after a timeout, down to 16. */
   pageKeys: AMOUNT,
@@ -47,10 +46,10 @@ export const INFORMER_OPTIONS = {
   /** Ends the informer as `close` does. */
   signal: SIGNAL,
 };
-export type InformerOptions<T> = { readonly decode: Decode<T> } & Omit<
-  OptionsOf<typeof INFORMER_OPTIONS>,
-  "decode"
->;
+export type InformerOptions<T> = {
+  /** Decodes the value of a key. If it throws, only that key becomes invalid, see {@link InformerEvent}. */
+  readonly decode: Decode<T>;
+} & Omit<OptionsOf<typeof INFORMER_OPTIONS>, "decode">;
 const INFORMER = new CallDeclaration("informer", INFORMER_OPTIONS, READ_ADVICE);
 const checkEventsOptions = withoutOptions("informer.events", { signal: "Give it to informer." });
 const WAIT_FOR = new CallDeclaration("waitFor", WAIT_OPTIONS);

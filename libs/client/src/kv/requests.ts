@@ -1,6 +1,6 @@
 import { etcdserverpb, wireId } from "@quorate/protocol";
 import { bytesOf, type Bytes } from "../values/bytes";
-import { TTL_OPTIONS } from "./expiring-leases";
+import { TTL_OPTIONS, type TimeToLiveOptions } from "./expiring-leases";
 import { explicitRangeOf, rangeOf, type KeyRange } from "../values/key-range";
 import {
   adviceFor,
@@ -43,7 +43,7 @@ export const RANGE_OPTIONS = {
   minCreateRevision: REVISION,
   maxCreateRevision: REVISION,
 };
-export type RangeOptions = OptionsOf<typeof RANGE_OPTIONS>;
+export type RangeOptions = ReadOptions & OptionsOf<typeof RANGE_OPTIONS>;
 
 export const PUT_OPTIONS = {
   /** The lease to attach the key to. The key is deleted when the lease ends. Default: no lease, also if the key had one. */
@@ -63,7 +63,7 @@ export const CREATE_OPTIONS = {
   lease: ID,
 };
 /** The options of `create` and `update`. */
-export type CreateOptions = OptionsOf<typeof CREATE_OPTIONS>;
+export type CreateOptions = TimeToLiveOptions & OptionsOf<typeof CREATE_OPTIONS>;
 
 export const DELETE_OPTIONS = {
   /** Also returns the deleted versions. */

@@ -7,7 +7,7 @@ import type { RangeResult, ResponseHeader } from "../values/results";
 import { keepsTtl, refuseLeaseBesideTtl, type TimeToLiveOptions } from "../kv/expiring-leases";
 import { absoluteGuard } from "../kv/guard";
 import type { KeySpace } from "../kv/key-space";
-import { CREATE_OPTIONS, READ_ADVICE } from "../kv/requests";
+import { CREATE_OPTIONS, READ_ADVICE, type CreateOptions } from "../kv/requests";
 import {
   compare,
   operation,
@@ -16,9 +16,9 @@ import {
   type Operation,
   type TransactionPlan,
 } from "../kv/transaction";
-import { adviceFor, CallDeclaration, LIMIT, withoutOptions, type OptionsOf } from "../calls/options";
+import { adviceFor, CallDeclaration, LIMIT, withoutOptions } from "../calls/options";
 
-export type TransactionPutOptions = OptionsOf<typeof CREATE_OPTIONS>;
+export type TransactionPutOptions = CreateOptions;
 
 const TX_PUT = new CallDeclaration("tx.put", CREATE_OPTIONS, PART_ADVICE);
 const TX_RANGE = new CallDeclaration(
