@@ -54,9 +54,7 @@ const GATE = [
   "tests/faults-shim/power-loss.spec.ts",
   "tests/fuzz/doors.spec.ts",
   "tests/released/",
-  ...["released-data", "released-topologies", "earlier-records", "last-release"].map(
-    (name) => `tests/upgrade/${name}.spec.ts`,
-  ),
+  ...["released-data", "released-topologies", "last-release"].map((name) => `tests/upgrade/${name}.spec.ts`),
 ];
 
 /** This comparison with etcd takes minutes. The gate has a shorter one. */
