@@ -229,6 +229,7 @@ export class CallSender {
       call.markWaiting(BEHIND_EARLIER_WRITE);
       place.whenDue(() => {
         if (isClosed()) call.settle(failed("CANCELLED", "the client was closed", false));
+        else if (lane?.hasTimeFor(call) === false) call.expire();
         else if (!call.isDone) enterLane(call);
       });
     };

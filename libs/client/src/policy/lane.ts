@@ -145,6 +145,11 @@ export class Lane {
     return true;
   }
 
+  /** False if the answer to a call that has waited would probably come too late. */
+  hasTimeFor({ remainingMs, timeoutMs }: LaneCall): boolean {
+    return remainingMs >= Math.min(3 * this.latencyMs, timeoutMs / 2);
+  }
+
   /** Called when the cluster has a leader again. */
   resume(): void {
     if (!this.#isPaused) return;
@@ -214,7 +219,7 @@ export class Lane {
       const { call } = entry;
       this.#waitingSteps.delete(call);
       if (call.isDone) continue;
-      if (call.remainingMs >= Math.min(3 * this.latencyMs, call.timeoutMs / 2)) {
+      if (this.hasTimeFor(call)) {
         this.#send(entry);
         return true;
       }
