@@ -104,7 +104,7 @@ export function drawSeedOptions(seed: number): SeedOptions {
         applyStepBytes: randomPick(memory, [0, 400, Infinity]),
         applyAnswerBytes: randomPick(memory, [100, 1024 * 1024, 1024 * 1024]),
       },
-      state: { scannedBytesMax: 10 * cacheBytesMax, layout, countedRows: 1 },
+      state: { cacheBytesMax: 10 * cacheBytesMax, layout, countedRows: 1 },
     };
   };
   const drawn = memberIds.map(memberOptions);

@@ -27,7 +27,7 @@ export interface SimulatedMemberOptions {
   /** Small, so that members often need entries that are no longer in memory. */
   readonly cacheBytesMax: number;
   /** Default: as in production. */
-  readonly state?: Pick<StateMachineOptions, "cacheBytesMax" | "scannedBytesMax" | "layout" | "countedRows">;
+  readonly state?: Pick<StateMachineOptions, "cacheBytesMax" | "layout" | "countedRows">;
   readonly autoCompaction: AutoCompaction | undefined;
   /** Small, so that members need snapshots after an outage. */
   readonly logKeepEntries: number;

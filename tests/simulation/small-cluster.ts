@@ -44,7 +44,7 @@ export class SmallCluster {
             logSpeed: { turnMsMax: 4, stallChance: 0, stallMsMax: 0 },
             applySpeed: { turnMsMax: 4, stallChance: 0, stallMsMax: 0 },
             cacheBytesMax: 300,
-            state: { cacheBytesMax: 0, scannedBytesMax: 0 }, // caches would hide damaged rows
+            state: { cacheBytesMax: 0 }, // a cache would hide damaged rows
             autoCompaction: undefined,
             logKeepEntries: seed % 2 === 0 ? 5 : 5000, // so the member recovers by a snapshot, or from its own log
             logKeepBytesMax: 1024 * 1024,

@@ -16,7 +16,10 @@ export function writeUint64(target: Uint8Array, offset: number, value: number): 
 
 /** Reads 8 big-endian bytes with a value of at most 2^53-1. */
 export function readUint64(source: Uint8Array, offset: number): number {
-  return readUint32(source, offset) * TWO_TO_32 + readUint32(source, offset + 4);
+  const upper = readUint32(source, offset);
+  const lower = readUint32(source, offset + 4);
+  // Without the product, V8 keeps a small number as an integer. It would allocate each one that it has computed as a float.
+  return upper === 0 ? lower : upper * TWO_TO_32 + lower;
 }
 
 export function writeUint32(target: Uint8Array, offset: number, value: number): void {

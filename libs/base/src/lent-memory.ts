@@ -24,3 +24,8 @@ export function returnMemory({ buffer }: Uint8Array): void {
   lenders.delete(buffer);
   takeBack(buffer as ArrayBuffer);
 }
+
+/** Returns a callback for a socket's write that returns the lent memory of `bytes`. After an error, the socket may still read that memory. */
+export function returnWhenSent(bytes: Uint8Array): (error?: Error | null) => void {
+  return (error) => void (error == null && returnMemory(bytes));
+}

@@ -1,4 +1,4 @@
-import { CHUNK_BYTES, type ChunkPool } from "@quorate/base";
+import { CHUNK_BYTES, returnWhenSent, type ChunkPool } from "@quorate/base";
 import type { SharedMessages } from "./shared-messages";
 import { framed, PREFIX_BYTES, prefixOf, writePrefix } from "./messages";
 
@@ -44,7 +44,8 @@ export class MessageWriter {
   /**
    * Writes one message. Its bytes are read before this returns.
    *
-   * @param followingBytes Above 0: the next calls complete the message with so many bytes. Its parts are not copied.
+   * @param followingBytes Above 0: the next calls complete the message with so many bytes. Its parts are not copied, and lent
+   * memory is returned once they are sent.
    * @returns False if the caller should wait for `drained`.
    */
   write(message: Uint8Array, followingBytes = 0): boolean {
@@ -87,7 +88,7 @@ export class MessageWriter {
     this.flush();
     if (!this.#isInMessage) this.#send(prefixOf(part.length + followingBytes));
     this.#isInMessage = followingBytes > 0;
-    this.#send(part);
+    this.#send(part, returnWhenSent(part));
     return this.#canContinue();
   }
 

@@ -26,16 +26,15 @@ export { KeyValueHash, workOf, type HashRun } from "./history/hash-kv";
 export { leaseOfLatest, liveBytesOf } from "./rows/latest-row";
 export { forgetKey, LoadingSession, type LoadedChange } from "./sessions/loading-session";
 export { isEmptyRange, isSingleKey, rangeContains, upperEndOf } from "./model/key-range";
-export { keyOfName, readNamed } from "./caches/named-rows";
+export { keyOfName, readNamed } from "./rows/named-rows";
 export { prefixSizes, type PartSize, type PrefixSizes, type Steps } from "./counts/prefix-sizes";
 export { range, rangeSlice, type RangeSlice } from "./ranges/range";
 export type { RangeBudget } from "./ranges/range-budget";
 export { changesAfter, KeptInHistory, keptInLatest, valueBefore } from "./history/readable-history";
 export { ReplayMismatchError, ReplaySession } from "./sessions/replay-session";
 export { ReadTxn, readsRanges, type ReadTxnResult } from "./transactions/read-txn";
-export { RecentRows } from "./caches/recent-rows";
-export { RowCache } from "./caches/row-cache";
-export { ScannedRows } from "./caches/scanned-rows";
+export { CachedView } from "./caches/cached-view";
+export { KeyValueCache } from "./caches/key-value-cache";
 export { SortedRange, type SortedRangeResult } from "./ranges/sorted-range";
 export { storedChange } from "./rows/stored-key-value";
 export { versionInLatest, withValues } from "./rows/stored-version";
@@ -55,7 +54,6 @@ export {
   type RequestError,
   type TxnLimits,
 } from "./model/validation";
-export { ValueCache } from "./caches/value-cache";
 export { VALUE_LAYOUT, type ValueLayout } from "./rows/value-layout";
 export { versionAt } from "./ranges/versions";
 export { VersionRows, type VersionRow } from "./rows/version-rows";

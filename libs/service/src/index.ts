@@ -86,7 +86,7 @@ export {
   type IncompleteRequest,
 } from "./memory/incomplete-requests";
 export { FIRST_BYTES, LargeRequests, RETRY_MS, type LargeRequest } from "./memory/large-requests";
-export { fatalBudget, memoryBudget, type MemoryBudget } from "./memory/memory-budget";
+export { fatalBudget, memoryBudget, type CacheBudget, type MemoryBudget } from "./memory/memory-budget";
 export type { ThreadName } from "./memory/memory-cells";
 export { MEMORY_LIMIT_MIN, memoryLimitOf } from "./memory/memory-limit";
 export { NO_PRESSURE, type MemoryPressure } from "./memory/memory-pressure";

@@ -163,7 +163,7 @@ describe("a member with little memory", () => {
             const { revision } = state.machine.position;
             const entry = state.entry(...resolveRevisions(commands, revision));
             const slice = (request: RangeRequest) =>
-              new StateMachine({ scannedBytesMax: 0 }, { view: state.view }).read({ kind: "slice", request });
+              new StateMachine({ cacheBytesMax: 0 }, { view: state.view }).read({ kind: "slice", request });
             const read = () =>
               textOf([slice(resolveRevisions(range, revision)), slice(rangeRequest("\0", "\0"))]);
             const before = [read(), rows()];

@@ -179,8 +179,9 @@ describe("StateMachine", () => {
         fc.commands(steps, { maxCommands: 30, size: "max" }),
         rowBytes,
         earlyWrites,
-        (list, eventRowBytesMax, earlyWritesAfter) => {
-          const real = new StateFixture({ eventRowBytesMax, earlyWritesAfter });
+        fc.constantFrom(0, 1500, 4000, 1 << 20),
+        (list, eventRowBytesMax, earlyWritesAfter, cacheBytesMax) => {
+          const real = new StateFixture({ eventRowBytesMax, earlyWritesAfter, cacheBytesMax });
           const setup = { model: new NaiveState(), real };
           fc.modelRun(() => setup, list);
           checkEveryRevision(setup.model, setup.real);

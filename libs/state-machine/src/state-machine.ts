@@ -4,6 +4,7 @@ import type { LeaseId, LeaseRecord } from "@quorate/lease";
 import {
   VALUE_LAYOUT,
   AnswerRoom,
+  CachedView,
   checkHash,
   checkRange,
   checkTxn,
@@ -13,13 +14,11 @@ import {
   EVENT_ROW_BYTES,
   EventRecorder,
   isReadOnlyTxn,
+  KeyValueCache,
   KeyValueHash,
   prefixSizes,
   range,
   rangeSlice,
-  RecentRows,
-  RowCache,
-  ScannedRows,
   readsRanges,
   ReadTxn,
   SortedRange,
@@ -36,7 +35,6 @@ import {
   type TxnStore,
   unreadResponse,
   type CurrentStore,
-  ValueCache,
   type ValueLayout,
   type PrefixSizes,
   type Steps,
@@ -87,10 +85,8 @@ import type { StateBatch, StateView } from "./columns";
 export interface StateMachineOptions {
   /** Maximum size of an event row. Default 64 KiB. A larger event gets its own row. */
   readonly eventRowBytesMax?: number;
-  /** Memory for the rows written last. Default 32 MiB. */
+  /** The most memory for the current key-values. Default 32 MiB. */
   readonly cacheBytesMax?: number;
-  /** Memory for the rows that ranges have read, and as much for large values that were read. Default 16 MiB. */
-  readonly scannedBytesMax?: number;
   /** Size of the store. By default it is read from the store. */
   readonly storedBytes?: number;
   /** The highest cluster version to apply. Default: {@link CLUSTER_VERSION_MAX}. */
@@ -134,11 +130,10 @@ export interface StateMachineDependencies {
 export class StateMachine {
   readonly #view: StateView;
   readonly #recorder: EventRecorder;
-  readonly #cache: RowCache;
-  readonly #values: ValueCache;
+  readonly #cache: KeyValueCache;
+  readonly #cached: CachedView;
+  /** Commands and the reads of clients use this view. */
   readonly #counted: CountedView;
-  /** Answers the reads of clients. */
-  readonly #scanned: ScannedRows;
   readonly #alarms: Alarms;
   readonly #auth: Auth;
   readonly #leaseJournal: LeaseJournal;
@@ -164,11 +159,9 @@ export class StateMachine {
     this.#layout = options.layout ?? VALUE_LAYOUT;
     this.#format = loadFormat(this.#view);
     this.#recorder = new EventRecorder({ rowBytesMax: options.eventRowBytesMax ?? EVENT_ROW_BYTES });
-    this.#cache = new RowCache(options.cacheBytesMax ?? 32 << 20);
-    this.#counted = new CountedView(this.#view, { sawKey: dependencies.sawKey });
-    const { scannedBytesMax = 16 << 20 } = options;
-    this.#values = new ValueCache(new RecentRows(this.#counted, this.#cache), scannedBytesMax);
-    this.#scanned = new ScannedRows(this.#values, scannedBytesMax);
+    this.#cache = new KeyValueCache(options.cacheBytesMax ?? 32 << 20);
+    this.#cached = new CachedView(this.#view, this.#cache);
+    this.#counted = new CountedView(this.#cached, { sawKey: dependencies.sawKey });
     this.#position = loadPosition(this.#view);
     this.#leaseJournal = new LeaseJournal(this.#position.index);
     this.#compaction = loadCompaction(this.#view);
@@ -193,7 +186,12 @@ export class StateMachine {
     return this.#format === UNFINISHED_FORMAT;
   }
 
-  /** The store for `UnreadRanges`. Their rows bypass the caches, because they would only displace others. */
+  /** Its owner sets its limit, and tidies it when no slice is in use. `apply` tidies it too. */
+  get cache(): Pick<KeyValueCache, "bytes" | "limit" | "tidy"> {
+    return this.#cache;
+  }
+
+  /** The store with its cache and its counts. No scan may stay open while entries are applied. */
   get current(): ReturnType<CurrentStore> {
     return { view: this.#counted, revision: this.#position.revision };
   }
@@ -245,6 +243,7 @@ export class StateMachine {
     const first = entries.findIndex((entry) => entry.index > this.#position.index);
     if (first === -1) return { ...NOTHING_APPLIED, outcomes: entries.map(() => []) };
 
+    this.#cache.tidy();
     const leases = new LeaseSession(this.#view);
     const undoLog = new UndoLog(this.#view, batch);
     const room = new AnswerRoom(answerBytesMax, options.unsentAnswerBytes);
@@ -261,7 +260,6 @@ export class StateMachine {
     };
     const session = new WriteSession(this.#position, {
       view: this.#counted,
-      cache: this.#cache,
       recorder: this.#recorder,
       attachments: leases,
       early: { batch: undoLog, afterKeys: this.#earlyWritesAfter },
@@ -326,7 +324,6 @@ export class StateMachine {
     }
     this.#flushKeys(session, leases, batch);
     undoLog.finish();
-    if (position.compactRevision > this.#position.compactRevision) this.#values.dropUnused();
     this.#alarms.flush(batch);
     this.#auth.flush(batch);
     quotas.flush(batch, position.compactRevision);
@@ -349,7 +346,7 @@ export class StateMachine {
     this.#storedBytes += session.flush(batch) + leases.flush(batch);
     const { changedRows, removedSpans } = session;
     this.#counted.changed(changedRows, removedSpans);
-    this.#scanned.changed(changedRows, removedSpans);
+    this.#cached.changed(changedRows, removedSpans);
   }
 
   /** Puts the current position into `batch`, for a synced batch without other changes. */
@@ -359,7 +356,8 @@ export class StateMachine {
   }
 
   /**
-   * Answers from the store at the current position. The caller may keep the result.
+   * Answers from the store at the current position. The caller may keep the result, except that of a slice: its key-values lie
+   * in the cache, and are valid only until the next `apply` or `cache.tidy`.
    *
    * @param budget For slices and transactions, which reduce it. Default: unlimited.
    */
@@ -514,7 +512,7 @@ export class StateMachine {
 
   /** Reads a range for the member's own figures. It checks no permission. */
   inspect(request: RangeRequest): RangeResponse {
-    return range(this.#scanned, request, this.#position.revision, true);
+    return range(this.#counted, request, this.#position.revision, true);
   }
 
   /** Begins to measure a prefix and its parts; see {@link prefixSizes}. */
@@ -536,7 +534,7 @@ export class StateMachine {
     const response =
       kind === "unread"
         ? unreadResponse(request, revision)
-        : range(this.#scanned, request, revision, kind === "range");
+        : range(this.#counted, request, revision, kind === "range");
     return { ok: true, kind: "range", response };
   }
 
@@ -544,14 +542,10 @@ export class StateMachine {
     const error = checkRange(request, this.#position);
     if (error !== undefined) return { ok: false, error };
     const current = this.#position.revision;
-    const slice = (this.isUnfinished ? sliceBeforeSteps : rangeSlice)(
-      this.#scanned,
-      request,
-      current,
-      budget,
-    );
+    const read = this.isUnfinished ? sliceBeforeSteps : rangeSlice;
+    const slice = this.#cached.lend(() => read(this.#counted, request, current, budget));
     if (slice === undefined) {
-      const run = new SortedRange(request, { view: this.#counted, current });
+      const run = new SortedRange(request, { view: this.#counted, revisions: () => this.#position });
       return { ok: true, kind: "sorted-range", run };
     }
     if ("error" in slice) return { ok: false, error: slice.error };
@@ -566,19 +560,18 @@ export class StateMachine {
     const bytesMax = Math.max(budget.bytes, TXN_BYTES_MIN);
     if (Number.isFinite(budget.rows) && readsRanges(txn)) return this.#beginTxn(txn, budget, bytesMax);
     const { revision } = this.#position;
-    const path = choosePath(this.#scanned, txn, revision);
-    const error = checkTxn(this.#scanned, txn, path, this.#position, new LeaseSession(this.#view));
+    const path = choosePath(this.#counted, txn, revision);
+    const error = checkTxn(this.#counted, txn, path, this.#position, new LeaseSession(this.#view));
     if (error !== undefined) return { ok: false, error };
     const room = new AnswerRoom(bytesMax);
-    const response = runTxn(readOnly(this.#scanned, revision), txn, path, room);
+    const response = runTxn(readOnly(this.#counted, revision), txn, path, room);
     budget.bytes -= room.askedBytes;
     return { ok: true, kind: "txn", response };
   }
 
   #beginTxn(txn: TxnRequest, budget: RangeBudget, bytesMax: number): ReadOutcome {
     const run = new ReadTxn(txn, {
-      view: this.#scanned,
-      lastingView: this.#counted,
+      view: this.#counted,
       revisions: () => this.#position,
       answerBytesMax: bytesMax,
     });

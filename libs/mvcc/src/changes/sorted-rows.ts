@@ -11,6 +11,8 @@ export interface ChangedLatestRow extends ChangedRow {
   readonly stored: boolean;
   /** The bytes of the key and its value before the change; 0 if the key was missing. */
   readonly liveBytesBefore: number;
+  /** The value to which the row refers. */
+  readonly largeValue: Uint8Array | undefined;
 }
 
 /** 1: the key was created, -1: deleted, 0: neither. */

@@ -1,4 +1,4 @@
-import { utf8 } from "@quorate/base";
+import { successorOf, utf8 } from "@quorate/base";
 import * as fc from "fast-check";
 import { CountedView, type CountedViewOptions } from "./counted-view";
 import { liveBytesOf } from "../rows/latest-row";
@@ -67,6 +67,43 @@ describe("CountedView", () => {
     write((session) => session.deleteRange(deleteRequest(keyOf(200), keyOf(300))));
     // The range opens its rows before it counts, so one row of each column has been read.
     expect(reads(100, 500, at)).toEqual({ count: 400, reads: 2 });
+  });
+
+  it.each([1, 3])(
+    "reads each key of 40 lists only a few times, if their pages go to %d members",
+    (members) => {
+      const { store, write } = counted();
+      write(...puts(0, 900));
+      const views = Array.from({ length: members }, () => new CountedView(store));
+      const lists = Array.from({ length: 40 }, (_, at) => {
+        write(...puts(900 + at, 901 + at));
+        return { key: keyOf(0), revision: store.revision, left: 901 + at };
+      });
+      write(...puts(999, 1000));
+      store.scans = [];
+      for (let page = 0; page < 30; page += 1)
+        for (const list of lists) {
+          const request = rangeRequest(list.key, END, { limit: 30, revision: list.revision });
+          const { kvs, count } = range(views[page % members]!, request, store.revision);
+          expect(count).toBe(list.left);
+          list.left -= kvs.length;
+          list.key = successorOf(kvs.at(-1)!.key);
+        }
+      const reads = store.scans.reduce((sum, { rows }) => sum + rows, 0);
+      expect(reads / (40 * 900)).toBeLessThan(2.5 * members);
+    },
+  );
+
+  it("takes the count of later pages from the first one, which was at the current revision", () => {
+    const { store, view, write } = counted();
+    write(...puts(0, 900));
+    const at = store.revision;
+    range(view, rangeRequest(keyOf(0), END, { limit: 100 }), at);
+    write((session) => session.deleteRange(deleteRequest(keyOf(500), keyOf(600))));
+    store.scans = [];
+    const second = rangeRequest(successorOf(keyOf(99)), END, { limit: 100, revision: at });
+    expect(range(view, second, store.revision).count).toBe(800);
+    expect(store.scans.reduce((sum, { rows }) => sum + rows, 0)).toBeLessThan(110);
   });
 
   it("counts ahead, so that the first count of a range reads little", () => {

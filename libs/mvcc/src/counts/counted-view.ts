@@ -1,4 +1,5 @@
-import { KeyCounts, type KeyCountsOptions, type KeyReader, type KeySize } from "./key-counts";
+import { KeyCounts, type KeyReader, type KeySize } from "./key-counts";
+import { PastCounts } from "./past-counts";
 import { liveBytesOf } from "../rows/latest-row";
 import type { RemovedSpan } from "../changes/removed-keys";
 import { differenceOf, type ChangedLatestRow } from "../changes/sorted-rows";
@@ -6,6 +7,7 @@ import type { Revision } from "../model/types";
 import { PastVersions } from "../ranges/versions";
 import type {
   CountOptions,
+  ListedKeys,
   MvccColumn,
   NamedRows,
   NamedScan,
@@ -24,18 +26,16 @@ export interface CountedViewOptions {
   readonly sawKey?: ((key: Uint8Array) => void) | undefined;
 }
 
-/** Past revisions whose counts are kept, for example while a client reads a list page by page. */
-const PAST_REVISIONS_MAX = 4;
-/** The counts of each past revision get this part of `bytesMax`. */
-const PAST_PART = 1 / 8;
+/** The counts at past revisions get this part of `bytesMax` on top. */
+const PAST_PART = 1 / 2;
+/** The first page of a list reads at most so many keys to tell later pages the count. */
+const LISTED_READS_MAX = 4096;
 
 /** A view that counts keys at the current and at past revisions without reading all of them each time. */
 export class CountedView implements ReadView {
   readonly #present: KeyCounts;
-  /** Ordered by last use. */
-  readonly #past = new Map<Revision, KeyCounts>();
-
-  readonly #options: KeyCountsOptions;
+  readonly #past: PastCounts;
+  readonly values: ReadView["values"];
   readonly #sawKey: CountedViewOptions["sawKey"];
 
   constructor(
@@ -43,8 +43,9 @@ export class CountedView implements ReadView {
     { bytesMax = 4 << 20, sawKey, ...options }: CountedViewOptions = {},
   ) {
     this.#sawKey = sawKey;
-    this.#options = { bytesMax, ...options };
-    this.#present = new KeyCounts((from, to) => this.#presentKeys(from, to), this.#options);
+    this.values = view.values;
+    this.#present = new KeyCounts((from, to) => this.#presentKeys(from, to), { bytesMax, ...options });
+    this.#past = new PastCounts((at, from, to) => this.#keysAt(at, from, to), PAST_PART * bytesMax);
   }
 
   get(column: MvccColumn, key: Uint8Array): Uint8Array | undefined {
@@ -67,9 +68,17 @@ export class CountedView implements ReadView {
   }
 
   countKeys(from: Uint8Array, to: Uint8Array | undefined, { at, readMax, lastKeys }: CountOptions): KeyCount {
-    const counts = at === undefined ? this.#present : this.#countsAt(at);
-    const counted = counts.count(from, to, readMax);
-    return lastKeys === undefined ? counted : { ...counted, tail: counts.tail(from, to, lastKeys) };
+    if (at !== undefined) return this.#past.count(at, from, to, readMax);
+    const counted = this.#present.count(from, to, readMax);
+    return lastKeys === undefined ? counted : { ...counted, tail: this.#present.tail(from, to, lastKeys) };
+  }
+
+  listed(keys: ListedKeys): void {
+    const countAll = (): number | undefined => {
+      const { count, next } = this.#present.count(keys.from, keys.to, LISTED_READS_MAX);
+      return next === undefined ? count : undefined;
+    };
+    this.#past.listed(keys, keys.isCurrent ? countAll : undefined);
   }
 
   /** Counts the current keys of a range, with their bytes. Stops after about `readMax` read keys. */
@@ -116,18 +125,6 @@ export class CountedView implements ReadView {
   /** Reads about `readMax` keys now, so that later counts read fewer. */
   countAhead(readMax: number): void {
     this.#present.refine(readMax);
-  }
-
-  /** The keys at a past revision never change, so its counts need no updates. */
-  #countsAt(at: Revision): KeyCounts {
-    const known = this.#past.get(at);
-    this.#past.delete(at);
-    const options = { ...this.#options, bytesMax: this.#options.bytesMax * PAST_PART };
-    const counts = known ?? new KeyCounts((from, to) => this.#keysAt(at, from, to), options);
-    this.#past.set(at, counts);
-    const [oldest] = this.#past.keys();
-    if (this.#past.size > PAST_REVISIONS_MAX) this.#past.delete(oldest!);
-    return counts;
   }
 
   #presentKeys(from: Uint8Array, to: Uint8Array | undefined): KeyReader {

@@ -60,7 +60,7 @@ const SHORT_COUNTS_MAX = 8;
 /** Short ranges whose counts are remembered. */
 const SHORT_RANGES_MAX = 1024;
 
-/** The counts of one set of keys: the current ones, or those at one past revision. */
+/** The counts of the current keys. */
 export class KeyCounts {
   readonly #open: OpenKeys;
   readonly #segments: CountedSegments;

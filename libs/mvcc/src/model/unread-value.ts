@@ -1,9 +1,9 @@
 /** Names a large value that was not read yet. It is the end of a row in another column. */
-export class UnreadValue {
-  constructor(
-    readonly column: "history" | "event",
-    readonly rowKey: Uint8Array,
-    /** The length of the value. */
-    readonly length: number,
-  ) {}
+export abstract class UnreadValue {
+  abstract readonly column: "history" | "event";
+  abstract readonly rowKey: Uint8Array;
+  /** The sub revision of the put; 0 for a value in `history`. */
+  abstract readonly sub: number;
+  /** The length of the value. */
+  abstract readonly length: number;
 }

@@ -1,4 +1,5 @@
-import type { Revision } from "./types";
+import type { Revision, StoredVersion } from "./types";
+import type { UnreadValue } from "./unread-value";
 
 /** The columns of MVCC. The README of this library describes them. */
 export type MvccColumn = "latest" | "history" | "event";
@@ -11,14 +12,38 @@ export interface ReadView<Column extends string = MvccColumn> {
   get(column: Column, key: Uint8Array): Uint8Array | undefined;
   /** One result per key, in order; `undefined` for missing keys. */
   getMany(column: Column, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[];
-  /** Like `getMany` for `event`, but the rows stay valid. @returns `undefined` if the view would have to copy them. */
-  getLastingEvents?(keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[] | undefined;
   /** Rows from `from` (included) to `to` (excluded; `undefined`: no upper end), ascending, or descending with `reverse`. */
   scan(column: Column, from: Uint8Array, to: Uint8Array | undefined, options?: ScanOptions): RowIterator;
   /** Reads many rows faster than a scan. @returns `undefined` if it can't read these; then the caller must scan. */
   readNamed?(column: Column, scan: NamedScan): NamedRows | undefined;
   /** Counts the keys of a range faster than a scan. @returns `undefined` if the view can't; then the caller must scan. */
   countKeys?(from: Uint8Array, to: Uint8Array | undefined, options: CountOptions): KeyCount | undefined;
+  /** Hears of a page of a list, so that the next page needn't count the rest again. */
+  listed?(keys: ListedKeys): void;
+  readonly values?: CachedValues | undefined;
+}
+
+/** A version whose large value is not read. */
+export type ReferringVersion = StoredVersion & { readonly value: UnreadValue };
+
+/** Large values that need no lookup in `event`. */
+export interface CachedValues {
+  /** @returns Bytes that stay valid; `undefined` if the value must be looked up. */
+  find(version: ReferringVersion): Uint8Array | undefined;
+  /** Hears of values that were looked up, one for each version. @returns True if `find` may have them now. */
+  offer(versions: readonly ReferringVersion[], values: readonly Uint8Array[]): boolean;
+}
+
+/** The first keys of a range, which a page has passed. */
+export interface ListedKeys {
+  readonly at: Revision;
+  /** `at` is the newest revision of the view. */
+  readonly isCurrent: boolean;
+  readonly from: Uint8Array;
+  readonly to: Uint8Array | undefined;
+  /** The number of keys from `from` (included) to `next` (excluded). */
+  readonly count: number;
+  readonly next: Uint8Array;
 }
 
 /** The first rows from `from` (included) to `to` (excluded; `undefined`: no upper end). */
@@ -70,6 +95,8 @@ export interface RowIterator extends Disposable {
 export interface Row {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
+  /** The value to which a row of `latest` refers, if the view has it at hand. */
+  readonly largeValue?: Uint8Array | undefined;
 }
 
 /** The changes that MVCC makes. The caller writes them as one atomic batch. Bytes are copied at once. */
@@ -83,7 +110,7 @@ export interface KeyCount {
   readonly count: number;
   /** How many keys had to be read. */
   readonly read: number;
-  /** Where the uncounted rest begins. */
+  /** Where the uncounted rest begins. It may be the start of the range, if the keys that were read lay before that. */
   readonly next: Uint8Array | undefined;
   /** Where the last keys of the range are, if that was asked for and is known. */
   readonly tail?: Tail | undefined;

@@ -68,7 +68,7 @@ export class BatchChanges {
     }
     const { supersededRevision, historyBytes, supersededValue } = entry;
     const rowBytes = valueRowBytes(kv, { main, sub, supersededRevision, historyBytes }, supersededValue);
-    this.#set(entry, encodeReferringLatest(kv, { valueBytes: value.length, rowBytes, sub }, ROWS));
+    this.#set(entry, encodeReferringLatest(kv, { valueBytes: value.length, rowBytes, sub }, ROWS), value);
     this.#largeValues.getOrInsert(main, [])[sub] = value;
     return value;
   }
@@ -116,9 +116,10 @@ export class BatchChanges {
     this.#history.add(new SupersededRow(entry.key, row, main, isWritten));
   }
 
-  #set(entry: LatestEntry, row: Uint8Array | undefined): void {
+  #set(entry: LatestEntry, row: Uint8Array | undefined, largeValue?: Uint8Array): void {
     this.count(entry.row);
     entry.row = row;
+    entry.largeValue = largeValue;
     if (entry.changed) return;
     entry.changed = true;
     this.#latest.add(entry);

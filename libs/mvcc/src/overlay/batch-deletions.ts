@@ -7,8 +7,7 @@
  */
 import { ScratchMemory, successorOf } from "@quorate/base";
 import { liveBytesOf } from "../rows/latest-row";
-import { keyOfName, MISSING_PART_MAX, readNamed } from "../caches/named-rows";
-import type { RowCache } from "../caches/row-cache";
+import { keyOfName, readNamed } from "../rows/named-rows";
 import type { Revision } from "../model/types";
 import type { MvccColumn, ReadView, WriteBatch } from "../model/view";
 import type { BatchChanges } from "./batch-changes";
@@ -44,7 +43,6 @@ export interface BatchDeletionsDependencies {
   readonly base: ReadView;
   /** The store with the batch. */
   readonly overlay: ReadView;
-  readonly cache: RowCache | undefined;
   readonly entries: BatchEntries;
   readonly changes: BatchChanges;
   /** Without it, each deleted key gets an entry. */
@@ -92,15 +90,14 @@ export class BatchDeletions {
     deletion: Deletion,
     mustPause: () => boolean,
   ): Uint8Array | undefined {
-    const { base, overlay, cache, entries, changes } = this.dependencies;
+    const { base, overlay, entries, changes } = this.dependencies;
     let next = this.#deleteFirst(from, to, deletion);
-    for (let keysOnly = cache !== undefined; next !== undefined && !mustPause();) {
+    while (next !== undefined && !mustPause()) {
       const isChanged = entries.removed.overlaps(next, to) || changes.hasChangeIn(next, to);
-      const scan = { from: next, to, sharedBytes: 0, keysOnly, rowsMax: LOOKUPS_MAX };
+      const scan = { from: next, to, sharedBytes: 0, keysOnly: false, rowsMax: LOOKUPS_MAX };
       const { names, values, isLast } = readNamed<MvccColumn>(isChanged ? overlay : base, "latest", scan);
       if (!isChanged) changes.cost.rows += names.length;
-      const lookups = this.#deleteFew(names, deletion) ? 0 : this.#deleteMany(names, values, deletion);
-      if (lookups > MISSING_PART_MAX * names.length) keysOnly = false;
+      if (!this.#deleteFew(names, deletion)) this.#deleteMany(names, values, deletion);
       next = isLast ? undefined : successorOf(keyOfName(names.at(-1)!, SCRATCH_USER_KEY));
     }
     entries.removed.finish(deletion.main);
@@ -124,10 +121,9 @@ export class BatchDeletions {
    * Deletes one or more keys, and writes the rows of those that have no entry at once.
    *
    * @param scanned The rows of the keys, or none.
-   * @returns How many rows were looked up in the store.
    */
-  #deleteMany(names: readonly string[], scanned: readonly Uint8Array[], deletion: Deletion): number {
-    const { base, cache, entries } = this.dependencies;
+  #deleteMany(names: readonly string[], scanned: readonly Uint8Array[], deletion: Deletion): void {
+    const { base, entries } = this.dependencies;
     const [first, last] = [keyOfName(names[0]!, ROWS), keyOfName(names.at(-1)!, ROWS)];
     const mayBeRemoved = entries.removed.overlaps(first, successorOf(last));
     const missing: Uint8Array[] = [];
@@ -135,7 +131,7 @@ export class BatchDeletions {
     for (let at = 0; at < names.length; at += 1) {
       const name = names[at]!;
       const known = mayBeRemoved ? entries.known(name, keyOfName(name, ROWS)) : entries.named(name);
-      const row = known ?? cache?.take(name) ?? scanned[at];
+      const row = known ?? scanned[at];
       if (row === undefined) missing.push(keyOfName(name, ROWS));
       found.push(row);
     }
@@ -146,7 +142,6 @@ export class BatchDeletions {
       else if (row !== undefined) this.#deleteStored(names[at]!, row, deletion);
     }
     this.#deletedKeys += names.length;
-    return missing.length;
   }
 
   #deleteStored(name: string, row: Uint8Array, { main, stored }: Deletion): void {

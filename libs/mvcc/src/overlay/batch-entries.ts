@@ -1,8 +1,7 @@
 import { binaryString } from "@quorate/base";
 import { ExpectedEntries } from "./expected-entries";
-import { keyOfName } from "../caches/named-rows";
+import { keyOfName } from "../rows/named-rows";
 import { RemovedKeys } from "../changes/removed-keys";
-import type { RowCache } from "../caches/row-cache";
 import type { Revision } from "../model/types";
 import type { ReadView, Row } from "../model/view";
 import type { BatchChanges } from "./batch-changes";
@@ -14,16 +13,14 @@ export const LOOKUPS_MAX = 1000;
 
 const NOTHING_EXPECTED = new ExpectedEntries<LatestEntry>([], []);
 
-/** The keys that one apply batch has read or changed. Each is loaded once, from the cache or the store, and with others if possible. */
+/** The keys that one apply batch has read or changed. Each is loaded once, and with others if possible. */
 export class BatchEntries {
   readonly #entries = new Map<string, LatestEntry>();
   #expected = NOTHING_EXPECTED;
   #removed = new RemovedKeys();
 
-  /** @param cache Rows of `latest` as they are in `base`. */
   constructor(
     private readonly base: ReadView,
-    private readonly cache: RowCache | undefined,
     private readonly changes: BatchChanges,
   ) {}
 
@@ -62,9 +59,8 @@ export class BatchEntries {
       const name = binaryString(key);
       const known = this.known(name, key);
       if (known !== undefined) return known;
-      const row = this.cache?.get(name);
-      const entry = new LatestEntry(key, this.#kept(row));
-      if (row === undefined) missing.push(entry);
+      const entry = new LatestEntry(key, undefined);
+      missing.push(entry);
       this.#entries.set(name, entry);
       return entry;
     });
@@ -84,7 +80,7 @@ export class BatchEntries {
     const name = binaryString(key);
     const known = this.known(name, key);
     if (known !== undefined) return known;
-    const entry = new LatestEntry(key, this.#kept(this.cache?.get(name) ?? this.base.get("latest", key)));
+    const entry = new LatestEntry(key, this.#kept(this.base.get("latest", key)));
     this.#entries.set(name, entry);
     return entry;
   }
@@ -135,16 +131,6 @@ export class BatchEntries {
     const entry = new LatestEntry(ROWS.copy(key), value);
     this.#entries.set(name, entry);
     return entry;
-  }
-
-  /** Gives the cache the rows that the store has once the batch is written. */
-  updateCache(): void {
-    const { cache } = this;
-    if (cache === undefined) return;
-    for (const [name, { changed, row }] of this.#entries) {
-      if (row === undefined) cache.delete(name);
-      else if (changed) cache.set(name, row);
-    }
   }
 
   /** Copies the row: the engine reuses its memory at the next call. */

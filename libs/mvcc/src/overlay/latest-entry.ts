@@ -5,6 +5,7 @@ import type { Revision, ValuePlace } from "../model/types";
 /** A key that the batch has read or changed. Its row is never changed in place. */
 export class LatestEntry implements ChangedLatestRow {
   row: Uint8Array | undefined;
+  largeValue: Uint8Array | undefined;
   /** Bytes of the row in the store, key included; 0 if the store has none. */
   storedBytes = 0;
   liveBytesBefore = 0;

@@ -6,9 +6,7 @@
  * of the store.
  */
 import { EMPTY_BYTES } from "@quorate/base";
-import { LongScan } from "../caches/long-scan";
 import { MergedRows, type BatchCost } from "../changes/merged-rows";
-import type { RowCache } from "../caches/row-cache";
 import type {
   CountOptions,
   MvccColumn,
@@ -28,24 +26,36 @@ export class OverlayView implements ReadView {
   readonly deletions: BatchDeletions;
 
   /**
-   * @param cache Rows of `latest` as they are in `base`. It is updated.
    * @param early Default: nothing is written before `flush`.
    * @param cost Grows with each row.
    */
   constructor(
     private readonly base: ReadView,
-    private readonly cache?: RowCache,
     early?: EarlyWrites,
     readonly cost: BatchCost = { rows: 0, bytes: 0 },
   ) {
     const changes = (this.changes = new BatchChanges(cost));
-    const entries = (this.entries = new BatchEntries(base, cache, changes));
-    this.deletions = new BatchDeletions({ base, overlay: this, cache, entries, changes, early });
+    const entries = (this.entries = new BatchEntries(base, changes));
+    this.deletions = new BatchDeletions({ base, overlay: this, entries, changes, early });
+  }
+
+  /** The cache holds no version of this batch, so those are looked up. */
+  get values(): ReadView["values"] {
+    const { values } = this.base;
+    return (
+      values && {
+        find: (version) => {
+          const value = values.find(version);
+          if (value !== undefined) this.changes.count(value);
+          return value;
+        },
+        offer: () => false,
+      }
+    );
   }
 
   /** Puts every change into `batch`. @returns By how many bytes the store grows; may be negative. */
   flush(batch: WriteBatch): number {
-    this.entries.updateCache();
     return this.changes.flush(batch);
   }
 
@@ -84,13 +94,7 @@ export class OverlayView implements ReadView {
     const changes = this.changes.rowsOf(column);
     const removed = this.entries.removed.overlaps(from, to) ? this.entries.removed : undefined;
     const scan = { from, to, reverse: options.reverse === true, removed, cost: this.cost };
-    const [view, cache] = [this.base, this.cache];
-    const mayBeLong =
-      column === "latest" && !scan.reverse && options.seeksBack !== true && cache !== undefined;
-    const rows = mayBeLong
-      ? new LongScan({ from, to, options }, { view, cache })
-      : view.scan(column, from, to, options);
-    return new MergedRows(rows, changes, scan);
+    return new MergedRows(this.base.scan(column, from, to, options), changes, scan);
   }
 
   countKeys(from: Uint8Array, to: Uint8Array | undefined, options: CountOptions): KeyCount | undefined {

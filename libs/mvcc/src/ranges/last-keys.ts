@@ -1,7 +1,7 @@
 import { upperEndOf } from "../model/key-range";
 import { isSpent, type RangeBudget } from "./range-budget";
-import { bytesOf, isFiltered, withoutValue } from "./range-rows";
-import { versionInLatest, withoutLargeValue, withValues } from "../rows/stored-version";
+import { answerOf, bytesOf, isFiltered } from "./range-rows";
+import { versionInLatest } from "../rows/stored-version";
 import type { RangeRequest, RangeResponse, Revision, StoredVersion } from "../model/types";
 import type { ReadView, Row, Tail } from "../model/view";
 
@@ -21,9 +21,7 @@ export function lastKeys(
   const last = lastVersions(view, request, current, budget);
   if (last === undefined) return undefined;
   const { versions, count } = last;
-  const kvs = request.keysOnly
-    ? versions.map((version) => withoutValue(withoutLargeValue(version)))
-    : withValues(view, versions);
+  const kvs = answerOf(view, request, versions);
   return { revision: current, kvs, more: count > request.limit, count };
 }
 

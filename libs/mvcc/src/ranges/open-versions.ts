@@ -1,30 +1,28 @@
 import { successorOf } from "@quorate/base";
 import { isEmptyRange, isSingleKey } from "../model/key-range";
-import type { KeyRange, KeyValue, Revision, StoredVersion } from "../model/types";
-import { VersionsWithoutValues, VersionsWithValues } from "./version-values";
+import type { KeyRange, Revision, StoredVersion } from "../model/types";
+import { VersionsWithValues } from "./version-values";
 import { CurrentVersions, currentVersion, PastVersions, versionAt, type Versions } from "./versions";
 import type { ReadView, KeyCount } from "../model/view";
 
 /**
- * The versions of a range at revision `at`.
+ * The versions of a range at revision `at`, for a reader that looks at each of them.
  *
  * @param current The newest revision in the view.
- * @param wanted Maximum number of versions that the caller will read.
- * @param wantsValues False: large values are not read, and are empty in the result.
+ * @param readsValues False: large values are not read.
  */
 export function openVersions(
   view: ReadView,
   keys: KeyRange,
   at: Revision,
   current: Revision,
-  wanted: number = Number.POSITIVE_INFINITY,
-  wantsValues = true,
-): Versions<KeyValue> {
-  const versions = openStoredVersions(view, keys, at, current, wanted);
-  return wantsValues ? new VersionsWithValues(view, versions, wanted) : new VersionsWithoutValues(versions);
+  readsValues: boolean,
+): Omit<Versions, "countRest"> {
+  const versions = openStoredVersions(view, keys, at, current);
+  return readsValues ? new VersionsWithValues(view, versions) : versions;
 }
 
-/** {@link openVersions} without reading large values. */
+/** {@link openVersions} without reading large values. @param wanted Maximum number of versions that the caller will read. */
 export function openStoredVersions(
   view: ReadView,
   keys: KeyRange,

@@ -1,5 +1,6 @@
-import { EMPTY_BYTES } from "@quorate/base";
 import type { KeyValue, RangeRequest, StoredVersion } from "../model/types";
+import type { ReadView } from "../model/view";
+import { withoutValue, withValues } from "../rows/stored-version";
 
 /** Maximum bytes of a key-value in an answer, without its key and value. It decides whether a command runs, so it must not change. */
 export const KEY_VALUE_BYTES = 64;
@@ -36,7 +37,11 @@ export function needsNoValues(request: RangeRequest): boolean {
   return request.keysOnly && request.sortTarget !== "value";
 }
 
-/** For keys-only requests. */
-export function withoutValue(kv: KeyValue): KeyValue {
-  return { ...kv, value: EMPTY_BYTES };
+/** The key-values that a request gets for these versions. Only now are large values read. */
+export function answerOf(
+  view: ReadView,
+  request: RangeRequest,
+  versions: readonly StoredVersion[],
+): KeyValue[] {
+  return request.keysOnly ? versions.map(withoutValue) : withValues(view, versions);
 }

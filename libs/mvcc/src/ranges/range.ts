@@ -1,15 +1,18 @@
 import { invariant } from "@quorate/base";
-import type { RangeTooLargeError } from "../model/errors";
-import { isEmptyRange, isSingleKey } from "../model/key-range";
+import { isEmptyRange, isSingleKey, upperEndOf } from "../model/key-range";
 import { lastKeys } from "./last-keys";
-import { openVersions } from "./open-versions";
+import { openStoredVersions } from "./open-versions";
 import { isSpent, type RangeBudget } from "./range-budget";
-import { bytesOf, needsNoValues, isFiltered, passes, withoutValue } from "./range-rows";
-import { bareIfAsked, SortedRange, type SortedRangeResult } from "./sorted-range";
+import { answerOf, bytesOf, needsNoValues, isFiltered, passes } from "./range-rows";
+import { SortedRange, type SortedRangeResult } from "./sorted-range";
 import { isLimitedFirst, sortingOf } from "./sorting";
-import type { KeyValue, RangeRequest, RangeResponse, Revision } from "../model/types";
+import type { RangeRequest, RangeResponse, Revision, StoredVersion } from "../model/types";
+import { withoutValue, withValues } from "../rows/stored-version";
 import type { Versions } from "./versions";
 import type { ReadView, KeyCount } from "../model/view";
+
+/** A range with a lower limit is hardly ever the first page of a list, and there are many such ranges. */
+const PAGE_KEYS_MIN = 100;
 
 /**
  * Answers a range. The caller must have checked its revision.
@@ -55,7 +58,7 @@ export function rangeSlice(
   request: RangeRequest,
   current: Revision,
   budget: RangeBudget,
-): RangeSlice | { readonly error: RangeTooLargeError } | undefined {
+): RangeSlice | Extract<SortedRangeResult, { error: unknown }> | undefined {
   if (isSpent(budget)) {
     return { response: { revision: current, kvs: [], more: false, count: 0 }, next: request.key };
   }
@@ -82,7 +85,8 @@ function sortedWithin(
 ): SortedRangeResult | undefined {
   const last = lastKeys(view, request, current, budget);
   if (last !== undefined) return { response: last };
-  const source = { view, current, isReadAtOnce: true, ...(bytesMax === undefined ? {} : { bytesMax }) };
+  const revisions = { revision: current, compactRevision: -1 as Revision };
+  const source = { view, revisions: () => revisions, ...(bytesMax === undefined ? {} : { bytesMax }) };
   using sorted = new SortedRange(request, source);
   return sorted.step(budget);
 }
@@ -96,66 +100,73 @@ interface Reading {
 /** Without `next` the result is complete and sorted. */
 function rangeWithin(view: ReadView, request: RangeRequest, current: Revision, reading: Reading): RangeSlice {
   const at = request.revision > 0 ? request.revision : current;
-  const sort = sortingOf(request);
-  const wanted = request.limit > 0 ? request.limit + 1 : Number.POSITIVE_INFINITY;
-  const wantsValues = !request.countOnly && !needsNoValues(request);
-  const versions = openVersions(view, request, at, current, wanted, wantsValues);
+  const { limit } = request;
+  const versions = openStoredVersions(view, request, at, current, limit > 0 ? limit + 1 : Infinity);
   try {
     if (request.countOnly) {
       const { count, next } = countRest(versions, reading.budget);
       return { response: { revision: current, kvs: [], more: false, count }, next };
     }
-    const { kvs, count, next } = collect(versions, request, wanted, reading);
-    if (sort !== undefined) kvs.sort(sort);
-    const more = request.limit > 0 && kvs.length > request.limit;
-    if (more) kvs.length = request.limit;
-    const response = { revision: current, kvs: bareIfAsked(request, kvs), more, count };
-    return { response, next: isSingleKey(request) ? undefined : next };
+    const { found, read, page, next } = collect(versions, request, reading.budget);
+    const more = limit > 0 && found.length > limit;
+    const isList = reading.counting && limit > 0 && (more || next !== undefined);
+    if (isList && page !== undefined && (at < current || limit >= PAGE_KEYS_MIN))
+      view.listed?.({ at, isCurrent: at === current, from: request.key, to: upperEndOf(request), ...page });
+    const rest = more && reading.counting ? countRest(versions, reading.budget) : { count: 0, next };
+    const kvs = answerOf(view, request, inOrder(view, request, found));
+    const response = { revision: current, kvs, more, count: reading.counting ? read + rest.count : 0 };
+    return { response, next: isSingleKey(request) ? undefined : rest.next };
   } finally {
     versions.close();
   }
 }
 
 interface Collected {
-  readonly kvs: KeyValue[];
-  /** Of all keys, including those that the filters exclude; 0 without counting. */
-  readonly count: number;
+  /** They pass the filters. One beyond the limit tells that there are more. */
+  readonly found: StoredVersion[];
+  /** The number of all versions that were read. */
+  readonly read: number;
+  /** Where the next page or part begins, and the number of keys before that. */
+  readonly page: { readonly count: number; readonly next: Uint8Array } | undefined;
   /** Where the rest begins, if the budget was used up. */
   readonly next: Uint8Array | undefined;
 }
 
-/** Reads up to `wanted` versions that pass the filters, and at least one row. */
-function collect(
-  versions: Versions<KeyValue>,
-  request: RangeRequest,
-  wanted: number,
-  { counting, budget }: Reading,
-): Collected {
-  const kvs: KeyValue[] = [];
+/** Reads at least one row, and no large value. */
+function collect(versions: Versions, request: RangeRequest, budget: RangeBudget | undefined): Collected {
+  const found: StoredVersion[] = [];
   const filtered = isFiltered(request);
   // Drops values early. Otherwise a keys-only answer would hold all of them in memory until it is sent.
   const bare = needsNoValues(request);
-  let count = 0;
-  for (;;) {
-    if (kvs.length === wanted) {
-      if (!counting) return { kvs, count: 0, next: undefined };
-      const rest = countRest(versions, budget);
-      return { kvs, count: count + rest.count, next: rest.next };
+  const limit = request.limit > 0 ? request.limit : Infinity;
+  let page: Collected["page"];
+  for (let read = 0; ;) {
+    if (found.length > limit) return { found, read, page, next: undefined };
+    if (budget !== undefined && read > 0 && isSpent(budget)) {
+      const next = versions.nextKey;
+      return { found, read, page: page ?? { count: read, next }, next };
     }
-    if (budget !== undefined && count > 0 && isSpent(budget)) return { kvs, count, next: versions.nextKey };
-    const found = versions.next();
-    if (found === undefined) return { kvs, count, next: undefined };
-    if (counting) count += 1;
-    const kv = bare ? withoutValue(found) : found;
-    const wantsIt = !filtered || passes(request, kv);
-    if (wantsIt) kvs.push(kv);
-    if (budget === undefined) continue;
-    budget.rows -= 1;
-    if (wantsIt) budget.bytes -= bytesOf(kv);
+    const version = versions.next();
+    if (version === undefined) return { found, read, page, next: undefined };
+    read += 1;
+    if (budget !== undefined) budget.rows -= 1;
+    if (filtered && !passes(request, version)) continue;
+    const kept = bare ? withoutValue(version) : version;
+    if (found.push(kept) === limit && !isSingleKey(request)) page = { count: read, next: versions.nextKey };
+    if (budget !== undefined) budget.bytes -= bytesOf(kept);
   }
 }
 
-function countRest(versions: Versions<KeyValue>, budget: RangeBudget | undefined): KeyCount {
+/** Sorts the versions if the request asks for that, and then applies its limit. */
+function inOrder(view: ReadView, request: RangeRequest, found: StoredVersion[]): readonly StoredVersion[] {
+  const versions = request.sortTarget === "value" ? withValues(view, found) : found;
+  const sort = sortingOf(request);
+  if (sort !== undefined) versions.sort(sort);
+  if (request.limit > 0 && versions.length > request.limit) versions.length = request.limit;
+  return versions;
+}
+
+function countRest(versions: Versions, budget: RangeBudget | undefined): KeyCount {
   if (budget === undefined) return versions.countRest();
   const counted = versions.countRest(Math.max(1, budget.rows));
   budget.rows -= counted.read;

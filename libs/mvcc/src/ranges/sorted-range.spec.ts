@@ -22,7 +22,7 @@ describe("SortedRange", () => {
   it("shows the state at its beginning, also after many steps", () => {
     const store = filled(["a", "b", "c"]);
     const request = rangeRequest(END, END, { ...newest, limit: 2 });
-    using sorted = new SortedRange(request, { view: store, current: store.revision });
+    using sorted = new SortedRange(request, { view: store, revisions: () => store });
     expect(sorted.step({ bytes: Infinity, rows: 1 })).toBeUndefined();
     store.write((session) => session.put(putRequest("k1", "later")));
     store.write((session) => session.deleteRange(deleteRequest("k2")));
@@ -36,7 +36,7 @@ describe("SortedRange", () => {
     const store = filled(["x".repeat(500), "x".repeat(500), "x".repeat(500)]);
     const answer = (limit: number): unknown => {
       const request = rangeRequest(END, END, { ...newest, limit });
-      using sorted = new SortedRange(request, { view: store, current: store.revision, bytesMax: 800 });
+      using sorted = new SortedRange(request, { view: store, revisions: () => store, bytesMax: 800 });
       const result = sorted.step({ bytes: Infinity, rows: Infinity });
       if (result === undefined) throw new Error("there is no answer");
       return "error" in result ? result.error.code : result.response.kvs.map(({ key }) => textOf(key));
@@ -104,7 +104,9 @@ describe("SortedRange", () => {
               if (!("error" in slice) && slice.next === undefined) expect(slice.response).toEqual(expected);
               return undefined;
             }
-            return { expected, run: new SortedRange(request, { view, current }) };
+            const run = new SortedRange(request, { view, revisions: () => store });
+            expect(run.step({ bytes: Infinity, rows: 0 })).toBeUndefined();
+            return { expected, run };
           });
           after.forEach(write);
           for (const { expected, run } of open.filter((one) => one !== undefined)) {

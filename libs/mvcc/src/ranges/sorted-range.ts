@@ -1,124 +1,164 @@
 import { invariant } from "@quorate/base";
-import type { RangeTooLargeError } from "../model/errors";
+import type { MvccError, RangeTooLargeError } from "../model/errors";
 import { openVersions } from "./open-versions";
 import { isSpent, type RangeBudget } from "./range-budget";
-import { bytesOf, needsNoValues, passes, withoutValue } from "./range-rows";
+import { answerOf, needsNoValues, passes, sizeOf } from "./range-rows";
 import { isLimitedFirst, sortingOf, type Comparator } from "./sorting";
-import type { KeyValue, RangeRequest, RangeResponse, Revision } from "../model/types";
-import { historyPrefix } from "../rows/history-row";
-import type { Versions } from "./versions";
+import type { KeyValue, RangeRequest, RangeResponse, Revision, StoredVersion } from "../model/types";
 import type { ReadView } from "../model/view";
-import { FixedValuesView } from "../rows/fixed-values-view";
+import { withoutValue } from "../rows/stored-version";
 
 /** Limits the answer to a range that is not in key order, because it must be in memory as a whole. */
 export const SORTED_BYTES_MAX = 32 * 1024 * 1024;
+/** Compactions may make a read in steps start again this often. Then it is read in one step. */
+export const RESTARTS_MAX = 2;
 
-export type SortedRangeResult = { readonly response: RangeResponse } | { readonly error: RangeTooLargeError };
+export type SortedRangeResult =
+  { readonly response: RangeResponse } | { readonly error: MvccError | RangeTooLargeError };
 
 export interface SortedRangeSource {
-  /** Its scans must keep showing the state at the time when they were opened. */
   readonly view: ReadView;
-  /** The range is read in one step, so the state can't change meanwhile. */
-  readonly isReadAtOnce?: boolean;
-  /** The newest revision in the view, and the revision of the response. */
-  readonly current: Revision;
+  /** Returns the revisions of the view, which may rise between two steps. */
+  readonly revisions: () => { readonly revision: Revision; readonly compactRevision: Revision };
   /** Maximum size of the answer. Default {@link SORTED_BYTES_MAX}. */
   readonly bytesMax?: number;
 }
 
 /**
- * Reads a range that is not in key order, in several steps. All rows must be read, but only as many are kept as the limit allows.
+ * Reads a range that is not in key order, in steps, between which the store may change. All steps read at the revision of the first one.
+ * It chooses the versions by their keys and revisions, and then reads only the values that it returns.
  */
 export class SortedRange implements Disposable {
-  readonly #request: RangeRequest;
-  readonly #current: Revision;
-  readonly #bytesMax: number;
-  readonly #compare: Comparator;
-  readonly #isLimitedFirst: boolean;
-  readonly #versions: Versions<KeyValue>;
-  readonly #fixed: FixedValuesView | undefined;
-  /** Read in advance, so that the scan is opened in the constructor. */
-  #next: KeyValue | undefined;
-  #kept: KeyValue[] = [];
-  #keptBytes = 0;
-  /** The last key-value within the limit, once the limit is reached. */
-  #last: KeyValue | undefined;
-  #count = 0;
-  #passed = 0;
+  #steps = this.#run();
+  #budget: RangeBudget = { bytes: 0, rows: 0 };
+  /** The revision that the steps read. */
+  #at = Number.POSITIVE_INFINITY;
+  #restarts = 0;
 
-  constructor(request: RangeRequest, source: SortedRangeSource) {
-    const { current, bytesMax = SORTED_BYTES_MAX, isReadAtOnce = false } = source;
-    const compare = sortingOf(request);
-    invariant(compare !== undefined, "a range in key order is not sorted");
-    this.#request = request;
-    this.#current = current;
-    this.#bytesMax = bytesMax;
-    this.#compare = compare;
-    this.#isLimitedFirst = isLimitedFirst(request);
-    this.#fixed = isReadAtOnce ? undefined : new FixedValuesView(source.view, historyPrefix(request.key));
-    const view = this.#fixed ?? source.view;
-    const at = request.revision > 0 ? request.revision : current;
-    this.#versions = openVersions(view, request, at, current, undefined, !needsNoValues(request));
-    this.#next = this.#versions.next();
-  }
+  constructor(
+    private readonly request: RangeRequest,
+    private readonly source: SortedRangeSource,
+  ) {}
 
   /** Reads as much as the budget allows. @returns `undefined` until everything is read. */
   step(budget: RangeBudget): SortedRangeResult | undefined {
-    for (; this.#next !== undefined; this.#next = this.#versions.next()) {
-      if (isSpent(budget)) return undefined;
-      budget.rows -= 1;
-      budget.bytes -= bytesOf(this.#next);
-      this.#count += 1;
-      if (passes(this.#request, this.#next)) this.#take(this.#next);
-      if (this.#keptBytes <= this.#bytesMax) continue;
-      this.#sort();
-      if (this.#keptBytes > this.#bytesMax) {
-        return { error: { code: "range-too-large", bytesMax: this.#bytesMax } };
-      }
+    const { compactRevision } = this.source.revisions();
+    if (this.request.revision > 0 && this.request.revision < compactRevision)
+      return { error: { code: "compacted", requested: this.request.revision, compacted: compactRevision } };
+    if (compactRevision > this.#at) {
+      this.#steps = this.#run();
+      this.#restarts += 1;
     }
-    return { response: this.#response() };
+    this.#budget = this.#restarts > RESTARTS_MAX ? { bytes: Infinity, rows: Infinity } : budget;
+    const { done, value } = this.#steps.next();
+    return done === true ? value : undefined;
   }
 
   [Symbol.dispose](): void {
-    this.#versions.close();
-    this.#fixed?.[Symbol.dispose]();
+    this.#steps[Symbol.dispose]();
   }
 
-  #take(found: KeyValue): void {
-    const { limit } = this.#request;
+  *#run(): Generator<void, SortedRangeResult, void> {
+    const { request } = this;
+    const { view, revisions, bytesMax = SORTED_BYTES_MAX } = this.source;
+    const { revision } = revisions();
+    const at = (this.#at = request.revision > 0 ? request.revision : revision);
+    const selection = new Selection(request);
+    for (let key: Uint8Array | undefined = request.key; key !== undefined;) {
+      while (isSpent(this.#budget)) yield;
+      key = this.#select(selection, key, at, bytesMax);
+      if (selection.exceeds(bytesMax)) return { error: { code: "range-too-large", bytesMax } };
+    }
+    const versions = selection.sorted();
+    const kvs: KeyValue[] = [];
+    while (kvs.length < versions.length) {
+      if (kvs.length > 0) while (this.#budget.bytes <= 0) yield;
+      let end = kvs.length;
+      do this.#budget.bytes -= sizeOf(versions[end++]!, request.keysOnly);
+      while (end < versions.length && this.#budget.bytes > 0);
+      for (const kv of answerOf(view, request, versions.slice(kvs.length, end))) kvs.push(kv);
+    }
+    return { response: { revision, kvs, more: selection.hasMore, count: selection.count } };
+  }
+
+  /** Offers the versions from `key` on. No scan stays open between two steps. @returns Where the rest begins, if there is one. */
+  #select(selection: Selection, key: Uint8Array, at: Revision, bytesMax: number): Uint8Array | undefined {
+    const { view, revisions } = this.source;
+    const keys = { key, rangeEnd: this.request.rangeEnd };
+    const readsValues = this.request.sortTarget === "value";
+    const versions = openVersions(view, keys, at, revisions().revision, readsValues);
+    try {
+      for (let version = versions.next(); version !== undefined; version = versions.next()) {
+        if (isSpent(this.#budget) || selection.exceeds(bytesMax)) return version.key;
+        this.#budget.rows -= 1;
+        this.#budget.bytes -= sizeOf(version, !readsValues);
+        selection.offer(version);
+      }
+      return undefined;
+    } finally {
+      versions.close();
+    }
+  }
+}
+
+/** The first versions in the order of a request. It keeps only about as many as the limit allows. */
+class Selection {
+  /** Of all versions, including those that the filters exclude. */
+  count = 0;
+  #passed = 0;
+  readonly #compare: Comparator;
+  readonly #isLimitedFirst: boolean;
+  readonly #kept: StoredVersion[] = [];
+  /** What the kept versions will take with their values. */
+  #keptBytes = 0;
+  /** The last version within the limit, once the limit is reached. */
+  #last: StoredVersion | undefined;
+
+  constructor(private readonly request: RangeRequest) {
+    const compare = sortingOf(request);
+    invariant(compare !== undefined, "a range in key order is not sorted");
+    this.#compare = compare;
+    this.#isLimitedFirst = isLimitedFirst(request);
+  }
+
+  get hasMore(): boolean {
+    return this.request.limit > 0 && this.#passed > this.request.limit;
+  }
+
+  /** Versions must come in key order. */
+  offer(version: StoredVersion): void {
+    const { request } = this;
+    const { limit } = request;
+    this.count += 1;
+    if (!passes(request, version)) return;
     this.#passed += 1;
     if (limit > 0 && this.#isLimitedFirst && this.#passed > limit + 1) return;
     // An equal one is later in key order, so it is beyond the limit too.
-    if (this.#last !== undefined && this.#compare(found, this.#last) >= 0) return;
-    const kept = needsNoValues(this.#request) ? withoutValue(found) : found;
+    if (this.#last !== undefined && this.#compare(version, this.#last) >= 0) return;
+    const kept = needsNoValues(request) ? withoutValue(version) : version;
     this.#kept.push(kept);
-    this.#keptBytes += bytesOf(kept);
+    this.#keptBytes += sizeOf(kept, false);
     if (limit > 0 && !this.#isLimitedFirst && this.#kept.length >= 2 * limit) this.#sort();
   }
 
-  /** Drops key-values beyond the limit. The sort is stable, so equal ones stay in key order. */
+  exceeds(bytesMax: number): boolean {
+    if (this.#keptBytes > bytesMax) this.#sort();
+    return this.#keptBytes > bytesMax;
+  }
+
+  sorted(): readonly StoredVersion[] {
+    const { limit } = this.request;
+    this.#kept.sort(this.#compare);
+    return limit > 0 ? this.#kept.slice(0, limit) : this.#kept;
+  }
+
+  /** Drops the versions beyond the limit. The sort is stable, so equal ones stay in key order. */
   #sort(): void {
-    const { limit } = this.#request;
+    const { limit } = this.request;
     this.#kept.sort(this.#compare);
     if (limit <= 0 || this.#isLimitedFirst || this.#kept.length < limit) return;
     this.#kept.length = limit;
     this.#last = this.#kept[limit - 1];
-    this.#keptBytes = this.#kept.reduce((sum, kv) => sum + bytesOf(kv), 0);
+    this.#keptBytes = this.#kept.reduce((sum, version) => sum + sizeOf(version, false), 0);
   }
-
-  #response(): RangeResponse {
-    const { limit } = this.#request;
-    this.#kept.sort(this.#compare);
-    return {
-      revision: this.#current,
-      kvs: bareIfAsked(this.#request, limit > 0 ? this.#kept.slice(0, limit) : this.#kept),
-      more: limit > 0 && this.#passed > limit,
-      count: this.#count,
-    };
-  }
-}
-
-/** For keys-only requests sorted by value: the values were needed for sorting only. */
-export function bareIfAsked(request: RangeRequest, kvs: readonly KeyValue[]): readonly KeyValue[] {
-  return request.keysOnly && request.sortTarget === "value" ? kvs.map(withoutValue) : kvs;
 }

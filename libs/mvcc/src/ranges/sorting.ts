@@ -1,8 +1,9 @@
 import { assertNever, compareBytes } from "@quorate/base";
 import { isFiltered } from "./range-rows";
-import type { KeyValue, RangeRequest } from "../model/types";
+import type { RangeRequest, StoredVersion } from "../model/types";
 
-export type Comparator = (a: KeyValue, b: KeyValue) => number;
+/** Values must have been read if the order is by value. */
+export type Comparator = (a: StoredVersion, b: StoredVersion) => number;
 
 /** @returns `undefined` if the request wants key order, which versions have anyway. Equal elements stay in key order. */
 export function sortingOf(request: RangeRequest): Comparator | undefined {
@@ -23,7 +24,7 @@ function ascendingBy(request: RangeRequest): Comparator {
     case "mod":
       return (a, b) => a.modRevision - b.modRevision;
     case "value":
-      return (a, b) => compareBytes(a.value, b.value);
+      return (a, b) => compareBytes(a.value as Uint8Array, b.value as Uint8Array);
     default:
       return assertNever(request.sortTarget);
   }

@@ -20,9 +20,9 @@
 import { compareBytes } from "@quorate/base";
 import { isSingleKey, rangeContains } from "../model/key-range";
 import { openStoredVersions } from "./open-versions";
-import { bytesOf, isFiltered, passes, withoutValue } from "./range-rows";
+import { bytesOf, isFiltered, passes } from "./range-rows";
 import { isLimitedFirst, sortingOf, type Comparator } from "./sorting";
-import { withoutLargeValue, withValues } from "../rows/stored-version";
+import { withoutValue, withValues } from "../rows/stored-version";
 import type {
   KeyValue,
   RangeRequest,
@@ -74,7 +74,7 @@ export class UnreadRanges {
     let returned = 0;
     const more = yield* upTo(request.limit, chunks, (chunk) => {
       returned += chunk.length;
-      return request.keysOnly ? chunk.map(bare) : chunk;
+      return request.keysOnly ? chunk.map(withoutValue) : chunk;
     });
     return { more, count: more || isFiltered(request) ? yield* this.#count(range) : returned };
   }
@@ -84,7 +84,7 @@ export class UnreadRanges {
     const { limit, keysOnly, countOnly } = range.request;
     if (countOnly) return;
     yield* upTo(limit, this.#ordered(range), (chunk) =>
-      keysOnly ? chunk.map(bare) : withValues(this.store().view, chunk),
+      keysOnly ? chunk.map(withoutValue) : withValues(this.store().view, chunk),
     );
   }
 
@@ -123,7 +123,7 @@ export class UnreadRanges {
     const wanted = request.limit > 0 ? request.limit + 1 : Infinity;
     const candidatesMax = isLimitedFirst(request) ? wanted : Infinity;
     const comparable = (chunk: readonly StoredVersion[]): KeyValue[] =>
-      request.sortTarget === "value" ? withValues(this.store().view, chunk) : chunk.map(bare);
+      request.sortTarget === "value" ? withValues(this.store().view, chunk) : chunk.map(withoutValue);
     for (const chunk of upTo(candidatesMax, this.#passing(range), comparable)) {
       for (const kv of chunk) {
         if (after !== undefined && order(kv, after) <= 0) continue;
@@ -237,8 +237,4 @@ function* upTo<Version>(
     if (left < 0) return true;
   }
   return false;
-}
-
-function bare(version: StoredVersion): KeyValue {
-  return withoutValue(withoutLargeValue(version));
 }

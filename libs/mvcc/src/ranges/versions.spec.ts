@@ -2,14 +2,14 @@ import { textOf } from "@quorate/base";
 import { CurrentVersions, PastVersions, versionAt, type Versions } from "./versions";
 import { MvccFixture, shown } from "../../testing/mvcc-fixture";
 import { bytes, deleteRequest, putRequest, revision } from "../../testing/requests";
-import { withoutLargeValue } from "../rows/stored-version";
+import { withValue } from "../rows/stored-version";
 import type { KeyValue } from "../model/types";
 
 const everything = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
 
 function drain(versions: Versions): KeyValue[] {
   const kvs: KeyValue[] = [];
-  for (let kv = versions.next(); kv !== undefined; kv = versions.next()) kvs.push(withoutLargeValue(kv));
+  for (let kv = versions.next(); kv !== undefined; kv = versions.next()) kvs.push(kv as KeyValue);
   versions.close();
   return kvs;
 }
@@ -95,7 +95,7 @@ describe("versionAt", () => {
   it("finds the version of one key with one seek", () => {
     const store = withLongHistory();
     store.scans = [];
-    expect(shown([withoutLargeValue(versionAt(store, bytes("b"), revision(50))!)])).toEqual(["b=v50"]);
+    expect(shown([withValue(store, versionAt(store, bytes("b"), revision(50))!)])).toEqual(["b=v50"]);
     expect(store.scans.map((scan) => scan.rows)).toEqual([1]);
     expect(versionAt(store, bytes("b"), revision(2))).toBeUndefined();
     expect(versionAt(store, bytes("c"), revision(102))?.modRevision).toBe(2);

@@ -17,8 +17,8 @@ import type { CountOptions, ReadView, Row, RowIterator, KeyCount } from "../mode
 import { isSeparate } from "../migrations/separate-values";
 
 /** The versions visible at one revision, in key order. Must be closed. */
-export interface Versions<Version = StoredVersion> {
-  next(): Version | undefined;
+export interface Versions {
+  next(): StoredVersion | undefined;
   /**
    * Counts the versions that `next` hasn't returned. Nothing can be read afterwards.
    *
@@ -83,7 +83,7 @@ export class CurrentVersions implements Versions {
     const row = this.#rows.next();
     if (row === undefined) return undefined;
     this.#consumed(row);
-    return versionInLatest(row.key, row.value);
+    return versionInLatest(row.key, row.value, row.largeValue);
   }
 
   countRest(readMax = Number.POSITIVE_INFINITY): KeyCount {
@@ -154,6 +154,8 @@ export class PastVersions implements Versions {
   readonly #history: VersionRows;
   #latestRow: Row | undefined;
   #historyRow: VersionRow | undefined;
+  /** The user key of `#historyRow`. */
+  #pastKey: Uint8Array | undefined;
   readonly #first: Uint8Array;
   #last: Uint8Array | undefined;
 
@@ -171,15 +173,14 @@ export class PastVersions implements Versions {
     );
     this.#latestRow = this.#latest.next();
     this.#historyRow = this.#history.next();
+    this.#pastKey = userKeyOf(this.#historyRow);
   }
 
   next(): StoredVersion | undefined {
     for (;;) {
       const latest = this.#latestRow;
-      const past = this.#historyRow;
-      if (latest === undefined && past === undefined) return undefined;
-      const prefix = past === undefined ? undefined : prefixOfHistoryKey(past.key);
-      const pastKey = prefix === undefined ? undefined : userKeyOfPrefix(prefix);
+      const pastKey = this.#pastKey;
+      if (latest === undefined && pastKey === undefined) return undefined;
       const order = latest === undefined ? 1 : pastKey === undefined ? -1 : compareBytes(latest.key, pastKey);
       // A separate value is only in `history`.
       const current =
@@ -188,10 +189,10 @@ export class PastVersions implements Versions {
         !isSeparate(latest.value) &&
         modOfLatest(latest.value) <= this.#at;
       if (order <= 0) this.#latestRow = this.#latest.next();
-      const old = order >= 0 ? this.#leaveKey(prefix!, !current) : undefined;
+      const old = order >= 0 ? this.#leaveKey(!current) : undefined;
       if (!current && old === undefined) continue;
       this.#last = current ? latest.key : pastKey!;
-      if (current) return versionInLatest(latest.key, latest.value);
+      if (current) return versionInLatest(latest.key, latest.value, latest.largeValue);
       return versionInHistory(pastKey!, modOfHistoryKey(old!.key), old!.value);
     }
   }
@@ -215,7 +216,8 @@ export class PastVersions implements Versions {
   }
 
   /** Skips all rows of a key. If `wanted`, returns the version that was visible at the revision. */
-  #leaveKey(prefix: Uint8Array, wanted: boolean): VersionRow | undefined {
+  #leaveKey(wanted: boolean): VersionRow | undefined {
+    const prefix = prefixOfHistoryKey(this.#historyRow!.key);
     let found: VersionRow | undefined;
     if (wanted) {
       // Rows are sorted newest first. So this is the newest version at or before the revision, unless it had already been
@@ -228,6 +230,7 @@ export class PastVersions implements Versions {
       if (candidate !== undefined && candidate.superseding > this.#at) found = candidate;
     }
     this.#advance(prefix, never, () => historyAfterPrefix(prefix));
+    this.#pastKey = userKeyOf(this.#historyRow);
     return found;
   }
 
@@ -248,6 +251,10 @@ export class PastVersions implements Versions {
 }
 
 const never = (): boolean => false;
+
+function userKeyOf(row: Row | undefined): Uint8Array | undefined {
+  return row && userKeyOfPrefix(prefixOfHistoryKey(row.key));
+}
 
 function hasPrefix(rowKey: Uint8Array, prefix: Uint8Array): boolean {
   return rowKey.length === prefix.length + 8 && compareBytes(rowKey.subarray(0, prefix.length), prefix) === 0;

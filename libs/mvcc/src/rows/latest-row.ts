@@ -86,8 +86,13 @@ export function referenceOf(row: Uint8Array): EventReference {
   return {
     valueBytes: readUint32(row, LATEST_HEADER_BYTES),
     rowBytes: readUint32(row, EVENT_ROW_SIZE),
-    sub: readUint32(row, SUB),
+    sub: subOfLatest(row),
   };
+}
+
+/** The sub revision of the event that has the value. The row must refer to one. */
+export function subOfLatest(row: Uint8Array): number {
+  return readUint32(row, SUB);
 }
 
 /** Length of the value, also if it is large. */
@@ -115,7 +120,9 @@ export function versionOfLatest(row: Uint8Array): number {
 
 /** Reads a version field without its first byte. Versions are below 2^53, so that byte tells only where the value is. */
 export function readVersion(row: Uint8Array, offset: number): number {
-  return (readUint32(row, offset) & 0xff_ffff) * TWO_TO_32 + readUint32(row, offset + 4);
+  const upper = readUint32(row, offset) & 0xff_ffff;
+  const lower = readUint32(row, offset + 4);
+  return upper === 0 ? lower : upper * TWO_TO_32 + lower;
 }
 
 /** Cheaper than `leaseOfLatest`. */

@@ -1,4 +1,4 @@
-import { copyOf, EMPTY_BYTES, invariant } from "@quorate/base";
+import { ByteArena, copyOf, EMPTY_BYTES, invariant } from "@quorate/base";
 import { eventRowKey } from "./event-row";
 import { historyKey, isReferringHistory, valueOfHistory, versionFieldsOfHistory } from "./history-row";
 import {
@@ -13,11 +13,48 @@ import {
 } from "./latest-row";
 import type { KeyValue, Revision, StoredVersion } from "../model/types";
 import { UnreadValue } from "../model/unread-value";
-import type { ReadView } from "../model/view";
+import type { ReadView, ReferringVersion } from "../model/view";
 import { isSeparate } from "../migrations/separate-values";
 
+/** One lookup reads values up to about this size. Each is a buffer of its own, which should be garbage before the next collection. */
+const LOOKUP_BYTES = 512 * 1024;
+
+class ValueInEvent extends UnreadValue {
+  constructor(
+    private readonly main: Revision,
+    readonly sub: number,
+    readonly length: number,
+  ) {
+    super();
+  }
+
+  get column(): "event" {
+    return "event";
+  }
+
+  /** Made only when needed, because most values are cached or not wanted. */
+  get rowKey(): Uint8Array {
+    return eventRowKey(this.main, this.sub, ROW_KEYS);
+  }
+}
+
+class ValueInHistory extends UnreadValue {
+  readonly column = "history";
+  readonly sub = 0;
+
+  constructor(
+    readonly rowKey: Uint8Array,
+    readonly length: number,
+  ) {
+    super();
+  }
+}
+
+/** The engine would have to move a small array of its own out of the heap first. */
+const ROW_KEYS = new ByteArena();
+
 /** The version in a row of `latest`. The result refers to `key` and `row`, so copy a row of the engine first. */
-export function versionInLatest(key: Uint8Array, row: Uint8Array): StoredVersion {
+export function versionInLatest(key: Uint8Array, row: Uint8Array, largeValue?: Uint8Array): StoredVersion {
   const modRevision = modOfLatest(row);
   return {
     key,
@@ -25,9 +62,9 @@ export function versionInLatest(key: Uint8Array, row: Uint8Array): StoredVersion
     modRevision,
     version: versionOfLatest(row),
     value: isReferring(row)
-      ? valueInEvent(modRevision, row)
+      ? (largeValue ?? valueInEvent(modRevision, row))
       : isSeparate(row)
-        ? new UnreadValue("history", historyKey(key, modRevision), valueBytesOfLatest(row))
+        ? new ValueInHistory(historyKey(key, modRevision), valueBytesOfLatest(row))
         : valueOfLatest(row),
     lease: leaseOfLatest(row),
   };
@@ -42,7 +79,7 @@ export function versionInHistory(key: Uint8Array, modRevision: Revision, row: Ui
 
 function valueInEvent(modRevision: Revision, row: Uint8Array): UnreadValue {
   const { valueBytes, sub } = referenceOf(row);
-  return new UnreadValue("event", eventRowKey(modRevision, sub), valueBytes);
+  return new ValueInEvent(modRevision, sub, valueBytes);
 }
 
 function isRead(version: StoredVersion): version is KeyValue {
@@ -54,34 +91,57 @@ export function withValue(view: ReadView, version: StoredVersion): KeyValue {
   return isRead(version) ? version : withValues(view, [version])[0]!;
 }
 
-/** {@link withValue} for many versions with one lookup for each column. All values are in memory at once. */
+/** {@link withValue} for many versions with few lookups. All values are in memory at once. */
 export function withValues(view: ReadView, versions: readonly StoredVersion[]): KeyValue[] {
   const read = versions.slice();
-  readValues(view, "event", read);
-  readValues(view, "history", read);
+  let missing: number[] = [];
+  let missingBytes = 0;
+  for (let at = 0; at < read.length; at += 1) {
+    const version = read[at]!;
+    if (!isReferringVersion(version)) continue;
+    const cached = version.value.column === "event" ? view.values?.find(version) : undefined;
+    if (cached !== undefined) {
+      read[at] = keyValueOf(version, cached);
+      continue;
+    }
+    missing.push(at);
+    missingBytes += version.value.length;
+    if (missingBytes < LOOKUP_BYTES) continue;
+    lookUp(view, read, missing);
+    missing = [];
+    missingBytes = 0;
+  }
+  if (missing.length > 0) lookUp(view, read, missing);
   return read as KeyValue[];
 }
 
-/** Replaces the versions whose values are in `column`. */
-function readValues(view: ReadView, column: UnreadValue["column"], versions: StoredVersion[]): void {
-  const keys: Uint8Array[] = [];
-  for (const { value } of versions) if (isUnreadIn(column, value)) keys.push(value.rowKey);
-  if (keys.length === 0) return;
-  const lasting = column === "event" ? view.getLastingEvents?.(keys) : undefined;
-  const rows = lasting ?? view.getMany(column, keys);
-  for (let at = 0, next = 0; next < keys.length; at += 1) {
-    const version = versions[at]!;
-    const { value } = version;
-    if (!isUnreadIn(column, value)) continue;
-    const row = rows[next++];
-    invariant(row !== undefined && row.length > value.length, "a large value is in its row");
-    const bytes = row.subarray(row.length - value.length);
-    versions[at] = keyValueOf(version, lasting === undefined ? copyOf(bytes) : bytes);
+/** Replaces the versions at these places by their key-values. */
+function lookUp(view: ReadView, versions: StoredVersion[], places: readonly number[]): void {
+  for (const column of ["event", "history"] as const) {
+    const inColumn = places.filter((at) => isUnreadIn(column, versions[at]!));
+    if (inColumn.length === 0) continue;
+    const unread = inColumn.map((at) => versions[at] as ReferringVersion);
+    const rows = view.getMany(
+      column,
+      unread.map(({ value }) => value.rowKey),
+    );
+    const values = unread.map(({ value }, at) => {
+      const row = rows[at];
+      invariant(row !== undefined && row.length > value.length, "a large value is in its row");
+      return row.subarray(row.length - value.length);
+    });
+    const cache = column === "event" && view.values?.offer(unread, values) === true ? view.values : undefined;
+    for (const [at, version] of unread.entries())
+      versions[inColumn[at]!] = keyValueOf(version, cache?.find(version) ?? copyOf(values[at]!));
   }
 }
 
-function isUnreadIn(column: UnreadValue["column"], value: StoredVersion["value"]): value is UnreadValue {
-  return value instanceof UnreadValue && value.column === column;
+function isReferringVersion(version: StoredVersion): version is ReferringVersion {
+  return !isRead(version);
+}
+
+function isUnreadIn(column: UnreadValue["column"], version: StoredVersion): boolean {
+  return isReferringVersion(version) && version.value.column === column;
 }
 
 function keyValueOf(
@@ -91,7 +151,7 @@ function keyValueOf(
   return { key, createRevision, modRevision, version, value, lease };
 }
 
-/** The version without a large value, which is not read. Smaller values may be there. */
-export function withoutLargeValue(version: StoredVersion): KeyValue {
-  return isRead(version) ? version : keyValueOf(version, EMPTY_BYTES);
+/** For requests of keys only. */
+export function withoutValue(version: StoredVersion): KeyValue {
+  return keyValueOf(version, EMPTY_BYTES);
 }

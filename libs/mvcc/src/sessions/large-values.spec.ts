@@ -5,7 +5,6 @@ import { previousKeyValues, readEvents } from "../history/event-log";
 import { EventRecorder } from "../history/event-recorder";
 import { holdsValue, valueRowBytes } from "../rows/event-row";
 import { encodeReferringLatest, referenceOf, valueBytesOfLatest } from "../rows/latest-row";
-import { openVersions } from "../ranges/open-versions";
 import { range, rangeSlice } from "../ranges/range";
 import type { RangeBudget } from "../ranges/range-budget";
 import { SortedRange } from "../ranges/sorted-range";
@@ -186,21 +185,16 @@ describe("a large value", () => {
     const store = withKeys(50);
     const { kvs, count } = range(store, rangeRequest(zero, zero, { limit: 3 }), store.revision);
     expect([kvs.length, count]).toEqual([3, 50]);
-    expect(valuesRead(store)).toBe(4);
+    expect(valuesRead(store)).toBe(3);
   });
 
-  it("is counted also if it was read ahead", () => {
+  it.each([
+    ["sorted", { sortTarget: "mod", sortOrder: "descend", limit: 2 }],
+    ["filtered", { minCreateRevision: revision(1), maxModRevision: revision(2), limit: 2 }],
+  ] as const)("is read only for the keys that a %s range returns", (_kind, options) => {
     const store = withKeys(50);
-    const all = { key: zero, rangeEnd: zero };
-    const rest = (readMax?: number) => {
-      const versions = openVersions(store, all, store.revision, store.revision);
-      versions.next();
-      const { count, next } = versions.countRest(readMax);
-      versions.close();
-      return [count, next && textOf(next)];
-    };
-    expect(rest()).toEqual([49, undefined]);
-    expect(rest(9)).toEqual([9, "k009\0"]);
+    const { kvs, count } = range(store, rangeRequest(zero, zero, options), store.revision);
+    expect([kvs.length, count, valuesRead(store)]).toEqual([2, 50, 2]);
   });
 
   it("is read together with others by a delete that returns them", () => {
@@ -331,20 +325,22 @@ describe("compaction", () => {
     expect(store.scans.reduce((sum, { rows }) => sum + rows, 0)).toBeLessThan(10);
   });
 
-  it("doesn't disturb a sorted range that reads the values in steps", () => {
+  it("makes a sorted range start again, unless that has named the revision", () => {
     const store = withKeys(300);
-    const expected = shownAt(store).reverse();
-    const request = rangeRequest(zero, zero, { sortTarget: "value", sortOrder: "descend" });
-    using sorted = new SortedRange(request, { view: store, current: store.revision });
-    const step = () => sorted.step({ rows: 50, bytes: 1 << 20 });
-    expect(step()).toBeUndefined();
-    store.write((session) => session.deleteRange(deleteRequest(zero, zero)));
+    const source = { view: store, revisions: () => store };
+    const sorting = { sortTarget: "value", sortOrder: "descend" } as const;
+    using current = new SortedRange(rangeRequest(zero, zero, sorting), source);
+    using past = new SortedRange(rangeRequest(zero, zero, { ...sorting, revision: store.revision }), source);
+    const step = (sorted: SortedRange) => sorted.step({ rows: 50, bytes: 1 << 20 });
+    expect([step(current), step(past)]).toEqual([undefined, undefined]);
+    store.write((session) => session.deleteRange(deleteRequest("k001", zero)));
     compact(store, NO_COMPACTION, 3);
-    expect(store.count("event")).toBe(1);
-    let found = step();
-    while (found === undefined) found = step();
-    if ("error" in found) throw new Error("The range is too large");
-    expect(shown(found.response.kvs)).toEqual(expected);
+    store.compactRevision = revision(3);
+    expect(step(past)).toEqual({ error: { code: "compacted", requested: 2, compacted: 3 } });
+    const found = step(current);
+    if (found === undefined || "error" in found) throw new Error("There is no answer");
+    expect(found.response).toMatchObject({ revision: 3, count: 1 });
+    expect(shown(found.response.kvs)).toEqual(shownAt(store));
   });
 });
 

@@ -21,7 +21,6 @@ import type { BatchCost } from "../changes/merged-rows";
 import type { TxnStore } from "../transactions/operations";
 import { OverlayView } from "../overlay/overlay-view";
 import type { RemovedSpan } from "../changes/removed-keys";
-import type { RowCache } from "../caches/row-cache";
 import { RunningTxn } from "../transactions/running-txn";
 import type { ChangedLatestRow } from "../changes/sorted-rows";
 import type { TxnPath } from "../transactions/txn";
@@ -66,8 +65,6 @@ const PREVIOUS = new ByteArena();
 
 export interface WriteSessionDependencies {
   readonly view: ReadView;
-  /** Rows of `latest` that need no lookup in `view`. Lives longer than the session. */
-  readonly cache?: RowCache;
   readonly recorder: EventRecorder;
   readonly attachments?: LeaseAttachments;
   /**
@@ -136,7 +133,7 @@ export class WriteSession implements TxnStore, StoreRevisions {
     start: StoreRevisions,
     private readonly dependencies: WriteSessionDependencies,
   ) {
-    this.#overlay = new OverlayView(dependencies.view, dependencies.cache, dependencies.early);
+    this.#overlay = new OverlayView(dependencies.view, dependencies.early);
     this.#recorder = dependencies.recorder;
     this.#attachments = dependencies.attachments ?? NO_ATTACHMENTS;
     this.#revision = start.revision;
@@ -347,13 +344,13 @@ export class WriteSession implements TxnStore, StoreRevisions {
   /** Writes the changes so far if they fill a step, and goes on with an empty overlay. */
   #makeRoom(): void {
     if (!this.#isStepDue) return;
-    const { steps, view, cache, early } = this.dependencies;
+    const { steps, view, early } = this.dependencies;
     const { cost } = this;
     const { layout } = this.#overlay.changes;
     const unfinished = this.#unfinishedEntries();
     this.#written = { counts: this.counts, prefixes: this.changedPrefixes };
     steps!.write();
-    this.#overlay = new OverlayView(view, cache, early, cost);
+    this.#overlay = new OverlayView(view, early, cost);
     this.#overlay.changes.layout = layout;
     for (const entry of unfinished) this.#overlay.entries.continueWith(entry);
     this.#events.length = this.#supersededRows.length = 0;

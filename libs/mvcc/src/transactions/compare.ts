@@ -1,12 +1,12 @@
 import { assertNever, compareBytes } from "@quorate/base";
 import { openVersions } from "../ranges/open-versions";
-import type { Compare, KeyValue, Revision } from "../model/types";
+import type { Compare, Revision, StoredVersion } from "../model/types";
 import type { ReadView } from "../model/view";
 
 /** True if the compare holds for every key of its range. A range without keys counts as one missing key. */
 export function holds(view: ReadView, compare: Compare, current: Revision): boolean {
   const wantsValues = compare.target.kind === "value";
-  const versions = openVersions(view, compare, current, current, undefined, wantsValues);
+  const versions = openVersions(view, compare, current, current, wantsValues);
   try {
     let version = versions.next();
     if (version === undefined) return holdsForMissing(compare);
@@ -17,7 +17,8 @@ export function holds(view: ReadView, compare: Compare, current: Revision): bool
   }
 }
 
-export function holdsFor(compare: Compare, kv: KeyValue): boolean {
+/** The value must have been read if it is compared. */
+export function holdsFor(compare: Compare, kv: StoredVersion): boolean {
   const { target } = compare;
   switch (target.kind) {
     case "version":
@@ -29,7 +30,7 @@ export function holdsFor(compare: Compare, kv: KeyValue): boolean {
     case "lease":
       return resultIs(compare, kv.lease < target.operand ? -1 : kv.lease > target.operand ? 1 : 0);
     case "value":
-      return resultIs(compare, compareBytes(kv.value, target.operand));
+      return resultIs(compare, compareBytes(kv.value as Uint8Array, target.operand));
     default:
       return assertNever(target);
   }

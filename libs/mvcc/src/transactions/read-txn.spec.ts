@@ -28,7 +28,6 @@ function filled(keys: number, value = "v"): MvccFixture {
 function begin(store: MvccFixture, txn: TxnRequest, answerBytesMax = Infinity): ReadTxn {
   return new ReadTxn(txn, {
     view: store,
-    lastingView: store,
     revisions: () => store,
     answerBytesMax,
   });

@@ -7,7 +7,7 @@ import { openVersions } from "../ranges/open-versions";
 import { rangeSlice } from "../ranges/range";
 import { isSpent, type RangeBudget } from "../ranges/range-budget";
 import { bytesOf } from "../ranges/range-rows";
-import { SortedRange } from "../ranges/sorted-range";
+import { RESTARTS_MAX, SortedRange } from "../ranges/sorted-range";
 import type {
   Compare,
   KeyValue,
@@ -24,9 +24,7 @@ import type { ReadView } from "../model/view";
 
 export interface ReadTxnSource {
   readonly view: ReadView;
-  /** The view for a {@link SortedRange}. */
-  readonly lastingView: ReadView;
-  /** Returns the revisions of the views, which may rise between two steps. */
+  /** Returns the revisions of the view, which may rise between two steps. */
   readonly revisions: () => StoreRevisions;
   /** Once the answer has so many bytes, its further ranges are left unread. */
   readonly answerBytesMax: number;
@@ -39,8 +37,6 @@ type Steps<Result> = Generator<void, Result, void>;
 
 /** Opening a range takes as long as reading this many rows. */
 const SEEK_ROWS = 8;
-/** Compactions may make a transaction start again this often. Then it is read in one step. */
-const RESTARTS_MAX = 2;
 
 /** True if a read-only transaction names a range of keys, so that it may read any number of rows. */
 export function readsRanges({ compare, success, failure }: TxnRequest): boolean {
@@ -112,21 +108,14 @@ export class ReadTxn implements Disposable {
     for (let { key } = compare; ;) {
       if (isSpent(this.#budget)) yield;
       const { view, revisions } = this.source;
-      const versions = openVersions(
-        view,
-        { ...compare, key },
-        at,
-        revisions().revision,
-        undefined,
-        wantsValues,
-      );
+      const versions = openVersions(view, { ...compare, key }, at, revisions().revision, wantsValues);
       this.#budget.rows -= SEEK_ROWS;
       try {
         do {
           const kv = versions.next();
           this.#budget.rows -= 1;
           if (kv === undefined) return holds ?? holdsForMissing(compare);
-          this.#budget.bytes -= kv.value.length;
+          if (wantsValues) this.#budget.bytes -= kv.value.length;
           holds = holdsFor(compare, kv);
           if (!holds || isSingleKey(compare)) return holds;
         } while (!isSpent(this.#budget));
@@ -166,9 +155,9 @@ export class ReadTxn implements Disposable {
   }
 
   *#sorted(request: RangeRequest): Steps<RangeResponse | undefined> {
-    const { lastingView: view, revisions, answerBytesMax } = this.source;
+    const { view, revisions, answerBytesMax } = this.source;
     const bytesMax = answerBytesMax - this.#answerBytes;
-    using sorted = new SortedRange(request, { view, current: revisions().revision, bytesMax });
+    using sorted = new SortedRange(request, { view, revisions, bytesMax });
     let result = sorted.step(this.#budget);
     for (; result === undefined; result = sorted.step(this.#budget)) yield;
     if ("error" in result) return undefined;

@@ -72,14 +72,13 @@ export interface RangeEnd {
   readonly count: number;
 }
 
-/** Encodes a `RangeStreamResponse` with these encoded `kvs` fields. Returns new bytes. */
-export function encodeRangeChunk(kvs: Uint8Array, end?: RangeEnd): Uint8Array {
-  const writer = Writer.create();
-  writer.uint32(tag(1, BYTES)).fork();
-  if (end !== undefined) writer.uint32(HEADER).bytes(end.header);
-  writer.raw(kvs);
-  if (end !== undefined) writer.raw(encodeRangeTail(end));
-  return writer.ldelim().finish();
+/** Encodes the start of a `RangeStreamResponse`. Encoded `kvs` fields of this size must follow. */
+export function encodeChunkHead(kvsBytes: number, end?: RangeEnd): Uint8Array {
+  const fields = end === undefined ? [] : [encodeRangeHead(end.header), encodeRangeTail(end)];
+  const writer = Writer.create().uint32(tag(1, BYTES));
+  writer.uint32(fields.reduce((bytes, { length }) => bytes + length, kvsBytes));
+  for (const field of fields) writer.raw(field);
+  return writer.finish();
 }
 
 /** The fields of a `RangeResponse` before its `kvs`. */

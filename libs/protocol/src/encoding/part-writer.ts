@@ -50,7 +50,7 @@ export class PartWriter {
   number(field: number, value: number): void {
     if (value === 0) return;
     this.#byte((field << 3) | VARINT);
-    this.#varint(value % TWO_TO_32, Math.floor(value / TWO_TO_32));
+    this.#varint(value >>> 0, upperHalfOf(value));
   }
 
   lease(field: number, id: LeaseId): void {
@@ -81,6 +81,11 @@ export class PartWriter {
 
   /** Writes bytes that are already encoded. */
   raw(value: Uint8Array): void {
+    if (value.length <= this.#part.length - this.#used) {
+      this.#part.set(value, this.#used);
+      this.#used += value.length;
+      return;
+    }
     for (let at = 0; at < value.length;) {
       this.#makeRoom();
       const taken = Math.min(value.length - at, this.partBytes - this.#used);
@@ -109,9 +114,8 @@ export class PartWriter {
   }
 
   #byte(value: number): void {
-    this.#makeRoom();
-    this.#part[this.#used] = value;
-    this.#used += 1;
+    if (this.#used === this.#part.length) this.#makeRoom();
+    this.#part[this.#used++] = value;
   }
 
   #makeRoom(): void {
@@ -124,7 +128,7 @@ export class PartWriter {
 
 /** The size of a field that {@link PartWriter.number} writes. */
 export function numberSize(value: number): number {
-  return value === 0 ? 0 : 1 + varintSize(value % TWO_TO_32, Math.floor(value / TWO_TO_32));
+  return value === 0 ? 0 : 1 + varintSize(value >>> 0, upperHalfOf(value));
 }
 
 /** The size of a field that {@link PartWriter.lease} writes. */
@@ -161,5 +165,10 @@ function varintsSize(values: readonly number[]): number {
 
 function varintSize(low: number, high: number): number {
   const bits = high === 0 ? 32 - Math.clz32(low) : 64 - Math.clz32(high);
-  return Math.max(1, Math.ceil(bits / 7));
+  return bits === 0 ? 1 : ((bits + 6) / 7) | 0;
+}
+
+/** Most numbers are small, and need no division. */
+function upperHalfOf(value: number): number {
+  return value >>> 0 === value ? 0 : Math.floor(value / TWO_TO_32);
 }

@@ -15,6 +15,15 @@ const LEASE_BYTES = 768;
 /** From this limit on, nothing is made slower to save memory. */
 export const AMPLE_BYTES = 2048 * MIB;
 
+/** The cache of the current key-values takes the memory that nothing else needs. */
+export interface CacheBudget {
+  /** It may hold this much even while the process is short of memory. */
+  readonly bytesMin: number;
+  readonly bytesMax: number;
+  /** It grows only while the process could take this much more before it is short of memory. */
+  readonly freeBytes: number;
+}
+
 /** The sizes of everything that takes much memory, in bytes unless the name says otherwise. */
 export interface MemoryBudget {
   readonly limit: MemoryLimit;
@@ -30,10 +39,7 @@ export interface MemoryBudget {
   readonly logCacheBytes: number;
   /** Raft's newest entries. More than `inflightBytes`, so that the next entries for a slow follower are still in memory. */
   readonly entryCacheBytes: number;
-  /** The rows written last. */
-  readonly rowCacheBytes: number;
-  /** The rows that ranges have read, and as much again for large values. */
-  readonly scannedBytes: number;
+  readonly keyValueCache: CacheBudget;
   /** Memory of large answers that is kept for the next ones. */
   readonly keptAnswerBytes: number;
   /** The newest events, for watchers that lag. */
@@ -92,8 +98,9 @@ export interface MemoryBudget {
 }
 
 /**
- * Divides the memory of a member. Memtables and caches fill under any load, and take less than half. The queues and answers are never all
- * full at once, so their sum is more than the rest; `shortBytes` keeps them within it. From 2 GiB on only the block cache grows.
+ * Divides the memory of a member. Memtables and the least sizes of the caches fill under any load, and take less than half. The queues and
+ * answers are never all full at once, so their sum is more than the rest; `shortBytes` keeps them within it. From 2 GiB on only the caches
+ * grow.
  *
  * @param given The value of `--memory-limit`.
  */
@@ -103,9 +110,10 @@ export function memoryBudget(given: number | undefined, limit = memoryLimitOf(gi
   const share = (parts: number, min: number, max: number): number =>
     Math.min(max, Math.max(min, Math.floor(spare / parts / KIB) * KIB));
   const largeAnswerBytes = share(3.5, 24 * MIB, 512 * MIB);
+  const shortBytes = bytes - share(2.4, 44 * MIB, 1024 * MIB);
   return {
     limit,
-    shortBytes: bytes - share(2.4, 44 * MIB, 1024 * MIB),
+    shortBytes,
     fullBytes: bytes - share(4, 24 * MIB, 512 * MIB),
 
     stateMemtableBytes: share(7, 12 * MIB, 384 * MIB),
@@ -113,8 +121,11 @@ export function memoryBudget(given: number | undefined, limit = memoryLimitOf(gi
     logMemtableBytes: share(24, 6 * MIB, 32 * MIB),
     logCacheBytes: share(100, MIB, 8 * MIB),
     entryCacheBytes: share(40, 2 * MIB, 16 * MIB),
-    rowCacheBytes: share(40, 2 * MIB, 32 * MIB),
-    scannedBytes: share(32, MIB, 16 * MIB),
+    keyValueCache: {
+      bytesMin: share(12, 4 * MIB, 32 * MIB),
+      bytesMax: share(2, 4 * MIB, 7168 * MIB),
+      freeBytes: Math.floor(shortBytes / 3),
+    },
     keptAnswerBytes: share(16, 0, 32 * MIB),
     eventWindowBytes: share(40, 2 * MIB, 32 * MIB),
 

@@ -81,19 +81,19 @@ describe("memoryBudget", () => {
     (mib) => {
       const { stateMemtableBytes, logMemtableBytes, blockCacheBytes, logCacheBytes, ...rest } = budgetOf(mib);
       const databases = stateMemtableBytes + logMemtableBytes + blockCacheBytes + logCacheBytes;
-      const rows = rest.entryCacheBytes + rest.rowCacheBytes + 2 * rest.scannedBytes + rest.eventWindowBytes;
+      const rows = rest.entryCacheBytes + rest.keyValueCache.bytesMin + rest.eventWindowBytes;
       expect(databases + rows).toBeLessThanOrEqual(((mib - 176) * MIB) / 2);
     },
   );
 
-  it("has the full sizes from 2 GiB on, and a block cache that grows further", () => {
+  it("has the full sizes from 2 GiB on, and caches that grow further", () => {
     expect(budgetOf(2048)).toMatchObject({
       queueBytes: 128 * MIB,
       incompleteBytes: 256 * MIB,
       largeAnswerBytes: 512 * MIB,
       largeRequestBytes: undefined,
       entryCacheBytes: 16 * MIB,
-      rowCacheBytes: 32 * MIB,
+      keyValueCache: { bytesMin: 32 * MIB, bytesMax: 936 * MIB },
       watchStreamBytes: MIB,
       connections: 50_000,
     });

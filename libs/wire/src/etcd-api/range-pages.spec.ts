@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
 import type { KeyValue, LeaseId, Revision } from "@quorate/mvcc";
-import { encodeRangeChunk, etcdserverpb, isLongRange, rangePageOf } from "@quorate/protocol";
+import { encodeChunkHead, etcdserverpb, isLongRange, rangePageOf } from "@quorate/protocol";
 import { ResponseEncoder } from "./etcd-responses";
 
 function keyValue(key: string): KeyValue {
@@ -36,7 +36,7 @@ describe("rangePageOf", () => {
   });
 });
 
-describe("encodeRangeChunk", () => {
+describe("encodeChunkHead", () => {
   it("creates chunks that merge to the original response", () => {
     const whole = response(["a", "b", "c"], true, 12);
     const [first, last] = [
@@ -44,8 +44,11 @@ describe("encodeRangeChunk", () => {
       rangePageOf(response(["c"], true, 0)),
     ];
     const chunks = [
-      encodeRangeChunk(first.kvs),
-      encodeRangeChunk(last.kvs, { header: first.header, more: last.more, count: first.count }),
+      Buffer.concat([encodeChunkHead(first.kvs.length), first.kvs]),
+      Buffer.concat([
+        encodeChunkHead(last.kvs.length, { header: first.header, more: last.more, count: first.count }),
+        last.kvs,
+      ]),
     ].map((chunk) => etcdserverpb.RangeStreamResponse.decode(chunk).rangeResponse!);
     expect(chunks[0]).toMatchObject({ header: null, more: false });
     const expected = etcdserverpb.RangeResponse.decode(whole);

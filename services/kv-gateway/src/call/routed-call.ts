@@ -37,7 +37,7 @@ export type CallOutcome =
        * close it.
        */
       readonly json?: JsonText;
-      /** Set for a large answer to a batch, together with `hold`. `bytes` is empty. */
+      /** Set together with `hold` for a large answer to a batch, or to a range whose caller takes parts: the data after `bytes`. */
       readonly pieces?: JoinedBytes;
       /** Set for an answer to a batch that is too large for one message. `bytes` is empty. The receiver must close it. */
       readonly stream?: AnswerStream;

@@ -37,6 +37,8 @@ export interface ReadAnswersDependencies {
   readonly clock: Clock;
   /** Default: new memory for each answer. */
   readonly memory?: AnswerMemory;
+  /** Hears when no slice is in use. */
+  readonly cache?: { tidy(): void };
 }
 
 type ReadMessage = Extract<ApplierMessage, { kind: "read" }>;
@@ -263,5 +265,6 @@ export class ReadAnswers {
   #tell({ asked, index }: ReadJob, results: readonly (Result | RangeResult)[]): void {
     const bytes = encodeReadResults(results, this.dependencies.memory?.take);
     this.dependencies.reports.tell({ kind: "read-answer", id: asked.message.id, bytes, index });
+    this.dependencies.cache?.tidy();
   }
 }

@@ -24,7 +24,7 @@ export interface ReaderDependencies {
 /** A read starts again if entries were applied meanwhile. After this many attempts the applier is clearly not stuck. */
 const ATTEMPTS_MAX = 3;
 /** The reader keeps nothing from one read to the next. */
-const WITHOUT_CACHES = { cacheBytesMax: 0, scannedBytesMax: 0, storedBytes: 0 };
+const WITHOUT_CACHE = { cacheBytesMax: 0, storedBytes: 0 };
 
 /**
  * Answers reads while the applier is busy with a large entry, from the state before that entry. The applier gets every
@@ -54,7 +54,7 @@ export class ReaderActor implements Actor<ReaderMessage> {
 
   #answer(view: StateView, message: ReaderMessage, readsLeases: boolean): ReaderReport | undefined {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
-      const stateMachine = new StateMachine(WITHOUT_CACHES, { view });
+      const stateMachine = new StateMachine(WITHOUT_CACHE, { view });
       const { index } = stateMachine.position;
       if (index < message.minIndex) return undefined;
       // Leases have no history, so they can't be read as of before the steps of an entry.

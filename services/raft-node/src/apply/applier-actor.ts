@@ -12,6 +12,7 @@ import { AnswerEncoder, type AnswerFor } from "../answers/answer-encoder";
 import { PartEncoder, type PartEncoderOptions } from "../answers/part-encoder";
 import type { BackgroundPace } from "../disk/background-pace";
 import { BackgroundWork, type BackgroundWorkOptions } from "./background-work";
+import { CacheKeeper, type CacheRoom } from "./cache-keeper";
 import { FeedSource } from "../watch-feed/feed-source";
 import { revisionTraces } from "../watch-feed/revision-traces";
 import { KeptHistory } from "../watch-feed/kept-history";
@@ -54,6 +55,8 @@ export interface ApplierDependencies {
   readonly meters?: ThreadMeters;
   /** See `EntryApplierDependencies`. */
   readonly written?: () => void;
+  /** See `CacheKeeperDependencies`. */
+  readonly cacheRoom?: CacheRoom | undefined;
 }
 
 type ReadMessage = Extract<ApplierMessage, { kind: "read" | "lease-list" | "lease-keys" }>;
@@ -66,7 +69,7 @@ const DATABASE_SIZE_EVERY_MS = 1000;
  * has the changes and the applied index together. Reads that waited for these entries are answered after it.
  */
 export class ApplierActor implements Actor<ApplierMessage>, Disposable {
-  private readonly dependencies: Required<ApplierDependencies>;
+  private readonly dependencies: Required<Omit<ApplierDependencies, "cacheRoom">>;
   readonly #entries: EntryApplier;
   /** Used for syncs. */
   #batch: KeyValueBatch<StateColumn>;
@@ -77,6 +80,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   readonly #feed: FeedSource;
   readonly #kept: KeptHistory;
   readonly #background: BackgroundWork;
+  readonly #cache: CacheKeeper;
   readonly #memory: AnswerMemory;
   readonly #readAnswers: ReadAnswers;
   readonly #scrub: Scrub | undefined;
@@ -118,6 +122,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       kept,
       answers: this.#parts,
     });
+    this.#cache = new CacheKeeper(given);
     this.#memory = new AnswerMemory({ clock }, options.keptAnswerBytes);
     this.#readAnswers = new ReadAnswers(options, {
       state,
@@ -125,6 +130,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       clock,
       encoder: this.#answerEncoder,
       memory: this.#memory,
+      cache: this.#cache,
     });
     if (options.scrubIntervalMs === undefined) return;
     this.#scrub = new Scrub(
@@ -195,6 +201,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   #pause(): void {
     this.#parts.pause();
     this.#background.pause();
+    this.#cache.pause();
     this.#readAnswers.pause();
     this.#scrub?.pause();
   }
@@ -218,6 +225,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     this.#unsyncedBytes = 0;
     this.#parts.resume();
     this.#background.resume();
+    this.#cache.resume();
     this.#readAnswers.resume();
     this.#scrub?.resume();
     this.dependencies.clock.setTimer(0, () => this.turnEnded());

@@ -98,7 +98,7 @@ describe.each([
 
   it("also finds the keys that the engine can't return as text", async () => {
     const keyAt = (at: number): string => (at % 1500 === 0 ? `k${at}\u00e9` : `k${at}`);
-    expect((await workOf([command], true, keyAt)).arrays).toBeGreaterThan(0.1);
+    expect((await workOf([command], false, keyAt)).arrays).toBeGreaterThan(1.1);
   });
 
   it("reads each other row once", async () => {

@@ -18,7 +18,7 @@ export interface StateMemory {
     RocksSnapshotStorageOptions<StateColumn>,
     "memtableBytes" | "cacheBytes" | "columnCacheBytesMax"
   >;
-  readonly rows: Pick<StateMachineOptions, "cacheBytesMax" | "scannedBytesMax">;
+  readonly rows: Pick<StateMachineOptions, "cacheBytesMax">;
 }
 
 /**
@@ -36,7 +36,7 @@ export function stateMemoryOf(budget: MemoryBudget, quotaBytes: number): StateMe
       cacheBytes: budget.blockCacheBytes,
       columnCacheBytesMax: { event },
     },
-    rows: { cacheBytesMax: budget.rowCacheBytes, scannedBytesMax: budget.scannedBytes },
+    rows: { cacheBytesMax: budget.keyValueCache.bytesMax },
   };
 }
 

@@ -1,5 +1,6 @@
 import { type ActorRef, systemClock, systemScheduler } from "@quorate/base";
 import type { LogIndex } from "@quorate/raft";
+import type { CacheBudget } from "@quorate/service";
 import { DatabaseShare } from "@quorate/storage-rocksdb";
 import { ApplierActor, type ApplierOptions } from "../apply/applier-actor";
 import { FileApplyCrashes } from "../apply/apply-crashes";
@@ -23,6 +24,7 @@ export interface ApplierThreadData {
   /** The last index of the log. */
   readonly logEnd: LogIndex;
   readonly memory: StateMemory;
+  readonly cache: CacheBudget;
   /** Memory is full if `HeapKeeper.roomBytes` is below this. */
   readonly fullRoomBytes: number;
   /** The memory through which the reader thread gets access to the state. */
@@ -62,6 +64,7 @@ void runThread(APPLIER_CODECS, async (data: ApplierThreadData, owner, keeper) =>
       background,
       meters: new ThreadMeters(data.meters),
       written: () => keeper?.look(),
+      cacheRoom: keeper && { ...data.cache, roomBytes: () => keeper.roomBytes },
     },
   );
   return {

@@ -137,6 +137,7 @@ export function startApplier(
     compacted: start.compacted.index,
     logEnd: start.tail.at(-1)?.index ?? start.compacted.index,
     memory: stateMemoryOf(budget, options.quotaBytes),
+    cache: budget.keyValueCache,
     fullRoomBytes: budget.shortBytes - budget.fullBytes,
     share: share.memory,
     meters: meters.memory,

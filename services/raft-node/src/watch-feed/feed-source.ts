@@ -69,17 +69,17 @@ export class FeedSource {
 
   /** Encodes the batch with its events. Returns `undefined` if they are too large, so that fan-outs must read them as history. */
   #whole(span: FeedSpan, applied: AppliedEvents, traces: RevisionTraces | undefined): Uint8Array | undefined {
-    const { store } = this.dependencies.state;
+    const { view } = this.dependencies.state.stateMachine.current;
     const { prevRevision, revision, compactRevision, term, authVersion } = span;
     const withoutPrevious = this.mode === "events";
     if (applied.hasSteps || applied.counts.puts + applied.counts.deletes > FED_EVENTS_MAX) return undefined;
     try {
       const { events } = applied;
-      if (!fitsFeed(store, events, withoutPrevious ? undefined : compactRevision, FEED_BYTES_MAX))
+      if (!fitsFeed(view, events, withoutPrevious ? undefined : compactRevision, FEED_BYTES_MAX))
         return undefined;
       const fed = withoutPrevious
         ? withoutPreviousOf(events)
-        : withPreviousOf(store, events, compactRevision, applied.supersededRows);
+        : withPreviousOf(view, events, compactRevision, applied.supersededRows);
       return encodeFeedBatch(
         { prevRevision, revision, compactRevision, term, authVersion, bare: false, withoutPrevious, traces },
         fed,

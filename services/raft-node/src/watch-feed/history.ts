@@ -1,5 +1,12 @@
-import { previousKeyValue, previousKeyValues, readEvents, type Event, type Revision } from "@quorate/mvcc";
-import type { AppliedPosition, ApplyResult, StateView } from "@quorate/state-machine";
+import {
+  previousKeyValue,
+  previousKeyValues,
+  readEvents,
+  type Event,
+  type ReadView,
+  type Revision,
+} from "@quorate/mvcc";
+import type { AppliedPosition, ApplyResult } from "@quorate/state-machine";
 import {
   encodeHistoryCompacted,
   encodeHistoryEvents,
@@ -27,7 +34,7 @@ export const FED_EVENTS_MAX = MICROSECONDS_MAX / EVENT_MICROSECONDS;
  * @param auth The version of the users and roles, and these themselves if the fan-out has asked for them.
  */
 export function encodeHistory(
-  view: StateView,
+  view: ReadView,
   request: HistoryRequest,
   position: AppliedPosition,
   auth: Pick<HistoryHead, "users" | "authVersion">,
@@ -66,7 +73,7 @@ export function encodeHistory(
  * @param compactRevision `undefined`: they are sent without these versions.
  */
 export function fitsFeed(
-  view: StateView,
+  view: ReadView,
   events: readonly Event[],
   compactRevision: Revision | undefined,
   bytesMax: number,
@@ -81,7 +88,7 @@ export function fitsFeed(
 
 /** Returns each event with the version that it superseded, if that is still known. */
 export function withPreviousOf(
-  view: StateView,
+  view: ReadView,
   events: readonly Event[],
   compactRevision: Revision,
   supersededRows?: ApplyResult["supersededRows"],
@@ -101,7 +108,7 @@ class EventMeter {
 
   /** @param compactRevision Absent: the events are sent without the versions that they superseded. */
   constructor(
-    private readonly view: StateView,
+    private readonly view: ReadView,
     private readonly compactRevision: Revision | undefined,
   ) {}
 

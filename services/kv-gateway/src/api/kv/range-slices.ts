@@ -31,7 +31,8 @@ export interface SliceReader {
 
 export interface RangeSlicesListener {
   /**
-   * @param kvs Encoded `kvs` fields of a RangeResponse, possibly empty. Borrowed: valid until this returns.
+   * @param kvs Encoded `kvs` fields of a RangeResponse, possibly empty. They belong to the listener, which should
+   * `returnMemory` after their last use.
    * @param end Set for the last part. Call `next` to get the next one.
    */
   part(kvs: Uint8Array, end: RangeEnd | undefined): void;
@@ -116,10 +117,13 @@ export class RangeSlices implements Abandonable {
       if (!(error instanceof DecodeError)) throw error;
       return this.#fail(definite("internal", error.message));
     }
-    this.#take(page, outcome.next);
-    // Gives the slice's buffer back, so that a member in this process can use it for the next slice. Left to the garbage collector, the
-    // buffers would add up to the size of the range.
-    returnMemory(outcome.bytes);
+    // A member in this process uses the slice's buffer again, for a later slice. Left to the garbage collector, the buffers would add up to
+    // the size of the range. The key-values stay in that buffer, unless they would keep much more memory alive than they take.
+    const { kvs } = page;
+    const isKept =
+      outcome.hold !== undefined && this.#wanted === "keys" && 2 * kvs.length > kvs.buffer.byteLength;
+    this.#take(isKept ? page : { ...page, kvs: new Uint8Array(kvs) }, outcome.next);
+    if (!isKept) returnMemory(outcome.bytes);
   }
 
   #take(page: RangePage, next: Uint8Array | undefined): void {

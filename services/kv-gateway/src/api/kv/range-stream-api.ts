@@ -1,5 +1,6 @@
+import { concatBytes, returnMemory } from "@quorate/base";
 import { validateRange, type RangeRequest } from "@quorate/mvcc";
-import { DecodeError, encodeRangeChunk, type RangeEnd } from "@quorate/protocol";
+import { DecodeError, encodeChunkHead, type RangeEnd } from "@quorate/protocol";
 import { decodeRangeRequest } from "@quorate/wire";
 import type { CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
@@ -55,7 +56,7 @@ class RangeStream implements StreamCall, RangeSlicesListener {
   }
 
   part(kvs: Uint8Array, end: RangeEnd | undefined): void {
-    const hasRoom = this.sink.send(encodeRangeChunk(kvs, end));
+    const hasRoom = this.#send(encodeChunkHead(kvs.length, end), kvs);
     if (end !== undefined) this.sink.end();
     else if (hasRoom) this.#slices?.next();
     else this.#waiting = true;
@@ -63,6 +64,16 @@ class RangeStream implements StreamCall, RangeSlicesListener {
 
   fail(failure: RequestFailure): void {
     this.sink.end(failure);
+  }
+
+  #send(head: Uint8Array, kvs: Uint8Array): boolean {
+    if (this.context.takesParts === true && kvs.length > 0) {
+      this.sink.send(head, kvs.length);
+      return this.sink.send(kvs);
+    }
+    const chunk = concatBytes([head, kvs]);
+    returnMemory(kvs);
+    return this.sink.send(chunk);
   }
 }
 

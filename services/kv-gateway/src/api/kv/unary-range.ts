@@ -1,4 +1,4 @@
-import { equalBytes, lendMemory, returnMemory, type Clock, type Timer } from "@quorate/base";
+import { equalBytes, JoinedBytes, lendMemory, returnMemory, type Clock, type Timer } from "@quorate/base";
 import type { RangeRequest } from "@quorate/mvcc";
 import { encodeRangeHead, encodeRangeTail, isLongRange, type RangeEnd } from "@quorate/protocol";
 import type { CallOutcome, ReadCall } from "../../call/routed-call";
@@ -239,8 +239,8 @@ function bytesMaxOf({ answerBytesMax = ANSWER_BYTES_MAX }: CallContext, answers:
 class LargeRange implements Abandonable {
   #claim: AnswerClaim;
   readonly #bytesMax: number;
-  /** Grows in place, so parts are copied once and only written bytes take memory. */
-  readonly #buffer: ArrayBuffer;
+  /** The encoded key-values so far. They stay in the memory in which they have arrived. */
+  #pieces: Uint8Array[] = [];
   #length = 0;
   #slices: RangeSlices;
   #attempts = 1;
@@ -256,13 +256,12 @@ class LargeRange implements Abandonable {
   ) {
     this.#bytesMax = bytesMaxOf(call.context, dependencies.answers);
     this.#claim = claim;
-    this.#buffer = new ArrayBuffer(0, { maxByteLength: this.#bytesMax });
     this.#slices = this.#open();
     this.#slices.take(first);
   }
 
   abandon(): void {
-    if (!this.#over) this.#buffer.resize(0);
+    this.#dropPieces();
     this.#over = true;
     this.#slices.abandon();
     this.#claim.release();
@@ -275,35 +274,30 @@ class LargeRange implements Abandonable {
     });
   }
 
-  #add(part: Uint8Array, end: RangeEnd | undefined): void {
-    let kvs: Uint8Array | undefined = part;
-    const head = end === undefined ? undefined : encodeRangeHead(end.header);
-    const tail = end === undefined ? undefined : encodeRangeTail(end);
-    const bytes = part.length + (head?.length ?? 0) + (tail?.length ?? 0);
+  #add(kvs: Uint8Array, end: RangeEnd | undefined): void {
+    const head = end && encodeRangeHead(end.header);
+    const tail = end && encodeRangeTail(end);
+    const bytes = kvs.length + (head?.length ?? 0) + (tail?.length ?? 0);
     const isTooLarge =
       this.#length + bytes > this.#bytesMax || (this.#length > 0 && bytes > this.dependencies.room());
+    this.#pieces.push(kvs);
     if (isTooLarge) return this.#end(definite("answer-too-large"));
+    let isSettled = false;
     const settled = (refusal: AnswerRefusal | undefined): void => {
-      const pieces = [kvs, head, tail];
-      kvs = undefined;
+      isSettled = true;
       if (this.#over) return;
       if (refusal === "gave-way") return this.#startAgain();
       if (refusal !== undefined) return this.#end(definite(refusal));
-      // Concatenated protobuf messages merge, so the header may come last.
-      for (const piece of pieces) if (piece !== undefined) this.#append(piece);
-      if (end === undefined) this.#slices.next();
-      else this.#succeed();
+      this.#length += bytes;
+      if (head === undefined || tail === undefined) this.#slices.next();
+      else this.#succeed(head, tail);
     };
     this.#claim.grow(bytes, settled, end !== undefined);
-    this.#hasWaited ||= kvs !== undefined;
-    // The part is borrowed, so it is copied if it must wait for memory.
-    kvs &&= new Uint8Array(kvs);
+    this.#hasWaited ||= !isSettled;
   }
 
-  #append(piece: Uint8Array): void {
-    this.#buffer.resize(this.#length + piece.length);
-    new Uint8Array(this.#buffer, this.#length, piece.length).set(piece);
-    this.#length += piece.length;
+  #dropPieces(): void {
+    for (const piece of this.#pieces.splice(0)) returnMemory(piece);
   }
 
   #failed(failure: RequestFailure): void {
@@ -320,7 +314,7 @@ class LargeRange implements Abandonable {
     const bytes = this.#length;
     this.#length = 0;
     this.#hasWaited = false;
-    this.#buffer.resize(0);
+    this.#dropPieces();
     this.#slices.abandon();
     this.#claim.release();
     this.#claim = this.dependencies.answers.open(shareOf(this.call.context));
@@ -328,13 +322,23 @@ class LargeRange implements Abandonable {
     this.#claim.reserve(bytes, () => this.#slices.next());
   }
 
-  #succeed(): void {
+  #succeed(head: Uint8Array, tail: Uint8Array): void {
     this.#over = true;
-    const bytes = new Uint8Array(this.#buffer, 0, this.#length);
+    const { done } = this.dependencies;
+    const pieces = [...this.#pieces.splice(0), tail];
+    if (this.call.context.takesParts === true)
+      return answerHolding(head, this.#claim, done, { pieces: new JoinedBytes(pieces) });
+    const whole = new Uint8Array(this.#length);
+    let length = 0;
+    for (const piece of [head, ...pieces]) {
+      whole.set(piece, length);
+      length += piece.length;
+      returnMemory(piece);
+    }
     // The buffer is freed as soon as it is sent. The next answer gets its share of the budget at once, and the garbage collector may come
     // much later.
-    lendMemory(bytes, (memory) => memory.resize(0));
-    answerHolding(bytes, this.#claim, this.dependencies.done);
+    lendMemory(whole, (memory) => void memory.transfer(0));
+    answerHolding(whole, this.#claim, done);
   }
 
   #end(failure: RequestFailure): void {

@@ -1,4 +1,4 @@
-import { returnMemory, type ChunkPool } from "@quorate/base";
+import { returnWhenSent, type ChunkPool } from "@quorate/base";
 import { type Http2Stream, MessageWriter, framed, prefixOf } from "@quorate/grpc";
 import type { Abandonable, ApiMethod, CallContext } from "../../call/api-method";
 import { definite } from "../../call/request-failure";
@@ -26,7 +26,7 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
           return call.end(definite("unreadable-message", "grpc: no message was sent"));
         pending = method(request, context, (outcome) => {
           if (outcome.kind === "failed") return call.end(outcome.failure);
-          const { bytes, hold } = outcome;
+          const { bytes, pieces, hold } = outcome;
           parts = outcome.parts;
           if (!call.isOpen) return parts?.close(); // the client has left while its answer waited for memory
           // A large answer is sent without a copy. It counts as memory in use until the client has it.
@@ -35,9 +35,8 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
           if (parts !== undefined) return sendInParts(call, stream, bytes, parts);
           if (hold === undefined) return call.end(undefined, framed(bytes));
           call.begin();
-          stream.write(prefixOf(bytes.length));
-          // After an error the socket may still read the memory.
-          stream.write(bytes, (error) => void (error == null && returnMemory(bytes)));
+          stream.write(prefixOf(bytes.length + (pieces?.length ?? 0)));
+          for (const piece of [bytes, ...(pieces?.pieces ?? [])]) stream.write(piece, returnWhenSent(piece));
           call.end();
         });
       },

@@ -9,9 +9,6 @@ import type { NamedRows, NamedScan, ReadView } from "../model/view";
 /** A part ends at this many bytes of keys and values. */
 const PART_BYTES_MAX = 512 * 1024;
 
-/** If the cache lacks more than this part of some rows, the next ones are scanned with their values, and not looked up. */
-export const MISSING_PART_MAX = 1 / 4;
-
 /** Reads the first rows of a range, from any view. */
 export function readNamed<Column extends string>(
   view: ReadView<Column>,
