@@ -15,6 +15,8 @@ export interface RunOptions {
   /** Milliseconds after which the program is killed. */
   readonly timeoutMs: number;
   readonly environment?: Readonly<Record<string, string>>;
+  /** Kills the program, and lets the call reject. */
+  readonly signal?: AbortSignal;
 }
 
 /** Returns the variables of this process without those that steer the tests, of which a member or a service would warn. */
@@ -30,6 +32,7 @@ export function run(program: string, args: readonly string[], options: RunOption
       stdio: ["pipe", "pipe", "pipe"],
       env: { ...inheritedEnvironment(), ...options.environment },
       timeout: options.timeoutMs,
+      signal: options.signal,
       killSignal: "SIGKILL",
     });
     const output = new CapturedOutput(child);

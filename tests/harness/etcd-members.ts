@@ -29,6 +29,10 @@ export class EtcdMembers implements AsyncDisposable {
     return `${exitCode} ${stderr}`;
   }
 
+  pidOf(name: string): number | undefined {
+    return this.#running.get(name)?.pid;
+  }
+
   async end(name: string, signal: NodeJS.Signals): Promise<void> {
     await killAndWait(this.#running.get(name)!, signal);
   }

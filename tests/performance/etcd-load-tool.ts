@@ -2,7 +2,7 @@ import { clientFlags } from "../harness/certificate-folder";
 import { run } from "../harness/child-process";
 import { endedChildrenCpuSeconds } from "../harness/process-usage";
 import { measureSettled, type Loaded, type Suite } from "./measure-scenario";
-import { RANGE_KEYS, TXN_OPERATIONS } from "./operations";
+import { RANGE_KEYS, TXN_OPERATIONS } from "./load-operations";
 import { fillTargets } from "./stacked-targets";
 
 interface ToolScenario {

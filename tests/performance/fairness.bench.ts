@@ -1,8 +1,7 @@
 import { cpus } from "node:os";
-import { basename, join, resolve } from "node:path";
+import { basename, resolve } from "node:path";
 import { parseArgs } from "node:util";
 
-import { succeed } from "../harness/child-process";
 import { ROWS, startShared, type Row } from "./fairness/rows";
 import type { Store, Target } from "./fairness/store";
 import { VICTIM_CALLS } from "./fairness/victim";
@@ -12,7 +11,7 @@ const usage = `Measures the small calls of one client, the victim, while another
 
   --only TEXTS         rows whose name contains one of these texts, separated by semicolons
   --list               shows the names of the rows
-  --targets NAMES      of etcd, quorate, program; separated by commas (all). The delete has all.
+  --targets NAMES      of etcd, quorate, program; separated by commas (all).
   --program DIR        also measures another build of Quorate: the folder of its checkout
   --seconds N          length of one measurement (3)
   --victim-over-nats   the victim calls Quorate over NATS in place of gRPC
@@ -20,7 +19,6 @@ const usage = `Measures the small calls of one client, the victim, while another
 
 The environment variable ETCD_PROGRAM can name another etcd than that on the PATH.`;
 
-const DELETE_ROW = "one delete of 30,000 keys";
 const HEAD = [
   ...["flood", "target"],
   ...VICTIM_CALLS.flatMap((call) => [`${call} p50`, "p99"]),
@@ -39,12 +37,12 @@ async function main(): Promise<void> {
       "memory-limit": { type: "string" },
     },
   });
-  if (values.list) return console.log([...ROWS.map(({ name }) => name), DELETE_ROW].join("\n"));
+  if (values.list) return console.log(ROWS.map(({ name }) => name).join("\n"));
   const isChosen = (name: string): boolean => values.only.split(";").some((text) => name.includes(text));
   const rows = ROWS.filter(({ name }) => isChosen(name));
   const targets = targetsOf(values.targets, values.program);
   const seconds = Number(values.seconds);
-  if (!(seconds > 0) || targets.length === 0 || (rows.length === 0 && !isChosen(DELETE_ROW)))
+  if (!(seconds > 0) || targets.length === 0 || rows.length === 0)
     throw new TypeError("an option has a wrong value");
   const victimWay = values["victim-over-nats"] ? "NATS" : "gRPC";
   const lines = new Map<Row, string[][]>(rows.map((row) => [row, []]));
@@ -59,12 +57,8 @@ async function main(): Promise<void> {
       process.stderr.write(`${line.join("  ")}\n`);
     }
   }
-  if (rows.length > 0) {
-    console.log(`${cpus().length} cores. The victim's calls in milliseconds, and how many of them failed.\n`);
-    console.log(textTable(HEAD, [...lines.values()].flat(), ["flood", "target", "remark"]));
-  }
-  if (isChosen(DELETE_ROW))
-    console.log(`\n${DELETE_ROW}, three members\n${await largeDelete(values.program)}`);
+  console.log(`${cpus().length} cores. The victim's calls in milliseconds, and how many of them failed.\n`);
+  console.log(textTable(HEAD, [...lines.values()].flat(), ["flood", "target", "remark"]));
 }
 
 function targetsOf(names: string, program: string | undefined): Target[] {
@@ -93,14 +87,6 @@ function cellsOfFailure(error: unknown): string[] {
   console.error(error);
   process.exitCode = 1;
   return [...HEAD.slice(3).fill(""), `not measured: ${String(error).split("\n")[0]!.slice(0, 60)}`];
-}
-
-function largeDelete(program: string | undefined): Promise<string> {
-  return succeed(process.execPath, [
-    ...[...process.execArgv, join(__dirname, "large-delete.bench.js")],
-    ...["--keys", "30000", "--members", "3", "--only", "delete"],
-    ...(program === undefined ? [] : ["--program", program]),
-  ]);
 }
 
 main().catch((error: unknown) => {

@@ -110,6 +110,14 @@ describe("GrpcConnection", () => {
     expect(await call("beside")).toEqual(Buffer.from("beside"));
   });
 
+  it("hands over each response of a call with a stream, before the call ends", async () => {
+    const answers = ["one", "x".repeat(100_000), "three"];
+    await serve({}, (stream) => echo(stream, Buffer.concat(answers.map((text) => frame(Buffer.from(text))))));
+    const messages: string[] = [];
+    await client.callForStream("/a.B/S", Buffer.from("all"), (message) => messages.push(message.toString()));
+    expect(messages).toEqual(answers);
+  });
+
   it("fails a call without an answer, and no other", async () => {
     await serve({}, (stream, body) => {
       if (body.includes("refuse")) refuse(stream);

@@ -20,6 +20,9 @@ const RENEWAL_BYTES = 2 ** 30;
 /** Calls leave this much of the server's window to the messages of streams, which never wait. */
 const STREAMS_RESERVE_BYTES = 8192;
 
+/** Shared by all connections, so that a new one doesn't pay for fresh memory. */
+const spareMemory: SpareMemory = [];
+
 interface Call {
   readonly headers: Buffer;
   /** The message with its gRPC prefix. */
@@ -29,7 +32,7 @@ interface Call {
   sentBytes: number;
   /** Bytes that the server accepts in addition to the initial window. */
   grantedBytes: number;
-  readonly answer: GrpcAnswer<unknown>;
+  readonly answer: Pick<GrpcAnswer<unknown>, "push" | "result">;
   readonly resolve: (value: never) => void;
   readonly reject: (error: Error) => void;
 }
@@ -50,7 +53,6 @@ export class GrpcConnection {
   readonly #unsent = new Deque<Call>();
   /** Those of them that are sent first. */
   readonly #urgent = new Deque<Call>();
-  readonly #spare: SpareMemory = [];
   #output: Buffer[] = [];
   #nextStream = 1;
   /** Concurrent streams that the server allows. */
@@ -103,25 +105,22 @@ export class GrpcConnection {
    * @param isUrgent Whether it passes the unsent calls, as in a client whose streams take turns.
    */
   call<T>(path: string, message: Uint8Array, read: (answer: Buffer) => T, isUrgent = false): Promise<T> {
-    let headers = this.#headers.get(path);
-    if (headers === undefined)
-      this.#headers.set(path, (headers = grpcRequestHeaders(path, this.#authority, this.login.token)));
-    return new Promise((resolve, reject) => {
-      if (this.#failure !== undefined) return reject(this.#failure);
-      const request = grpcFrame(message);
-      const answer = new GrpcAnswer(read, this.#spare);
-      (isUrgent ? this.#urgent : this.#unsent).push({
-        headers,
-        request,
-        stream: 0,
-        sentBytes: 0,
-        grantedBytes: 0,
-        answer,
-        resolve,
-        reject,
-      });
-      this.#send();
-    });
+    return this.#start(path, message, new GrpcAnswer(read, spareMemory), isUrgent);
+  }
+
+  /**
+   * Makes a call with a stream of responses, and resolves when the server has ended it, also with an error status.
+   *
+   * @param onMessage Called with each response, which is borrowed.
+   */
+  callForStream(path: string, message: Uint8Array, onMessage: (message: Buffer) => void): Promise<void> {
+    const frames = new Frames(onMessage);
+    return this.#start(
+      path,
+      message,
+      { push: (payload) => frames.push(payload), result: { value: undefined } },
+      false,
+    );
   }
 
   /**
@@ -146,6 +145,27 @@ export class GrpcConnection {
   /** Closes the connection. Pending calls fail. */
   close(): void {
     this.#socket.destroy();
+  }
+
+  #start<T>(path: string, message: Uint8Array, answer: Call["answer"], isUrgent: boolean): Promise<T> {
+    let headers = this.#headers.get(path);
+    if (headers === undefined)
+      this.#headers.set(path, (headers = grpcRequestHeaders(path, this.#authority, this.login.token)));
+    return new Promise((resolve, reject) => {
+      if (this.#failure !== undefined) return reject(this.#failure);
+      const request = grpcFrame(message);
+      (isUrgent ? this.#urgent : this.#unsent).push({
+        headers,
+        request,
+        stream: 0,
+        sentBytes: 0,
+        grantedBytes: 0,
+        answer,
+        resolve,
+        reject,
+      });
+      this.#send();
+    });
   }
 
   #send(): void {

@@ -49,8 +49,12 @@ export class Frames {
 
   #keep(chunk: Buffer, from: number, to: number): number {
     const bytes = this.#kept + to - from;
-    if (bytes > this.#memory.length)
-      this.#memory = Buffer.concat([this.#memory.subarray(0, this.#kept)], 2 * bytes);
+    if (bytes > this.#memory.length) {
+      // A long message gets its memory at once, because growing in steps would copy it again and again.
+      const larger = Buffer.allocUnsafeSlow(Math.max(2 * bytes, this.#kept + this.#missing()));
+      this.#memory.copy(larger, 0, 0, this.#kept);
+      this.#memory = larger;
+    }
     chunk.copy(this.#memory, this.#kept, from, to);
     this.#kept = bytes;
     return to - from;

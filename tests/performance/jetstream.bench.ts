@@ -4,7 +4,7 @@ import { median } from "./figures";
 import { failoverGap, syncsPerPut, VALUE_BYTES, watchDelays } from "./jetstream/probes";
 import { stores, type Member, type Members, type Store } from "./jetstream/stores";
 import { percentile, runLoad } from "./load";
-import type { Operation } from "./operations";
+import type { Operation } from "./load-operations";
 
 const usage = `Compares Quorate over NATS with JetStream's key-value store and etcd, and prints a Markdown table.
 

@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { seededPrng, type Prng } from "@quorate/base";
 
 import { openTarget, type LoadTarget, type TargetAddress } from "./load-target";
-import { callOnce, offers, type LoadData, type Operation } from "./operations";
+import { callOnce, offers, type LoadData, type Operation } from "./load-operations";
 
 /** One run of the load generator. */
 export interface LoadOptions {

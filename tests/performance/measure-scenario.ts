@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { processUsage } from "../harness/process-usage";
 import { generateLoad, generateWatchLoad } from "./generate-load";
-import { TXN_OPERATIONS, type Operation } from "./operations";
+import { TXN_OPERATIONS, type Operation } from "./load-operations";
 import { scenarios, type Scenario } from "./stacked-scenarios";
 import { fillTargets, MEMBERS, type StackedTarget } from "./stacked-targets";
 

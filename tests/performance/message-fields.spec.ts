@@ -1,5 +1,5 @@
 import { etcdserverpb } from "@quorate/protocol";
-import { countFields } from "./message-fields";
+import { countFields, lastField } from "./message-fields";
 
 describe("countFields", () => {
   const kvs = Array.from({ length: 3 }, (_, at) => ({
@@ -22,5 +22,15 @@ describe("countFields", () => {
     const responses = [{ responsePut: {} }, { responseRange: { kvs } }, { responseRange: { kvs: [] } }];
     const txn = etcdserverpb.TxnResponse.encode({ succeeded: true, responses }).finish();
     expect(countFields(Buffer.from(txn), [3, 1, 2])).toBe(3);
+  });
+});
+
+describe("lastField", () => {
+  it("returns the last number or the last bytes of a field", () => {
+    const kvs = [{ key: Buffer.from("a") }, { key: Buffer.from("b") }];
+    const range = Buffer.from(etcdserverpb.RangeResponse.encode({ kvs, count: 100_000 }).finish());
+    expect(lastField(range, 4)).toBe(100_000);
+    expect(lastField(lastField(range, 2) as Buffer, 1)).toEqual(Buffer.from("b"));
+    expect(lastField(range, 3)).toBeUndefined();
   });
 });

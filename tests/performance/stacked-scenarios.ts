@@ -1,5 +1,5 @@
 import type { LoadOptions } from "./load";
-import { RANGE_KEYS, type Operation } from "./operations";
+import { RANGE_KEYS, type Operation } from "./load-operations";
 import type { WatchLoadOptions } from "./watch-load";
 
 /** A kind of load that all targets get in turn. */

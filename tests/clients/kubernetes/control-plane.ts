@@ -37,6 +37,8 @@ export interface ControlPlaneOptions {
   readonly hasControllers?: boolean;
   /** More flags for the controllers. */
   readonly controllerFlags?: readonly string[];
+  /** Default: two minutes. */
+  readonly readyWithinMs?: number;
 }
 
 /** Kubernetes without nodes: unmodified API servers, which keep their objects in a store, and all controllers. */
@@ -60,8 +62,9 @@ export class ControlPlane implements AsyncDisposable {
       await plane.#writeSecrets();
       for (const [i, endpoints] of options.endpoints.entries())
         plane.#startServer(ports[i]!, endpoints, options.flags ?? []);
+      const withinMs = options.readyWithinMs ?? READY_WITHIN_MS;
       for (const i of ports.keys())
-        await eventually(`API server ${i} to be ready`, { withinMs: READY_WITHIN_MS, everyMs: 250 }, () =>
+        await eventually(`API server ${i} to be ready`, { withinMs, everyMs: 250 }, () =>
           plane.get(i, "/readyz").then((said) => said === "ok"),
         );
       if (options.hasControllers !== false) plane.startControllers(options.controllerFlags ?? []);

@@ -2,10 +2,11 @@ import { clientFlags } from "../../harness/certificate-folder";
 import { succeed } from "../../harness/child-process";
 import { forgetPeakMemory, peakMemoryMib } from "../../harness/process-memory";
 import { nodeExecutable, serviceMain } from "../../harness/repository";
+import { untilQuiet } from "../until-quiet";
 import type { Door } from "./connection";
 import { FLOOD_PREFIX, type FloodName } from "./floods";
 import { measureAlone, measureFlood, type Measured } from "./measure-flood";
-import { dropHistory, startStore, untilQuiet, type Store, type Target } from "./store";
+import { dropHistory, startStore, type Store, type Target } from "./store";
 
 const MIB = 1024 * 1024;
 const MANY_CONNECTIONS = 50;
@@ -59,7 +60,7 @@ export async function startShared(cleanUp: AsyncDisposableStack, target: Target)
   const store = await startStore(cleanUp, target, 3, quotaFlags(8192 * MIB));
   const door = await store.door("gRPC");
   await measureFlood({ flood: "small puts", door, connections: 1, warmUpSeconds: 0 }, door, 1);
-  await untilQuiet(store);
+  await untilQuiet(store.pids());
   return store;
 }
 
@@ -84,7 +85,7 @@ function floodRows(
         const options = { flood, door, connections, warmUpSeconds: WARM_UP_SECONDS };
         const measured = await measureFlood(options, victimDoor, seconds);
         if (flood === "large puts") await dropHistory(store);
-        await untilQuiet(store);
+        await untilQuiet(store.pids());
         return measured;
       },
     })),

@@ -1,14 +1,9 @@
-import { setTimeout as pause } from "node:timers/promises";
-
 import { clientTls } from "../../harness/certificate-folder";
 import { EtcdClient } from "../../harness/etcd-client";
 import { EtcdServer } from "../../harness/etcd-server";
 import { certificatesFolder } from "../../harness/operator";
-import { processUsage } from "../../harness/process-usage";
 import { startSecuredMembers } from "../stacked-members";
 import type { Door } from "./connection";
-
-const QUIET = { cores: 0.3, stepMs: 200, withinMs: 4000 };
 
 /** A product to measure. */
 export interface Target {
@@ -73,14 +68,5 @@ export async function dropHistory(store: Store): Promise<void> {
     await client.compact({ revision: header!.revision!, physical: true });
   } finally {
     client.close();
-  }
-}
-
-/** Waits some seconds at most for the work that a flood has left behind. */
-export async function untilQuiet({ pids }: Store): Promise<void> {
-  for (let waitedMs = 0; waitedMs < QUIET.withinMs; waitedMs += QUIET.stepMs) {
-    const before = processUsage(pids()).cpuSeconds;
-    await pause(QUIET.stepMs);
-    if (processUsage(pids()).cpuSeconds - before < (QUIET.cores * QUIET.stepMs) / 1000) return;
   }
 }
