@@ -24,6 +24,7 @@ export class Store implements AsyncDisposable {
   isChurned = false;
   readonly #cluster: MemberCluster;
   readonly #etcd: EtcdMembers | undefined;
+  #isDisposed = false;
 
   private constructor({ name, checkout }: StoreOptions, cluster: MemberCluster) {
     this.name = name;
@@ -63,18 +64,19 @@ export class Store implements AsyncDisposable {
     await this.#cluster.leader();
   }
 
-  /** Stops all members in order, and starts them again. The kernel keeps their files in its page cache. */
+  /**
+   * Kills all members and starts them again. In a graceful shutdown the leader would wait seconds for a successor. The kernel keeps
+   * their files in its page cache.
+   */
   async restart(): Promise<void> {
-    const stop = (name: string): Promise<unknown> =>
-      this.#etcd?.end(name, "SIGTERM") ?? this.#cluster.stop(name);
-    const leader = await this.#cluster.leader();
-    // The leader goes last, because it would wait for a stopping member to take over.
-    await Promise.all(this.#cluster.founders.filter((name) => name !== leader).map(stop));
-    await stop(leader);
-    await this.start();
+    await Promise.all(
+      this.members.map(({ name }) => this.#etcd?.end(name, "SIGKILL") ?? this.#cluster.kill(name)),
+    );
+    if (!this.#isDisposed) await this.start();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#isDisposed = true;
     await this.#etcd?.[Symbol.asyncDispose]();
     await this.#cluster[Symbol.asyncDispose]();
   }
