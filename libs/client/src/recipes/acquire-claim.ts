@@ -54,13 +54,14 @@ async function acquire(
   using giveUp = new FirstAbort(signal === undefined ? [lease.lost] : [lease.lost, signal]);
   const queue = new ContenderQueue(name, store(giveUp.signal), keySuffix);
   try {
-    const { contender, header, isFirst } = await queue.join(lease.id, value);
+    const joined = await queue.join(lease.id, value);
+    const { contender, header, isFirst } = joined;
     if (!isFirst && !mayWait) {
       await revoke(lease, dependencies);
       return undefined;
     }
     const { key, createRevision } = contender;
-    const first = isFirst ? header : await queue.untilFirst(contender);
+    const first = isFirst ? header : await queue.untilFirst(joined);
     if (first === undefined) throw new ClaimLostError(key, "its key was deleted before it was had");
     // The answer may be old if this process was frozen, so the clock decides whether the lease still counts.
     if (lease.remainingMs === 0) throw new ClaimLostError(key, "its lease ended before it was had");

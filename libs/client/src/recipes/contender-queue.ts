@@ -4,7 +4,7 @@ import { prefix, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { RangeOptions } from "../kv/requests";
 import type { OperationResult, ResponseHeader, TransactionResult } from "../values/results";
-import { compare, operation, type Condition, type TransactionPlan } from "../kv/transaction";
+import { compare, operation, type Condition, type Operation, type TransactionPlan } from "../kv/transaction";
 import { isContender, type Contenders } from "./contenders";
 
 /** The calls that a {@link ContenderQueue} makes. */
@@ -37,6 +37,8 @@ export interface JoinResult {
   /** The key as it was before, if the lease was in the queue already. */
   readonly existing: KeyValue | undefined;
   readonly isFirst: boolean;
+  /** The key of the contender right before it at the header's revision, if that is known. */
+  readonly predecessor: Uint8Array | undefined;
 }
 
 /** The range options that find the first contender of a queue. */
@@ -80,21 +82,25 @@ export class ContenderQueue {
     return concatBytes([this.#keys.start, utf8(`${lease.toString(16)}${this.keySuffix}`)]);
   }
 
-  /** Creates the key of `lease` at the end of the queue, unless it exists. */
+  /** Creates the key of `lease` at the end of the queue, unless it exists. The same transaction finds the key before a new one. */
   async join(lease: bigint, value: Bytes): Promise<JoinResult> {
     const key = this.keyOf(lease);
-    const first = operation.range(this.#keys, FIRST_CONTENDER);
     const { header, succeeded, results } = await this.store.write({
       conditions: [compare.missing(key)],
-      then: [operation.put(key, value, { lease }), first],
-      otherwise: [operation.get(key), first],
+      then: [operation.put(key, value, { lease }), this.#newest({ limit: 2 })],
+      otherwise: [operation.get(key), operation.range(this.#keys, FIRST_CONTENDER)],
     });
-    const existing = succeeded ? undefined : onlyKeyOf(results[0]);
-    const createRevision = existing?.createRevision ?? header.revision;
-    const oldest = onlyKeyOf(results[1]);
-    const listed = this.#isOtherKey(oldest) ? await this.store.contenders!(this.#keys) : undefined;
-    const isFirst = (listed === undefined ? oldest : listed.keyValues[0])?.createRevision === createRevision;
-    return { contender: { key, createRevision, lease }, header: listed?.header ?? header, existing, isFirst };
+    const existing = succeeded ? undefined : keyValueOf(results[0]);
+    const contender = { key, createRevision: existing?.createRevision ?? header.revision, lease };
+    // The key before a new one, or else the oldest.
+    const found = keyValueOf(results[1], succeeded ? 1 : 0);
+    if (!this.#isOtherKey(found)) {
+      const isFirst = found === undefined || found.createRevision === contender.createRevision;
+      return { contender, header, existing, isFirst, predecessor: succeeded ? found?.key : undefined };
+    }
+    const listed = await this.store.contenders!(this.#keys);
+    const isFirst = listed.keyValues[0]?.createRevision === contender.createRevision;
+    return { contender, header: listed.header, existing, isFirst, predecessor: undefined };
   }
 
   /**
@@ -105,20 +111,19 @@ export class ContenderQueue {
    *
    * @returns The header of that read, or `undefined` if the contender's key was deleted.
    */
-  async untilFirst(contender: Contender): Promise<ResponseHeader | undefined> {
-    const predecessor = operation.range(this.#keys, {
-      sortBy: "create",
-      order: "descending",
-      maxCreateRevision: contender.createRevision - 1,
-      limit: 1,
-      // The lease is needed to tell a contender.
-      keysOnly: this.store.contenders === undefined,
-    });
-    const plan = { conditions: [isQueued(contender)], then: [predecessor], otherwise: [] };
+  async untilFirst({
+    contender,
+    header: joined,
+    predecessor,
+  }: JoinResult): Promise<ResponseHeader | undefined> {
+    if (predecessor !== undefined)
+      await this.store.untilDeleted([predecessor, contender.key], joined.revision + 1);
+    const older = this.#newest({ limit: 1, maxCreateRevision: contender.createRevision - 1 });
+    const plan = { conditions: [isQueued(contender)], then: [older], otherwise: [] };
     for (;;) {
       const read = await this.store.read(plan);
       if (!read.succeeded) return undefined;
-      let [header, before] = [read.header, onlyKeyOf(read.results[0])];
+      let [header, before] = [read.header, keyValueOf(read.results[0])];
       if (this.#isOtherKey(before)) {
         const listed = await this.store.contenders!(this.#keys);
         const at = listed.keyValues.findIndex((one) => one.createRevision === contender.createRevision);
@@ -130,11 +135,18 @@ export class ContenderQueue {
     }
   }
 
+  /** Reads the keys of the queue from its end. */
+  #newest(options: Pick<RangeOptions, "limit" | "maxCreateRevision">): Operation {
+    // The lease is needed to tell a contender.
+    const keysOnly = this.store.contenders === undefined;
+    return operation.range(this.#keys, { sortBy: "create", order: "descending", keysOnly, ...options });
+  }
+
   #isOtherKey(found: KeyValue | undefined): boolean {
     return found !== undefined && this.store.contenders !== undefined && !isContender(this.#keys, found);
   }
 }
 
-function onlyKeyOf(result: OperationResult | undefined): KeyValue | undefined {
-  return result?.kind === "range" ? result.keyValues[0] : undefined;
+function keyValueOf(result: OperationResult | undefined, at = 0): KeyValue | undefined {
+  return result?.kind === "range" ? result.keyValues[at] : undefined;
 }

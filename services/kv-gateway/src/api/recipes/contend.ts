@@ -51,7 +51,8 @@ export async function contend(
     read: (plan) => store.read(plan, caller),
     untilDeleted: (keys, fromRevision) => deletions.untilAny(keys, fromRevision, caller.signal),
   });
-  const { contender, header: joined, existing, isFirst } = await queue.join(lease, value);
+  const place = await queue.join(lease, value);
+  const { contender, header: joined, existing, isFirst } = place;
   try {
     // A caller that left while its key was created must not hold the lock.
     if (existing === undefined) caller.signal.throwIfAborted();
@@ -59,7 +60,7 @@ export async function contend(
       const { succeeded } = await store.write(valueChange(contender, value), caller);
       if (!succeeded) throw RecipeError.of(lost);
     }
-    const header = isFirst ? joined : await queue.untilFirst(contender);
+    const header = isFirst ? joined : await queue.untilFirst(place);
     if (header === undefined) throw RecipeError.of(lost);
     return { contender, joined, header };
   } catch (error) {

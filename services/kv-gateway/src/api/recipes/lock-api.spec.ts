@@ -88,19 +88,52 @@ describe("LockApi", () => {
     expect(keyOf(second)).toBe("2 mutex: session is expired");
   });
 
-  it("misses no deletion between its read and its watch", async () => {
+  const deleteAtOnce = (key: string): void => {
+    const bytes = etcdserverpb.DeleteRangeRequest.encode({ key: utf8(key) }).finish();
+    bench.store.propose([{ kind: "delete-range", bytes }]);
+  };
+
+  it("misses no deletion between its write and its watch", async () => {
     await bench.answered(bench.lock(1n));
-    const deletion = etcdserverpb.DeleteRangeRequest.encode({ key: utf8("m/1") }).finish();
     for (const node of bench.parts.nodes) {
-      node.read = (read) => {
-        const answer = bench.store.read(read.reads);
-        bench.store.propose([{ kind: "delete-range", bytes: deletion }]);
+      node.propose = ({ commands }) => {
+        const answer = bench.store.propose(commands);
+        deleteAtOnce("m/1");
         return answer;
       };
     }
     const second = bench.lock(2n);
     await bench.pass(100);
     expect(keyOf(second)).toBe("m/2");
+  });
+
+  it("misses no deletion between its read and its watch", async () => {
+    await bench.answered(bench.lock(1n));
+    bench.lock(2n);
+    await bench.pass();
+    const third = bench.lock(3n);
+    await bench.pass();
+    for (const node of bench.parts.nodes) {
+      node.read = ({ reads }) => {
+        const answer = bench.store.read(reads);
+        if (reads.some(({ kind }) => kind === "txn")) deleteAtOnce("m/1");
+        return answer;
+      };
+    }
+    deleteAtOnce("m/2");
+    await bench.pass(100);
+    expect(keyOf(third)).toBe("m/3");
+  });
+
+  it("reads once for a turn at the lock, after the key before its own was deleted", async () => {
+    await bench.answered(bench.lock(1n));
+    const read = jest.spyOn(bench.store, "read");
+    const txns = (): number => read.mock.calls.flat(2).filter(({ kind }) => kind === "txn").length;
+    const second = bench.lock(2n);
+    await bench.pass();
+    expect(txns()).toBe(0);
+    await bench.answered(bench.unlock("m/1"));
+    expect([keyOf(second), txns()]).toEqual(["m/2", 1]);
   });
 
   it("deletes the key of a caller that leaves, and wakes the next one", async () => {
