@@ -21,6 +21,8 @@ export type { MvccError, RangeTooLargeError } from "./model/errors";
 export { firstEventRow, previousKeyValue, previousKeyValues, readEvents } from "./history/event-log";
 export { CountedView } from "./counts/counted-view";
 export { EVENT_ROW_BYTES, EventRecorder, type EventRecorderOptions } from "./history/event-recorder";
+export { readRangeEvents, type EventStore } from "./history/range-events";
+export { SimpleRevisions } from "./history/simple-revisions";
 export { decodeEventRow, EventFormatError, mainOfEventRowKey } from "./rows/event-row";
 export { KeyValueHash, workOf, type HashRun } from "./history/hash-kv";
 export { leaseOfLatest, liveBytesOf } from "./rows/latest-row";

@@ -13,6 +13,7 @@ import {
   CountedView,
   EVENT_ROW_BYTES,
   EventRecorder,
+  SimpleRevisions,
   isReadOnlyTxn,
   KeyValueCache,
   KeyValueHash,
@@ -129,6 +130,7 @@ export interface StateMachineDependencies {
  */
 export class StateMachine {
   readonly #view: StateView;
+  readonly simpleRevisions: SimpleRevisions;
   readonly #recorder: EventRecorder;
   readonly #cache: KeyValueCache;
   readonly #cached: CachedView;
@@ -158,11 +160,13 @@ export class StateMachine {
     this.#countedRows = options.countedRows;
     this.#layout = options.layout ?? VALUE_LAYOUT;
     this.#format = loadFormat(this.#view);
-    this.#recorder = new EventRecorder({ rowBytesMax: options.eventRowBytesMax ?? EVENT_ROW_BYTES });
     this.#cache = new KeyValueCache(options.cacheBytesMax ?? 32 << 20);
     this.#cached = new CachedView(this.#view, this.#cache);
     this.#counted = new CountedView(this.#cached, { sawKey: dependencies.sawKey });
     this.#position = loadPosition(this.#view);
+    this.simpleRevisions = new SimpleRevisions(this.#position.revision);
+    const rowBytesMax = options.eventRowBytesMax ?? EVENT_ROW_BYTES;
+    this.#recorder = new EventRecorder({ rowBytesMax }, this.simpleRevisions);
     this.#leaseJournal = new LeaseJournal(this.#position.index);
     this.#compaction = loadCompaction(this.#view);
     this.#alarms = new Alarms(this.#view);

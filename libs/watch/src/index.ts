@@ -8,5 +8,6 @@ export {
   type WatchHubOptions,
 } from "./watch-hub";
 export { WatchSubscriber, type Control, type Received, type SeenRevision } from "./watch-subscriber";
+export { PackedRange } from "./packed-range";
 export { hubBytesOf } from "./watcher";
 export { weightOf } from "./delivery-queue";

@@ -1,3 +1,5 @@
+import { adding, has, removing, visitAll, type OneOrMore } from "./one-or-more";
+
 /** Keys from `from` (included) to `to` (excluded). `undefined` means no upper bound. Both are binary strings, ordered by `<`. */
 export interface Interval {
   readonly from: string;
@@ -25,9 +27,9 @@ export class IntervalTree<T> {
 
   delete(interval: Interval, value: T): void {
     const node = find(this.#root, interval);
-    if (node === undefined || !node.values.delete(value)) return;
+    if (node === undefined || !has(node.values, value)) return;
     this.#size -= 1;
-    if (node.values.size === 0) this.#root = remove(this.#root, interval);
+    if (removing(node.values, value) === undefined) this.#root = remove(this.#root, interval);
   }
 
   /** Calls `visitor` with every value whose interval contains `key`, in the order of the intervals. */
@@ -42,8 +44,9 @@ export class IntervalTree<T> {
     }
     const order = compareIntervals(interval, node.interval);
     if (order === 0) {
-      if (!node.values.has(value)) this.#size += 1;
-      node.values.add(value);
+      if (has(node.values, value)) return node;
+      this.#size += 1;
+      node.values = adding(node.values, value);
       return node;
     }
     if (order < 0) node.left = this.#add(node.left, interval, value);
@@ -53,7 +56,7 @@ export class IntervalTree<T> {
 }
 
 class Node<T> {
-  readonly values: Set<T>;
+  values: OneOrMore<T>;
   left: Node<T> | undefined;
   right: Node<T> | undefined;
   height = 1;
@@ -64,7 +67,7 @@ class Node<T> {
     readonly interval: Interval,
     value: T,
   ) {
-    this.values = new Set([value]);
+    this.values = value;
     this.greatestTo = interval.to;
   }
 }
@@ -73,7 +76,7 @@ function stab<T>(node: Node<T> | undefined, key: string, visitor: (value: T) => 
   if (node === undefined || !endsAfter(node.greatestTo, key)) return;
   stab(node.left, key, visitor);
   if (key < node.interval.from) return;
-  if (endsAfter(node.interval.to, key)) for (const value of node.values) visitor(value);
+  if (endsAfter(node.interval.to, key)) visitAll(node.values, visitor);
   stab(node.right, key, visitor);
 }
 

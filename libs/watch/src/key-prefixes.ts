@@ -1,5 +1,6 @@
 import { binaryString } from "@quorate/base";
-import { isSingleKey, upperEndOf, type KeyRange } from "@quorate/mvcc";
+import type { KeyRange } from "@quorate/mvcc";
+import { PackedRange } from "./packed-range";
 
 /** All keys that start with one of some prefixes. */
 export class KeyPrefixes {
@@ -15,7 +16,7 @@ export class KeyPrefixes {
 
   /** True if the range has one of the keys. */
   overlaps(range: KeyRange): boolean {
-    const from = binaryString(range.key);
+    const { from, to } = PackedRange.of(range);
     let [low, high] = [0, this.#prefixes.length];
     while (low < high) {
       const middle = (low + high) >>> 1;
@@ -24,8 +25,6 @@ export class KeyPrefixes {
     }
     if (low > 0 && from.startsWith(this.#prefixes[low - 1]!)) return true;
     const next = this.#prefixes[low];
-    if (next === undefined || isSingleKey(range)) return false;
-    const end = upperEndOf(range);
-    return end === undefined || next < binaryString(end);
+    return next !== undefined && next < to;
   }
 }

@@ -27,7 +27,12 @@ export class MatchedWatchers {
     const group = groups.get(stream);
     if (group !== undefined) group.watchers.push(watcher.number);
     else if (stream.queue.isFull) this.blocked.push(watcher);
-    else groups.set(stream, { stream, watchers: [watcher.number], events: [watcher.bytesOf(this.event)] });
+    else {
+      // All streams get the same list, so that a gateway can encode their answer once.
+      const [first] = groups.values();
+      const events = first?.events ?? [watcher.bytesOf(this.event)];
+      groups.set(stream, { stream, watchers: [watcher.number], events });
+    }
   };
 
   *groups(): Iterable<WatcherGroup> {

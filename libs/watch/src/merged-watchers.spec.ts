@@ -71,7 +71,7 @@ describe("merged watchers", () => {
     hub.open(stream(1), 1000, true);
     const empty = bytes;
     hub.command(stream(1), 1, [create(1, one("a"), next, MERGE), create(2, between("c", "d"), next)]);
-    expect([hub.watcherCount, bytes - empty > 2048]).toEqual([2, true]);
+    expect([hub.watcherCount, bytes - empty > 1024]).toEqual([2, true]);
     hub.command(stream(1), 3, [{ kind: "cancel", watcher: watcher(1) }]);
     expect([hub.watcherCount, bytes]).toEqual([0, empty]);
   });

@@ -12,6 +12,9 @@ import {
   watcher,
 } from "../testing/hub-bench";
 
+/** The rest of a query for a watcher of the key "a". */
+const OF_A = { ranges: [one("a")], roomBytes: expect.any(Number) as number };
+
 describe("WatchHub", () => {
   it("sends a watcher new events of its keys, one item for each revision", () => {
     const bench = new HubBench(10);
@@ -37,7 +40,7 @@ describe("WatchHub", () => {
       withoutPrevious: true,
     });
     expect(bench.told()).toEqual(["1/1: a@11 revision=11 next=12"]);
-    expect(hub.nextHistoryQuery()).toEqual({ from: place(11), withPrevious: true });
+    expect(hub.nextHistoryQuery()).toEqual({ from: place(11), withPrevious: true, ...OF_A });
     bench.history(11, 12, [event("a", 11)]);
     expect([bench.told(), hub.wantsPrevious]).toEqual([["1/2: a@11|prev revision=11 next=12"], true]);
     bench.command(1, { kind: "cancel", watcher: watcher(2) });
@@ -423,7 +426,7 @@ describe("WatchHub", () => {
       bench.open(1);
       bench.command(1, { ...create(1, one("a"), 11), nextSub: 3, seen: revision(12) });
       expect(bench.told()).toEqual(["1/created 1 next=11.3 revision=12"]);
-      expect(bench.hub.nextHistoryQuery()).toEqual({ from: place(11, 3), withPrevious: false });
+      expect(bench.hub.nextHistoryQuery()).toEqual({ from: place(11, 3), withPrevious: false, ...OF_A });
       bench.readHistory(log, 100);
       bench.readHistory(log, 100);
       expect(bench.told()).toEqual(["1/1: a@11 a@11 revision=11 next=12", "1/1: a@12 revision=12 next=13"]);
@@ -444,10 +447,20 @@ describe("WatchHub", () => {
 
     it("reads previous key-values only for watchers that need them", () => {
       const bench = benchWithGap(create(1, one("a")), create(2, one("a"), 12, { prevKv: true }));
-      expect(bench.hub.nextHistoryQuery()).toEqual({ from: place(11), withPrevious: false, wasSynced: true });
+      expect(bench.hub.nextHistoryQuery()).toEqual({
+        from: place(11),
+        withPrevious: false,
+        wasSynced: true,
+        ...OF_A,
+      });
       bench.readHistory(log, 100);
       expect(bench.told()).toEqual(["1/1: a@11 a@11 a@11 a@11 a@12 revision=12 next=13"]);
-      expect(bench.hub.nextHistoryQuery()).toEqual({ from: place(12), withPrevious: true, wasSynced: true });
+      expect(bench.hub.nextHistoryQuery()).toEqual({
+        from: place(12),
+        withPrevious: true,
+        wasSynced: true,
+        ...OF_A,
+      });
     });
 
     it("joins parts for subscribers that don't take them, and ends a watcher if the revision is too large", () => {

@@ -8,7 +8,8 @@
  * So the hub keeps a position for each watcher, the revision `next`, and reads events again when a watcher needs them. As in etcd, a
  * watcher is *synced* if it has been sent everything, and new events are matched to synced watchers at once. A watcher is *unsynced* if it
  * starts in the past, if its stream had no room for an event, or if the feed had a gap. It is then served from `next` on: from the *window*
- * of recent events in memory, or from history that the owner reads from a raft-node. Clients take turns at both sources.
+ * of recent events in memory, or from history that the owner reads from a raft-node. Clients take turns at both sources. A read of
+ * history names the keys of all watchers that it may reach, so the raft-node need not read or send the events of others.
  *
  * For example, a stream is full when revision 100 arrives, so its watcher becomes unsynced with `next` = 100. When the subscriber
  * acknowledges, the feed is at 180, and the window begins at 150. The watcher gets the older revisions from history and the rest from the
@@ -29,9 +30,11 @@ import { assertNever, invariant } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
 import { CatchUpTurns } from "./catch-up-turns";
 import { DeliveryTurns } from "./delivery-turns";
+import { coveredBy, rangesToRead } from "./history-ranges";
 import { KeyPrefixes } from "./key-prefixes";
 import { MatchedWatchers } from "./matched-watchers";
 import { mergesWith, type CreateCommand } from "./merged-watchers";
+import type { PackedRange } from "./packed-range";
 import { EventWindow } from "./event-window";
 import { endOfRevision, replay, type Part, type ReplayGroup } from "./replay";
 import type {
@@ -84,12 +87,18 @@ export interface HistoryQuery {
   readonly withPrevious: boolean;
   /** Set if the node may answer from what it has kept beyond a compaction. */
   readonly wasSynced?: true;
+  /** The keys whose events are needed, in order. Default: all. */
+  readonly ranges?: readonly KeyRange[];
+  /** Bytes that the stream for which it is read can take now. */
+  readonly roomBytes?: number;
 }
 
-/** Every event from `from` up to `next`. A chunk that begins or ends within a revision has only events of that revision. */
+/** Every event of the query's keys from `from` up to `next`. A chunk that begins or ends within a revision has only events of that revision. */
 export interface HistoryChunk extends HistoryQuery {
   readonly next: EventPosition;
   readonly events: readonly WatchEvent[];
+  /** The node's work for what it has not sent, counted in events. Default: 0. */
+  readonly skipped?: number;
 }
 
 /** The streams and watchers of a fan-out. The hub does no I/O: its owner passes events in and takes deliveries out. */
@@ -169,6 +178,15 @@ export class WatchHub {
 
   /** Returns the ranges of all watchers of the stream. */
   rangesOf(id: StreamId): readonly KeyRange[] {
+    return this.#packedRangesOf(id).map((range) => range.unpacked());
+  }
+
+  /** The length of {@link rangesOf}. */
+  rangeCountOf(id: StreamId): number {
+    return this.#packedRangesOf(id).length;
+  }
+
+  #packedRangesOf(id: StreamId): readonly PackedRange[] {
     return [...(this.#streams.get(id)?.watchers.values() ?? [])].flatMap(({ requested }) => requested);
   }
 
@@ -346,17 +364,22 @@ export class WatchHub {
     const there = waiting.filter(({ next, sub }) => next === from.main && sub === from.sub);
     const withPrevious = there.some(({ spec }) => spec.prevKv);
     const wasSynced = there.some((watcher) => watcher.wasSynced);
-    return { from, withPrevious, ...(wasSynced && { wasSynced }) };
+    // The end of the chunk isn't known yet, so it may reach every watcher after its start.
+    const reach = { from, next: { main: Infinity as Revision, sub: 0 }, withPrevious };
+    const ranges = rangesToRead(waiting.filter((watcher) => isServedBy(reach, watcher)));
+    const roomBytes = chosen.stream.queue.room;
+    return { from, withPrevious, roomBytes, ...(wasSynced && { wasSynced }), ...(ranges && { ranges }) };
   }
 
   /** Takes the answer to {@link nextHistoryQuery} and serves every unsynced watcher that it fits. */
   history(chunk: HistoryChunk): void {
-    const { events, next, withPrevious } = chunk;
-    this.#historyTurns.served(events.length);
+    const { events, next, skipped = 0 } = chunk;
+    this.#historyTurns.served(events.length + skipped);
+    const isCovered = coveredBy(chunk.ranges);
     const waiting: Watcher[] = [];
     for (const watcher of this.#servableWatchers(this.#lagging)) {
       if (this.#isCompacted(watcher)) continue;
-      if (isServedBy(chunk, watcher) && (withPrevious || !watcher.spec.prevKv)) waiting.push(watcher);
+      if (isServedBy(chunk, watcher) && isCovered(watcher)) waiting.push(watcher);
     }
     if (chunk.from.sub > 0 || next.sub > 0) this.#replayPart(waiting, events, next);
     else this.#replay(waiting, events, next.main);
@@ -418,13 +441,13 @@ export class WatchHub {
   /** Creates one watcher for the ranges of all these commands. */
   #create(stream: HubStream, merged: readonly CreateCommand[]): void {
     const command = merged[0]!;
-    const requested = merged.map((each) => each.spec.range);
+    const specs = merged.map((each) => each.spec);
     const { spec, seen, nextSub } = command;
     const now = Math.max(this.revision, seen) as Revision;
     const next = command.next > 0 ? command.next : ((now + 1) as Revision);
-    const watcher = new Watcher(stream, command.watcher, { spec, requested, seen }, next, nextSub);
+    const watcher = new Watcher(stream, command.watcher, specs, seen, next, nextSub);
     stream.watchers.set(command.watcher, watcher);
-    for (const range of requested) this.#count(stream, hubBytesOf(range));
+    for (const range of watcher.requested) this.#count(stream, hubBytesOf(range));
     if (spec.prevKv) this.#needPrevious.add(watcher);
     if (watcher.sub > 0) stream.inParts = watcher;
     const sub = nextSub === undefined ? {} : { nextSub };
@@ -735,7 +758,12 @@ function putOff({ watchers }: ReplayGroup, part: Part): void {
   for (const watcher of watchers) watcher.advance(part.first);
 }
 
-function isServedBy({ from, next }: HistoryChunk, watcher: Watcher): boolean {
+/** Whether the chunk has the watcher's position and the fields that it needs. */
+function isServedBy(
+  { from, next, withPrevious }: Pick<HistoryChunk, "from" | "next" | "withPrevious">,
+  watcher: Watcher,
+): boolean {
+  if (watcher.spec.prevKv && !withPrevious) return false;
   if (watcher.sub > 0 || from.sub > 0) return watcher.next === from.main && watcher.sub === from.sub;
   const last = next.sub > 0 ? next.main : next.main - 1;
   return watcher.next >= from.main && watcher.next <= last;

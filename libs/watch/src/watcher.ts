@@ -1,7 +1,6 @@
-import { binaryString } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
 import { DeliveryQueue } from "./delivery-queue";
-import { withoutOverlaps } from "./merged-watchers";
+import { PackedRange, withoutOverlaps } from "./packed-range";
 import { PartJoiner } from "./part-joiner";
 import type {
   EventPosition,
@@ -13,9 +12,11 @@ import type {
   WatchEvent,
 } from "./types";
 
-/** Returns the memory that a watcher takes in the hub. Its keys are held as bytes, in the index and in `specText`. */
-export function hubBytesOf({ key, rangeEnd }: KeyRange): number {
-  return 1024 + 3 * (key.length + (rangeEnd?.length ?? 0));
+/** Returns the memory that a watcher takes in the hub. Its keys are in its range, in `specText`, and in the message that brings them. */
+export function hubBytesOf(range: KeyRange): number {
+  const keyBytes =
+    range instanceof PackedRange ? range.keyBytes : range.key.length + (range.rangeEnd?.length ?? 0);
+  return 512 + 3 * keyBytes;
 }
 
 /** The hub's state of one stream. */
@@ -68,27 +69,40 @@ export class Watcher {
   /** The last revision with several events that it has matched. */
   matchedAt = 0;
   #specText: string | undefined;
-  readonly spec: Omit<WatcherSpec, "range">;
-  /** The ranges as the subscriber has named them: one, or those of all merged watchers. */
-  readonly requested: readonly KeyRange[];
-  /** The same keys in ranges that don't overlap. */
-  readonly ranges: readonly KeyRange[];
+  /** That of the first range. A gateway in the same process has the same object. */
+  readonly spec: WatcherSpec & { readonly range: PackedRange };
+  /** Only set for merged watchers, because each list takes memory. */
+  readonly #merged: Pick<Watcher, "requested" | "ranges"> | undefined;
   /** The newest revision that the subscriber had seen when it created the watcher. */
   readonly seen: Revision;
 
   constructor(
     readonly stream: HubStream,
     readonly number: WatcherNumber,
-    { spec, requested, seen }: Pick<Watcher, "spec" | "requested" | "seen">,
+    /** At least one. */
+    specs: readonly WatcherSpec[],
+    seen: Revision,
     next: Revision,
     sub = 0,
   ) {
-    this.spec = spec;
-    this.requested = requested;
-    this.ranges = withoutOverlaps(requested);
+    const spec = specs[0]!;
+    const range = PackedRange.of(spec.range);
+    this.spec = range === spec.range ? (spec as Watcher["spec"]) : { ...spec, range };
+    const requested = specs.length > 1 ? specs.map((each) => PackedRange.of(each.range)) : undefined;
+    this.#merged = requested && { requested, ranges: withoutOverlaps(requested) };
     this.seen = seen;
     this.#next = next;
     this.#sub = sub;
+  }
+
+  /** The ranges as the subscriber has named them: one, or those of all merged watchers. */
+  get requested(): readonly PackedRange[] {
+    return this.#merged?.requested ?? [this.spec.range];
+  }
+
+  /** The same keys in ranges that don't overlap. Overlaps would repeat events within one item, whose size no window limits. */
+  get ranges(): readonly PackedRange[] {
+    return this.#merged?.ranges ?? [this.spec.range];
   }
 
   get next(): Revision {
@@ -118,9 +132,7 @@ export class Watcher {
   #describeSpec(): string {
     if (this.ranges.length > 1) return `merged ${this.number}`; // it shares no items with other watchers
     const { prevKv, noPut, noDelete } = this.spec;
-    const { key, rangeEnd } = this.ranges[0]!;
-    const end = rangeEnd === undefined ? "" : binaryString(rangeEnd);
-    return `${Number(prevKv)}${Number(noPut)}${Number(noDelete)} ${key.length} ${binaryString(key)}${end}`;
+    return `${Number(prevKv)}${Number(noPut)}${Number(noDelete)} ${this.ranges[0]!.text}`;
   }
 
   /** Whether the watcher gets `event`, whose key is in its range. */

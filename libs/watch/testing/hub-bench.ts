@@ -150,7 +150,9 @@ export class HubBench {
       next = whole.length > 0 ? place(cutOff.main) : place(cutOff.main, sub + events.length);
       if (whole.length > 0) events = whole;
     }
-    this.hub.history({ ...query, next, events });
+    const isAsked = ({ key }: WatchEvent): boolean =>
+      query.ranges?.some((range) => matches(range, key)) ?? true;
+    this.hub.history({ ...query, next, events: events.filter(isAsked) });
   }
 
   deliveries(): WatchDelivery[] {

@@ -58,7 +58,11 @@ async function measure(directory: string, { what, keys, valueBytes }: (typeof CA
     for (let from: EventPosition = { main: revision, sub: 0 }; from.main <= revision;) {
       const request = { from, bytesMax: 2 ** 31, withPrevious };
       const bytes = timed(times, () =>
-        encodeHistory(store, request, stateMachine.position, { authVersion: 2 }),
+        encodeHistory(
+          { ...stateMachine.position, view: store, simpleRevisions: stateMachine.simpleRevisions },
+          request,
+          { authVersion: 2 },
+        ),
       );
       const response = decodeHistoryResponse(bytes);
       if (response.kind === "compacted") throw new Error("nothing is compacted");

@@ -78,7 +78,7 @@ export interface FanoutOptions extends Pick<SubscriberStreamsOptions, "lineageMa
   /** Bytes of recent events kept in memory. */
   readonly windowBytesMax: number;
   readonly streamsMax: number;
-  /** Bytes of events that one read of history asks for. */
+  /** Bytes of events that one read of history asks for, or up to twice as many for a stream with room. */
   readonly historyChunkBytes: number;
   /** The large deliveries of one turn. Default: {@link DELIVERY_TURN_BYTES}. */
   readonly deliveryTurnBytes?: number;

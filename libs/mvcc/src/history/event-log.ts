@@ -10,10 +10,22 @@ import type { ReadView } from "../model/view";
  *
  * The caller must check `from` against the compact revision: below it, events may be missing without an error. Keys and values are
  * views into rows that stay valid. An iterator stays open until the generator has ended.
+ *
+ * @param last The last revision to read. Default: the caller reads many, so the scan reads far ahead.
  */
-export function* readEvents(view: ReadView, from: Revision, fromSub = 0): Generator<Event, void, undefined> {
-  const isWanted = ({ main, sub }: Event): boolean => main > from || (main === from && sub >= fromSub);
-  const rows = view.scan("event", firstEventRow(view, from, fromSub), undefined);
+export function* readEvents(
+  view: ReadView,
+  from: Revision,
+  fromSub = 0,
+  last?: Revision,
+): Generator<Event, void, undefined> {
+  const isWanted = ({ main, sub }: Event): boolean =>
+    (main > from || (main === from && sub >= fromSub)) && main <= (last ?? main);
+  const first = firstEventRow(view, from, fromSub);
+  const rows =
+    last === undefined
+      ? view.scan("event", first, undefined, { expect: Infinity })
+      : view.scan("event", first, eventRowKey((last + 1) as Revision, 0));
   try {
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       for (const event of decodeEventRow(row.key, row.value)) if (isWanted(event)) yield event;

@@ -9,6 +9,7 @@ import {
   writeHead,
 } from "../rows/event-row";
 import type { Event, Revision, ValuePlace } from "../model/types";
+import type { SimpleRevisions } from "./simple-revisions";
 
 const KEEP_BYTES_MAX = 4 << 20;
 /** Room before the first event for the head of its row. */
@@ -52,7 +53,11 @@ export class EventRecorder {
   #main = 0;
   #sub = 0;
 
-  constructor(options: EventRecorderOptions) {
+  constructor(
+    options: EventRecorderOptions,
+    /** Hears of each event. */
+    private readonly simpleRevisions?: SimpleRevisions,
+  ) {
     this.#rowBytesMax = options.rowBytesMax;
     this.#reset();
   }
@@ -67,6 +72,7 @@ export class EventRecorder {
     encodeEvent(this.#writer, event);
     this.#appended(start, event, value);
     this.dropValue(event.main, value.droppedSub);
+    this.simpleRevisions?.recorded(event, event.kind === "put" ? event.kv : undefined);
   }
 
   /** The same as `append` with a delete, without an object for the event and its key-value. */
@@ -74,6 +80,7 @@ export class EventRecorder {
     const start = this.#writer.length;
     encodeDelete(this.#writer, key, event);
     this.#appended(start, event, NO_VALUE);
+    this.simpleRevisions?.recorded(event, undefined);
   }
 
   /** Makes the row of `droppedSub` an ordinary one, because its version ended within `main` and was never visible. */

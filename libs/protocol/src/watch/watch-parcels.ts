@@ -21,13 +21,16 @@ export function packDelivery(message: WatchDeliveryMessage): Payload {
 /** Returns how much of the events' memory holds something else, at most. */
 function otherBytesOf(items: readonly WatchItem[]): number {
   let bytes = 0;
+  let last: ArrayBufferLike | undefined;
+  let end = 0;
   for (const item of items) {
     if (item.kind !== "events") continue;
-    // Each item counts by itself, because several may have the same event.
-    let last: ArrayBufferLike | undefined;
-    for (const { buffer, length } of item.events) {
-      bytes += (buffer === last ? 0 : buffer.byteLength) - length;
-      last = buffer;
+    for (const { buffer, byteOffset, length } of item.events) {
+      if (buffer !== last) [bytes, last, end] = [bytes + buffer.byteLength, buffer, 0];
+      // Several items may have the same event, which fills its part of the memory only once.
+      if (byteOffset < end) continue;
+      bytes -= length;
+      end = byteOffset + length;
     }
   }
   return bytes;

@@ -20,6 +20,7 @@ export class ClientMemory {
   #bytes = 0;
   #expectedBytes = 0;
   #hasWarned = false;
+  #last: { readonly owner: Owner; readonly name: string } | undefined;
 
   constructor(
     private readonly options: ClientMemoryOptions = { advisedBytes: Infinity, bytesMax: Infinity },
@@ -33,7 +34,7 @@ export class ClientMemory {
   /** Returns the text for the client if it may not take `bytes` more. */
   refusalOf(owner: Owner, bytes: number): string | undefined {
     const { bytesMax } = this.options;
-    const ownBytes = (this.#bytesByOwner.get(owner.join(" ")) ?? 0) + bytes;
+    const ownBytes = (this.#bytesByOwner.get(this.#nameOf(owner)) ?? 0) + bytes;
     const reservedBytes =
       ownBytes > RESERVE.ownPartMax * bytesMax ? RESERVE.part * bytesMax + this.#expectedBytes : 0;
     if (this.#bytes + bytes <= bytesMax - reservedBytes) return undefined;
@@ -42,7 +43,7 @@ export class ClientMemory {
 
   /** @param bytes Negative if they were freed. */
   count(owner: Owner, bytes: number): void {
-    const name = owner.join(" ");
+    const name = this.#nameOf(owner);
     const ownBytes = (this.#bytesByOwner.get(name) ?? 0) + bytes;
     if (ownBytes === 0) this.#bytesByOwner.delete(name);
     else this.#bytesByOwner.set(name, ownBytes);
@@ -57,6 +58,12 @@ export class ClientMemory {
    */
   expect(bytes: number): void {
     this.#expectedBytes += bytes;
+  }
+
+  /** The watchers of one owner come in bursts. */
+  #nameOf(owner: Owner): string {
+    if (this.#last?.owner !== owner) this.#last = { owner, name: owner.join(" ") };
+    return this.#last.name;
   }
 
   #warnIfNearlyFull(): void {

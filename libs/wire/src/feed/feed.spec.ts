@@ -122,8 +122,9 @@ describe("messages between nodes and fan-outs", () => {
       bytesMax: 1000,
       withPrevious: false,
       withUsers: true,
+      ranges: [undefined, utf8(""), utf8("b")].map((rangeEnd) => ({ key: utf8("a"), rangeEnd })),
     } as const;
-    expect(decodeHistoryRequest(encodeHistoryRequest(request))).toEqual(request);
+    expect(decodeHistoryRequest(new Uint8Array(encodeHistoryRequest(request)))).toEqual(request);
     expect(decodeHistoryResponse(encodeHistoryCompacted(revision(9), revision(7)))).toEqual({
       kind: "compacted",
       revision: 9,
@@ -133,6 +134,7 @@ describe("messages between nodes and fan-outs", () => {
       revision: revision(310),
       compactRevision: revision(5),
       fromSub: 7,
+      skipped: 9,
       authVersion: 2,
       next: { main: revision(303), sub: 9 },
       users: Uint8Array.of(1, 2),

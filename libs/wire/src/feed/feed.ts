@@ -1,5 +1,5 @@
-import { binaryString } from "@quorate/base";
-import type { Event, KeyValue, Revision } from "@quorate/mvcc";
+import { binaryString, EMPTY_BYTES } from "@quorate/base";
+import type { Event, KeyRange, KeyValue, Revision } from "@quorate/mvcc";
 import {
   authStampOf,
   DecodeError,
@@ -100,6 +100,8 @@ export interface HistoryRequest {
   readonly linearizable?: true;
   /** Set if the watchers may read what the node has kept beyond a compaction. */
   readonly wasSynced?: true;
+  /** Only the events of these keys are needed. The ranges don't overlap. Default: all keys. */
+  readonly ranges?: readonly KeyRange[];
 }
 
 export type HistoryResponse =
@@ -116,6 +118,8 @@ export type HistoryResponse =
        */
       readonly next: EventPosition;
       readonly events: readonly WatchEvent[];
+      /** The events of other keys and the rows that the node has read to find them. */
+      readonly skipped: number;
       /** The users and roles, if they were requested and the node knows of them. */
       readonly users?: Uint8Array;
       readonly authVersion: number;
@@ -237,6 +241,7 @@ export function encodeHistoryRequest(request: HistoryRequest): Uint8Array {
     withUsers,
     linearizable,
     wasSynced: request.wasSynced ?? false,
+    ranges: request.ranges?.map(({ key, rangeEnd = null }) => ({ key, rangeEnd })) ?? [],
   }).finish();
 }
 
@@ -246,6 +251,10 @@ export function decodeHistoryRequest(bytes: Uint8Array): HistoryRequest {
   const { fromSub, bytesMax, parts, withoutPrev, withUsers, linearizable, wasSynced } = message;
   // Such a fan-out would take a part of a revision for all of it.
   if (!parts) throw new DecodeError("HistoryRequest", "the build of its sender is too old");
+  const ranges = message.ranges.map(({ key, rangeEnd }) => ({
+    key: key ?? EMPTY_BYTES,
+    rangeEnd: rangeEnd ?? undefined,
+  }));
   return {
     from: { main: revisionOf(message.from), sub: fromSub },
     bytesMax,
@@ -253,6 +262,7 @@ export function decodeHistoryRequest(bytes: Uint8Array): HistoryRequest {
     ...(withUsers ? { withUsers } : {}),
     ...(linearizable ? { linearizable } : {}),
     ...(wasSynced ? { wasSynced } : {}),
+    ...(ranges.length > 0 && { ranges }),
   };
 }
 
@@ -271,6 +281,7 @@ export interface HistoryHead extends AuthStamp {
   readonly fromSub: number;
   readonly next: EventPosition;
   readonly users?: Uint8Array | undefined;
+  readonly skipped?: number;
 }
 
 export function encodeHistoryEvents(head: HistoryHead, events: readonly FedEvent[]): Uint8Array {
@@ -297,6 +308,7 @@ export function decodeHistoryResponse(bytes: Uint8Array): HistoryResponse {
     fromSub,
     next,
     events: message.events.map(watchEvent),
+    skipped: message.skipped,
     ...(users.length > 0 ? { users } : {}),
     ...authStampOf(message),
     ...(message.unconfirmed ? { isUnconfirmed: true } : {}),

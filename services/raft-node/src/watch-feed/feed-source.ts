@@ -113,21 +113,18 @@ export class FeedSource {
     const next = this.#histories.shift();
     if (next === undefined) return false;
     const { state, reports, kept } = this.dependencies;
-    const { stateMachine, store } = state;
+    const { stateMachine } = state;
     try {
       const request = decodeHistoryRequest(next.request);
       const users = request.withUsers ? this.#users.of(stateMachine.auth) : undefined;
       const { position } = stateMachine;
       const compactRevision = (request.wasSynced && kept.read(request.from.main)) ?? position.compactRevision;
-      const bytes = encodeHistory(
-        store,
-        request,
-        { ...position, compactRevision },
-        {
-          users,
-          authVersion: authVersionOf(stateMachine.auth),
-        },
-      );
+      const store = {
+        ...stateMachine.current,
+        compactRevision,
+        simpleRevisions: stateMachine.simpleRevisions,
+      };
+      const bytes = encodeHistory(store, request, { users, authVersion: authVersionOf(stateMachine.auth) });
       reports.tell({ kind: "history-answer", id: next.id, bytes });
     } catch (error) {
       answerFailed(reports, "a part of history", error); // the fan-out gets no answer, and asks again

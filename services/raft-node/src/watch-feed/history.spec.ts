@@ -1,5 +1,5 @@
 import { utf8 } from "@quorate/base";
-import { NO_LEASE, type Revision } from "@quorate/mvcc";
+import { NO_LEASE, type RequestOp, type Revision } from "@quorate/mvcc";
 import { mvccpb } from "@quorate/protocol";
 import type { EventPosition } from "@quorate/watch";
 import { decodeHistoryResponse, type HistoryRequest, type HistoryResponse } from "@quorate/wire";
@@ -35,10 +35,14 @@ function large(count: number, key: string, valueBytes: number): StateFixture {
 }
 
 /** Returns all responses from revision 2 on. */
-function parts(state: StateFixture, bytesMax: number): Extract<HistoryResponse, { kind: "events" }>[] {
+function parts(
+  state: StateFixture,
+  bytesMax: number,
+  more: Partial<HistoryRequest> = {},
+): Extract<HistoryResponse, { kind: "events" }>[] {
   const responses: Extract<HistoryResponse, { kind: "events" }>[] = [];
   for (let from = place(2); from.main <= state.machine.position.revision;) {
-    const response = read(state, 0, bytesMax, { from });
+    const response = read(state, 0, bytesMax, { ...more, from });
     if (response.kind === "compacted") throw new Error("nothing is compacted");
     responses.push(response);
     from = response.next;
@@ -53,9 +57,9 @@ function read(
   more: Partial<HistoryRequest> = {},
 ): HistoryResponse {
   const request = { from: place(from), bytesMax, withPrevious: true, ...more };
-  return decodeHistoryResponse(
-    encodeHistory(state.view, request, state.machine.position, { authVersion: 2 }),
-  );
+  const { position, current, simpleRevisions } = state.machine;
+  const store = { ...position, ...current, simpleRevisions };
+  return decodeHistoryResponse(encodeHistory(store, request, { authVersion: 2 }));
 }
 
 function place(main: number, sub = 0): EventPosition {
@@ -136,6 +140,48 @@ describe("encodeHistory", () => {
     state.apply([state.entry(put("k", "1"))]);
     compact(4);
     expect(describeEvents(read(state, 3, 500, { from: place(3, 2) }))).toEqual(["compacted 4"]);
+  });
+
+  it("returns only the events of the requested ranges, and tells how many others it has read", () => {
+    const ranges = [{ key: utf8("b"), rangeEnd: utf8("d") }];
+    const response = read(written(), 2, undefined, { ranges });
+    expect(describeEvents(response)).toEqual(["3 put b was -", "4 put c was -"]);
+    expect(response).toMatchObject({ next: place(8), skipped: 5 });
+  });
+
+  it("limits the time for the events of other keys, and goes on within their revision", () => {
+    const state = large(10, "k", 1_000_000);
+    const ranges = [{ key: utf8("k8"), rangeEnd: undefined }];
+    expect(read(state, 2, undefined, { ranges })).toMatchObject({ next: place(2, 6), events: [] });
+    const rest = read(state, 2, Infinity, { ranges, from: place(2, 6) });
+    expect(rest).toMatchObject({ next: place(3), events: [{ key: "k8" }] });
+  });
+
+  it("finds the events of a few keys by their versions, with previous values, in chunks of any size", () => {
+    const state = new StateFixture();
+    for (let at = 0; at < 1000; at += 1) state.apply([state.entry(put(`k${at % 200}`, `${at}`))]);
+    const ranges = [{ key: utf8("k7"), rangeEnd: undefined }];
+    const all = [7, 207, 407, 607, 807].map((at) => `${at + 2} put k7 was ${at < 200 ? "-" : at - 200}`);
+    const response = read(state, 2, undefined, { ranges });
+    expect(describeEvents(response)).toEqual(all);
+    expect(response).toMatchObject({ next: place(1002), skipped: 105 });
+    expect(parts(state, 1, { ranges }).flatMap(describeEvents)).toEqual(all);
+  });
+
+  it("finds a key that one transaction has created and deleted", () => {
+    const state = new StateFixture();
+    for (let at = 0; at < 100; at += 1) state.apply([state.entry(put(`k${at}`, ""))]);
+    const range = { key: utf8("x"), rangeEnd: undefined };
+    const txn = (op: RequestOp) => ({
+      kind: "txn" as const,
+      request: { compare: [], success: [op], failure: [] },
+    });
+    const success = [txn(put("x", "")), txn({ kind: "delete-range", request: { ...range, prevKv: false } })];
+    state.apply([state.entry({ kind: "txn", request: { compare: [], success, failure: [] } })]);
+    expect(describeEvents(read(state, 2, undefined, { ranges: [range] }))).toEqual([
+      "102 put x was -",
+      "102 delete x was -",
+    ]);
   });
 
   it("returns no events for future revisions, and never goes back", () => {

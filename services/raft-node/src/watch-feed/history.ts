@@ -1,12 +1,13 @@
 import {
   previousKeyValue,
   previousKeyValues,
-  readEvents,
+  readRangeEvents,
   type Event,
+  type EventStore,
   type ReadView,
   type Revision,
 } from "@quorate/mvcc";
-import type { AppliedPosition, ApplyResult } from "@quorate/state-machine";
+import type { ApplyResult } from "@quorate/state-machine";
 import {
   encodeHistoryCompacted,
   encodeHistoryEvents,
@@ -24,47 +25,51 @@ const EVENT_BYTES = 100;
 const MICROSECONDS_MAX = 12_000;
 const EVENT_MICROSECONDS = 1;
 const LOOKUP_MICROSECONDS = 4;
+/** The bytes of an event that is read but not sent take time too. Those of other events have a limit of their own. */
+const SKIPPED_BYTES_PER_MICROSECOND = 512;
 /** More events never fit into one message, whatever their size. */
 export const FED_EVENTS_MAX = MICROSECONDS_MAX / EVENT_MICROSECONDS;
 
 /**
- * Returns the events from a given place on, as an encoded HistoryResponse. It holds whole revisions, or a part of a
- * revision that is larger than the limit.
+ * Returns the events of the requested ranges from a given place on, as an encoded HistoryResponse. It holds whole revisions, or a part of
+ * a revision that is larger than the limit. It may have no events although more follow, because the time for reading is limited too.
  *
  * @param auth The version of the users and roles, and these themselves if the fan-out has asked for them.
  */
 export function encodeHistory(
-  view: ReadView,
+  store: EventStore & { readonly revision: Revision },
   request: HistoryRequest,
-  position: AppliedPosition,
   auth: Pick<HistoryHead, "users" | "authVersion">,
 ): Uint8Array {
-  const { revision, compactRevision } = position;
+  const { view, revision, compactRevision } = store;
   const { from, withPrevious } = request;
   if (from.main < compactRevision) return encodeHistoryCompacted(revision, compactRevision);
+  const head = { revision, compactRevision, fromSub: from.sub, ...auth };
+  if (from.main > revision) return encodeHistoryEvents({ ...head, next: from }, []);
   const meter = new EventMeter(view, withPrevious ? compactRevision : undefined);
   const bytesMax = Math.min(request.bytesMax, PART_BYTES_MAX);
   const events: Event[] = [];
-  /** How many of `events` belong to complete revisions. */
-  let whole = 0;
-  let next = from.main > revision ? from : { main: (revision + 1) as Revision, sub: 0 };
-  for (const event of readEvents(view, from.main, from.sub)) {
+  /** The rest of a revision comes alone. */
+  const last = from.sub > 0 ? from.main : revision;
+  let next = { main: (last + 1) as Revision, sub: 0 };
+  let isFirst = true;
+  for (const { event, isWanted } of readRangeEvents(store, from, request.ranges, meter.worked)) {
     const { main, sub } = event;
-    if (sub === 0) whole = events.length;
-    meter.add(event);
-    const isFull = events.length > 0 && meter.exceeds(bytesMax);
-    const isRestOver = from.sub > 0 && main > from.main;
-    if (isRestOver || isFull) {
-      next = whole > 0 ? { main, sub: 0 } : { main, sub };
-      if (whole > 0) events.length = whole;
+    if (main > last) break;
+    if (isWanted) meter.add(event);
+    else meter.skip(event);
+    // An answer must lead on. So it ends before a revision only if that isn't the first, and within one only after a known sub revision.
+    const mayEnd = main > from.main || sub > from.sub;
+    if (!isFirst && mayEnd && meter.exceeds(bytesMax)) {
+      next = main > from.main ? { main, sub: 0 } : { main, sub };
+      while (main > from.main && events.at(-1)?.main === main) events.pop();
       break;
     }
-
-    events.push(event);
+    isFirst = false;
+    if (isWanted) events.push(event);
   }
-  const head = { revision, compactRevision, fromSub: from.sub, next, ...auth };
   const fed = withPrevious ? withPreviousOf(view, events, compactRevision) : withoutPreviousOf(events);
-  return encodeHistoryEvents(head, fed);
+  return encodeHistoryEvents({ ...head, next, skipped: meter.skipped }, fed);
 }
 
 /**
@@ -103,6 +108,8 @@ export function withoutPreviousOf(events: readonly Event[]): FedEvent[] {
 
 /** Adds up the cost of sending events: memory, and time of the applier. */
 class EventMeter {
+  /** The events and rows that were read, but aren't sent. */
+  skipped = 0;
   #bytes = 0;
   #microseconds = 0;
 
@@ -122,6 +129,19 @@ class EventMeter {
     this.#bytes +=
       historyBytes || (previousKeyValue(this.view, event, this.compactRevision)?.value.length ?? 0);
   }
+
+  /** Adds an event that was read, but isn't sent. */
+  skip({ kv }: Event): void {
+    this.skipped += 1;
+    this.#microseconds +=
+      EVENT_MICROSECONDS + (kv.key.length + kv.value.length) / SKIPPED_BYTES_PER_MICROSECOND;
+  }
+
+  /** Adds rows that were read to find events. */
+  readonly worked = (rows: number): void => {
+    this.skipped += rows;
+    this.#microseconds += rows * EVENT_MICROSECONDS;
+  };
 
   exceeds(bytesMax: number): boolean {
     return this.#bytes > bytesMax || this.#microseconds > MICROSECONDS_MAX;

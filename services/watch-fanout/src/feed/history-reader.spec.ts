@@ -87,3 +87,67 @@ describe("HistoryReader", () => {
     expect(answer).toBeUndefined();
   });
 });
+
+describe("HistoryReader with a home member", () => {
+  const home = 2n as MemberId;
+
+  /** Reads revisions 2 to 5, one in each chunk. @returns Who was asked for which revision. */
+  function asked(homeRevision: number | "silent" | "absent", more: Partial<HistoryQuery> = {}): string[] {
+    const time = new VirtualTime();
+    const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
+    const subjects = new Subjects(parseClusterName("c1"));
+    const log: string[] = [];
+    for (const [name, id, revision] of [
+      ["followed", member, 5],
+      ["home", home, homeRevision],
+    ] as const) {
+      if (revision === "absent") continue;
+      const node = network.connect(name);
+      node.subscribe(subjects.node(id, "history"), ({ payload, reply }) => {
+        const { from } = decodeHistoryRequest(payload);
+        log.push(`${name} ${from.main}`);
+        if (revision === "silent") return;
+        const next = from.main > revision ? from : place(from.main + 1);
+        node.publish(
+          reply!,
+          encodeHistoryEvents({ ...head, revision: revision as Revision, fromSub: 0, next }, []),
+        );
+      });
+    }
+    let from = place(2);
+    const tell = ({ read }: HistoryMessage): void => {
+      if ("next" in read) from = read.next;
+      time.post(() => reader.readNext());
+    };
+    const reader: HistoryReader = new HistoryReader(1000, {
+      transport: network.connect("fanout"),
+      subjects,
+      clock: time,
+      follower: { checkNode: () => undefined, followed: member } as unknown as FeedFollower,
+      homeMember: home,
+      fanout: { tell },
+      wanted: () => (from.main > 5 ? undefined : { from, withPrevious: false, ...more }),
+      trace: () => undefined,
+    });
+    reader.readNext();
+    time.advance(3000);
+    return log;
+  }
+  const FOLLOWED = [2, 3, 4, 5].map((main) => `followed ${main}`);
+
+  it("reads there as far as it has the revisions", () => {
+    expect(asked(3)).toEqual(["home 2", "home 3", "followed 4", "followed 5"]);
+  });
+
+  it("asks it only once if it lags or doesn't answer", () => {
+    expect([asked(1), asked("silent"), asked("absent")]).toEqual([
+      ["home 2", ...FOLLOWED],
+      ["home 2", ...FOLLOWED],
+      FOLLOWED,
+    ]);
+  });
+
+  it("asks the followed node for watchers that were synced", () => {
+    expect(asked(5, { wasSynced: true })).toEqual(FOLLOWED);
+  });
+});

@@ -4,7 +4,7 @@ import type { AuthStamp } from "@quorate/protocol";
 import { traceHeaders, type TraceContext } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import type { EventPosition, HistoryChunk, HistoryQuery } from "@quorate/watch";
-import type { Subjects } from "@quorate/wire";
+import type { HistoryResponse, Subjects } from "@quorate/wire";
 import type { FeedFollower } from "./feed-follower";
 import { HistoryRequests } from "./history-requests";
 import type { MemberId } from "./node-directory";
@@ -14,6 +14,9 @@ const ANSWER_MS = { min: 2000, max: 60_000 };
 
 /** The home member gets about five seconds to catch up. Reads are counted, not time, because this process may have stood still. */
 const EMPTY_HOME_READS_MAX = 50;
+
+/** For how long the home member isn't asked for revisions that it has lacked, and for any after a failure. */
+const AVOID_HOME_MS = { lacking: 1000, failed: 30_000 };
 
 type Compacted = HistoryQuery & { readonly compactRevision: Revision };
 
@@ -37,8 +40,11 @@ export interface HistoryReaderDependencies {
 }
 
 /**
- * Reads history from the followed node, one chunk at a time, while a watcher needs it. If that node has compacted the events of
- * watchers that were synced, it asks the home member.
+ * Reads history one chunk at a time, while a watcher needs it. It asks the home member as far as that has the revisions, because its
+ * answers stay in the process, and otherwise the followed node.
+ *
+ * Watchers that were synced begin with the followed node, which has announced their events. If that node has compacted them, the home
+ * member is asked.
  */
 export class HistoryReader {
   readonly #requests: HistoryRequests;
@@ -46,9 +52,13 @@ export class HistoryReader {
   /** Set while the next read, or the running one, goes to the home member: what the followed node has answered. */
   #compacted: Compacted | undefined;
   #emptyHomeReads = 0;
+  /** Revisions from `from` on are read from the followed node until this time. */
+  #homeLacks = { from: 0, until: -Infinity };
+  /** Set while the running read goes to the home member in place of the followed node. */
+  #isHomeFirst = false;
 
   constructor(
-    /** Bytes of events that one read asks for. */
+    /** Bytes of events that one read asks for. Up to twice as many, if the stream has room for them. */
     private readonly chunkBytes: number,
     private readonly dependencies: HistoryReaderDependencies,
   ) {
@@ -59,8 +69,8 @@ export class HistoryReader {
   /** Starts the next read, if history is needed and none is running. */
   readNext(): void {
     const { follower, homeMember, clock } = this.dependencies;
-    const member = this.#compacted === undefined ? follower.followed : homeMember;
-    this.#requests.keepOnly(member);
+    const usual = this.#compacted === undefined ? follower.followed : homeMember;
+    this.#requests.keepOnly(this.#isHomeFirst ? homeMember : usual);
     if (!this.#requests.isReady) return;
     const query = this.dependencies.wanted();
     if (query === undefined) {
@@ -69,13 +79,17 @@ export class HistoryReader {
       return;
     }
 
-    if (member === undefined) return this.#requests.pause();
+    if (usual === undefined) return this.#requests.pause();
+    const member = this.#mayAskHomeFirst(query) ? homeMember! : usual;
+    this.#isHomeFirst = member !== usual;
     const askedAt = clock.now();
     const lastMs = this.#lastRead?.member === member ? this.#lastRead.tookMs : 0;
     const timeoutMs = Math.min(ANSWER_MS.max, Math.max(ANSWER_MS.min, 2 * lastMs));
     const options = { timeoutMs, headers: traceHeaders(this.dependencies.trace()) };
-    this.#requests.send(member, { ...query, bytesMax: this.chunkBytes }, options, (answer) => {
+    const bytesMax = Math.max(this.chunkBytes, Math.min(2 * this.chunkBytes, query.roomBytes ?? 0));
+    this.#requests.send(member, { ...query, bytesMax }, options, (answer) => {
       this.#lastRead = { member, tookMs: clock.now() - askedAt };
+      if (this.#isHomeFirst && !this.#isHomeEnough(query, answer)) return this.readNext();
       const mayBeKept = query.wasSynced === true && homeMember !== undefined && member !== homeMember;
       const before = this.#compacted;
       this.#compacted =
@@ -95,10 +109,35 @@ export class HistoryReader {
       const read =
         answer.kind === "compacted"
           ? { ...query, compactRevision: answer.compactRevision }
-          : { ...query, next: answer.next, events: answer.events, authVersion: answer.authVersion };
+          : {
+              ...query,
+              next: answer.next,
+              events: answer.events,
+              skipped: answer.skipped,
+              authVersion: answer.authVersion,
+            };
       this.dependencies.fanout.tell({ kind: "history", read });
       if ("next" in read && !isBehind(read.next, query.from)) this.#requests.pause(); // the node lags
     });
+  }
+
+  #mayAskHomeFirst({ from, wasSynced }: HistoryQuery): boolean {
+    const { homeMember, clock } = this.dependencies;
+    if (homeMember === undefined || wasSynced === true) return false;
+    return from.main < this.#homeLacks.from || clock.now() >= this.#homeLacks.until;
+  }
+
+  /** Notes what the home member lacks. @returns Whether its answer leads on. */
+  #isHomeEnough({ from }: HistoryQuery, answer: HistoryResponse | undefined): boolean {
+    const now = this.dependencies.clock.now();
+    if (answer?.kind === "compacted") return true;
+    if (answer?.fromSub !== from.sub) {
+      this.#homeLacks = { from: 0, until: now + AVOID_HOME_MS.failed };
+      return false;
+    }
+    if (answer.next.main > answer.revision)
+      this.#homeLacks = { from: answer.revision + 1, until: now + AVOID_HOME_MS.lacking };
+    return isBehind(answer.next, from);
   }
 
   /** The home member may not serve, as in repair mode, or may be cut off. The watchers must not wait for it in silence. */

@@ -567,7 +567,7 @@ describe("FanoutActor", () => {
 
 describe("the memory of watchers", () => {
   it("is refused to applications when it is used up, and is freed with the hub", () => {
-    const memory = new ClientMemory({ advisedBytes: 5000, bytesMax: 5000 });
+    const memory = new ClientMemory({ advisedBytes: 4500, bytesMax: 4500 });
     const { actor, open, lead, told } = start(memory);
     for (const id of [1, 2]) open(id, create, ANYBODY);
     lead(NO_AUTH);

@@ -337,7 +337,8 @@ export class FanoutActor implements Actor<FanoutMessage> {
     const { read } = message;
     this.#pace.historyRead();
     if ("compactRevision" in read) return this.#hub?.historyCompacted(read.compactRevision, read);
-    this.#permissions.note(read);
+    // The chunk may come from a member that lags behind the followed one.
+    if (!this.#permissions.areOutdated) this.#permissions.note(read);
     if (!this.#permissions.areOutdated) this.#hub?.history(read);
   }
 

@@ -198,7 +198,7 @@ export class SubscriberStreams {
   }
 
   *#ofApplications(): Iterable<{ readonly application: Application; readonly watchers: number }> {
-    const count = (id: StreamId): number => this.dependencies.hub()?.rangesOf(id).length ?? 0;
+    const count = (id: StreamId): number => this.dependencies.hub()?.rangeCountOf(id) ?? 0;
     for (const [id, { application }] of this.#streams)
       if (application !== undefined) yield { application, watchers: count(id) };
     for (const [id, application] of this.#json.applications()) yield { application, watchers: count(id) };

@@ -3,11 +3,6 @@ import { Deque } from "@quorate/base";
 /** Begins a wait, which may end at once. @returns A function that cancels it. */
 export type Wait = (done: () => void) => () => void;
 
-export const noWait: Wait = (done) => {
-  done();
-  return () => undefined;
-};
-
 /** Returns a wait that begins `second` when `first` has ended. */
 export function inSequence(first: Wait | undefined, second: Wait | undefined): Wait | undefined {
   if (first === undefined || second === undefined) return first ?? second;

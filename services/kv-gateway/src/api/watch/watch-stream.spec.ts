@@ -447,7 +447,7 @@ describe("the memory of a watch stream", () => {
     const expected = jest.spyOn(bench.parts.gateway.clientMemory, "expect");
     const expectedBytes = () => expected.mock.calls.reduce((sum, [bytes]) => sum + bytes, 0);
     bench.create();
-    expect(expectedBytes()).toBe(1024 + 3 * "a".length);
+    expect(expectedBytes()).toBe(512 + 3 * "a".length);
     expect(bench.received()).toEqual(["0@10 created"]);
     expect(expectedBytes()).toBe(0);
     bench.create();

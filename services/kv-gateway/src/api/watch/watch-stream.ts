@@ -5,6 +5,7 @@ import { traceHeaders, type ClientMemory } from "@quorate/service";
 import type { WatcherQuotas } from "@quorate/tokens";
 import {
   hubBytesOf,
+  PackedRange,
   type SeenRevision,
   type WatcherNumber,
   type WatcherSpec,
@@ -33,9 +34,11 @@ import type { CallTrace, WatchableRanges } from "../../call/api-method";
 import type { AnswerBudget } from "../answer-budget";
 import { LargeRevision } from "./large-revision";
 import { ProgressRequests } from "./progress-requests";
+import { RequestLine } from "./request-line";
 import { fragmentsOf, RevisionAnswers, type AnswerForm, type AnswerPart } from "./revision-answers";
 import { RevisionRelay } from "./revision-relay";
-import { inSequence, noWait, WaitingLine, type Wait } from "./waiting-line";
+import { sharedAnswer } from "./shared-answers";
+import { inSequence, WaitingLine, type Wait } from "./waiting-line";
 import { costOfItems, untilTurn, type WatchTurns } from "./watch-turns";
 
 /** Receives the answers of a stream. */
@@ -93,12 +96,15 @@ export interface WatchStreamDependencies {
 
 type CreateRequest = Extract<WatchRequest, { kind: "create" }>;
 
-/** A watcher of the client. */
+/** A watcher of the client. There may be hundreds of thousands, so it keeps no more than it needs. */
 interface ClientWatcher {
   readonly watchId: bigint;
-  /** The encoded `watchId`. */
-  readonly idBytes: Uint8Array;
-  readonly request: CreateRequest;
+  /** The encoded `watchId`, once an answer has needed it. */
+  idBytes: Uint8Array | undefined;
+  readonly spec: WatcherSpec & { readonly range: PackedRange };
+  readonly startRevision: Revision;
+  readonly progressNotify: boolean;
+  readonly fragment: boolean;
   readonly number: WatcherNumber;
   /** The store's revision when the watcher was created. `undefined` until then. */
   createdAt: Revision | undefined;
@@ -107,7 +113,7 @@ interface ClientWatcher {
   /** True if it was cancelled before its creation was confirmed. Both are confirmed, in this order. */
   isCanceled: boolean;
   /** Set if the gateway has cancelled it. */
-  cancelReason?: string;
+  cancelReason: string | undefined;
   /** True if it got events since the last tick of the progress timer. */
   isActive: boolean;
   /** The trace span of the creation, until that is confirmed. */
@@ -141,8 +147,6 @@ type EventsItem = Extract<WatchItem, { kind: "events" }>;
 
 /** The id in answers to refused create requests, and in those about all watchers. No watcher has it. */
 const NO_WATCH_ID = -1n;
-/** Leaves the id out of the part of an answer that several watchers share. */
-const SHARED_ID = 0n;
 /** The memory for requests that wait for their turn or check, for one stream and for all. At either limit, a stream stops reading. */
 const WAITING_BYTES_MAX = { own: 1024 * 1024, all: 16 * 1024 * 1024 };
 /** The memory of a stream without watchers. */
@@ -189,7 +193,7 @@ export class WatchStream {
   readonly #byId = new Map<bigint, ClientWatcher>();
   readonly #byNumber = new Map<WatcherNumber, ClientWatcher>();
   readonly #creates = new Deque<PendingCreate>();
-  readonly #requests = new WaitingLine();
+  readonly #requests: RequestLine;
   readonly #deliveries = new WaitingLine();
   /** Made when the client first asks for progress. */
   #progress: ProgressRequests | undefined;
@@ -207,6 +211,8 @@ export class WatchStream {
   readonly #unwritten = new Deque<number>();
   #origin: WatchOrigin = { clusterId: 0n, memberId: 0n, term: 0, authVersion: 0 };
   #nextId = 0n;
+  /** Shared by the watchers that were created at these revisions. */
+  #seen: SeenRevision | undefined;
   #isBlocked = false;
   /** The revision whose next part waits for memory. The output queue waits with it. */
   #waiting: LargeRevision | undefined;
@@ -221,6 +227,13 @@ export class WatchStream {
     this.#connection = dependencies.connect((items, delivery, origin) =>
       this.#admit(items, delivery, origin),
     );
+    this.#requests = new RequestLine({
+      untilCurrent: this.#untilCurrent(undefined),
+      costOf: waitingBytesOf,
+      untilTurn: (cost) => untilTurn(dependencies.turns.requests, options.share, cost),
+      untilCounted: (refused) => this.#untilCounted(refused),
+      handle: (request, overQuota) => this.#handle(request, overQuota),
+    });
     this.#count(STREAM_BYTES);
     this.#forgetPermissions = dependencies.watchable?.onChange(() => this.#cancelForbidden());
   }
@@ -269,24 +282,12 @@ export class WatchStream {
 
   receive(request: WatchRequest): void {
     if (this.#isEnded) return;
-    let overQuota: QuotaRefusal | undefined;
-    const turn = untilTurn(this.dependencies.turns.requests, this.options.share, bytesOf(request));
-    const wait =
-      request.kind === "create"
-        ? inSequence(
-            this.#untilCurrent(undefined),
-            inSequence(
-              turn,
-              this.#untilCounted((refusal) => (overQuota = refusal)),
-            ),
-          )
-        : turn;
-    this.#countWaiting(bytesOf(request));
-    this.#requests.add(() => this.#handle(request, overQuota), wait);
+    this.#countWaiting(waitingBytesOf(request));
+    this.#requests.add(request);
     const { own, all } = WAITING_BYTES_MAX;
     const isTooMuch = this.#waitingBytes >= own || this.dependencies.allWaiting.bytes >= all;
     // A stream resumes when its last waiting request is done. Without a waiting request, it would never resume.
-    if (isTooMuch && this.#requests.size > 0) this.#setBusy(true);
+    if (isTooMuch && this.#waitingBytes > 0) this.#setBusy(true);
   }
 
   #countWaiting(bytes: number): void {
@@ -294,17 +295,15 @@ export class WatchStream {
     this.dependencies.allWaiting.bytes += bytes;
   }
 
-  /** Waits for room in the user's quota of watchers. */
-  #untilCounted(refused: (refusal: QuotaRefusal) => void): Wait {
+  #untilCounted(refused: (refusal: QuotaRefusal) => void): Wait | undefined {
     const { watchable, quotas } = this.dependencies;
-    return (done) => {
-      const user = quotas?.isOn === true ? watchable?.user() : undefined;
-      if (user === undefined) return noWait(done);
-      return quotas!.claim(user, 1, (refusal) => {
+    const user = quotas?.isOn === true ? watchable?.user() : undefined;
+    if (user === undefined) return undefined;
+    return (done) =>
+      quotas!.claim(user, 1, (refusal) => {
         if (refusal !== undefined) refused(refusal);
         done();
       });
-    };
   }
 
   #untilCurrent(authVersion: number | undefined): Wait | undefined {
@@ -319,9 +318,9 @@ export class WatchStream {
   }
 
   #handle(request: WatchRequest, overQuota: QuotaRefusal | undefined): void {
-    this.#countWaiting(-bytesOf(request));
+    this.#countWaiting(-waitingBytesOf(request));
     this.#carryOut(request, overQuota);
-    if (this.#requests.size === 0 && !this.#isEnded) this.#setBusy(false);
+    if (this.#waitingBytes === 0 && !this.#isEnded) this.#setBusy(false);
   }
 
   #carryOut(request: WatchRequest, overQuota: QuotaRefusal | undefined): void {
@@ -380,11 +379,12 @@ export class WatchStream {
   }
 
   #create(request: CreateRequest, overQuota: QuotaRefusal | undefined): void {
+    const packed = PackedRange.of(request.range);
     const forbidden = this.dependencies.watchable?.refusalOfNew(request.range);
     const refusal =
       this.#refusal(request, forbidden) ??
       (overQuota && withName(quotaExceeded(overQuota))) ??
-      this.#refusalForMemory(request);
+      this.#refusalForMemory(packed);
     const span = this.dependencies.startSpan?.(request.range);
     if (refusal !== undefined) {
       span?.end(refusal.failure);
@@ -393,32 +393,34 @@ export class WatchStream {
       return this.#answerCreates();
     }
     const { revision, compactRevision } = this.dependencies.newest;
-    const seen = { revision, compactRevision };
-    const number = this.#connection.create(
-      specOf(request),
-      request.startRevision,
-      traceHeaders(span?.context),
-      seen,
-    );
+    if (this.#seen?.revision !== revision || this.#seen.compactRevision !== compactRevision)
+      this.#seen = { revision, compactRevision };
+    const { prevKv, noPut, noDelete, startRevision, progressNotify, fragment } = request;
+    const spec = { range: packed, prevKv, noPut, noDelete };
+    const number = this.#connection.create(spec, startRevision, traceHeaders(span?.context), this.#seen);
     const watchId = request.watchId === 0n ? this.#takeId() : request.watchId;
     const watcher: ClientWatcher = {
       watchId,
-      idBytes: encodeWatchId(watchId),
-      request,
+      idBytes: undefined,
+      spec,
+      startRevision,
+      progressNotify,
+      fragment,
       number,
       createdAt: undefined,
-      reached: Math.max(0, request.startRevision - 1) as Revision,
+      reached: Math.max(0, startRevision - 1) as Revision,
       isCanceled: false,
+      cancelReason: undefined,
       isActive: false,
       span,
       large: undefined,
     };
-    this.#count(bytesOf(request));
-    this.#expect(hubBytesOf(request.range));
+    this.#count(bytesOf(packed));
+    this.#expect(hubBytesOf(packed));
     this.#byId.set(watcher.watchId, watcher);
     this.#byNumber.set(number, watcher);
     this.#creates.push({ kind: "watcher", watcher });
-    if (request.progressNotify) this.#startProgress();
+    if (progressNotify) this.#startProgress();
   }
 
   #refusal(
@@ -433,9 +435,9 @@ export class WatchStream {
     return this.#byId.size >= this.options.watchersMax ? REFUSED_NUMBER : undefined;
   }
 
-  #refusalForMemory(request: CreateRequest): Refusal | undefined {
+  #refusalForMemory(range: PackedRange): Refusal | undefined {
     const { isOwn, share } = this.options;
-    const text = isOwn ? undefined : this.dependencies.memory?.refusalOf(share, bytesOf(request));
+    const text = isOwn ? undefined : this.dependencies.memory?.refusalOf(share, bytesOf(range));
     return text === undefined ? undefined : withName(definite("too-many-streams", text));
   }
 
@@ -454,7 +456,7 @@ export class WatchStream {
   #cancelForbidden(): void {
     for (const watcher of [...this.#byId.values()]) {
       if (watcher.isCanceled) continue;
-      const forbidden = this.dependencies.watchable?.refusalOfOpen(watcher.request.range);
+      const forbidden = this.dependencies.watchable?.refusalOfOpen(watcher.spec.range.unpacked());
       if (forbidden === undefined) continue;
       watcher.isCanceled = true;
       watcher.cancelReason = reasonOf(forbidden);
@@ -486,7 +488,7 @@ export class WatchStream {
     // A client may go on after the revision in the header, so that must not pass events which this watcher has not got.
     const mayLackEvents =
       cancelReason !== undefined || this.#deliveries.size > 0 || this.#connection.isBehind(watcher.number);
-    if (this.#byId.delete(watcher.watchId)) this.#count(-bytesOf(watcher.request));
+    if (this.#byId.delete(watcher.watchId)) this.#count(-bytesOf(watcher.spec.range));
     if (this.#byNumber.has(watcher.number)) this.#connection.cancel(watcher.number);
     this.#forget(watcher);
     this.#answerWith({
@@ -542,7 +544,7 @@ export class WatchStream {
       case "created":
         watcher.createdAt = item.revision;
         watcher.reached = (item.next - 1) as Revision;
-        this.#expect(-hubBytesOf(watcher.request.range));
+        this.#expect(-hubBytesOf(watcher.spec.range));
         watcher.span?.end(undefined, item.revision);
         watcher.span = undefined;
         return this.#answerCreates();
@@ -592,14 +594,14 @@ export class WatchStream {
       if (watcher === undefined) continue; // it was cancelled
       watcher.isActive = true;
       if (nextSub !== undefined || watcher.large?.isComplete === false) this.#takePart(watcher, item);
-      else if (watcher.request.fragment) this.#answerInFragments(watcher, revision, events);
+      else if (watcher.fragment) this.#answerInFragments(watcher, revision, events);
       else if (watchers.length === 1 && events.length === 1)
         this.#answerWithEvent(watcher, revision, events[0]!);
-      else idBytes.push(watcher.idBytes);
+      else idBytes.push((watcher.idBytes ??= ownIdBytes(watcher.watchId)));
       watcher.reached = revision;
     }
     if (idBytes.length === 0) return;
-    const rest = encodeWatchResponse({ origin: this.#origin, revision, watchId: SHARED_ID, events });
+    const rest = sharedAnswer(this.#origin, revision, events);
     this.#outgoing.push({ shared: new SharedMessages(idBytes, rest) });
   }
 
@@ -610,11 +612,11 @@ export class WatchStream {
   }
 
   #takePart(watcher: ClientWatcher, part: EventsItem): void {
-    const { watchId, request, number } = watcher;
+    const { watchId, number } = watcher;
     const { answers } = this.dependencies;
     const { answerBytesMax, share } = this.options;
     if (watcher.large?.isComplete !== false) {
-      const form = this.#formFor(request);
+      const form = this.#formFor(watcher);
       watcher.large = new LargeRevision({ revision: part.next, share, form, answerBytesMax }, answers);
     }
     const { large } = watcher;
@@ -633,7 +635,7 @@ export class WatchStream {
     this.#outgoing.push({ part, watcher, large });
   }
 
-  #formFor({ fragment }: CreateRequest): AnswerForm {
+  #formFor({ fragment }: ClientWatcher): AnswerForm {
     if (fragment) return { kind: "fragments", bytesMax: this.options.fragmentBytes };
     return { kind: this.dependencies.sink.takesParts === true ? "parts" : "whole" };
   }
@@ -659,12 +661,12 @@ export class WatchStream {
   }
 
   /** Puts the answers of a complete revision before everything else in the queue. */
-  #sendNext({ part: { revision }, watcher: { watchId, request }, large }: PartOfRevision): void {
+  #sendNext({ part: { revision }, watcher: { watchId, spec }, large }: PartOfRevision): void {
     const behind = this.#outgoing.drain();
     const answers = new RevisionAnswers(large.options.form, large.size.bytes, (fragment) =>
       encodeWatchResponse({ origin: this.#origin, revision, watchId, fragment }),
     );
-    if (large.mustBeReadAgain) this.#outgoing.push({ relay: this.#relay(specOf(request), large, answers) });
+    if (large.mustBeReadAgain) this.#outgoing.push({ relay: this.#relay(spec, large, answers) });
     else {
       for (const part of answers.partsOf(large.take())) this.#outgoing.push(part);
       const timer = this.dependencies.clock.setTimer(UNREAD_MS, () => large.release());
@@ -694,7 +696,7 @@ export class WatchStream {
 
   /** Progress follows all events up to `revision` of these watchers. */
   #takeProgress(revision: Revision, numbers: readonly WatcherNumber[]): void {
-    const hasBegun = ({ request }: ClientWatcher): boolean => revision >= request.startRevision;
+    const hasBegun = ({ startRevision }: ClientWatcher): boolean => revision >= startRevision;
     if (numbers.length === 0) {
       if (this.#progress?.answered(revision) === false) return;
       if (
@@ -716,7 +718,7 @@ export class WatchStream {
     if (this.#progressTimer !== undefined) return;
     this.#progressTimer = this.dependencies.clock.setTimer(this.options.progressNotifyMs, () => {
       this.#progressTimer = undefined;
-      const notified = [...this.#byNumber.values()].filter(({ request }) => request.progressNotify);
+      const notified = [...this.#byNumber.values()].filter(({ progressNotify }) => progressNotify);
       const quiet = notified.filter((watcher) => watcher.createdAt !== undefined && !watcher.isActive);
       for (const watcher of notified) watcher.isActive = false;
       if (quiet.length > 0) this.#connection.progress(quiet.map(({ number }) => number));
@@ -772,12 +774,18 @@ export class WatchStream {
   }
 }
 
-function specOf({ range, prevKv, noPut, noDelete }: CreateRequest): WatcherSpec {
-  return { range, prevKv, noPut, noDelete };
+/** Copies the encoded id out of the encoder's pool, which it would keep in memory. */
+function ownIdBytes(watchId: bigint): Uint8Array {
+  return new Uint8Array(encodeWatchId(watchId));
 }
 
-/** Returns the memory of a request, or of the watcher that it creates. The keys are copied on their way to the fan-out. */
-function bytesOf(request: WatchRequest): number {
+/** Returns the memory of a watcher. Its keys are copied on their way to the fan-out. */
+function bytesOf({ keyBytes }: PackedRange): number {
+  return 512 + 3 * keyBytes;
+}
+
+/** Returns the memory of a request that waits, which is also its cost in a turn. */
+function waitingBytesOf(request: WatchRequest): number {
   const { key, rangeEnd } = request.kind === "create" ? request.range : {};
   return 1024 + 3 * ((key?.length ?? 0) + (rangeEnd?.length ?? 0));
 }

@@ -1,0 +1,24 @@
+/** A set that isn't empty. Most keys have one watcher, and a `Set` would take more memory than that watcher. `T` must not be a `Set`. */
+export type OneOrMore<T> = T | Set<T>;
+
+export function has<T>(values: OneOrMore<T> | undefined, value: T): boolean {
+  return values instanceof Set ? values.has(value) : values === value;
+}
+
+/** May change `values`. */
+export function adding<T>(values: OneOrMore<T> | undefined, value: T): OneOrMore<T> {
+  if (values === undefined) return value;
+  return values instanceof Set ? values.add(value) : new Set([values, value]);
+}
+
+/** May change `values`, which must have `value`. @returns `undefined` if nothing is left. */
+export function removing<T>(values: OneOrMore<T>, value: T): OneOrMore<T> | undefined {
+  if (!(values instanceof Set)) return undefined;
+  values.delete(value);
+  return values.size === 0 ? undefined : values;
+}
+
+export function visitAll<T>(values: OneOrMore<T> | undefined, visitor: (value: T) => void): void {
+  if (values instanceof Set) for (const value of values) visitor(value);
+  else if (values !== undefined) visitor(values);
+}
