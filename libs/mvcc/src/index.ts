@@ -40,6 +40,7 @@ export { KeyValueCache } from "./caches/key-value-cache";
 export { SortedRange, type SortedRangeResult } from "./ranges/sorted-range";
 export { storedChange } from "./rows/stored-key-value";
 export { versionInLatest, withValues } from "./rows/stored-version";
+export { keyLengthOf, PackedKeyValue, valueLengthOf } from "./model/packed-key-value";
 export { UnreadValue } from "./model/unread-value";
 export { rollbackTo } from "./sessions/rollback";
 export { checkTxn, choosePath, runTxn, type TxnPath } from "./transactions/txn";

@@ -66,6 +66,8 @@ const BACKGROUND_THREADS = 2;
  * call), 4 to 9 µs per key in a `getMany` of 200, 50 to 90 µs for a scan of 10 rows. A sync costs what the disk needs.
  */
 export class RocksKeyValueStore<Column extends string = string> implements KeyValueStore<Column> {
+  /** The binding copies each value that it looks up into a buffer of its own. */
+  readonly hasLastingValues = true;
   readonly #database: NativeDatabase;
 
   private constructor(database: NativeDatabase) {

@@ -76,7 +76,7 @@ export class CachedScan implements RowIterator {
   #readChunk(from: Uint8Array): void {
     const { cache, lends } = this.dependencies;
     const cached =
-      this.#gap === undefined ? cache.rowsFrom(from, this.bounds.to, this.#chunkRows, lends) : undefined;
+      this.#gap === undefined ? cache.rowsFrom(from, this.bounds.to, this.#chunkRows) : undefined;
     this.#mustCopy = cached !== undefined && !lends;
     this.#at = 0;
     if (cached === undefined) this.#readGap(from);

@@ -33,6 +33,10 @@ export class CachedView implements ReadView {
     private readonly cache: KeyValueCache,
   ) {}
 
+  get hasLastingValues(): boolean | undefined {
+    return this.engine.hasLastingValues;
+  }
+
   /** Runs a read without copying what it gets from the cache. Its result is valid only until the cache is changed or tidied. */
   lend<Result>(read: () => Result): Result {
     this.#isLending = true;

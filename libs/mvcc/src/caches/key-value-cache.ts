@@ -10,7 +10,7 @@
  * instead. A record that was read since it was written then gets a second chance. Another one first loses its value, and then its row.
  */
 import { EMPTY_BYTES } from "@quorate/base";
-import type { Revision } from "../model/types";
+import type { KeyValue, Revision } from "../model/types";
 import type { ReferringVersion, Row } from "../model/view";
 import { isReferring, modOfLatest, subOfLatest } from "../rows/latest-row";
 import { KeyIndex } from "./key-index";
@@ -38,6 +38,26 @@ export interface CachedRows {
   readonly rows: readonly Row[];
   /** Where the rest begins; `undefined` if there is none. */
   readonly next: Uint8Array | undefined;
+}
+
+/** A row whose parts are made only when they are read. Most readers need only one of them. */
+class RecordRow implements Row {
+  constructor(
+    private readonly slabs: Slabs,
+    private readonly address: Address,
+  ) {}
+
+  get key(): Uint8Array {
+    return this.slabs.key(this.address);
+  }
+
+  get value(): Uint8Array {
+    return this.slabs.row(this.address);
+  }
+
+  get keyValue(): KeyValue | undefined {
+    return this.slabs.keyValue(this.address);
+  }
 }
 
 export class KeyValueCache {
@@ -83,21 +103,14 @@ export class KeyValueCache {
   }
 
   /** The first rows of a range that isn't empty. @returns `undefined` if the cache may lack some. */
-  rowsFrom(
-    from: Uint8Array,
-    to: Uint8Array | undefined,
-    rowsMax: number,
-    withValues: boolean,
-  ): CachedRows | undefined {
+  rowsFrom(from: Uint8Array, to: Uint8Array | undefined, rowsMax: number): CachedRows | undefined {
     const run = this.#index.runFrom(from, to, rowsMax);
     if (run === undefined) return undefined;
     const slabs = this.#slabs;
     const rows: Row[] = [];
-    for (const address of run.addresses) {
-      slabs.markRead(address);
-      const largeValue = withValues && slabs.hasValue(address) ? slabs.value(address) : undefined;
-      rows.push({ key: slabs.key(address), value: slabs.row(address), largeValue });
-    }
+    // A loop that does nothing else lets the processor fetch many records at once.
+    for (const address of run.addresses) slabs.markRead(address);
+    for (const address of run.addresses) rows.push(new RecordRow(slabs, address));
     return { rows, next: run.next };
   }
 
@@ -133,10 +146,10 @@ export class KeyValueCache {
       this.#index.markComplete(from, to);
   }
 
-  /** Offers the values of some versions, which may be old ones. @returns False if it has taken none. */
-  offerValues(versions: readonly ReferringVersion[], values: readonly Uint8Array[]): boolean {
+  /** Offers the values of some versions, which may be old ones. */
+  offerValues(versions: readonly ReferringVersion[], values: readonly Uint8Array[]): void {
     const bytes = values.reduce((sum, { length }) => sum + length, 0);
-    if (!this.#admits(versions[0]!.key, MISSED.values, bytes)) return false;
+    if (!this.#admits(versions[0]!.key, MISSED.values, bytes)) return;
     const slabs = this.#slabs;
     for (const [at, version] of versions.entries()) {
       const address = this.#recordOf(version);
@@ -145,7 +158,6 @@ export class KeyValueCache {
       if (this.#fits(version.key.length + row.length + values[at]!.length))
         this.#replace(slabs.add(version.key, row, values[at]!));
     }
-    return true;
   }
 
   /**

@@ -1,4 +1,13 @@
 import { invariant } from "@quorate/base";
+import { PackedKeyValue } from "../model/packed-key-value";
+import {
+  createOfLatest,
+  isInline,
+  LATEST_HEADER_BYTES,
+  leaseOfLatest,
+  modOfLatest,
+  versionOfLatest,
+} from "../rows/latest-row";
 
 /** The place of a record: the number of its slab in the upper bits, and its offset in words in the lower ones. */
 export type Address = number;
@@ -8,7 +17,7 @@ export interface Slab {
   readonly number: number;
   /** Reading the `buffer` of an array is slow. */
   readonly memory: ArrayBuffer;
-  readonly bytes: Uint8Array;
+  readonly bytes: Buffer;
   readonly words: Uint32Array;
   usedBytes: number;
   /** The bytes of the records that were not removed. */
@@ -119,7 +128,7 @@ export class Slabs {
   }
 
   /** The memory that has the key of a record, from {@link keyStart} on. A search uses it, because a view would be an object. */
-  bytesOf(address: Address): Uint8Array {
+  bytesOf(address: Address): Buffer {
     return this.#slabOf(address).bytes;
   }
 
@@ -139,6 +148,28 @@ export class Slabs {
     const { memory, words } = this.#slabOf(address);
     const at = address & this.#offsetMask;
     return new Uint8Array(memory, 4 * at + HEAD_BYTES + (words[at]! >>> FLAG_BITS), words[at + 1]);
+  }
+
+  /** @returns `undefined` if the record lacks the large value of its row. */
+  keyValue(address: Address): PackedKeyValue | undefined {
+    const { bytes, words } = this.#slabOf(address);
+    const at = address & this.#offsetMask;
+    const keyStart = 4 * at + HEAD_BYTES;
+    const row = keyStart + (words[at]! >>> FLAG_BITS);
+    const rowEnd = row + words[at + 1]!;
+    if (words[at + 2] === 0 && !isInline(bytes, row)) return undefined;
+    const valueStart = words[at + 2] === 0 ? row + LATEST_HEADER_BYTES : rowEnd;
+    return new PackedKeyValue(
+      bytes,
+      keyStart,
+      row - keyStart,
+      valueStart,
+      rowEnd + words[at + 2]! - valueStart,
+      createOfLatest(bytes, row),
+      modOfLatest(bytes, row),
+      versionOfLatest(bytes, row),
+      leaseOfLatest(bytes, row),
+    );
   }
 
   hasValue(address: Address): boolean {
@@ -205,7 +236,7 @@ export class Slabs {
     const slab = {
       number,
       memory,
-      bytes: new Uint8Array(memory),
+      bytes: Buffer.from(memory),
       words: new Uint32Array(memory),
       usedBytes: 0,
       liveBytes: 0,

@@ -36,6 +36,7 @@ export class CountedView implements ReadView {
   readonly #present: KeyCounts;
   readonly #past: PastCounts;
   readonly values: ReadView["values"];
+  readonly hasLastingValues: ReadView["hasLastingValues"];
   readonly #sawKey: CountedViewOptions["sawKey"];
 
   constructor(
@@ -44,6 +45,7 @@ export class CountedView implements ReadView {
   ) {
     this.#sawKey = sawKey;
     this.values = view.values;
+    this.hasLastingValues = view.hasLastingValues;
     this.#present = new KeyCounts((from, to) => this.#presentKeys(from, to), { bytesMax, ...options });
     this.#past = new PastCounts((at, from, to) => this.#keysAt(at, from, to), PAST_PART * bytesMax);
   }

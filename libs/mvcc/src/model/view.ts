@@ -1,4 +1,4 @@
-import type { Revision, StoredVersion } from "./types";
+import type { KeyValue, Revision, StoredVersion } from "./types";
 import type { UnreadValue } from "./unread-value";
 
 /** The columns of MVCC. The README of this library describes them. */
@@ -9,6 +9,8 @@ export type MvccColumn = "latest" | "history" | "event";
  * views into the engine's memory, which are valid until the next call.
  */
 export interface ReadView<Column extends string = MvccColumn> {
+  /** True if what `getMany` returns for `event` and `history` stays valid, so that large values need no copy. */
+  readonly hasLastingValues?: boolean | undefined;
   get(column: Column, key: Uint8Array): Uint8Array | undefined;
   /** One result per key, in order; `undefined` for missing keys. */
   getMany(column: Column, keys: readonly Uint8Array[]): readonly (Uint8Array | undefined)[];
@@ -30,8 +32,8 @@ export type ReferringVersion = StoredVersion & { readonly value: UnreadValue };
 export interface CachedValues {
   /** @returns Bytes that stay valid; `undefined` if the value must be looked up. */
   find(version: ReferringVersion): Uint8Array | undefined;
-  /** Hears of values that were looked up, one for each version. @returns True if `find` may have them now. */
-  offer(versions: readonly ReferringVersion[], values: readonly Uint8Array[]): boolean;
+  /** Hears of values that were looked up, one for each version. */
+  offer(versions: readonly ReferringVersion[], values: readonly Uint8Array[]): void;
 }
 
 /** The first keys of a range, which a page has passed. */
@@ -95,8 +97,8 @@ export interface RowIterator extends Disposable {
 export interface Row {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** The value to which a row of `latest` refers, if the view has it at hand. */
-  readonly largeValue?: Uint8Array | undefined;
+  /** The key-value of a row of `latest`, if the view has it at hand. */
+  readonly keyValue?: KeyValue | undefined;
 }
 
 /** The changes that MVCC makes. The caller writes them as one atomic batch. Bytes are copied at once. */

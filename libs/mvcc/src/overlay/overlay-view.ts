@@ -49,7 +49,7 @@ export class OverlayView implements ReadView {
           if (value !== undefined) this.changes.count(value);
           return value;
         },
-        offer: () => false,
+        offer: () => undefined,
       }
     );
   }

@@ -1,3 +1,4 @@
+import { keyLengthOf, valueLengthOf } from "../model/packed-key-value";
 import type { KeyValue, RangeRequest, StoredVersion } from "../model/types";
 import type { ReadView } from "../model/view";
 import { withoutValue, withValues } from "../rows/stored-version";
@@ -28,8 +29,8 @@ export function bytesOf(version: StoredVersion): number {
 }
 
 /** The most bytes of a key-value in an answer. */
-export function sizeOf({ key, value }: StoredVersion, keysOnly: boolean): number {
-  return key.length + (keysOnly ? 0 : value.length) + KEY_VALUE_BYTES;
+export function sizeOf(version: StoredVersion, keysOnly: boolean): number {
+  return keyLengthOf(version) + (keysOnly ? 0 : valueLengthOf(version)) + KEY_VALUE_BYTES;
 }
 
 /** True if the request doesn't need values. */

@@ -13,7 +13,7 @@ import { modOfLatest } from "../rows/latest-row";
 import { versionInHistory, versionInLatest } from "../rows/stored-version";
 import type { KeyRange, Revision, StoredVersion } from "../model/types";
 import { VersionRows, type VersionRow } from "../rows/version-rows";
-import type { CountOptions, ReadView, Row, RowIterator, KeyCount } from "../model/view";
+import type { CountOptions, ReadView, Row, RowIterator, KeyCount, ScanOptions } from "../model/view";
 import { isSeparate } from "../migrations/separate-values";
 
 /** The versions visible at one revision, in key order. Must be closed. */
@@ -62,28 +62,26 @@ export class CurrentVersions implements Versions {
   readonly #view: ReadView;
   readonly #start: Uint8Array;
   readonly #to: Uint8Array | undefined;
-  readonly #expect: number | undefined;
-  #from: Uint8Array;
-  /** The number of rows that were read. `#from` is the last of them. */
+  readonly #options: ScanOptions;
+  /** The number of rows that were read, and the last of them. */
   #passed = 0;
+  #last: Row | undefined;
   #rows: RowIterator | undefined;
 
   /** @param expect Maximum number of versions that the caller will read, if known. */
   constructor(view: ReadView, range: KeyRange, expect?: number) {
     this.#view = view;
     this.#start = range.key;
-    this.#from = range.key;
     this.#to = upperEndOf(range);
-    this.#expect = expect;
+    this.#options = expect === undefined ? {} : { expect };
   }
 
   next(): StoredVersion | undefined {
-    const options = this.#expect === undefined ? {} : { expect: this.#expect };
-    this.#rows ??= this.#view.scan("latest", this.#from, this.#to, options);
+    this.#rows ??= this.#view.scan("latest", this.#start, this.#to, this.#options);
     const row = this.#rows.next();
     if (row === undefined) return undefined;
     this.#consumed(row);
-    return versionInLatest(row.key, row.value, row.largeValue);
+    return row.keyValue ?? versionInLatest(row.key, row.value);
   }
 
   countRest(readMax = Number.POSITIVE_INFINITY): KeyCount {
@@ -124,12 +122,12 @@ export class CurrentVersions implements Versions {
   }
 
   get nextKey(): Uint8Array {
-    return this.#passed > 0 ? successorOf(this.#from) : this.#from;
+    return this.#last === undefined ? this.#start : successorOf(this.#last.key);
   }
 
   #consumed(row: Row | undefined): boolean {
     if (row === undefined) return false;
-    this.#from = row.key;
+    this.#last = row;
     this.#passed += 1;
     return true;
   }
@@ -157,7 +155,7 @@ export class PastVersions implements Versions {
   /** The user key of `#historyRow`. */
   #pastKey: Uint8Array | undefined;
   readonly #first: Uint8Array;
-  #last: Uint8Array | undefined;
+  #last: StoredVersion | undefined;
 
   constructor(view: ReadView, range: KeyRange, at: Revision) {
     const end = upperEndOf(range);
@@ -182,18 +180,10 @@ export class PastVersions implements Versions {
       const pastKey = this.#pastKey;
       if (latest === undefined && pastKey === undefined) return undefined;
       const order = latest === undefined ? 1 : pastKey === undefined ? -1 : compareBytes(latest.key, pastKey);
-      // A separate value is only in `history`.
-      const current =
-        latest !== undefined &&
-        order <= 0 &&
-        !isSeparate(latest.value) &&
-        modOfLatest(latest.value) <= this.#at;
-      if (order <= 0) this.#latestRow = this.#latest.next();
-      const old = order >= 0 ? this.#leaveKey(!current) : undefined;
-      if (!current && old === undefined) continue;
-      this.#last = current ? latest.key : pastKey!;
-      if (current) return versionInLatest(latest.key, latest.value, latest.largeValue);
-      return versionInHistory(pastKey!, modOfHistoryKey(old!.key), old!.value);
+      const current = order <= 0 ? this.#takeLatest(latest!) : undefined;
+      const old = order >= 0 ? this.#leaveKey(current === undefined) : undefined;
+      const found = current ?? (old && versionInHistory(pastKey!, modOfHistoryKey(old.key), old.value));
+      if (found !== undefined) return (this.#last = found);
     }
   }
 
@@ -207,12 +197,20 @@ export class PastVersions implements Versions {
   }
 
   get nextKey(): Uint8Array {
-    return this.#last === undefined ? this.#first : successorOf(this.#last);
+    return this.#last === undefined ? this.#first : successorOf(this.#last.key);
   }
 
   close(): void {
     this.#latest[Symbol.dispose]();
     this.#history[Symbol.dispose]();
+  }
+
+  /** Passes a row of `latest`. @returns Its version, if that was visible at the revision. */
+  #takeLatest(row: Row): StoredVersion | undefined {
+    this.#latestRow = this.#latest.next();
+    // A separate value is only in `history`.
+    const version = row.keyValue ?? (isSeparate(row.value) ? undefined : versionInLatest(row.key, row.value));
+    return version !== undefined && version.modRevision <= this.#at ? version : undefined;
   }
 
   /** Skips all rows of a key. If `wanted`, returns the version that was visible at the revision. */

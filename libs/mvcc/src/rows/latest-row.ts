@@ -106,16 +106,17 @@ export function liveBytesOf(key: Uint8Array, row: Uint8Array | undefined): numbe
   return row === undefined ? 0 : key.length + valueBytesOfLatest(row);
 }
 
-export function createOfLatest(row: Uint8Array): Revision {
-  return readUint64(row, 0) as Revision;
+/** @param start Where the row begins, here and in the next functions. */
+export function createOfLatest(row: Uint8Array, start = 0): Revision {
+  return readUint64(row, start) as Revision;
 }
 
-export function modOfLatest(row: Uint8Array): Revision {
-  return readUint64(row, MOD) as Revision;
+export function modOfLatest(row: Uint8Array, start = 0): Revision {
+  return readUint64(row, start + MOD) as Revision;
 }
 
-export function versionOfLatest(row: Uint8Array): number {
-  return readVersion(row, VERSION_OF_LATEST);
+export function versionOfLatest(row: Uint8Array, start = 0): number {
+  return readVersion(row, start + VERSION_OF_LATEST);
 }
 
 /** Reads a version field without its first byte. Versions are below 2^53, so that byte tells only where the value is. */
@@ -130,8 +131,13 @@ export function isLeased(row: Uint8Array): boolean {
   return readUint32(row, LEASE) !== 0 || readUint32(row, LEASE + 4) !== 0;
 }
 
-export function leaseOfLatest(row: Uint8Array): LeaseId {
-  return readLease(row, LEASE);
+export function leaseOfLatest(row: Uint8Array, start = 0): LeaseId {
+  return readLease(row, start + LEASE);
+}
+
+/** True if the value is in the row. */
+export function isInline(row: Uint8Array, start = 0): boolean {
+  return row[start + VERSION_OF_LATEST] === 0;
 }
 
 /** A view into the row, not a copy. The value must not be large. */

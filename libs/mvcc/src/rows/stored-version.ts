@@ -12,11 +12,12 @@ import {
   versionOfLatest,
 } from "./latest-row";
 import type { KeyValue, Revision, StoredVersion } from "../model/types";
+import { PackedKeyValue } from "../model/packed-key-value";
 import { UnreadValue } from "../model/unread-value";
 import type { ReadView, ReferringVersion } from "../model/view";
 import { isSeparate } from "../migrations/separate-values";
 
-/** One lookup reads values up to about this size. Each is a buffer of its own, which should be garbage before the next collection. */
+/** One lookup reads values up to about this size. The engine holds all their blocks until it returns. */
 const LOOKUP_BYTES = 512 * 1024;
 
 class ValueInEvent extends UnreadValue {
@@ -54,7 +55,7 @@ class ValueInHistory extends UnreadValue {
 const ROW_KEYS = new ByteArena();
 
 /** The version in a row of `latest`. The result refers to `key` and `row`, so copy a row of the engine first. */
-export function versionInLatest(key: Uint8Array, row: Uint8Array, largeValue?: Uint8Array): StoredVersion {
+export function versionInLatest(key: Uint8Array, row: Uint8Array): StoredVersion {
   const modRevision = modOfLatest(row);
   return {
     key,
@@ -62,7 +63,7 @@ export function versionInLatest(key: Uint8Array, row: Uint8Array, largeValue?: U
     modRevision,
     version: versionOfLatest(row),
     value: isReferring(row)
-      ? (largeValue ?? valueInEvent(modRevision, row))
+      ? valueInEvent(modRevision, row)
       : isSeparate(row)
         ? new ValueInHistory(historyKey(key, modRevision), valueBytesOfLatest(row))
         : valueOfLatest(row),
@@ -83,7 +84,7 @@ function valueInEvent(modRevision: Revision, row: Uint8Array): UnreadValue {
 }
 
 function isRead(version: StoredVersion): version is KeyValue {
-  return version.value instanceof Uint8Array;
+  return version instanceof PackedKeyValue || version.value instanceof Uint8Array;
 }
 
 /** The version with its value, which is read now if it is large. */
@@ -130,9 +131,10 @@ function lookUp(view: ReadView, versions: StoredVersion[], places: readonly numb
       invariant(row !== undefined && row.length > value.length, "a large value is in its row");
       return row.subarray(row.length - value.length);
     });
-    const cache = column === "event" && view.values?.offer(unread, values) === true ? view.values : undefined;
+    if (column === "event") view.values?.offer(unread, values);
+    const isLasting = view.hasLastingValues === true;
     for (const [at, version] of unread.entries())
-      versions[inColumn[at]!] = keyValueOf(version, cache?.find(version) ?? copyOf(values[at]!));
+      versions[inColumn[at]!] = keyValueOf(version, isLasting ? values[at]! : copyOf(values[at]!));
   }
 }
 
@@ -153,5 +155,5 @@ function keyValueOf(
 
 /** For requests of keys only. */
 export function withoutValue(version: StoredVersion): KeyValue {
-  return keyValueOf(version, EMPTY_BYTES);
+  return version instanceof PackedKeyValue ? version.withoutValue() : keyValueOf(version, EMPTY_BYTES);
 }

@@ -79,6 +79,14 @@ export class PartWriter {
     this.raw(value);
   }
 
+  /** Like `bytes`, for a part of a buffer. An empty field is omitted. */
+  bytesIn(field: number, source: Buffer, start: number, length: number): void {
+    if (length === 0) return;
+    this.begin(field, length);
+    if (length > this.#part.length - this.#used) return this.raw(source.subarray(start, start + length));
+    this.#used += source.copy(this.#part, this.#used, start, start + length);
+  }
+
   /** Writes bytes that are already encoded. */
   raw(value: Uint8Array): void {
     if (value.length <= this.#part.length - this.#used) {

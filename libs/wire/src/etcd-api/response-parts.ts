@@ -1,5 +1,14 @@
 import { assertNever, invariant } from "@quorate/base";
-import type { KeyValue, RangeResponse, ResponseOp, StoredVersion, UnreadRanges } from "@quorate/mvcc";
+import {
+  keyLengthOf,
+  PackedKeyValue,
+  valueLengthOf,
+  type KeyValue,
+  type RangeResponse,
+  type ResponseOp,
+  type StoredVersion,
+  type UnreadRanges,
+} from "@quorate/mvcc";
 import { fieldSize, leaseSize, numberSize, PartWriter, repeatedSize } from "@quorate/protocol";
 
 /**
@@ -215,12 +224,15 @@ function* chunksOf<Item>(
 }
 
 export function writeKeyValue(writer: PartWriter, field: number, kv: KeyValue): void {
+  const isPacked = kv instanceof PackedKeyValue;
   writer.begin(field, keyValueSize(kv));
-  if (kv.key.length > 0) writer.bytes(1, kv.key);
+  if (isPacked) writer.bytesIn(1, kv.memory, kv.keyStart, kv.keyLength);
+  else if (kv.key.length > 0) writer.bytes(1, kv.key);
   writer.number(2, kv.createRevision);
   writer.number(3, kv.modRevision);
   writer.number(4, kv.version);
-  if (kv.value.length > 0) writer.bytes(5, kv.value);
+  if (isPacked) writer.bytesIn(5, kv.memory, kv.valueStart, kv.valueLength);
+  else if (kv.value.length > 0) writer.bytes(5, kv.value);
   writer.lease(6, kv.lease);
 }
 
@@ -238,20 +250,15 @@ export function writeRange(writer: PartWriter, { kvs, more, count }: RangeRespon
   writer.number(4, count);
 }
 
-export function keyValueSize({
-  key,
-  value,
-  createRevision,
-  modRevision,
-  version,
-  lease,
-}: StoredVersion): number {
+export function keyValueSize(kv: StoredVersion): number {
+  const keyLength = keyLengthOf(kv);
+  const valueLength = valueLengthOf(kv);
   return (
-    (key.length > 0 ? fieldSize(key.length) : 0) +
-    numberSize(createRevision) +
-    numberSize(modRevision) +
-    numberSize(version) +
-    (value.length > 0 ? fieldSize(value.length) : 0) +
-    leaseSize(lease)
+    (keyLength > 0 ? fieldSize(keyLength) : 0) +
+    numberSize(kv.createRevision) +
+    numberSize(kv.modRevision) +
+    numberSize(kv.version) +
+    (valueLength > 0 ? fieldSize(valueLength) : 0) +
+    leaseSize(kv.lease)
   );
 }

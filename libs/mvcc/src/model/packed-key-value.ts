@@ -1,0 +1,43 @@
+import type { KeyValue, LeaseId, Revision } from "./types";
+
+/**
+ * A key-value whose key and value lie in a larger buffer. A view of either takes longer to make than the rest of a listed key's way into
+ * its answer. So `key` and `value` are made only when they are read, and an encoder copies straight from `memory`.
+ */
+export class PackedKeyValue implements KeyValue {
+  constructor(
+    readonly memory: Buffer,
+    readonly keyStart: number,
+    readonly keyLength: number,
+    readonly valueStart: number,
+    readonly valueLength: number,
+    readonly createRevision: Revision,
+    readonly modRevision: Revision,
+    readonly version: number,
+    readonly lease: LeaseId,
+  ) {}
+
+  get key(): Uint8Array {
+    return this.memory.subarray(this.keyStart, this.keyStart + this.keyLength);
+  }
+
+  get value(): Uint8Array {
+    return this.memory.subarray(this.valueStart, this.valueStart + this.valueLength);
+  }
+
+  withoutValue(): PackedKeyValue {
+    const { memory, keyStart, keyLength, createRevision, modRevision, version, lease } = this;
+    return new PackedKeyValue(memory, keyStart, keyLength, 0, 0, createRevision, modRevision, version, lease);
+  }
+}
+
+type Sized = Readonly<Record<"key" | "value", { readonly length: number }>>;
+
+export function keyLengthOf(version: Sized): number {
+  return version instanceof PackedKeyValue ? version.keyLength : version.key.length;
+}
+
+/** Also of a large value that is not read. */
+export function valueLengthOf(version: Sized): number {
+  return version instanceof PackedKeyValue ? version.valueLength : version.value.length;
+}
