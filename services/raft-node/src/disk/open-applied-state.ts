@@ -26,8 +26,8 @@ export interface StateMemory {
  * RocksDB all keeps open: a full store of up to 48 GiB has about 3000 of them, and more with a small budget.
  */
 export function stateMemoryOf(budget: MemoryBudget, quotaBytes: number): StateMemory {
-  // RocksDB keeps the blocks of deleted tables until its cache is full, and an update reads the previous value for its watchers. So the cache
-  // of large values fills however small the store is. Unless the user has chosen a limit, it gets what the indexes of a full store need.
+  // RocksDB keeps the blocks of deleted tables until its cache is full. So its cache of large values fills however small the store is.
+  // Unless the user has chosen a limit, it gets what the indexes of a full store need.
   const event =
     budget.limit.source === "machine" ? Math.max(Math.floor(quotaBytes / 256), 32 * MIB) : Infinity;
   return {
