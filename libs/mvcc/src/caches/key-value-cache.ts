@@ -64,8 +64,10 @@ export class KeyValueCache {
   readonly #slabs: Slabs;
   readonly #index: KeyIndex;
   readonly #misses = new RecentMisses();
-  /** The records with values that writes have replaced since the last `tidy`, by main and sub revision. Watchers want these values next. */
-  readonly #superseded = new Map<Revision, Address[]>();
+  /** The records with values that writes have replaced since the last `tidy`. Watchers want these values next. */
+  readonly #superseded: Address[] = [];
+  /** They move here, by main and sub revision, once a value is looked for. */
+  readonly #supersededByPlace = new Map<Revision, Map<number, Address>>();
   #limit: number;
   #usedAtTidy = 0;
 
@@ -126,7 +128,7 @@ export class KeyValueCache {
   }
 
   valueOf(version: ReferringVersion): Uint8Array | undefined {
-    const address = this.#recordOf(version) ?? this.#superseded.get(version.modRevision)?.[version.value.sub];
+    const address = this.#recordOf(version) ?? this.#supersededRecordOf(version);
     if (address === undefined || !this.#slabs.hasValue(address)) return undefined;
     this.#slabs.markRead(address);
     return this.#slabs.value(address);
@@ -171,7 +173,7 @@ export class KeyValueCache {
     const index = this.#index;
     const old = index.find(key) ? index.address : undefined;
     const hadValue = old !== undefined && slabs.hasValue(old);
-    if (hadValue) this.#noteSuperseded(old);
+    if (hadValue) this.#superseded.push(old);
     if (row === undefined) return old === undefined ? undefined : this.#delete();
     // In a full cache, values that nobody reads would displace the rows, which each write needs.
     const keepsValue = (hadValue || !this.#isFull) && this.#fits(key.length + row.length + value.length);
@@ -193,7 +195,8 @@ export class KeyValueCache {
    */
   tidy(): boolean {
     const slabs = this.#slabs;
-    if (this.#superseded.size > 0) this.#superseded.clear();
+    this.#superseded.length = 0;
+    if (this.#supersededByPlace.size > 0) this.#supersededByPlace.clear();
     if (this.#index.bytes > PARTS.index * this.#limit && this.#usedBytes > PARTS.kept * this.#limit)
       this.#clear();
     let left = TIDIED_SLABS * (1 + Math.max(0, slabs.usedBytes - this.#usedAtTidy) / slabs.slabBytes);
@@ -242,9 +245,14 @@ export class KeyValueCache {
     return isSame ? address : undefined;
   }
 
-  #noteSuperseded(address: Address): void {
-    const row = this.#slabs.row(address);
-    this.#superseded.getOrInsert(modOfLatest(row), [])[subOfLatest(row)] = address;
+  #supersededRecordOf({ modRevision, value }: ReferringVersion): Address | undefined {
+    for (let address = this.#superseded.pop(); address !== undefined; address = this.#superseded.pop()) {
+      const row = this.#slabs.row(address);
+      this.#supersededByPlace
+        .getOrInsertComputed(modOfLatest(row), () => new Map())
+        .set(subOfLatest(row), address);
+    }
+    return this.#supersededByPlace.get(modRevision)?.get(value.sub);
   }
 
   /** Gives the key at the cursor another record. */
