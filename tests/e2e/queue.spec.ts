@@ -115,6 +115,7 @@ describe("a queue on a cluster of real processes", () => {
     await makeRoom();
     for (const victim of ["gateway1", await leaderOf(cluster, RECOVERY_MS), "gateway2"]) {
       const crashing = startWorker(CRASHING_WORKER);
+      await load.addBurst(60);
       await cluster.tell("kill", victim);
       await untilMoreFinished();
       await eventually(

@@ -71,13 +71,10 @@ async function measure({ address, pids }: Servers, all: readonly Remote[], calls
   };
   await row(ADDED, () => first.ask("call", "add", CALLERS, calls));
   await row(WORKED, () => drain([first], CALLERS, calls));
-  // A release without `skipAhead` gets these rows too, so that both stores have done the same work before each row.
-  for (const skipsAhead of address.kind === "quorate" ? [false, true] : [false])
-    for (const concurrency of [CALLERS, CALLERS / PROCESSES]) {
-      await first.ask("call", "add", CALLERS, calls);
-      const name = `the same by ${PROCESSES} processes × ${concurrency}${skipsAhead ? " with skipAhead" : ""}`;
-      await row(name, () => drain(all, concurrency, calls, skipsAhead));
-    }
+  for (const concurrency of [CALLERS, CALLERS / PROCESSES]) {
+    await first.ask("call", "add", CALLERS, calls);
+    await row(`the same by ${PROCESSES} processes × ${concurrency}`, () => drain(all, concurrency, calls));
+  }
   if (address.kind === "quorate")
     for (const name of ["put", "transact on 100 keys", "transact on one key"] as const)
       await row(name, () => first.ask("call", name, CALLERS, calls));
@@ -107,13 +104,8 @@ async function loneAfterPauseMs(
 }
 
 /** @returns Jobs a second, without the start of the workers and the last jobs. */
-async function drain(
-  workers: readonly Remote[],
-  concurrency: number,
-  jobs: number,
-  skipsAhead = false,
-): Promise<number> {
-  await Promise.all(workers.map((worker) => worker.ask("work", concurrency, skipsAhead)));
+async function drain(workers: readonly Remote[], concurrency: number, jobs: number): Promise<number> {
+  await Promise.all(workers.map((worker) => worker.ask("work", concurrency)));
   await eventually("the jobs", { withinMs: 600_000, everyMs: 250 }, async () => {
     const counts = await Promise.all(workers.map((worker) => worker.ask("handled")));
     return counts.reduce((sum, count) => sum + count) >= jobs;

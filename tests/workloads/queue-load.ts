@@ -1,6 +1,6 @@
 import { setTimeout as pause } from "node:timers/promises";
 
-import { prefix, QuorateError, type Job, type QuorateClient } from "@quorate/client";
+import { prefix, QuorateError, type Job, type Queue, type QuorateClient } from "@quorate/client";
 
 import { eventually } from "../harness/eventually";
 
@@ -43,6 +43,7 @@ export class QueueLoad {
   readonly #lastTokens = new Map<number, number>();
   readonly #stopAdding = new AbortController();
   readonly #stopWorking = new AbortController();
+  readonly #queue: Queue;
   readonly #adding: Promise<void>;
   readonly #working: Promise<unknown>;
 
@@ -56,6 +57,7 @@ export class QueueLoad {
     private readonly workers: readonly QuorateClient[],
     private readonly countsAttempts = false,
   ) {
+    this.#queue = producer.queue(QUEUE.name);
     this.#adding = this.#add();
     this.#working = Promise.all(workers.map((worker) => this.#work(worker)));
   }
@@ -66,6 +68,11 @@ export class QueueLoad {
 
   get cancelled(): number {
     return this.#adds.filter((outcome) => outcome === "cancelled").length;
+  }
+
+  /** Makes a backlog, from which the leader offers the workers their jobs. */
+  async addBurst(jobs: number): Promise<void> {
+    await Promise.all(Array.from({ length: jobs }, () => this.#addOne()));
   }
 
   /** Waits until the queue is empty, and checks the results. */
@@ -97,24 +104,27 @@ export class QueueLoad {
   }
 
   async #add(): Promise<void> {
-    const queue = this.producer.queue(QUEUE.name);
     while (!this.#stopAdding.signal.aborted) {
-      const number = this.#adds.length;
-      const delayMs = number % DELAYED_EVERY === 0 ? DELAY_MS : 0;
-      if (delayMs > 0) this.#notBefore.set(number, Date.now() + delayMs);
-      try {
-        const id = await queue.add(`${number}`, { delayMs });
-        const cancel = (): Promise<"added" | "cancelled" | "unknown"> =>
-          queue.cancel(id).then(
-            (isCancelled) => (isCancelled ? "cancelled" : "added"),
-            () => "unknown",
-          );
-        this.#adds.push(number % CANCELLED_EVERY === 0 ? await cancel() : "added");
-      } catch (error) {
-        if (!(error instanceof QuorateError)) throw error;
-        this.#adds.push(error.outcome);
-      }
+      await this.#addOne();
       await pause(ADD_EVERY_MS);
+    }
+  }
+
+  async #addOne(): Promise<void> {
+    const number = this.#adds.push("unknown") - 1;
+    const delayMs = number % DELAYED_EVERY === 0 ? DELAY_MS : 0;
+    if (delayMs > 0) this.#notBefore.set(number, Date.now() + delayMs);
+    try {
+      const id = await this.#queue.add(`${number}`, { delayMs });
+      const cancel = (): Promise<"added" | "cancelled" | "unknown"> =>
+        this.#queue.cancel(id).then(
+          (isCancelled) => (isCancelled ? "cancelled" : "added"),
+          () => "unknown",
+        );
+      this.#adds[number] = number % CANCELLED_EVERY === 0 ? await cancel() : "added";
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+      this.#adds[number] = error.outcome;
     }
   }
 

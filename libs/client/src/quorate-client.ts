@@ -12,6 +12,7 @@ import {
   tryDecode,
   wireId,
   withMarginMark,
+  withOfferMark,
   type BatchCall,
 } from "@quorate/protocol";
 import { ClusterAuth, type SendAuth } from "./admin/cluster-auth";
@@ -68,7 +69,9 @@ import { repeat } from "./calls/repeat";
 import {
   deleteRangeRequest,
   putRequest,
+  OFFER,
   rangeRequest,
+  type OfferOptions,
   type CreateOptions,
   type DeleteOptions,
   type PutOptions,
@@ -432,7 +435,9 @@ export class QuorateClient implements AsyncDisposable {
   async range(range: Bytes | KeyRange, options: RangeOptions & CallOptions = {}): Promise<RangeResult> {
     options = CALLS.range.check(options);
     const request = rangeRequest(range, options);
-    const bytes = etcdserverpb.RangeRequest.encode(this.#keys.request(request)).finish();
+    const encoded = etcdserverpb.RangeRequest.encode(this.#keys.request(request)).finish();
+    const offer = (options as OfferOptions)[OFFER];
+    const bytes = offer === undefined ? encoded : withOfferMark(encoded, offer);
     const { limit = 0, countOnly = false, order, sortBy = "key" } = options;
     const sortOrder = order === "descending" ? "descend" : "none";
     const { rangeEnd } = request;

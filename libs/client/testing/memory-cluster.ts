@@ -5,15 +5,18 @@ import {
   decodeMessage,
   encodeBatchResponse,
   etcdserverpb,
+  offerRequestOf,
   signedId,
   type BatchAnswer,
   type BatchCall,
 } from "@quorate/protocol";
 import {
+  JobOffers,
   STATE_COLUMNS,
   StateMachine,
   type Command,
   type CommandOutcome,
+  type ReadOutcome,
   type StateColumn,
 } from "@quorate/state-machine";
 import { MemoryKeyValueStore } from "@quorate/storage";
@@ -21,6 +24,7 @@ import type { InboundMessage, Transport } from "@quorate/transport";
 import {
   decodeCommand,
   decodeFeedBatch,
+  decodeRangeRequest,
   decodeRead,
   encodeFeedBatch,
   ResponseEncoder,
@@ -53,6 +57,8 @@ export class MemoryCluster {
   isFull = false;
   /** Larger writes are refused. */
   requestBytesMax = Infinity;
+  /** False: the mark of a request for jobs is ignored, as by a member of 0.4.0. */
+  offersJobs = true;
   /** The number of batches that have arrived. */
   batches = 0;
   /** Called when a batch arrives, before it is counted. */
@@ -61,6 +67,7 @@ export class MemoryCluster {
   /** Counts the steps of all reads of the store. */
   readonly view = new MeteredView(this.#store);
   readonly #machine = new StateMachine({}, { view: this.view });
+  readonly #offers = new JobOffers();
   readonly #encoder = new ResponseEncoder({ clusterId: 1n, memberId: 2n });
   readonly fanout: ScriptedFanout;
   readonly #expiries = new Map<bigint, { readonly ttlSeconds: number; timer: Timer }>();
@@ -124,7 +131,7 @@ export class MemoryCluster {
 
   #call({ kind, bytes }: BatchCall): BatchAnswer {
     if (kind === "range") {
-      const found = this.#machine.read(decodeRead({ kind, bytes }));
+      const found = this.#offered(bytes) ?? this.#machine.read(decodeRead({ kind, bytes }));
       if (!found.ok || found.kind !== "range") return { ok: false, ...REFUSED };
       return { ok: true, bytes: this.#encoder.range(found.response, TERM) };
     }
@@ -153,6 +160,14 @@ export class MemoryCluster {
       default:
         return { ok: false, ...REFUSED };
     }
+  }
+
+  #offered(bytes: Uint8Array): ReadOutcome | undefined {
+    const asked = offerRequestOf(bytes);
+    if (asked === undefined || !this.offersJobs) return undefined;
+    const budget = { bytes: Infinity, rows: Infinity };
+    const at = { store: this.#machine, budget, now: this.dependencies.clock.now() };
+    return this.#offers.answer({ kind: "slice", request: decodeRangeRequest(bytes) }, asked, at);
   }
 
   #compact(): void {

@@ -1,6 +1,7 @@
 export * from "./calls/alarms";
 export * from "./calls/batch";
 export * from "./calls/margin-mark";
+export * from "./calls/offer-mark";
 export * from "./calls/failures";
 export * from "./calls/quota-refusal";
 export * from "./migrations/quota-text";

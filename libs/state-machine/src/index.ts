@@ -23,6 +23,7 @@ export {
 } from "./columns";
 export { comparedValue } from "./compared-value";
 export { revisionAfterFailover } from "./failover-revision";
+export { JobOffers } from "./job-offers";
 export { RESTORED_REVISION_MAX } from "./last-revision";
 export { CHANGED_LEASES, grantsOrEndsLease } from "./lease-journal";
 export { ALL_RECORDS as ALL_LEASE_RECORDS, leaseInRow } from "./lease-rows";

@@ -1,4 +1,4 @@
-import { authVersionOf, type AuthState } from "@quorate/auth";
+import { authVersionOf, type AuthState, type Caller } from "@quorate/auth";
 import { assertNever, invariant } from "@quorate/base";
 import type { LeaseId, LeaseRecord } from "@quorate/lease";
 import {
@@ -409,6 +409,12 @@ export class StateMachine {
       default:
         return assertNever(command);
     }
+  }
+
+  mayReadAndWrite(caller: Caller | undefined, range: RangeRequest): boolean {
+    const { state, access } = this.#auth;
+    if (!state.isEnabled) return true;
+    return (access.refusalOfRead(caller, range) ?? access.refusalOfWrite(caller, range)) === undefined;
   }
 
   /** Every lease at the current position, in no particular order. O(leases). */

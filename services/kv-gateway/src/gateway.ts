@@ -238,7 +238,14 @@ export class Gateway {
       { directory: options.spoolDirectory },
       { transport: dependencies.watchTransport, subjects, clock, queries, directory, tracker, drawTransfer },
     );
-    const readers = { linearizable, serializable, long, stepped: routing.stepped, lagging: users };
+    const readers = {
+      linearizable,
+      serializable,
+      long,
+      stepped: routing.stepped,
+      lagging: users,
+      offers: routing.offers,
+    };
     this.kv = new KvApi(
       { txnOpsMax: options.maxTxnOps },
       { calls, proposer, history, readers, answers, maintenance, clock, rates: guard.rates },

@@ -27,16 +27,12 @@ export class Application {
     return (1000 * calls) / (now() - startedAt);
   }
 
-  async work(concurrency: number, skipsAhead = false): Promise<void> {
+  async work(concurrency: number): Promise<void> {
     this.#handledAt = [];
-    this.#stop = await this.#client.work(
-      concurrency,
-      () => {
-        this.#handledAt.push(now());
-        this.#handled?.();
-      },
-      skipsAhead,
-    );
+    this.#stop = await this.#client.work(concurrency, () => {
+      this.#handledAt.push(now());
+      this.#handled?.();
+    });
   }
 
   handled(): number {

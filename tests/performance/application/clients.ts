@@ -28,11 +28,7 @@ export type CallName = "add" | "put" | "transact on 100 keys" | "transact on one
 export interface ApplicationClient {
   readonly calls: Partial<Record<CallName, Call>> & { readonly add: Call };
   /** Finishes each job when `handler` has returned. @returns What stops the worker. */
-  readonly work: (
-    concurrency: number,
-    handler: () => void,
-    skipsAhead: boolean,
-  ) => Promise<() => Promise<unknown>>;
+  readonly work: (concurrency: number, handler: () => void) => Promise<() => Promise<unknown>>;
 }
 
 const QUEUE = "jobs";
@@ -65,7 +61,6 @@ async function quorate({
     tls: clientPaths(certificates),
   });
   const queue = client.queue(name);
-  const skipping = client.queue(name, { skipAhead: true });
   const increment = (key: string): Promise<void> =>
     client.transact(async (tx) => tx.put(key, `${Number((await tx.get(key))?.text ?? 0) + 1}`));
   return {
@@ -75,9 +70,9 @@ async function quorate({
       "transact on 100 keys": (caller) => increment(`own/${caller}`),
       "transact on one key": () => increment("shared"),
     },
-    work: (concurrency, handler, skipsAhead) => {
+    work: (concurrency, handler) => {
       const stop = new AbortController();
-      const working = (skipsAhead ? skipping : queue).work(handler, { concurrency, signal: stop.signal });
+      const working = queue.work(handler, { concurrency, signal: stop.signal });
       return Promise.resolve(() => (stop.abort(), working));
     },
   };

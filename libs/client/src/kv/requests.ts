@@ -1,4 +1,4 @@
-import { etcdserverpb, wireId } from "@quorate/protocol";
+import { etcdserverpb, wireId, type OfferRequest } from "@quorate/protocol";
 import { bytesOf, type Bytes } from "../values/bytes";
 import { TTL_OPTIONS, type TimeToLiveOptions } from "./expiring-leases";
 import { explicitRangeOf, rangeOf, type KeyRange } from "../values/key-range";
@@ -44,6 +44,13 @@ export const RANGE_OPTIONS = {
   maxCreateRevision: REVISION,
 };
 export type RangeOptions = ReadOptions & OptionsOf<typeof RANGE_OPTIONS>;
+
+/** Makes a range a worker's request for jobs. A symbol, because it is no option for applications. */
+export const OFFER = Symbol("offer");
+
+export interface OfferOptions {
+  readonly [OFFER]?: OfferRequest;
+}
 
 export const PUT_OPTIONS = {
   /** The lease to attach the key to. The key is deleted when the lease ends. Default: no lease, also if the key had one. */

@@ -230,7 +230,7 @@ describe("an attempt", () => {
     expect(await done(queue.get(id!))).toMatchObject({ state: "dead" });
   });
 
-  it("is not used by a take whose answer is lost after another worker got its first candidate", async () => {
+  it("is not used by a take whose answer is lost after another worker got its job", async () => {
     await add(2);
     const [one, other] = [worker("one"), worker("other")];
     let takes = 0;
@@ -239,9 +239,9 @@ describe("an attempt", () => {
       if (isTake && (takes += 1) === 2) bench.cluster.unanswered = 1;
     };
     const jobs = await done(Promise.all([one.take(), other.take()]));
-    // The third transaction finds out what the second has done.
+    // The third transaction finds out what the second has done, and the fourth takes the next job.
     expect([takes, ...jobs.map(({ text, attempt }) => `${text} ${attempt}`).sort()]).toEqual([
-      3,
+      4,
       "0 1",
       "1 1",
     ]);

@@ -151,11 +151,8 @@ export class QueueKeys {
     return operation.range(part === "delayed" ? this.delays : this.all(part), { countOnly: true });
   }
 
-  /**
-   * Takes the first of the jobs that is still ready, and reads it. So workers that have seen the same jobs all get one. The cluster refuses
-   * it if somebody has deleted that job's payload.
-   */
-  take([job, next, ...rest]: readonly [ReadyJob, ...ReadyJob[]], lease: bigint): TransactionPlan {
+  /** Takes a job if it is still ready, and reads it. The cluster refuses that if somebody has deleted the job's payload. */
+  take(job: ReadyJob, lease: bigint): TransactionPlan {
     const { id } = job;
     const name = this.nameOf(id);
     return {
@@ -167,7 +164,7 @@ export class QueueKeys {
         operation.get(this.of("excused", id)),
         ...(name === undefined ? [] : [operation.get(name)]),
       ],
-      otherwise: next === undefined ? [] : [operation.txn(this.take([next, ...rest], lease))],
+      otherwise: [],
     };
   }
 

@@ -42,7 +42,7 @@ export const QUEUE_OPTIONS = {
   attemptsMax: AMOUNT,
   /** Called when this client has moved a job to the dead ones. Default: a warning of the process. */
   onDead: callback<(id: string, attempts: number) => void>(),
-  /** Lets this worker pass over older jobs while other workers contend for them. That raises the throughput of many busy processes. Default: false. */
+  /** Has no effect: the cluster gives each worker other jobs, in their order. */
   skipAhead: BOOLEAN,
 };
 export type QueueOptions = OptionsOf<typeof QUEUE_OPTIONS>;
@@ -114,7 +114,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
       process.emitWarning(
         `A job was given up after ${attempts} ${attempts === 1 ? "attempt" : "attempts"}. It is kept as ${keys.of("dead", id)}`,
       );
-    const { ttlSeconds = TTL_SECONDS, attemptsMax = ATTEMPTS_MAX, onDead, skipAhead = false } = options;
+    const { ttlSeconds = TTL_SECONDS, attemptsMax = ATTEMPTS_MAX, onDead } = options;
     // What the callback throws is the application's, and must not stop a step of the queue halfway.
     const died = (id: string, attempts: number): void =>
       queueMicrotask(() => (onDead === undefined ? warn(id, attempts) : onDead(shownIdOf(id), attempts)));
@@ -130,7 +130,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     this.#stored = new StoredJobs(this.#context);
     this.#adder = new JobAdder(this.#stored, this.#context);
     const ofWorker = { ...this.#context, client: dependencies.workerClient };
-    this.#takers = new Takers({ ...ofWorker, commits: new SharedCommits(ofWorker) }, skipAhead);
+    this.#takers = new Takers({ ...ofWorker, commits: new SharedCommits(ofWorker) });
   }
 
   /**

@@ -2,8 +2,8 @@
  * Lets a worker wait until a job may be ready, and tells it which jobs are.
  *
  * It opens a watch when the worker finds nothing to take, and keeps the ready jobs up to date from its events. So a worker that keeps up takes
- * each new job without a read. With a backlog the events would be useless work, so the watch ends then. A worker without rivals reads
- * the jobs of several rounds at once instead, and uses them for a moment.
+ * each new job without a read. With a backlog the events would be useless work, so the watch ends then. The worker asks the
+ * leader for jobs instead, and reads the queue only now and then.
  *
  * All idle workers see each new job. So that they don't all try to take it, each waits for a random time, and goes on waiting if
  * it sees another take the job. The time begins at 0, grows when the worker comes too late, and shrinks when it gets a job.
@@ -31,8 +31,8 @@ const ABANDONED_MS = 1000;
 /** The wall clock may jump, and timers don't. So a worker looks at a long delay again after this time. */
 const DELAYED_MS_MAX = 60_000;
 const BACKLOG_JOBS = 256;
-/** For so long a worker takes jobs from one read of a backlog. An older job that returns meanwhile waits so much longer. */
-const READ_AHEAD_MS = 100;
+/** With a backlog, a worker looks for abandoned jobs and new delays this often. */
+const BACKLOG_READ_MS = 1000;
 /** For so long the watch stays open while nobody wants a job. */
 const UNUSED_MS = 10_000;
 
@@ -48,7 +48,7 @@ export class ReadyWatch {
   /** True while no fan-out serves the watch. */
   #isInterrupted = false;
   #due: { readonly at: number; readonly timer: Timer } | undefined;
-  /** Without a watch, `#ready` is the front of a backlog until this time. */
+  /** Without a watch, the worker counts on a backlog until this time. */
   #backlogUntil = -Infinity;
   #unused: Timer | undefined;
   #waiter: Waiter | undefined;
@@ -60,21 +60,17 @@ export class ReadyWatch {
     private readonly onInterrupted: () => void,
   ) {}
 
-  /**
-   * @param needed The jobs that the front of a backlog must have. `Infinity` if a rival may have taken them.
-   * @returns `undefined` if the worker must read, and then call {@link follow}.
-   */
-  known(needed: number): ReadyJobs | undefined {
+  /** @returns `undefined` if the worker must read, and then call {@link follow}. "backlog" if it only knows that jobs were ready a moment ago. */
+  known(): ReadyJobs | "backlog" | undefined {
     this.#unused?.cancel();
-    const isComplete = this.#watch !== undefined;
-    const isUsable = isComplete
-      ? !this.#isInterrupted
-      : this.#ready.size >= needed && this.context.clock.now() < this.#backlogUntil;
-    const needsRead = this.#needsRead || !isUsable;
+    const needsRead = this.#needsRead;
     this.#needsRead = false;
     if (needsRead) return undefined;
+    if (this.#watch === undefined)
+      return this.context.clock.now() < this.#backlogUntil ? "backlog" : undefined;
+    if (this.#isInterrupted) return undefined;
     const ready = [...this.#ready.values()].sort((one, other) => (one.id < other.id ? -1 : 1));
-    return { ready, isComplete, revision: this.#revision, dueInMs: Infinity };
+    return { ready, isComplete: true, revision: this.#revision, dueInMs: Infinity };
   }
 
   /** Makes the next round begin with a read. */
@@ -86,8 +82,8 @@ export class ReadyWatch {
   follow(read: ReadyJobs): void {
     if (!read.isComplete) this.close();
     if (this.#watch === undefined) {
-      this.#ready = new Map(read.ready.map((job) => [job.id, job]));
-      this.#backlogUntil = this.context.clock.now() + Math.min(READ_AHEAD_MS, read.dueInMs);
+      const backlogMs = read.ready.length === 0 ? 0 : Math.min(BACKLOG_READ_MS, read.dueInMs);
+      this.#backlogUntil = this.context.clock.now() + backlogMs;
       return;
     }
     this.#readIn(read.dueInMs);

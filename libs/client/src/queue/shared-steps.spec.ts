@@ -85,11 +85,11 @@ describe("jobs that share transactions", () => {
     };
     await bench.settled(bench.queue.work(handler, { concurrency: 100, signal: stop.signal }));
     expect(bench.keysIn("q/")).toEqual([]);
-    // Each 100 jobs wait for a read and a write to be added, and for a take and a finish. One read serves four rounds of takes. Each job has two puts for its add, and two
+    // Each 100 jobs wait for a read and a write to be added, and for an offer, a take and a finish. One read serves all rounds. Each job has two puts for its add, and two
     // for its take. The other puts are markers. Each take is a call, because it needs a revision of its own.
     expect([added, steps]).toEqual([
       { batches: 20, calls: 30, puts: 2020, bytes: expect.closeTo(290_000, -5) },
-      { batches: 23, calls: 1033, puts: 2030, bytes: expect.closeTo(510_000, -5) },
+      { batches: 31, calls: 1041, puts: 2030, bytes: expect.closeTo(510_000, -5) },
     ]);
   });
 
@@ -189,13 +189,6 @@ describe("jobs that share transactions", () => {
     expect(counts.calls - 60).toBeLessThan(30); // without the takes
   });
 
-  it("are taken although a limit has no room for further candidates", async () => {
-    const bench = new StepsBench();
-    await bench.add(20);
-    bench.cluster.requestBytesMax = 700;
-    for (const text of times(20, String)) expect((await bench.settled(bench.queue.take())).text).toBe(text);
-  });
-
   it.each([
     ["of this release", true, 4],
     ["whose ids tell no size", false, 32],
@@ -218,26 +211,4 @@ describe("jobs that share transactions", () => {
       expect(Math.max(...takesAt.values())).toBeLessThanOrEqual(most);
     },
   );
-
-  it("waste few takes when ten busy workers want the same ones, and may skip ahead", async () => {
-    const bench = new StepsBench();
-    await bench.add(2000);
-    const [counts, stop] = [bench.count(), new AbortController()];
-    const handled: string[] = [];
-    const handler = ({ text }: Job): void => void (handled.push(text) === 2000 && stop.abort());
-    let id = 1n;
-    const randomId = (): bigint => (id = BigInt.asUintN(64, id * 6364136223846793005n + 1n)) >> 20n;
-    const workers = times(10, (at) =>
-      bench
-        .client(`w${at}`, { randomId })
-        .queue("q", { skipAhead: true })
-        .work(handler, { concurrency: 10, signal: stop.signal }),
-    );
-    await bench.settled(Promise.all(workers));
-    expect(new Set(handled).size).toBe(2000);
-    // A job has two puts. Each take that gets no job names two more.
-    expect(counts.puts / 2000).toBeLessThan(2.8);
-    // A worker skips up to 16 rounds, and a job that is passed over may wait as long again.
-    expect(Math.max(...handled.map((text, at) => Math.abs(Number(text) - at)))).toBeLessThan(2 * 16 * 10);
-  });
 });

@@ -3,9 +3,8 @@
  *
  * A take needs no marker. It compares the revision of the job's key in `ready`, and nothing brings that revision back. So if its answer is
  * lost, the worker writes that key again, after which the take can't happen any more. Then it looks whether its own lease has got the job.
- * The take itself must never be sent twice, because the second one would get the next candidate. NATS delivers a message at most once.
  */
-import { hasHadNoEffect, isBusy, isExhausted, isOversized } from "../calls/refusals";
+import { hasHadNoEffect, isBusy, isExhausted } from "../calls/refusals";
 import { isTemporary, repeat } from "../calls/repeat";
 import type { QuorateError } from "../errors";
 import { compare, operation, type Operation } from "../kv/transaction";
@@ -16,14 +15,13 @@ import type { OperationResult } from "../values/results";
 import { Job, type TakenKeys } from "./job";
 import type { QueueContext } from "./queue-context";
 import { keysRead, type ReadyJob } from "./queue-keys";
-import type { Candidates, TakeOutcome } from "./take-planner";
 import type { WorkerLease } from "./worker-lease";
 
-export interface Taken extends TakeOutcome {
+export interface Taken {
   readonly job?: Job;
-  /** The candidates that are not ready any more, as they were read. */
-  readonly gone: readonly ReadyJob[];
-  /** True if its answer was lost. The candidates that are still ready have new revisions then. */
+  /** True if the job isn't ready any more, as it was read. */
+  readonly isGone: boolean;
+  /** True if its answer was lost. If the job is still ready, it has a new revision then. */
   readonly wasLost?: true;
   /** Why the take has failed. */
   readonly error?: unknown;
@@ -32,36 +30,22 @@ export interface Taken extends TakeOutcome {
 /** Runs operations until the cluster answers. */
 type Run = (...operations: Operation[]) => Promise<{ revision: number; results: readonly OperationResult[] }>;
 
-/**
- * Takes the first of the candidates that is still ready, or no job. The call waits for the outcome also after the lease has ended, because only a
- * take that is known can be excused.
- */
-export async function takeJob(
-  candidates: Candidates<ReadyJob>,
-  lease: WorkerLease,
-  context: QueueContext,
-): Promise<Taken> {
+/** Takes a job if it is still ready. The call waits for the outcome also after the lease has ended, because only a take that is known can be excused. */
+export async function takeJob(ready: ReadyJob, lease: WorkerLease, context: QueueContext): Promise<Taken> {
   const { client, keys, looseEnds } = context;
   try {
-    const plan = keys.take(candidates, lease.id);
-    const answer = await commit(client, plan, { ...step(), signal: looseEnds.closed });
-    let [result, at]: [Pick<typeof answer, "succeeded" | "results"> | undefined, number] = [answer, 0];
-    for (; result?.succeeded === false; at += 1) result = result.results.find((next) => next.kind === "txn");
-    const outcome = { gone: candidates.slice(0, at + 1), hasMetRival: at > 0 };
-    if (result === undefined) return outcome;
-    return {
-      ...outcome,
-      job: new Job(takenIn(result.results, answer.revision, candidates[at]!), lease, context),
-    };
+    const answer = await commit(client, keys.take(ready, lease.id), { ...step(), signal: looseEnds.closed });
+    if (!answer.succeeded) return { isGone: true };
+    return { isGone: true, job: new Job(takenIn(answer.results, answer.revision, ready), lease, context) };
   } catch (error) {
-    if (hasHadNoEffect(error)) return afterRefusal(error as QuorateError, candidates, lease, context);
+    if (hasHadNoEffect(error)) return afterRefusal(error as QuorateError, ready, lease, context);
   }
   try {
-    const found = await findTake(candidates, lease, context);
-    return { gone: candidates, wasLost: true, ...(found && { job: new Job(found, lease, context) }) };
+    const found = await findTake(ready, lease, context);
+    return { isGone: true, wasLost: true, ...(found && { job: new Job(found, lease, context) }) };
   } catch (error) {
     lease.end(error); // it may hold a job that nobody knows of
-    return { gone: candidates, wasLost: true };
+    return { isGone: true, wasLost: true };
   }
 }
 
@@ -80,32 +64,23 @@ function takenIn(results: readonly OperationResult[], revision: number, { mark }
 
 async function afterRefusal(
   error: QuorateError,
-  candidates: Candidates<ReadyJob>,
+  { id }: ReadyJob,
   lease: WorkerLease,
-  context: QueueContext,
+  { client, keys, looseEnds }: QueueContext,
 ): Promise<Taken> {
-  const { client, keys, looseEnds } = context;
   if (error.code === "NOT_FOUND") lease.end(error);
-  if (lease.over.aborted) return { gone: [] };
-  if (isOversized(error) && candidates.length > 1)
-    return { ...(await takeJob([candidates[0]], lease, context)), wasTooLarge: true };
-  if (isTemporary(error) || isExhausted(error)) return { gone: [], error };
-  // Somebody may have deleted a payload, and left the rest of its job.
-  const then = candidates.map(({ id }) => {
-    const conditions = [compare.missing(keys.of("jobs", id))];
-    return operation.txn({ conditions, then: [operation.delete(keys.of("ready", id))], otherwise: [] });
-  });
-  const options = { signal: looseEnds.closed };
-  const answer = await commit(client, { conditions: [], then, otherwise: [] }, options).catch(
-    () => undefined,
-  );
-  const gone = candidates.filter((_, at) => hasSucceeded(answer?.results[at]));
-  return gone.length > 0 ? { gone } : { gone, error };
+  if (lease.over.aborted) return { isGone: false };
+  if (isTemporary(error) || isExhausted(error)) return { isGone: false, error };
+  // Somebody may have deleted the payload, and left the rest of the job.
+  const conditions = [compare.missing(keys.of("jobs", id))];
+  const plan = { conditions, then: [operation.delete(keys.of("ready", id))], otherwise: [] };
+  const answer = await commit(client, plan, { signal: looseEnds.closed }).catch(() => undefined);
+  return answer?.succeeded === true ? { isGone: true } : { isGone: false, error };
 }
 
-/** Finds the job that a take has got whose answer was lost. It reads only that job's payload. */
+/** Finds out whether a take whose answer was lost has got its job. */
 async function findTake(
-  candidates: readonly ReadyJob[],
+  job: ReadyJob,
   lease: WorkerLease,
   { closingClient, keys, clock, looseEnds }: QueueContext,
 ): Promise<TakenKeys | undefined> {
@@ -116,31 +91,24 @@ async function findTake(
         commit(closingClient, { conditions: [], then, otherwise: [] }, { ...step(attempts), signal }),
       { clock, signal, after: (error) => isTemporary(error) || isBusy(error) },
     );
+  const ready = keys.of("ready", job.id);
+  const then = [operation.put(ready, "", { ignoreValue: true })];
+  const otherwise = [operation.get(keys.of("taken", job.id))];
   const { results, revision: now } = await run(
-    ...candidates.map((job) => {
-      const then = [operation.put(keys.of("ready", job.id), "", { ignoreValue: true })];
-      const otherwise = [operation.get(keys.of("taken", job.id))];
-      return operation.txn({ conditions: [keys.isReady(job)], then, otherwise });
-    }),
+    operation.txn({ conditions: [keys.isReady(job)], then, otherwise }),
   );
+  let [taken] = keysRead(results[0]);
+  let revision = 0;
+  const read = (part: "jobs" | "taken" | "excused"): Operation =>
+    operation.get(keys.of(part, job.id), { revision });
   // The end of the lease has deleted its keys in `taken`, so they are read at the revision of the take.
-  const isOver = !lease.isAlive;
-  const takeOf = async (job: ReadyJob, at: number): Promise<TakenKeys | undefined> => {
-    let [taken] = keysRead(results[at]);
-    let revision = 0;
-    const read = (part: "jobs" | "taken" | "excused"): Operation =>
-      operation.get(keys.of(part, job.id), { revision });
-    if (isOver && !hasSucceeded(results[at])) {
-      revision = await endOfReady(keys.of("ready", job.id), job.revision, now, run);
-      [taken] = keysRead((await run(read("taken"))).results[0]);
-    }
-    if (taken?.lease !== lease.id) return undefined;
-    const [stored, excused] = (await run(read("jobs"), read("excused"))).results.map(
-      (one) => keysRead(one)[0],
-    );
-    return stored?.modRevision === taken.modRevision ? { job: stored, excused, mark: job.mark } : undefined;
-  };
-  return (await Promise.all(candidates.map(takeOf))).find((found) => found !== undefined);
+  if (!lease.isAlive && !hasSucceeded(results[0])) {
+    revision = await endOfReady(ready, job.revision, now, run);
+    [taken] = keysRead((await run(read("taken"))).results[0]);
+  }
+  if (taken?.lease !== lease.id) return undefined;
+  const [stored, excused] = (await run(read("jobs"), read("excused"))).results.map((one) => keysRead(one)[0]);
+  return stored?.modRevision === taken.modRevision ? { job: stored, excused, mark: job.mark } : undefined;
 }
 
 /** Returns the first revision up to `now` at which a key that was written at `written` had changed, and that isn't compacted. */

@@ -12,18 +12,21 @@ import type { TransactionResult } from "../values/results";
 import { abandonedCount, returnAbandoned } from "./abandoned-jobs";
 import { DELAYED_PAGE_JOBS, wakeDueJobs } from "./delayed-jobs";
 import type { Job } from "./job";
+import { OfferedJobs } from "./offered-jobs";
 import type { QueueContext } from "./queue-context";
 import { countOf, CRASH_SUSPECT, keysRead, type ReadyJob } from "./queue-keys";
 import { ReadyWatch, type ReadyJobs } from "./ready-watch";
 import { ReleasedTurns } from "./released-turns";
+import { RoundSize } from "./round-size";
 import { takeJob } from "./take-job";
-import { TakePlanner } from "./take-planner";
 import { WorkerLease } from "./worker-lease";
 
-/** The jobs that are taken in one round. */
-const TAKES_MAX = 128;
-/** A busy worker without rivals reads the jobs of so many rounds at once. */
-const ROUNDS_AHEAD = 4;
+/** A read has room for more jobs than a round needs, so that a few more don't look like a backlog. */
+const SPARE_JOBS = 8;
+/** After it has met a rival, a worker asks for offers in so many rounds, although it knows the ready jobs. */
+const RIVAL_ROUNDS = 16;
+/** The pause while all ready jobs are offered to others. */
+const ALL_OFFERED_MS = 20;
 /**
  * A suspect is a job that may have crashed its worker. `work` begins no second suspect until the handler of the first has run so long. The
  * wait must end, because a handler may need the result of another job.
@@ -43,7 +46,12 @@ interface Taker extends PromiseWithResolvers<Job | undefined> {
   readonly mayWait: boolean;
 }
 
-/** The calls of one queue object that want a job. They share reads, a watch and a lease, and are served in order. */
+/**
+ * The calls of one queue object that want a job. They share reads, a watch and a lease, and are served in order.
+ *
+ * Each round takes jobs that the leader has offered to this worker alone. A worker that has just read or watched the ready jobs saves that
+ * question, as long as no rival gets in its way.
+ */
 export class Takers {
   readonly #takers = new Set<Taker>();
   readonly #watch: ReadyWatch;
@@ -58,20 +66,19 @@ export class Takers {
   /** The suspects that the last read found. They stand before the other ready jobs. */
   #suspectsReady = 0;
   #waitsForSuspect = false;
-  readonly #planner: TakePlanner;
+  readonly #offers: OfferedJobs;
+  readonly #roundSize = new RoundSize();
+  #rivalRounds = 0;
   readonly #turns = new ReleasedTurns();
   /** When the cluster was last out of reach. */
   #outageAt = -Infinity;
   /** Set while abandoned jobs wait for the excuses of their workers. */
   #excusesUntil: number | undefined;
 
-  constructor(
-    private readonly context: QueueContext,
-    skipsAhead: boolean,
-  ) {
+  constructor(private readonly context: QueueContext) {
     const random = (): number => Number(context.randomId() & 0xffffn) / 0x10000;
     this.#watch = new ReadyWatch(context, random, this.#noteOutage);
-    this.#planner = new TakePlanner(skipsAhead, random);
+    this.#offers = new OfferedJobs(context);
   }
 
   /** @returns `undefined` if no job is ready and the caller may not wait. */
@@ -149,6 +156,7 @@ export class Takers {
         outage.succeeded();
       } catch (error) {
         this.#watch.doubt();
+        this.#offers.withdraw();
         if (signal.aborted) continue;
         failures += 1;
         outage.failed(error);
@@ -161,23 +169,35 @@ export class Takers {
       }
     }
     this.#round = undefined;
+    this.#offers.withdraw();
     this.#watch.rest();
   }
 
   async #takeOrWait(signal: AbortSignal): Promise<void> {
     // A later call must not be told that the queue is empty by this read.
     const askers = [...this.#takers];
-    const takes = Math.min(TAKES_MAX, askers.length);
-    const limit = this.#planner.jobsToRead(takes);
-    const readsAhead = !this.#planner.hasRivals && askers.every(({ kind }) => kind === "work");
-    const seen =
-      this.#watch.known(readsAhead ? takes : Infinity) ??
-      (await this.#readReady(readsAhead ? Math.max(limit, ROUNDS_AHEAD * takes) : limit, signal));
-    const { ready, dueInMs } = seen;
+    const takes = Math.min(this.#roundSize.jobsMax, askers.length);
+    const seen = this.#watch.known() ?? (await this.#readReady(2 * takes + SPARE_JOBS, signal));
     const suspectInMs = this.#suspectInMs();
-    const allowed = this.#allowed(await this.#inTurn(ready, limit, signal), suspectInMs > 0);
+    const ready = seen === "backlog" ? [] : seen.ready;
+    const inTurn =
+      seen === "backlog" || ready.length > 0
+        ? await this.#inTurn(ready, takes + SPARE_JOBS, signal)
+        : undefined;
+    let allowed = this.#allowed(inTurn ?? ready, suspectInMs > 0);
+    if (inTurn === undefined && this.#needsOffers(seen, allowed.length)) {
+      await this.#liveLease(signal); // offers don't last long
+      const needsOldest = seen !== "backlog" || this.#suspectsReady > 0;
+      const wanted = { count: takes, needsOldest, takesSuspects: this.#takesAny || suspectInMs <= 0 };
+      const offered = await this.#offers.ask(wanted, signal);
+      if (offered === "all offered") return this.#leaveToOthers(signal);
+      const offeredAllowed = this.#allowed(offered, suspectInMs > 0);
+      if (offeredAllowed.length > 0) allowed = offeredAllowed;
+    }
     if (allowed.length > 0) return this.#takeAmong(allowed, signal);
-    this.#planner.keepOrder();
+    if (seen === "backlog") return this.#watch.doubt();
+    const { dueInMs } = seen;
+    this.#offers.withdraw();
     if (this.#expectsJob) this.#watch.lost();
     this.#expectsJob = false;
     for (const asker of askers) if (!asker.mayWait && this.#takers.delete(asker)) asker.resolve(undefined);
@@ -191,6 +211,20 @@ export class Takers {
     this.#expectsJob = await this.#watch
       .wait({ ...seen, dueInMs: waitMs }, signal)
       .finally(() => (this.#isIdle = this.#waitsForSuspect = false));
+  }
+
+  #needsOffers(seen: ReadyJobs | "backlog", jobs: number): boolean {
+    if (seen === "backlog") return true;
+    // With a backlog, rivals may take turns with this worker without ever getting in its way.
+    if (!seen.isComplete && !this.#takesAny) return jobs > 0;
+    return this.#rivalRounds > 0 && jobs > 1;
+  }
+
+  #leaveToOthers(signal: AbortSignal): Promise<void> {
+    this.#rivalRounds = RIVAL_ROUNDS;
+    this.#expectsJob = false;
+    this.#watch.lost();
+    return delay(this.context.clock, ALL_OFFERED_MS, signal);
   }
 
   /** Reads the oldest ready jobs, after it has made the abandoned ones ready, and the delayed ones whose time has come. */
@@ -226,24 +260,23 @@ export class Takers {
     return read;
   }
 
-  /** Puts the ready jobs whose turn it is in front of `ready`. */
+  /** Puts the ready jobs whose turn it is in front of `ready`. @returns `undefined` if it is the turn of the oldest ones. */
   async #inTurn(
     ready: readonly ReadyJob[],
     limit: number,
     signal: AbortSignal,
-  ): Promise<readonly ReadyJob[]> {
+  ): Promise<readonly ReadyJob[] | undefined> {
     const { client, keys } = this.context;
-    for (let after; ready.length > 0 && (after = this.#turns.next()) !== undefined;) {
+    for (let after; (after = this.#turns.next()) !== undefined;) {
       const behind = between(keys.of("ready", `${after}\0`), keys.all("ready").end!);
       const { keyValues } = await client.range(behind, { limit, signal });
       if (keyValues.length === 0) continue;
       const ahead = keyValues.map((key) => keys.readyJobOf(key));
       const ids = new Set(ahead.map(({ id }) => id));
-      this.#planner.keepOrder();
       this.#watch.close(); // it may learn of these jobs only after they are taken
       return [...ahead, ...ready.filter(({ id }) => !ids.has(id))];
     }
-    return ready;
+    return undefined;
   }
 
   /** Reads on while it finds only suspects, so that they hide no other job. */
@@ -278,9 +311,14 @@ export class Takers {
    * hold jobs while they wait for more, so only `work` keeps suspects apart.
    */
   #allowed(ready: readonly ReadyJob[], hasSuspect: boolean): ReadyJob[] {
-    const takesAny = [...this.#takers].some(({ kind }) => kind !== "work");
+    const takesAny = this.#takesAny;
     const nextSuspect = hasSuspect ? undefined : ready.find(isSuspect);
     return ready.filter((job) => takesAny || !isSuspect(job) || job === nextSuspect);
+  }
+
+  /** True if a caller of `take` or `tryTake` waits. */
+  get #takesAny(): boolean {
+    return this.#takers.values().some(({ kind }) => kind !== "work");
   }
 
   /** Returns the time until `work` may begin another suspect. */
@@ -307,17 +345,20 @@ export class Takers {
   }
 
   async #takeWith(lease: WorkerLease, ready: readonly ReadyJob[]): Promise<void> {
-    const takes = Math.min(TAKES_MAX, this.#takers.size, ready.length);
-    if (takes === 0) return;
+    if (this.#takers.size === 0) return;
     using _use = lease.use();
-    const plan = this.#planner.plan(ready, takes);
-    const outcomes = await Promise.all(plan.map((candidates) => takeJob(candidates, lease, this.context)));
-    this.#planner.learn(outcomes);
-    this.#watch.forget(outcomes.flatMap(({ gone }) => gone));
+    const jobs = this.#roundSize.fitting(
+      ready.slice(0, Math.min(this.#roundSize.jobsMax, this.#takers.size)),
+    );
+    const outcomes = await Promise.all(jobs.map((job) => takeJob(job, lease, this.context)));
+    const gone = jobs.filter((_, at) => outcomes[at]!.isGone);
+    const got = outcomes.flatMap(({ job }) => job ?? []);
+    this.#watch.forget(gone);
+    this.#offers.forget(gone);
+    this.#roundSize.learn(got.map(({ value }) => value.length));
+    this.#rivalRounds = got.length < gone.length ? RIVAL_ROUNDS : Math.max(0, this.#rivalRounds - 1);
     if (outcomes.some(({ wasLost }) => wasLost)) this.#watch.doubt();
-    // A take that has got a later candidate has a younger job than the next take.
-    const got = outcomes.filter(({ job }) => job !== undefined).sort((a, b) => a.gone.length - b.gone.length);
-    for (const { job } of got) this.#handOut(job!);
+    for (const job of got) this.#handOut(job);
     this.#expectsJob = false;
     if (got.length > 0) return this.#watch.won();
     for (const outcome of outcomes) if ("error" in outcome) throw outcome.error;

@@ -91,6 +91,8 @@ export class Routing {
   readonly leaseKeys: Reader<LeaseQueryCall>;
   /** Checks who may renew a lease. */
   readonly leaderState: Reader;
+  /** Asks for the jobs of queues. Only one member can keep their workers apart. */
+  readonly offers: Reader;
   /** Lists leases. A gateway without a home member asks the leader first, so that a client sees the lease that it has just got. */
   readonly leaseLister: Reader;
   readonly #silentMembers: SilentMembers;
@@ -138,6 +140,10 @@ export class Routing {
       queue: { ...this.#vitalQueue, batchCallsMax: LISTED_LEASES_MAX },
     });
     this.leaderState = this.#newLeaderReader(SERIALIZABLE_READ);
+    this.offers = this.#newLeaderReader(SERIALIZABLE_READ, electionTimeoutMs, {
+      batchesInFlightMax: options.readBatchesInFlight,
+      queue: this.#queue,
+    });
     this.leaseLister = this.#newReader(true, "leader", { ...inSteps, attemptMs: electionTimeoutMs });
     // Reads in steps and lists of keys are left out, because a second attempt would double much work.
     const needLeader = [
@@ -146,6 +152,7 @@ export class Routing {
       this.long.linearizable,
       this.leaseReader,
       this.leaderState,
+      this.offers,
     ];
     let former: LeaderAt | undefined;
     tracker.onChange(() => {
@@ -162,7 +169,7 @@ export class Routing {
         pair.linearizable,
         pair.serializable,
       ]),
-      ...[this.leaseReader, this.leaseKeys, this.leaderState, this.leaseLister],
+      ...[this.leaseReader, this.leaseKeys, this.leaderState, this.offers, this.leaseLister],
     ];
   }
 

@@ -1,6 +1,6 @@
 import { textOf, utf8, VirtualTime } from "@quorate/base";
 import { NO_LEASE } from "@quorate/mvcc";
-import { etcdserverpb } from "@quorate/protocol";
+import { etcdserverpb, withOfferMark } from "@quorate/protocol";
 import type { LogIndex, Term } from "@quorate/raft";
 import { STATE_COLUMNS, StateMachine, type StateColumn } from "@quorate/state-machine";
 import { MemoryDisk, MemoryKeyValueStore } from "@quorate/storage";
@@ -95,6 +95,17 @@ function build(slice = { sliceBytesMax: 1e6, largeSliceBytesMax: 4e6, sliceRowsM
 }
 
 describe("ReadAnswers", () => {
+  it("offers each worker other keys, and shows them all to an ordinary range", () => {
+    const { ask, found } = build();
+    const bytes = etcdserverpb.RangeRequest.encode({ ...ALL, limit: 2 }).finish();
+    const marked = (worker: string): RawRead => ({
+      kind: "slice",
+      bytes: withOfferMark(bytes, { worker, fromFront: false, withoutValue: "", isLeaving: false }),
+    });
+    ask(1, marked("one"), marked("other"), lookup("k10"));
+    expect(found(1)).toEqual(["k10,k11", "k12,k13", "k10"]);
+  });
+
   it("reads a large sorted range in steps, with other reads and writes in between", () => {
     const { ask, found, time, put } = build();
     ask(1, newest);

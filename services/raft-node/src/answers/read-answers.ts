@@ -1,7 +1,7 @@
 import { Deque, EMPTY_BYTES, type ActorRef, type Clock } from "@quorate/base";
 import { isSingleKey, type RangeBudget } from "@quorate/mvcc";
-import { DecodeError } from "@quorate/protocol";
-import type { ReadOutcome, StateMachine } from "@quorate/state-machine";
+import { DecodeError, offerRequestOf } from "@quorate/protocol";
+import { JobOffers, type ReadCommand, type ReadOutcome, type StateMachine } from "@quorate/state-machine";
 import {
   decodeRead,
   decodeReadRequest,
@@ -31,7 +31,7 @@ export interface ReadAnswersOptions {
 
 export interface ReadAnswersDependencies {
   /** Read again at each step, because a snapshot replaces the state machine. */
-  readonly state: { readonly stateMachine: Pick<StateMachine, "read" | "position"> };
+  readonly state: { readonly stateMachine: Pick<StateMachine, "read" | "mayReadAndWrite" | "position"> };
   readonly encoder: AnswerEncoder;
   readonly reports: ActorRef<Extract<ApplierReport, { kind: "read-answer" | "answer-failed" }>>;
   readonly clock: Clock;
@@ -99,6 +99,7 @@ export class ReadAnswers {
   #sharedTurns = 0;
   #isScheduled = false;
   #isPaused = false;
+  readonly #offers = new JobOffers();
 
   constructor(
     private readonly options: ReadAnswersOptions,
@@ -171,7 +172,9 @@ export class ReadAnswers {
       const { stateMachine } = this.dependencies.state;
       const { reads, length, inParts } = job.asked.request;
       const isUnread = inParts === true && command.kind === "slice";
-      const outcome = stateMachine.read(isUnread ? { ...command, kind: "unread" } : command, budget);
+      const outcome = isUnread
+        ? stateMachine.read({ ...command, kind: "unread" }, budget)
+        : (this.#offered(command, read.bytes, budget) ?? stateMachine.read(command, budget));
       if (!("run" in outcome)) return this.dependencies.encoder.read(outcome, job.to);
       if (reads.length === 1 && length !== "long") return this.#begin({ ...job, unfinished: outcome });
       // The other reads must not wait for this one. It gets an empty answer, and the gateway asks again.
@@ -188,6 +191,15 @@ export class ReadAnswers {
         : answerFailed(this.dependencies.reports, `a ${read.kind}`, error);
       return internalFailure(detail);
     }
+  }
+
+  #offered(command: ReadCommand, bytes: Uint8Array, budget: RangeBudget): ReadOutcome | undefined {
+    if (command.kind !== "slice") return undefined;
+    const { state, clock } = this.dependencies;
+    const asked = offerRequestOf(bytes);
+    return (
+      asked && this.#offers.answer(command, asked, { store: state.stateMachine, budget, now: clock.now() })
+    );
   }
 
   #begin(read: SteppedRead): undefined {

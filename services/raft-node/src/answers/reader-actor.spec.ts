@@ -1,6 +1,6 @@
 import { textOf, utf8, VirtualTime } from "@quorate/base";
 import { NO_LEASE } from "@quorate/mvcc";
-import { etcdserverpb } from "@quorate/protocol";
+import { etcdserverpb, withOfferMark } from "@quorate/protocol";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { STATE_COLUMNS, StateMachine, type StateColumn, type StateView } from "@quorate/state-machine";
 import { MemoryDisk, MemoryKeyValueStore } from "@quorate/storage";
@@ -82,6 +82,13 @@ describe("ReaderActor", () => {
     put("a");
     expect(ask(all, 1)).toBe("a at 2");
     expect(ask(all, 2)).toBeUndefined();
+  });
+
+  it("leaves a request for jobs to the applier, which knows what it has offered to other workers", () => {
+    const { ask, put } = build();
+    put("a");
+    const offer = { worker: "w", fromFront: false, withoutValue: "", isLeaving: false };
+    expect(ask({ ...all, bytes: withOfferMark(all.bytes, offer) })).toBeUndefined();
   });
 
   it("reads again if an entry is applied meanwhile, and gives up after several attempts", () => {

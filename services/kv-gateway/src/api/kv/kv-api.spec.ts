@@ -1,6 +1,6 @@
 import { utf8, VirtualTime } from "@quorate/base";
 import { KEY_BYTES_MAX } from "@quorate/mvcc";
-import { etcdserverpb } from "@quorate/protocol";
+import { etcdserverpb, withOfferMark } from "@quorate/protocol";
 import { statusOf } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import { testGateway } from "../../../testing/test-gateway";
@@ -40,6 +40,44 @@ describe("KvApi", () => {
     gateway.kv.put(putOf(1), { ...CONTEXT, traceparent: INCOMING }, () => undefined);
     time.advance(10);
     expect(nodes[0].proposals).toMatchObject([{ traceparent: undefined }]);
+  });
+
+  it("asks the leader for the offers of jobs, without a read index, although it prefers other members", () => {
+    const time = new VirtualTime();
+    const { gateway, nodes } = testGateway({ clock: time, scheduler: time }, { readPreference: "spread" });
+    nodes[1].leads(5);
+    time.advance(1000);
+    const offer = { worker: "w", fromFront: false, withoutValue: "", isLeaving: false };
+    for (const limit of [1, 10, 128]) {
+      const range = etcdserverpb.RangeRequest.encode({ key: utf8("k"), rangeEnd: utf8("l"), limit }).finish();
+      gateway.kv.range(withOfferMark(range, offer), CONTEXT, () => undefined);
+      time.advance(10);
+    }
+    expect(nodes.map(({ reads }) => reads.map(({ serializable }) => serializable))).toEqual([
+      [],
+      [true, true, true],
+      [],
+    ]);
+  });
+
+  it.each([
+    ["small", 200, 100],
+    ["large", 200_000, 10],
+  ])("sends more puts with ignore_value at once only after cheap ones: %s values", (_, bytes, most) => {
+    const time = new VirtualTime();
+    const { gateway, nodes } = testGateway({ clock: time, scheduler: time });
+    nodes[0].leads(5);
+    time.advance(10);
+    const result = { ok: true, bytes: new Uint8Array(0), cost: { bytes, keptValues: [] } } as const;
+    nodes[0].propose = ({ commands }) => ({ kind: "results", results: commands.map(() => result) });
+    const put = etcdserverpb.PutRequest.encode({ key: utf8("k"), ignoreValue: true }).finish();
+    const firstBatches = [1, 2].map(() => {
+      const { length } = nodes[0].proposals;
+      for (let call = 0; call < 100; call += 1) gateway.kv.put(put, CONTEXT, () => undefined);
+      time.advance(100);
+      return nodes[0].proposals[length]!.commands.length;
+    });
+    expect(firstBatches).toEqual([15, most]);
   });
 
   it("sends large ranges apart from other reads", () => {

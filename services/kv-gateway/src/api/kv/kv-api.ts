@@ -14,7 +14,7 @@ import {
   type TxnRequest,
   type TxnLimits,
 } from "@quorate/mvcc";
-import type { BatchCall } from "@quorate/protocol";
+import { hasOfferMark, type BatchCall } from "@quorate/protocol";
 import {
   decodeCompactRequest,
   decodeDeleteRangeRequest,
@@ -41,6 +41,12 @@ import { UnaryRange } from "./unary-range";
  */
 const ASSUMED_COST = BATCH_COST.max / 16;
 
+/**
+ * The same for a put with `ignore_value` after a cheap write of its kind, as when a worker takes small jobs. A batch then rewrites no more
+ * values than one transaction can.
+ */
+const SMALL_VALUE_COST = BATCH_COST.max / 128;
+
 /** The readers for the two kinds of consistency. */
 export interface ReaderPair {
   readonly linearizable: ActorRef<ReadCall>;
@@ -54,6 +60,8 @@ export interface KvReaders extends ReaderPair {
   readonly stepped: ReaderPair;
   /** Used for reads that may lag, so that they share no batch with those that wait for a member to catch up. */
   readonly lagging: ReaderPair;
+  /** Used for the ranges with which the workers of a queue ask for jobs. These need no read index, because they are only advice. */
+  readonly offers: ActorRef<ReadCall>;
 }
 
 export interface KvApiDependencies {
@@ -136,7 +144,8 @@ export class KvApi implements SliceReader {
     call.takesLarge = takesLarge;
     call.inParts = inParts;
     const short = context.mayLag === true && serializable ? readers.lagging : readers;
-    readerOf(needsSteps ? readers.stepped : long ? readers.long : short, serializable).tell(call);
+    if (hasOfferMark(bytes) && !needsSteps && !inParts) readers.offers.tell(call);
+    else readerOf(needsSteps ? readers.stepped : long ? readers.long : short, serializable).tell(call);
     return call;
   }
 
@@ -200,14 +209,17 @@ export class KvApi implements SliceReader {
     call.clientBatch = context.batch;
     call.isIndependent = kind === "compact";
     const keptValues = request === undefined ? 0 : keptValuesOf(request);
-    call.assumedCost = ASSUMED_COST * (keptValues + (request === undefined ? 0 : comparedRangesOf(request)));
+    call.assumedCost = request === undefined ? 0 : ASSUMED_COST * comparedRangesOf(request);
     if (touchesMany(call)) call.assumedCostUnlessCheap = ASSUMED_COST;
     if (keptValues > 0) {
       // A put with `ignore_value` stores a value again whose size only the answer tells. So its limits are checked as late as possible,
       // when it is sent and the answers to earlier such puts have been counted.
       call.lastCheck = () => this.#refusalOf(call, context, addsData);
       const isNearLimit = history.isNearlyFull || rates?.limits(puttingOf(request), context.caller) === true;
-      if (isNearLimit) call.assumedCostUnlessCheap = BATCH_COST.max; // a batch of such writes could pass the limit
+      const isSmallLikely = keptValues === 1 && !isNearLimit;
+      // Near a limit, a batch of such writes could pass it.
+      call.assumedCostUnlessCheap = isNearLimit ? BATCH_COST.max : call.assumedCost + ASSUMED_COST;
+      call.assumedCost += isSmallLikely ? SMALL_VALUE_COST : keptValues * ASSUMED_COST;
     }
     const refusal = keptValues > 0 ? undefined : this.#refusalOf(call, context, addsData);
     if (refusal === undefined) proposer.tell(call);

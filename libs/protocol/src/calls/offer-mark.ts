@@ -1,0 +1,34 @@
+// The mark with which a worker of a queue asks for jobs that no other worker is about to take. See proto/api/v1/offers.proto.
+import { decodeMessage, quorate } from "../encoding/messages";
+
+const { OfferMark } = quorate.api.v1;
+
+export interface OfferRequest {
+  readonly worker: string;
+  readonly fromFront: boolean;
+  readonly withoutValue: string;
+  readonly isLeaving: boolean;
+}
+
+/** The tag of field 1001. */
+const TAG = Uint8Array.of(0xca, 0x3e);
+
+export function withOfferMark(range: Uint8Array, offer: OfferRequest): Uint8Array {
+  return Buffer.concat([OfferMark.encode({ offer }).finish(), range]);
+}
+
+export function hasOfferMark(range: Uint8Array): boolean {
+  return range[0] === TAG[0] && range[1] === TAG[1];
+}
+
+/** @returns `undefined` for an ordinary range. @throws {DecodeError} */
+export function offerRequestOf(range: Uint8Array): OfferRequest | undefined {
+  if (!hasOfferMark(range)) return undefined;
+  const { offer } = decodeMessage("OfferMark", OfferMark, range);
+  return {
+    worker: offer?.worker ?? "",
+    fromFront: offer?.fromFront ?? false,
+    withoutValue: offer?.withoutValue ?? "",
+    isLeaving: offer?.isLeaving ?? false,
+  };
+}

@@ -1,0 +1,149 @@
+import type { AuthCommand, Caller } from "@quorate/auth";
+import { textOf, utf8 } from "@quorate/base";
+import { NO_LEASE, type RangeRequest, type Revision } from "@quorate/mvcc";
+import { MemoryKeyValueStore } from "@quorate/storage";
+import { STATE_COLUMNS, type StateColumn } from "./columns";
+import { FRONT_MS, JobOffers, OFFER_MS, type JobRequest } from "./job-offers";
+import { StateMachine } from "./state-machine";
+import type { Command } from "./types";
+
+const NONE = 0 as Revision;
+const READY: RangeRequest = {
+  ...{ key: utf8("q/"), rangeEnd: utf8("q0"), limit: 2, sortOrder: "none", sortTarget: "key" },
+  ...{ serializable: false, keysOnly: false, countOnly: false, revision: NONE },
+  ...{ minModRevision: NONE, maxModRevision: NONE, minCreateRevision: NONE, maxCreateRevision: NONE },
+};
+
+/** A queue whose jobs are single letters. */
+class OffersBench {
+  now = 0;
+  caller: Caller | undefined;
+  /** The rows that the last request has read. */
+  rows = 0;
+  readonly #rows = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
+  readonly store = new StateMachine({}, { view: this.#rows });
+  readonly #offers = new JobOffers();
+
+  constructor(jobs: string) {
+    for (const job of jobs) this.put(job);
+  }
+
+  apply(command: Command): void {
+    const batch = this.#rows.batch();
+    this.store.apply([{ index: this.store.position.index + 1, term: 1, commands: [command] }], batch);
+    batch.write({ sync: false });
+  }
+
+  put(job: string, value = ""): void {
+    const flags = { prevKv: false, ignoreValue: false, ignoreLease: false, lease: NO_LEASE };
+    this.apply({ kind: "put", request: { key: utf8(`q/${job}`), value: utf8(value), ...flags } });
+  }
+
+  /** @returns The jobs, followed by "+" if it has left out offers to others. */
+  ask(
+    worker: string,
+    asked: Partial<JobRequest> = {},
+    range: Partial<RangeRequest> = {},
+    rows = 1000,
+  ): string | undefined {
+    const budget = { bytes: Infinity, rows };
+    const outcome = this.#offers.answer(
+      { kind: "slice", request: { ...READY, ...range }, ...(this.caller && { caller: this.caller }) },
+      { worker, fromFront: false, withoutValue: "", isLeaving: false, ...asked },
+      { store: this.store, budget, now: this.now },
+    );
+    this.rows = rows - budget.rows;
+    if (outcome?.ok !== true || outcome.kind !== "range") return undefined;
+    const { kvs, more } = outcome.response;
+    return kvs.map(({ key }) => textOf(key).slice(2)).join("") + (more ? "+" : "");
+  }
+}
+
+describe("the offers of jobs", () => {
+  it("give each worker the next jobs, and read only those", () => {
+    const bench = new OffersBench("abcdefg");
+    expect(["1", "2", "3"].map((worker) => [bench.ask(worker), bench.rows])).toEqual([
+      ["ab", 2],
+      ["cd", 2],
+      ["ef", 2],
+    ]);
+    expect([bench.ask("4"), bench.ask("5")]).toEqual(["g+", "+"]);
+    expect(new OffersBench("").ask("1")).toBe("");
+  });
+
+  it("end when their worker asks again or leaves", () => {
+    const bench = new OffersBench("abcdef");
+    expect([bench.ask("1"), bench.ask("2"), bench.ask("1", { fromFront: true })]).toEqual(["ab", "cd", "ab"]);
+    expect([bench.ask("2", { isLeaving: true }), bench.ask("3")]).toEqual(["", "cd"]);
+  });
+
+  it("end after their time, however often their worker asks", () => {
+    const bench = new OffersBench("ab");
+    bench.ask("1");
+    bench.now = OFFER_MS - 1;
+    expect([bench.ask("1"), bench.ask("2")]).toEqual(["ab", "+"]);
+    bench.now = OFFER_MS;
+    expect(bench.ask("2")).toBe("ab");
+  });
+
+  it("find a job that is ready again, at once or with the next look at the front", () => {
+    const bench = new OffersBench("abcdefghij");
+    bench.ask("1");
+    bench.put("a");
+    expect([bench.ask("2"), bench.ask("3", { fromFront: true })]).toEqual(["cd", "ae+"]);
+    bench.put("b");
+    bench.now = FRONT_MS;
+    expect(bench.ask("4")).toBe("bf+");
+  });
+
+  it("leave a job that one worker doesn't want to the others", () => {
+    const bench = new OffersBench("abc");
+    bench.put("a", "alone");
+    expect([bench.ask("1", { withoutValue: "alone" }), bench.ask("2")]).toEqual(["bc", "a+"]);
+  });
+
+  it("keep to the budget, and go on where it has ended", () => {
+    const bench = new OffersBench("abcdefgh");
+    for (const worker of ["1", "2"]) bench.ask(worker);
+    expect([bench.ask("3", { fromFront: true }, {}, 3), bench.rows]).toEqual(["+", 3]);
+    expect([bench.ask("3", {}, {}, 3), bench.ask("4", {}, {}, 0)]).toEqual(["ef+", undefined]);
+  });
+
+  it("forget the oldest ones beyond their memory", () => {
+    const bench = new OffersBench("abcd");
+    bench.ask("1");
+    for (let at = 0; at < 600; at += 1) bench.put(`z${at}`.padEnd(8000, "."));
+    bench.ask("2", {}, { key: utf8("q/z"), limit: 600 });
+    expect(bench.ask("3", { fromFront: true })).toBe("ab");
+  });
+
+  it("are made only to a user who may read and write the jobs", () => {
+    const bench = new OffersBench("abcd");
+    const change = (request: AuthCommand): void => bench.apply({ kind: "auth", request });
+    for (const name of ["root", "read", "write", "read-write"] as const) {
+      change({ action: "user-add", name, passwordHash: "", noPassword: true });
+      change({ action: "role-add", name });
+      change({ action: "user-grant-role", name, role: name });
+      if (name === "root") continue;
+      const permission = { access: name, key: READY.key, rangeEnd: READY.rangeEnd! };
+      change({ action: "role-grant-permission", name, permission });
+    }
+    change({ action: "enable", tokenKey: "01" });
+    const answers = ["read", "write", "nobody", "read-write"].map((user) => {
+      bench.caller = { user, revision: undefined, since: undefined };
+      return bench.ask(user);
+    });
+    expect(answers).toEqual([undefined, undefined, undefined, "ab"]);
+  });
+
+  it.each<Partial<RangeRequest>>([
+    { limit: 0 },
+    { rangeEnd: undefined },
+    { countOnly: true },
+    { revision: 99 as Revision },
+    { sortOrder: "descend" },
+    { minModRevision: 2 as Revision },
+  ])("aren't made for a range with %j", (range) => {
+    expect(new OffersBench("ab").ask("1", {}, range)).toBeUndefined();
+  });
+});
