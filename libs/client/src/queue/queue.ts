@@ -6,14 +6,13 @@ import { PLAIN_CALL, type CallOptions } from "../calls/pending-call";
 import { invalidArgument } from "../errors";
 import { GUARD_OPTIONS, type GuardOptions } from "../kv/guard";
 import { PART_ADVICE } from "../kv/transaction";
-import { rangePages } from "../kv/range-pages";
 import { WAIT_OPTIONS, type WaitOptions } from "../calls/wait-options";
 import { SharedCommits } from "../transact/shared-commits";
 import { during, transactionAt, type Transaction } from "../transact/transaction-scope";
-import { between } from "../values/key-range";
 import type { Bytes } from "../values/bytes";
 import { JOB_OPTIONS, JobAdder, type AddResult, type JobOptions } from "./add-jobs";
 import { DeadJob } from "./dead-job";
+import { changeAllDead, deadPages, type AllDeadOptions } from "./dead-jobs";
 import type { FoundJob } from "./found-job";
 import type { Job, TypedJob } from "./job";
 import { shownIdOf } from "./chosen-ids";
@@ -21,7 +20,7 @@ import { LooseEnds } from "./loose-ends";
 import { encodePayload } from "./payloads";
 import type { QueueContext, QueueDependencies } from "./queue-context";
 import { countOf, PARTS, QueueKeys } from "./queue-keys";
-import { StoredJobs } from "./stored-jobs";
+import { StoredJobs, type DeadChange } from "./stored-jobs";
 import { Takers } from "./takers";
 import { fitsSchema, work, WORK_OPTIONS, type WorkOptions } from "./work";
 import {
@@ -253,16 +252,8 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   async *dead(options: CallOptions = {}): AsyncGenerator<DeadJob, undefined> {
     PLAIN_CALL.check(options);
     const { client, keys } = this.#context;
-    for await (const { keyValues, revision } of rangePages(keys.all("dead"), options, (part, more) =>
-      client.range(part, more),
-    )) {
-      const ids = keyValues.map((stored) => keys.idOf("dead", stored)!);
-      if (ids.length === 0) return;
-      const range = between(keys.of("causes", ids[0]), keys.of("causes", `${ids.at(-1)}\0`));
-      const found = await client.range(range, { ...options, revision });
-      const causes = new Map(found.keyValues.map((cause) => [keys.idOf("causes", cause), cause]));
-      for (const [at, id] of ids.entries()) yield new DeadJob(id, keyValues[at]!, causes.get(id));
-    }
+    for await (const { jobs } of deadPages(keys, options, (part, more) => client.range(part, more)))
+      for (const { id, dead, causes } of jobs) yield new DeadJob(id, dead, causes);
   }
 
   /** Lets the oldest dead job with this id wait again at its old place, also if a newer job has the id. Its attempts are counted anew. @returns False if there is no such dead job. */
@@ -273,6 +264,11 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   /** Deletes the oldest dead job with this id. The id may be used again at once, unless a newer job holds it. @returns False if there is no such dead job. */
   deleteDead(id: string, options: WaitOptions & GuardOptions = {}): Promise<boolean> {
     return this.#stored.deleteDead(id, options);
+  }
+
+  /** @internal Retries or deletes all jobs that are dead now. */
+  changeAllDead(change: DeadChange, options: AllDeadOptions): Promise<void> {
+    return changeAllDead(change, options, this.#stored, this.#context);
   }
 
   /** A job that doesn't fit the schema fails its own attempt, and the caller gets the next one. */

@@ -2,11 +2,11 @@ import { isRefusal } from "../calls/refusals";
 import { invalidArgument } from "../errors";
 import { absoluteGuard, checkGuard, GUARD_OPTIONS, type GuardOptions } from "../kv/guard";
 import { rangePages } from "../kv/range-pages";
-import { operation } from "../kv/transaction";
+import { compare, operation } from "../kv/transaction";
 import { delaysWrittenWith, isOfUnnamedJob, isWithoutValue, jobsAddedWith } from "../migrations/queue-keys";
 import { WAIT_OPTIONS, type WaitOptions } from "../calls/wait-options";
 import { commit } from "../recipes/repeating-store";
-import type { Transaction } from "../transact/transaction-scope";
+import { assume, type Transaction } from "../transact/transaction-scope";
 import type { KeyValue } from "../values/key-value";
 import { ENDING_PARTS, isCopied, type JobKeys } from "./ending";
 import { FoundJob, stateOf } from "./found-job";
@@ -22,6 +22,24 @@ interface Stored extends JobKeys {
   readonly id: string;
   readonly delayed: KeyValue | undefined;
 }
+
+/** The keys of a dead job. */
+export interface DeadKeys {
+  /** The id in these keys. */
+  readonly id: string;
+  readonly dead: KeyValue;
+  readonly causes: KeyValue | undefined;
+}
+
+export type DeadChange = "retry" | "deleteDead";
+
+const NO_KEYS = {
+  jobs: undefined,
+  ready: undefined,
+  taken: undefined,
+  excused: undefined,
+  delayed: undefined,
+};
 
 type ChangeOptions = WaitOptions & GuardOptions;
 const CHANGE = new CallDeclaration("a change of a job", { ...WAIT_OPTIONS, ...GUARD_OPTIONS });
@@ -138,6 +156,21 @@ export class StoredJobs {
       (tx, stored) => stored.jobs && this.#revive(tx, stored),
     );
     return true;
+  }
+
+  /** Changes dead jobs in one transaction, without reading them again. @throws {QuorateError} ABORTED: one of them has changed. */
+  async changeDead(change: DeadChange, jobs: readonly DeadKeys[], timeoutMs: number): Promise<void> {
+    const { client, keys } = this.context;
+    const changeOne = (tx: Transaction, job: DeadKeys): Promise<boolean> => {
+      assume(tx, compare.modRevision(job.dead.key, "=", job.dead.modRevision));
+      assume(tx, compare.missing(keys.of("jobs", job.id)));
+      const stored = { ...NO_KEYS, ...job };
+      return change === "retry" ? this.#revive(tx, stored) : this.#delete(tx, stored);
+    };
+    await client.transact((tx) => Promise.all(jobs.map((job) => changeOne(tx, job))), {
+      timeoutMs,
+      attemptsMax: 1,
+    });
   }
 
   async #revive(tx: Transaction, stored: Stored): Promise<boolean> {

@@ -14,6 +14,7 @@ import {
   textLine,
 } from "../../output/output-format";
 import { CommandError, usageError } from "../../terminal/command-error";
+import { ProgressLine } from "../../terminal/progress-line";
 import { wordBytes } from "../../terminal/word-bytes";
 import { findQueues } from "./find-queues";
 import { wholeNumber } from "../../terminal/whole-number";
@@ -42,13 +43,13 @@ export function queueCommand(): Command {
     });
   const retry = deadJobsCommand("retry", {
     description: "put dead jobs back into the queue, and reset their count of attempts",
-    change: (queue, id, timeoutMs) => queue.retry(id, { timeoutMs }),
+    change: "retry",
     field: "retried",
     sentence: (count) => (count === 1 ? "1 job waits again" : `${count} jobs wait again`),
   });
   const deleteDead = deadJobsCommand("delete-dead", {
     description: "delete dead jobs for good",
-    change: (queue, id, timeoutMs) => queue.deleteDead(id, { timeoutMs }),
+    change: "deleteDead",
     field: "deleted",
     sentence: (count) => `${count} dead ${count === 1 ? "job was" : "jobs were"} deleted`,
   });
@@ -62,9 +63,8 @@ export function queueCommand(): Command {
 
 interface DeadJobsChange {
   readonly description: string;
-  /** @returns False if there is no such dead job. */
-  readonly change: (queue: Queue, id: string, timeoutMs: number) => Promise<boolean>;
-  /** The name of the count in JSON. */
+  readonly change: "retry" | "deleteDead";
+  /** The name of the count in JSON, and the word for the progress. */
   readonly field: string;
   readonly sentence: (count: number) => string;
 }
@@ -80,15 +80,23 @@ function deadJobsCommand(verb: string, { description, change, field, sentence }:
       const [format, timeoutMs] = [parseOutputFormat(flags.writeOut), timeoutOf(flags)];
       return withClient(flags, async (client) => {
         const queue = queueNamed(name, client);
-        await warnIfMissing(name, queue);
-        // The ids are read first, so that a job which dies again isn't put back for ever.
-        const chosen = [...ids];
-        if (flags.all === true) for await (const { uniqueId } of queue.dead()) chosen.push(uniqueId);
+        const total = await countDeadJobs(name, queue);
+        const progress = new ProgressLine(process.stderr, "jobs");
         const missing: string[] = [];
-        for (const id of chosen) if (!(await change(queue, id, timeoutMs))) missing.push(id);
-        const count = chosen.length - missing.length;
+        let count = 0;
+        const onChanged = (jobs: number): void =>
+          progress.reach(field, (count += jobs), flags.all === true ? total : ids.length);
+        try {
+          if (flags.all === true) await queue.changeAllDead(change, { timeoutMs, onChanged });
+          for (const id of ids) {
+            if (await queue[change](id, { timeoutMs })) onChanged(1);
+            else missing.push(id);
+          }
+        } finally {
+          progress.end();
+        }
         process.stdout.write(renderCounts(sentence(count), { [field]: count }, format));
-        if (missing.length > 0 && flags.all !== true)
+        if (missing.length > 0)
           throw new CommandError(`The queue ${name} has no dead job ${missing.join(", ")}.`, 1);
       });
     });
@@ -100,13 +108,14 @@ function queueNamed(name: string, client: QuorateClient): Queue {
   return end === 0 ? client.queue(name) : client.namespace(name.slice(0, end)).queue(name.slice(end));
 }
 
-/** A queue exists only as the keys of its jobs. So a mistyped name looks like an empty queue, and is no error. */
-async function warnIfMissing(name: string, queue: Queue): Promise<void> {
+/** Also warns if the queue has no jobs at all. It exists only as their keys, so a mistyped name looks like an empty queue, and is no error. */
+async function countDeadJobs(name: string, queue: Queue): Promise<number> {
   const { waiting, taken, dead } = await queue.counts();
   if (waiting + taken + dead === 0)
     process.stderr.write(
       textLine(`No queue has the name ${name}, or it is empty. \`quorate queue list\` shows the queues.`),
     );
+  return dead;
 }
 
 async function printQueues(start: Uint8Array, isJson: boolean, client: QuorateClient): Promise<void> {
@@ -127,7 +136,7 @@ async function printDeadJobs(
   client: QuorateClient,
 ): Promise<void> {
   const queue = queueNamed(name, client);
-  await warnIfMissing(name, queue);
+  await countDeadJobs(name, queue);
   const jobs: DeadJobFields[] = [];
   const ids = new Set<string>();
   let more = false;
