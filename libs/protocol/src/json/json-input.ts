@@ -22,7 +22,8 @@ export interface JsonInputOptions {
   readonly text?: boolean;
 }
 
-interface Place extends JsonInputOptions {
+interface Place {
+  readonly options: JsonInputOptions;
   /** The field, such as `compare[0].range_end`. */
   readonly path: string;
   readonly depth: number;
@@ -30,11 +31,12 @@ interface Place extends JsonInputOptions {
 
 /** Converts `json` to a message object that reflection can encode. @throws {JsonMappingError} */
 export function messageOfJson(type: Type, json: JsonValue, options: JsonInputOptions = {}): MessageObject {
-  return readMessage(type, json, { ...options, path: "", depth: 0 });
+  return readMessage(type, json, { options, path: "", depth: 0 });
 }
 
 function readMessage(type: Type, json: JsonValue, place: Place): MessageObject {
-  const { path, depth, strict } = place;
+  const { options, path, depth } = place;
+  const { strict } = options;
   if (typeof json !== "object" || json === null || Array.isArray(json))
     throw mismatch(path, "an object", json);
   if (depth > NESTING_MAX) throw new JsonMappingError(path, `nested more than ${NESTING_MAX} deep`);
@@ -53,7 +55,7 @@ function readMessage(type: Type, json: JsonValue, place: Place): MessageObject {
       }
       oneofs.add(field.partOf!);
     }
-    const inside = { ...place, path: fieldPath };
+    const inside: Place = { options, path: fieldPath, depth };
     const read = field.repeated ? readList(field, value, inside) : readOne(field, value, inside);
     // In protobuf an empty `range_end` differs from a missing one. In JSON both mean missing, as in etcd.
     if (field.partOf?.isProto3Optional && read instanceof Uint8Array && read.length === 0) continue;
@@ -92,19 +94,19 @@ function unknownField(type: Type, name: string, path: string): JsonMappingError 
 }
 
 function readList(field: Field, json: JsonValue, place: Place): unknown[] {
-  const { path } = place;
+  const { options, path, depth } = place;
   if (!Array.isArray(json)) throw mismatch(path, "an array", json);
-  return json.map((item, at) => readOne(field, item, { ...place, path: `${path}[${at}]` }));
+  return json.map((item, at) => readOne(field, item, { options, path: `${path}[${at}]`, depth }));
 }
 
 function readOne(field: Field, json: JsonValue, place: Place): unknown {
-  const { path, depth } = place;
+  const { options, path, depth } = place;
   if (field.resolvedType instanceof Enum) return readEnum(field.resolvedType, json, path);
   if (field.resolvedType !== null)
-    return readMessage(field.resolvedType, json, { ...place, depth: depth + 1 });
+    return readMessage(field.resolvedType, json, { options, path, depth: depth + 1 });
   switch (field.type) {
     case "bytes":
-      return place.text === true ? readText(json, path) : readBytes(json, path, place.strict === true);
+      return options.text === true ? readText(json, path) : readBytes(json, path, options.strict === true);
     case "string":
       if (typeof json !== "string") throw mismatch(path, "a string", json);
       return json;
@@ -169,6 +171,9 @@ function readText(json: JsonValue, path: string): Uint8Array {
 /** Accepts base64 in both alphabets, with or without padding. Line breaks are ignored, as in etcd 3.4. */
 function readBytes(json: JsonValue, path: string, strict: boolean): Uint8Array {
   if (typeof json !== "string") throw mismatch(path, "bytes in base64", json);
+  const bytes = Buffer.from(json, "base64"); // accepts both alphabets, and skips what it can't read
+  // Most encoders write the standard form. Encoding again proves that, in a fraction of the time that the patterns below take.
+  if (bytes.toString("base64") === json) return bytes;
   const text = json.includes("\n") ? json.replace(/[\r\n]/g, "") : json;
   const digits = text.replace(/={1,2}$/, "");
   const padded = digits.length !== text.length;
@@ -176,9 +181,8 @@ function readBytes(json: JsonValue, path: string, strict: boolean): Uint8Array {
   if (!shaped || !(/^[A-Za-z0-9+/]*$/.test(digits) || /^[A-Za-z0-9_-]*$/.test(digits))) {
     throw notBase64(path, json);
   }
-  const bytes = Buffer.from(digits, "base64"); // accepts both alphabets
   if (strict && !padded && digits.length % 4 !== 0 && isPlainText(digits, bytes)) throw notBase64(path, json);
-  return new Uint8Array(bytes);
+  return bytes;
 }
 
 /**

@@ -2,6 +2,7 @@ import { isUtf8 } from "node:buffer";
 import { Enum, type Field, type Message, type Type } from "protobufjs/light";
 import { isOneofMember, type JsonValue } from "./json-schema";
 import type Long from "long";
+import { signedId, unsignedId } from "../encoding/int64";
 
 export interface JsonOutputOptions {
   /** True: bytes become text, or `{"base64":"AAE="}` if they aren't UTF-8. Otherwise they become base64, as in etcd. */
@@ -35,12 +36,18 @@ function jsonOfValue(field: Field, value: unknown, options: JsonOutputOptions): 
   }
   if (field.resolvedType !== null) return jsonOfMessage(field.resolvedType, value as Message, options);
   if (value instanceof Uint8Array) {
-    const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
+    const bytes = Buffer.isBuffer(value) ? value : Buffer.from(value.buffer, value.byteOffset, value.length);
     if (options.text !== true) return bytes.toString("base64");
     return isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString("base64") };
   }
   // The rest are scalars that JSON supports, and 64-bit integers, which become strings.
-  return typeof value === "object" ? (value as Long).toString() : (value as JsonValue);
+  return typeof value === "object" ? digitsOf(value as Long) : (value as JsonValue);
+}
+
+/** `Long.toString` divides again and again, and each answer has two ids that use all 64 bits. */
+function digitsOf(value: Long): string {
+  if (value.high === 0) return `${value.low >>> 0}`;
+  return `${value.unsigned ? unsignedId(value) : signedId(value)}`;
 }
 
 /** True for an `optional` field that was sent empty. Decoding keeps no other empty values. */

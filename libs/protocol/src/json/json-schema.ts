@@ -6,12 +6,13 @@ import "../encoding/messages"; // sets the nesting limit, which reflection obeys
 const description = require("../../gen/protocol.json") as INamespace;
 
 let loaded: Root | undefined;
+const typesByName = new Map<string, Type>();
 const fieldsByType = new WeakMap<Type, ReadonlyMap<string, Field>>();
 const oneofsByType = new WeakMap<Type, ReadonlySet<string>>();
 
 /** Returns the reflected message type. `name` must come from a route, not from a client. */
 export function findMessageType(name: string): Type {
-  return root().lookupType(name);
+  return typesByName.getOrInsertComputed(name, () => root().lookupType(name));
 }
 
 /**

@@ -290,6 +290,11 @@ describe("parseJson", () => {
     expect(parseJson(JSON.stringify({ text }))).toEqual({ text });
   });
 
+  it("finds the end of a string that ends with a backslash", () => {
+    const text = `{"a":"\\\\","id":9007199254740993,"b":"\\\\\\"9007199254740993"}`;
+    expect(parseJson(text)).toEqual({ a: "\\", id: 9007199254740993n, b: '\\"9007199254740993' });
+  });
+
   it("takes no time for numbers that are too long for any field", () => {
     const started = performance.now();
     const json = parseJson(`{"limit":${"9".repeat(1_000_000)}}`);
@@ -317,6 +322,14 @@ describe("messageToJson", () => {
       cluster_id: "14841639068965178418",
     });
   });
+
+  it.each(["2147483648", "4294967295", "4294967296", "-4294967296", "9223372036854775807"])(
+    "writes the integer %s",
+    (ID) => {
+      const type = "etcdserverpb.LeaseRevokeRequest";
+      expect(messageToJson(type, messageFromJson(type, { ID }))).toEqual({ ID });
+    },
+  );
 
   it("keeps the chosen member of a oneof, and messages that are present but empty", () => {
     const bytes = TxnRequest.encode({

@@ -85,12 +85,14 @@ function scan(text: string, entriesMax: number): { readonly hasLongNumber: boole
   const openLayouts = [FIRST_HASH];
   // A shorter text has too few fields.
   const layouts = text.length > 4 * LAYOUTS_MAX ? new Set<number>() : undefined;
-  let [entries, fields, digits, fieldAt] = [0, 0, 0, 0];
-  let [inString, hasLongNumber] = [false, false];
+  let entries = 0;
+  let fields = 0;
+  let digits = 0;
+  let fieldAt = 0;
+  let hasLongNumber = false;
   for (let at = 0; at < text.length; at += 1) {
     const code = text.charCodeAt(at);
-    if (code === QUOTE) inString = !inString;
-    else if (inString) at += code === BACKSLASH ? 1 : 0;
+    if (code === QUOTE) at = endOfString(text, at);
     else if (code === CLOSE_OBJECT || code === CLOSE_LIST) open.pop();
     else if (code === COLON && layouts !== undefined && open.length > 0) {
       const layout = hashOf(openLayouts[open.length]!, text, fieldAt, at);
@@ -110,10 +112,20 @@ function scan(text: string, entriesMax: number): { readonly hasLongNumber: boole
           `more than ${entriesMax} entries in lists, or ${fieldsMax} fields in objects`,
         );
     }
-    digits = !inString && code >= ZERO && code <= NINE ? digits + 1 : 0;
+    digits = code >= ZERO && code <= NINE ? digits + 1 : 0;
     hasLongNumber ||= digits === LONG_NUMBER_DIGITS;
   }
   return { hasLongNumber };
+}
+
+/** Returns the position of the quote that ends the string which begins at `start`, or the length of the text if there is none. */
+function endOfString(text: string, start: number): number {
+  for (let at = text.indexOf('"', start + 1); at >= 0; at = text.indexOf('"', at + 1)) {
+    let backslashes = 0;
+    while (text.charCodeAt(at - 1 - backslashes) === BACKSLASH) backslashes += 1;
+    if (backslashes % 2 === 0) return at;
+  }
+  return text.length;
 }
 
 /** FNV-1a, continued from `hash` over a part of `text`. */

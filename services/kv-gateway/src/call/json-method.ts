@@ -1,4 +1,4 @@
-import { EMPTY_BYTES, textOf, utf8, messageOf } from "@quorate/base";
+import { EMPTY_BYTES, textOf, messageOf } from "@quorate/base";
 import {
   messageFromJson,
   messageToJson,
@@ -20,9 +20,11 @@ export interface JsonMessages {
   readonly response: string;
   /** See `parseJson`. */
   readonly entriesMax?: number | undefined;
+  /** True: a large answer comes as the outcome's `json`, piece by piece. Otherwise it is joined first. */
+  readonly takesPieces?: boolean;
 }
 
-/** Wraps `method` so that it takes and gives JSON text, by etcd's mapping. */
+/** Wraps `method` so that it takes and gives JSON text, by etcd's mapping. The context of a call must not have `takesParts`. */
 export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod {
   return (text, context, done) => {
     let request: Uint8Array;
@@ -34,8 +36,7 @@ export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod
       done({ kind: "failed", failure: malformed(messages.request, error) });
       return undefined;
     }
-    const { takesParts, ...inner } = context;
-    return method(request, inner, (outcome) => {
+    return method(request, context, (outcome) => {
       if (outcome.kind === "failed") return done(outcome);
       const { bytes, hold } = outcome;
       if (bytes.length <= JSON_AT_ONCE_BYTES)
@@ -47,7 +48,7 @@ export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod
         hold,
         context.json,
       );
-      if (takesParts === true) done({ kind: "ok", bytes: EMPTY_BYTES, json });
+      if (messages.takesPieces === true) done({ kind: "ok", bytes: EMPTY_BYTES, json });
       else json.join((text) => done(text === undefined ? unreadable() : { kind: "ok", bytes: text }));
     });
   };
@@ -56,7 +57,7 @@ export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod
 /** The request is already carried out, so an answer that can't be converted is an internal error. */
 function jsonOutcome(type: string, bytes: Uint8Array, options?: JsonOutputOptions): CallOutcome {
   try {
-    return { kind: "ok", bytes: utf8(JSON.stringify(messageToJson(type, bytes, options))) };
+    return { kind: "ok", bytes: Buffer.from(JSON.stringify(messageToJson(type, bytes, options))) };
   } catch (error) {
     return unreadable(messageOf(error));
   }

@@ -14,7 +14,7 @@ import { hostOf, shareOfSender } from "@quorate/protocol";
 import type { FailureListener } from "../../call/request-failure";
 import type { CallMeters } from "../../middleware/metrics/call-meters";
 import type { CallContext } from "../../call/api-method";
-import { addressOf } from "../../call/client-origin";
+import { addressOf, type ClientOrigin } from "../../call/client-origin";
 
 /** The dependencies of all routes. */
 export interface RouteDependencies {
@@ -34,6 +34,14 @@ export interface RouteDependencies {
 /** The standard way to ask a server to refuse what it could ignore (RFC 7240, section 4.4). */
 const STRICT = /(?:^|[,;])\s*handling\s*=\s*"?strict"?\s*(?:[,;]|$)/i;
 
+/** What a route sets for all its calls. */
+export interface RouteOptions {
+  /** True: each request is read as if it had `Prefer: handling=strict`. */
+  readonly isStrict?: boolean | undefined;
+  /** See `CallContext`. */
+  readonly answerBytesMax?: number;
+}
+
 type CallHead = Pick<HttpRequest, "headers" | "clientAddress" | "socket">;
 
 /**
@@ -42,7 +50,10 @@ type CallHead = Pick<HttpRequest, "headers" | "clientAddress" | "socket">;
  *
  * @returns An error text if a header is malformed.
  */
-export function contextOf(head: CallHead): CallContext | string {
+export function contextOf(
+  head: CallHead,
+  { isStrict, answerBytesMax }: RouteOptions = {},
+): CallContext | string {
   const { headers } = head;
   const timeout = firstValue(headers["grpc-timeout"]);
   const timeoutMs = timeoutMsOf(timeout);
@@ -50,9 +61,11 @@ export function contextOf(head: CallHead): CallContext | string {
   const requireLeader = headers["grpc-metadata-hasleader"] === "true";
   const traceparent = firstValue(headers["traceparent"] ?? headers["grpc-metadata-traceparent"]);
   const token = tokenOf(firstValue(headers["grpc-metadata-token"]) ?? headers.authorization);
-  const address = clientAddressOf(head);
-  const json = STRICT.test([headers["prefer"] ?? ""].flat().join()) ? { strict: true } : undefined;
-  return { timeoutMs, requireLeader, client: { protocol: "http", address }, traceparent, token, json };
+  const client: ClientOrigin = { protocol: "http", address: clientAddressOf(head) };
+  const prefer = headers["prefer"];
+  const isAsked = prefer !== undefined && STRICT.test(String(prefer));
+  const json = isStrict === true || isAsked ? { strict: true } : undefined;
+  return { timeoutMs, requireLeader, answerBytesMax, client, traceparent, token, json };
 }
 
 export function clientAddressOf({ clientAddress, socket }: CallHead): string {
@@ -112,19 +125,24 @@ export function readBody(
     chunks.length = 0;
   };
   const held: IncompleteRequest = { host: hostOf(clientAddressOf(request)), giveUp: finish };
-  incomplete.hold(held, 0); // the time for the body begins with the end of the headers
+  // Node's parser of HTTP/1 ends a body when it has this length. One of HTTP/2 stays open until its client ends it.
+  const wholeBytes = request.socket === undefined ? NaN : Number(request.headers["content-length"]);
   request.on("data", (chunk: Buffer) => {
     bytes += chunk.length;
     if (bytes > bytesMax) chunks.length = 0;
     else if (open) {
       compactLast(chunks);
       chunks.push(chunk);
-      incomplete.hold(held, bytes);
+      if (bytes !== wholeBytes) incomplete.hold(held, bytes);
     }
     if (bytes > DISCARD_FACTOR * bytesMax) request.destroy();
   });
   request.on("end", () => finish(bytes > bytesMax ? "too-large" : whole(chunks)));
   request.on("close", () => finish("gone"));
+  // The time for the body begins with the end of the headers. Most bodies come with them, and need no timer.
+  process.nextTick(() => {
+    if (open && bytes !== wholeBytes) incomplete.hold(held, bytes > bytesMax ? 0 : bytes);
+  });
 }
 
 function whole(chunks: readonly Buffer[]): Uint8Array {

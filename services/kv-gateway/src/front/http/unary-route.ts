@@ -14,7 +14,7 @@ import {
 import type { CallOutcome } from "../../call/routed-call";
 import { metered } from "../../middleware/metrics/call-meters";
 import { answerError, beginStream } from "./answer";
-import { awaitTurn, contextOf, readBody, type RouteDependencies } from "./request";
+import { awaitTurn, contextOf, readBody, type RouteDependencies, type RouteOptions } from "./request";
 
 /**
  * Serves one method by `POST` with JSON. The content type is ignored, because command-line tools send different ones.
@@ -23,16 +23,16 @@ import { awaitTurn, contextOf, readBody, type RouteDependencies } from "./reques
  */
 export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteDependencies): HttpHandler {
   const { failed, meters, bodyBytesMax, messageBytesMax, entriesMax, incomplete } = dependencies;
-  const messages = { ...rpcSchemaOf(name), entriesMax };
+  const messages = { ...rpcSchemaOf(name), entriesMax, takesPieces: true };
   const call = metered(jsonMethod(limited(method, messageBytesMax), messages), meters.ofRpc(name));
   const tooLarge = `http: request body larger than max (${bodyBytesMax} bytes)`;
   const refused = metered(
     (_request, _context, done) => fail(done, "message-too-large", tooLarge),
     meters.ofRpc(name),
   );
-  const strict = operationNamed(name)?.isStrict && { json: { strict: true } };
+  const route: RouteOptions = { isStrict: operationNamed(name)?.isStrict, answerBytesMax: Infinity };
   const serve: HttpHandler = (request, response) => {
-    const context = contextOf(request);
+    const context = contextOf(request, route);
     readBody(request, bodyBytesMax, incomplete, (body) => {
       const done = (outcome: CallOutcome): void => show(response, name, outcome, failed);
       if (body === "gone") return;
@@ -40,7 +40,7 @@ export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteD
       if (body === "too-many") return fail(done, "too-many-requests");
       if (typeof context === "string") return fail(done, "malformed", context);
       if (body === "too-large") return void refused(new Uint8Array(0), context, done);
-      const pending = call(body, { ...context, ...strict, takesParts: true, answerBytesMax: Infinity }, done);
+      const pending = call(body, context, done);
       if (pending === undefined) return;
       response.on("close", () => {
         if (!response.writableEnded) pending.abandon();
