@@ -170,7 +170,15 @@ export class Gateway {
       listener: listenerOf(this.activity, history, () => this.quotaGuard),
     });
     const { users } = routing;
-    const view = new AuthView(requestTimeoutMs, clock, users.linearizable, users.serializable, tracker);
+    const view = new AuthView(
+      requestTimeoutMs,
+      clock,
+      users.linearizable,
+      users.serializable,
+      tracker,
+      directory,
+      queries,
+    );
     this.users = view;
     const liveQuotas = (this.liveQuotas = new QuotaView(requestTimeoutMs, clock, users.linearizable));
     view.onQuotaDigest = (digest) => liveQuotas.heard(digest);

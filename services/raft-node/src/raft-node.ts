@@ -533,6 +533,7 @@ export class RaftNode {
       repairing: raft.repairUntil !== undefined,
       heldIndex: this.#applyFailures.heldIndex,
       voidedRequests: this.#applyFailures.voidedRequests,
+      authVersion: condition.authVersion,
       // Keep the spreads last: V8 adds each later property by a slow call, and the simulation asks for the status at every step.
       ...(raft.configuration.outgoing.length > 0 && { joint: raft.configuration }),
       ...(condition.alarms.length > 0 && { removedWithAlarm: this.#corruption.removedWithAlarm() }),

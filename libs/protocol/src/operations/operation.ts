@@ -38,7 +38,8 @@ export type NatsSubject = `${ApiService}.${string}`;
  * - `anyone`: callers without a token too
  * - `user`: every user
  * - `health`: the same, and also a caller with a token for health, which needs no leader
- * - `user-at-member`: the same for a write, which members check
+ * - `status`: like `health`, but the users of the gateway's own member decide. So no majority is asked
+ * - `user-at-member`: every user, for a write, which members check
  * - `keys`: a user who may read or write the keys that the request names. Members check this
  * - `recipe`: the same for locks and elections, whose errors have no gRPC code of their own
  * - `watch`: every caller may open the stream, and each watch in it is checked by itself
@@ -52,6 +53,7 @@ export type Permission =
   | "anyone"
   | "user"
   | "health"
+  | "status"
   | "user-at-member"
   | "keys"
   | "recipe"

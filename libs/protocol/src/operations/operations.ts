@@ -77,7 +77,7 @@ const ROWS = {
   "quorate.api.v1.Witness/Remove": { permission: "root", audit: "admin", subject: "cluster.witnessremove" },
 
   "etcdserverpb.Maintenance/Alarm": { permission: "root-to-change", audit: "admin" },
-  "etcdserverpb.Maintenance/Status": { permission: "health", audit: "read", isForClients: true },
+  "etcdserverpb.Maintenance/Status": { permission: "status", audit: "read", isForClients: true },
   "etcdserverpb.Maintenance/Defragment": { permission: "root", audit: "admin" },
   "etcdserverpb.Maintenance/Hash": { permission: "root", audit: "read" },
   "etcdserverpb.Maintenance/HashKV": { permission: "root", audit: "read" },

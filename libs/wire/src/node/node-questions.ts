@@ -2,10 +2,11 @@
  * What a process may ask a raft-node beside its status. Each question has its own answer here. In the protocol they are fields of the
  * request for a status and of its answer, where members of 0.4.0 expect them.
  */
+import { ParcelKind } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import type { Revision } from "@quorate/mvcc";
 import { decodeMessage, quorate, saturatingNumber, signedId, wireId } from "@quorate/protocol";
-import { statusOf, wireStatus, type NodeStatus } from "./node-status";
+import { encodeNodeStatus, statusOf, wireStatus, type NodeStatus } from "./node-status";
 
 const wire = quorate.internal.v1;
 
@@ -69,6 +70,10 @@ export interface ExpiredLease {
   /** An applied log entry, at or after the one that ended the lease. */
   readonly index: number;
 }
+
+/** A question that comes as a parcel and asks only for the status gets a parcel of {@link NODE_STATUSES} as its answer. */
+export const NODE_QUESTIONS = new ParcelKind<NodeQuestion>(encodeNodeQuestion);
+export const NODE_STATUSES = new ParcelKind<NodeStatus>(encodeNodeStatus);
 
 export function encodeNodeQuestion(question: NodeQuestion): Uint8Array {
   return wire.NodeStatusRequest.encode(wireQuestion(question)).finish();

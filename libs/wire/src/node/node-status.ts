@@ -74,6 +74,8 @@ export interface NodeStatus {
   readonly witness?: string;
   /** The addresses of the voters' objects, if they have any. */
   readonly witnessObjects?: readonly string[];
+  /** The version of the applied users and roles: see `authVersionOf`. Missing if the member doesn't tell it. */
+  readonly authVersion?: number;
   /** Fields of the answer to `Maintenance.Status` that gateways pass on unchanged. */
   readonly statusResponse?: etcdserverpb.StatusResponse.$Properties;
 }
@@ -157,6 +159,7 @@ export function statusOf(message: quorate.internal.v1.NodeStatus): NodeStatus {
     repairing: message.repairing,
     heldIndex: counterOf(message.heldIndex, "held_index"),
     voidedRequests: counterOf(message.voidedRequests, "voided_requests"),
+    ...(message.authVersion != null && { authVersion: counterOf(message.authVersion, "auth_version") }),
     ...(message.statusResponse && { statusResponse: message.statusResponse }),
     ...(message.removedWithAlarm.length > 0 && {
       removedWithAlarm: message.removedWithAlarm.map(unsignedId),

@@ -35,6 +35,14 @@ const EVERYTHING: KeyPermission = {
   rangeEnd: Uint8Array.of(0),
 };
 
+/** After these changes, a caller who was admitted may be refused. `Status` learns of them from its own member. */
+const ENDS_LOGINS: ReadonlySet<AuthCommand["action"]> = new Set([
+  "enable",
+  "user-delete",
+  "user-change-password",
+  "set-token-key",
+]);
+
 type Message<T> = { decode(bytes: Uint8Array): T };
 
 /** etcd's Auth service. Changes go through the log, and the members check who may make them. */
@@ -282,7 +290,11 @@ export class AuthApi {
       if (outcome.kind === "failed") return done(outcome);
       const bytes = new Uint8Array(outcome.bytes);
       // This gateway knows the change before its caller does.
-      view.current(() => done({ kind: "ok", bytes }));
+      view.current(() => {
+        const answer = (): void => done({ kind: "ok", bytes });
+        if (ENDS_LOGINS.has(command.action)) view.whenAllApplied(answer);
+        else answer();
+      });
     });
   }
 

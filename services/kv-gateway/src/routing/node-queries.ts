@@ -1,6 +1,6 @@
 import type { TimelineQuery } from "@quorate/inspection";
 import { tryDecode } from "@quorate/protocol";
-import type { RequestResult, Transport } from "@quorate/transport";
+import { requestPayload, type RequestResult, type Transport } from "@quorate/transport";
 import {
   decodeNodeStatus,
   decodeNodeAnswer,
@@ -11,6 +11,8 @@ import {
   decodeStatusWithTimeline,
   encodeNodeQuestion,
   encodeMembershipOrder,
+  NODE_QUESTIONS,
+  NODE_STATUSES,
   type ExpiredLeaseList,
   type NodeAnswer,
   type NodeStatus,
@@ -29,6 +31,8 @@ import type { MemberId } from "./leader-view";
 /** How long one node may take to answer a request that is not batched, before another one is asked. */
 export const NODE_ANSWER_MS = 1000;
 
+const STATUS_QUESTION = NODE_QUESTIONS.pack({ kind: "status" });
+
 /** Sends single requests to one node. */
 export class NodeQueries {
   constructor(
@@ -38,7 +42,11 @@ export class NodeQueries {
 
   /** Reads the node's status. `undefined`: it didn't answer within `timeoutMs`. */
   status(member: MemberId, timeoutMs: number, done: (status: NodeStatus | undefined) => void): void {
-    this.#question(member, { kind: "status" }, decodeNodeStatus, timeoutMs, done);
+    const subject = this.subjects.node(member, "status");
+    requestPayload(this.transport, subject, STATUS_QUESTION, { timeoutMs }, (result) => {
+      if (result.kind !== "answer") done(undefined);
+      else done(NODE_STATUSES.valueIn(result) ?? tryDecode(decodeNodeStatus, result.payload));
+    });
   }
 
   metrics(member: MemberId, timeoutMs: number, done: (status: StatusWithMetrics | undefined) => void): void {

@@ -1,14 +1,18 @@
-import { seededPrng, utf8, VirtualTime } from "@quorate/base";
+import { seededPrng, utf8, VirtualTime, type Payload } from "@quorate/base";
 import { etcdserverpb, parseClusterName, withTraces } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import { NO_TRACER } from "@quorate/service";
 import { bytesKeptBy, useUpPool } from "@quorate/testing";
+import { ProcessExchange, requestPayload } from "@quorate/transport";
 import { sampleMachine } from "../../../../libs/inspection/testing/sample-machine";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import {
   backlogHeaders,
   batchCostOf,
   decodeNodeAnswer,
+  decodeNodeStatus,
+  NODE_QUESTIONS,
+  NODE_STATUSES,
   encodeCommandBatch,
   encodeProposeRequest,
   encodeReadRequest,
@@ -29,22 +33,31 @@ const PUT = encodeCommandBatch([
 /** A command of kind 15, which no build knows. */
 const UNKNOWN = Uint8Array.of(0x0a, 4, 0x7a, 2, 1, 2);
 
+const STATUS = {
+  ...{ clusterId: 5n, memberId: MEMBER, term: 4, leader: undefined, authVersion: 0 },
+  ...{ members: [], alarms: [], unsafeOptions: [] },
+} as unknown as NodeStatus;
+
 function build(startedIn = 2, clusterVersion = 12, owesJump = false) {
   const time = new VirtualTime();
   const network = new MemoryNetwork({}, { clock: time, scheduler: time, prng: seededPrng(1) });
   const subjects = new Subjects(parseClusterName("c"));
+  const exchange = new ProcessExchange(
+    { isOwn: (subject) => subject.endsWith("status") },
+    { scheduler: time },
+  );
   const told: RaftMessage[] = [];
   const server = new NodeServer(
     { memberId: MEMBER, startedIn: startedIn as Term },
     {
-      transport: network.connect("member"),
+      transport: network.connect("member", exchange),
       subjects,
       raft: { tell: (message) => told.push(message) },
       lessor: { handle: () => undefined },
       takeSiteOrder: () => Promise.reject(new Error("not used here")),
       takeWitnessOrder: () => Promise.reject(new Error("not used here")),
       tracer: NO_TRACER,
-      status: () => ({ term: 4, leader: undefined }) as NodeStatus,
+      status: () => STATUS,
       directPeers: () => [],
       clock: time,
       waits: waitHistograms(),
@@ -58,6 +71,7 @@ function build(startedIn = 2, clusterVersion = 12, owesJump = false) {
     },
   );
   server.open();
+  server.openStatus();
   const gateway = network.connect("gateway");
   const propose = (
     batch: Uint8Array,
@@ -99,10 +113,30 @@ function build(startedIn = 2, clusterVersion = 12, owesJump = false) {
     gateway.request(subjects.node(MEMBER, "read"), payload, { timeoutMs: 100 }, () => undefined);
     time.advance(200);
   };
-  return { told, propose, read, limitAfter };
+  const askStatus = (question: Payload, shortWay?: ProcessExchange) => {
+    const seen: { parcel?: NodeStatus | undefined; decoded?: NodeStatus } = {};
+    const [transport, subject] = [network.connect("asker", shortWay), subjects.node(MEMBER, "status")];
+    requestPayload(transport, subject, question, { timeoutMs: 100 }, (result) => {
+      if (result.kind !== "answer") return;
+      if (result.payload.length > 0) seen.decoded = decodeNodeStatus(result.payload);
+      else seen.parcel = NODE_STATUSES.valueIn(result);
+    });
+    time.advance(200);
+    return seen;
+  };
+  return { told, propose, read, limitAfter, askStatus, exchange };
 }
 
 describe("NodeServer", () => {
+  it("tells its status as an object only to a caller in its process that asks with one", () => {
+    const { askStatus, exchange } = build();
+    const question = NODE_QUESTIONS.pack({ kind: "status" });
+    const status = { term: 4, authVersion: 0, statusResponse: { directPeers: [] } };
+    expect(askStatus(question, exchange)).toMatchObject({ parcel: status });
+    expect(askStatus(question)).toMatchObject({ decoded: status });
+    expect(askStatus(Uint8Array.of(), exchange)).toMatchObject({ decoded: status });
+  });
+
   it("passes a proposal to Raft unchanged", () => {
     const { told, propose } = build();
     propose(PUT);

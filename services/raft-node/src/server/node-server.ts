@@ -6,6 +6,7 @@ import type { MemberId, Term } from "@quorate/raft";
 import { contained, type Tracer } from "@quorate/service";
 import {
   lastingPayload,
+  publishPayload,
   type Headers,
   type InboundMessage,
   type Subscription,
@@ -24,6 +25,8 @@ import {
   withoutCommands,
   decodeNodeQuestion,
   encodeQuestionAnswer,
+  NODE_QUESTIONS,
+  NODE_STATUSES,
   PROPOSALS,
   proposeRequestOf,
   type AgedNote,
@@ -256,13 +259,17 @@ export class NodeServer {
     this.dependencies.raft.tell({ kind: "membership", order, requester });
   }
 
-  #status({ payload, reply }: InboundMessage): void {
+  #status(message: InboundMessage): void {
     const { transport, status, directPeers } = this.dependencies;
-    const answer = this.#answer(tryDecode(decodeNodeQuestion, payload) ?? { kind: "status" });
+    const { payload, reply } = message;
+    const packed = NODE_QUESTIONS.valueIn(message);
+    const answer = this.#answer(packed ?? tryDecode(decodeNodeQuestion, payload) ?? { kind: "status" });
     if (reply === undefined) return;
     const own = status();
     const statusResponse = { directPeers: directPeers().map(wireId), witness: own.witness ?? null };
-    transport.publish(reply, encodeQuestionAnswer({ ...own, statusResponse }, answer));
+    const whole: NodeStatus = { statusResponse, ...own };
+    if (packed?.kind === "status") publishPayload(transport, reply, NODE_STATUSES.pack(whole));
+    else transport.publish(reply, encodeQuestionAnswer(whole, answer));
   }
 
   #answer(question: NodeQuestion): QuestionAnswer {

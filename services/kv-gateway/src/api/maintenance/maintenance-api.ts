@@ -134,10 +134,8 @@ export class MaintenanceApi {
     const tell = (status: NodeStatus): void => {
       this.newest.note(status.revision);
       // Monitoring needs the status of a member that can't catch up, too. Its applied index shows how far it lags.
-      done({
-        kind: "ok",
-        bytes: encode({ ...status, revision: Math.max(status.revision, revision) as Revision }),
-      });
+      const told = status.revision >= revision ? status : { ...status, revision: revision as Revision };
+      done({ kind: "ok", bytes: encode(told) });
     };
     this.#leaderStatus.find(this.#candidates(), deadline, (status) => {
       if (status === undefined) return fail(done, "member-unreachable");
@@ -222,7 +220,6 @@ function encodeNoDowngrade(status: NodeStatus): Uint8Array {
 
 function encodeStatus(status: NodeStatus): Uint8Array {
   return etcdserverpb.StatusResponse.encode({
-    ...status.statusResponse,
     header: headerOf(status),
     version: ETCD_COMPATIBLE_VERSION,
     // Programs that compare versions ignore the part after the "+" (semver). `etcdctl endpoint status` shows it.
@@ -237,6 +234,10 @@ function encodeStatus(status: NodeStatus): Uint8Array {
     raftTerm: status.term,
     raftIndex: status.commitIndex,
     raftAppliedIndex: status.appliedIndex,
+    isLearner: status.members.some(({ id, role }) => id === status.memberId && isLearnerRole(role)),
+    downgradeInfo: { enabled: false, targetVersion: "" },
+    // The spread comes late, because V8 adds each property after it by a slow call.
+    ...status.statusResponse,
     errors: [
       ...(status.leader === undefined ? ["etcdserver: no leader"] : []),
       ...status.alarms.map(alarmText),
@@ -245,8 +246,6 @@ function encodeStatus(status: NodeStatus): Uint8Array {
       ...(status.repairing ? ["quorate: the log of this member is being repaired"] : []),
       ...(status.statusResponse?.errors ?? []),
     ],
-    isLearner: status.members.some(({ id, role }) => id === status.memberId && isLearnerRole(role)),
-    downgradeInfo: { enabled: false, targetVersion: "" },
   }).finish();
 }
 

@@ -3,6 +3,8 @@ import { AccessControl, authVersionOf, decodeAuth } from "@quorate/auth";
 import { counterOf, decodeMessage, quorate, unsignedId, type etcdserverpb } from "@quorate/protocol";
 import { definite, type RequestFailure } from "../../call/request-failure";
 import type { LeaderTracker } from "../../routing/leader-tracker";
+import type { MemberDirectory } from "../../routing/member-directory";
+import type { NodeQueries } from "../../routing/node-queries";
 import { RoutedCall, type ReadCall } from "../../call/routed-call";
 
 /** The users and roles at one moment. */
@@ -53,6 +55,8 @@ export class AuthView {
     private readonly linearizable: ActorRef<ReadCall>,
     private readonly serializable: ActorRef<ReadCall>,
     private readonly tracker: Pick<LeaderTracker, "leader" | "isLeaderless">,
+    private readonly directory: Pick<MemberDirectory, "homeMember" | "heardOf" | "isLearner">,
+    private readonly queries: Pick<NodeQueries, "status" | "confirm">,
   ) {}
 
   /** Begins to follow changes. */
@@ -75,6 +79,34 @@ export class AuthView {
   known(done: AccessCallback): void {
     if (this.#access !== undefined) return done({ access: this.#access });
     this.#read("serializable", this.requestTimeoutMs, done, { isUnseen: true });
+  }
+
+  /**
+   * Answers with the users and roles that the home member has applied, or else the leader. This needs no round of
+   * heartbeats. It tells who may log in as well as {@link recent} does, because such a change waits for {@link whenAllApplied}.
+   */
+  applied(done: AccessCallback): void {
+    const member = this.directory.homeMember ?? this.tracker.leader?.member;
+    if (member === undefined) return this.known(done);
+    // A learner has no read index, so no change waits for it.
+    if (this.directory.isLearner(member)) return this.recent(done);
+    this.queries.status(member, RECENT_MS, (status) => {
+      const access = this.#access;
+      if (access !== undefined && authVersionOf(access.state) === status?.authVersion) done({ access });
+      else this.recent(done);
+    });
+  }
+
+  /** Waits until each member has applied all that is acknowledged. A member that is too slow for {@link recent} is passed over. */
+  whenAllApplied(done: () => void): void {
+    const members = this.directory.heardOf;
+    let awaited = members.length;
+    if (awaited === 0) return done();
+    for (const member of members)
+      this.queries.confirm(member, RECENT_MS, () => {
+        awaited -= 1;
+        if (awaited === 0) done();
+      });
   }
 
   /** Like {@link current} if a majority answers soon, otherwise like {@link known}. */

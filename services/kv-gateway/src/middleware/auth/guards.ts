@@ -4,7 +4,7 @@ import { definite, type RequestFailure } from "../../call/request-failure";
 import type { CallOutcome } from "../../call/routed-call";
 import type { StreamCall, StreamMethod, StreamSink } from "../../call/stream-method";
 import type { Login } from "./login";
-import { failureFor, freshnessOf, refusalOf, type LoggedIn } from "./permissions";
+import { failureFor, freshnessOf, refusalOf, type Freshness, type LoggedIn } from "./permissions";
 
 /** A member's errors that may only mean that this gateway doesn't know the newest users and roles. */
 const MAY_BE_OUTDATED: ReadonlySet<RequestFailure["code"]> = new Set([
@@ -34,8 +34,8 @@ interface GuardedRequest {
 class GuardedCall implements Abandonable {
   #call: Abandonable | undefined;
   #isAbandoned = false;
-  /** True: the cluster itself has just told the users and roles, so a refusal is final. */
-  #isCurrent = false;
+  /** That of the last check. With "current", the cluster itself has just told the users and roles, so a refusal is final. */
+  #freshness: Freshness = "known";
 
   constructor(
     private readonly permission: Permission,
@@ -46,15 +46,13 @@ class GuardedCall implements Abandonable {
   start(): void {
     const { login, context } = this.fields;
     if (this.#needsNoLeader && login.admitsToHealth(context)) {
-      if (this.permission !== "health" && !login.isHealthTokenOfRoot(context))
+      if (this.permission === "last-known-root" && !login.isHealthTokenOfRoot(context))
         return this.fields.done({ kind: "failed", failure: definite("permission-denied") });
       // Without a caller, the method tells nothing that is for root.
       this.#call = this.method(this.fields.request, context, this.fields.done);
       return;
     }
-    const freshness = freshnessOf(this.permission);
-    this.#isCurrent = freshness === "current";
-    login.of(context, freshness, (result) => this.#run(result));
+    this.#check(freshnessOf(this.permission));
   }
 
   abandon(): void {
@@ -63,13 +61,15 @@ class GuardedCall implements Abandonable {
   }
 
   get #needsNoLeader(): boolean {
-    return this.permission === "health" || this.permission === "last-known-root";
+    return (
+      this.permission === "health" || this.permission === "status" || this.permission === "last-known-root"
+    );
   }
 
-  #again(): void {
-    this.#isCurrent = true;
+  #check(freshness: Freshness): void {
+    this.#freshness = freshness;
     const { login, context } = this.fields;
-    login.of(context, "current", (result) => this.#run(result));
+    login.of(context, freshness, (result) => this.#run(result));
   }
 
   #run(result: LoggedIn | RequestFailure): void {
@@ -89,9 +89,11 @@ class GuardedCall implements Abandonable {
       refusal = definite("malformed", error.message);
     }
     if (refusal !== undefined) {
+      // The member may lag behind a change that admits the caller.
+      if (this.#freshness === "applied") return this.#check("recent");
       // A majority was asked already. Without one, the refusal must not wait for it.
-      const isFinal = this.#isCurrent || this.#needsNoLeader;
-      return isFinal ? refuse(refusal) : this.#again();
+      const isFinal = this.#freshness === "current" || this.#needsNoLeader;
+      return isFinal ? refuse(refusal) : this.#check("current");
     }
     const { caller } = result;
     const known = caller === undefined ? context : { ...context, caller };
@@ -100,8 +102,8 @@ class GuardedCall implements Abandonable {
 
   #answered(outcome: CallOutcome): void {
     const isOutdated =
-      !this.#isCurrent && outcome.kind === "failed" && MAY_BE_OUTDATED.has(outcome.failure.code);
-    if (isOutdated) this.#again();
+      this.#freshness !== "current" && outcome.kind === "failed" && MAY_BE_OUTDATED.has(outcome.failure.code);
+    if (isOutdated) this.#check("current");
     else this.fields.done(outcome);
   }
 }

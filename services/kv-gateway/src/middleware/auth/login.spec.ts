@@ -241,6 +241,78 @@ describe("an open watch", () => {
   });
 });
 
+describe("the caller of Status", () => {
+  function benchAt(state: AuthState): Bench {
+    const bench = new Bench(state);
+    bench.parts.nodes[0].statusFields = { authVersion: authVersionOf(state) };
+    return bench;
+  }
+
+  it.each([
+    ["off", NO_AUTH, NOBODY],
+    ["on", ON, ANN],
+  ])("is admitted without a read index while authentication is %s", (_state, state, context) => {
+    const bench = benchAt(state);
+    expect([bench.call("status", context), bench.linearizableReads]).toEqual(["served", 0]);
+  });
+
+  it("is refused once the home member has applied a change that the gateway doesn't know", () => {
+    const bench = benchAt(NO_AUTH);
+    bench.acknowledged = ON;
+    bench.parts.nodes[0].statusFields = { authVersion: authVersionOf(ON) };
+    expect(bench.call("status", NOBODY)).toBe("user-name-empty");
+  });
+
+  it("isn't refused by the users of a home member that lags", () => {
+    const bench = benchAt(ON);
+    bench.acknowledged = changed(ON, { action: "disable" });
+    expect(bench.call("status", NOBODY)).toBe("served");
+  });
+
+  it("is checked with a read index at a learner", () => {
+    const bench = benchAt(NO_AUTH);
+    for (const node of bench.parts.nodes) {
+      const [home, ...others] = node.status().members;
+      node.statusFields = { ...node.statusFields, members: [{ ...home!, role: "learner" }, ...others] };
+    }
+    bench.time.advance(60_000);
+    bench.acknowledged = ON;
+    expect(bench.call("status", NOBODY)).toBe("user-name-empty");
+  });
+
+  it.each([
+    ["enable", {}, 250],
+    ["userDelete", { name: "ann" }, 250],
+    ["userChangePassword", { name: "ann" }, 250],
+    ["replaceTokenKey", {}, 250],
+    ["roleAdd", { name: "writer" }, 0],
+  ] as const)("makes %s with %j wait for a silent member for %d ms", (method, request, waitMs) => {
+    const bench = benchAt(ON);
+    const { gateway, nodes } = bench.parts;
+    const { read } = nodes[2];
+    nodes[2].read = (request) => (request.reads.length === 0 ? undefined : read(request));
+    const done = jest.fn();
+    // The first field of all these requests is a name.
+    gateway.auth[method](etcdserverpb.AuthUserDeleteRequest.encode(request).finish(), NOBODY, done);
+    bench.time.advance(240);
+    expect(done).toHaveBeenCalledTimes(waitMs === 0 ? 1 : 0);
+    bench.time.advance(40);
+    expect(done.mock.calls).toMatchObject([[{ kind: "ok" }]]);
+  });
+
+  it("lets a change end as soon as each member has applied it", () => {
+    const bench = benchAt(ON);
+    const { gateway, nodes } = bench.parts;
+    const done = jest.fn();
+    gateway.auth.enable(EMPTY_BYTES, NOBODY, done);
+    bench.time.advance(20);
+    const confirmations = nodes.map(({ reads }) =>
+      reads.filter((read) => !read.serializable && read.reads.length === 0),
+    );
+    expect([confirmations.map(({ length }) => length), done.mock.calls.length]).toEqual([[1, 1, 1], 1]);
+  });
+});
+
 describe("a gateway", () => {
   const checkedByMembers: readonly Permission[] = [
     "anyone",

@@ -10,7 +10,7 @@ export interface LoggedIn {
 }
 
 /** How fresh the users and roles are by which a gateway checks a caller. These are methods of `AuthView`. */
-export type Freshness = "known" | "recent" | "current";
+export type Freshness = "known" | "applied" | "recent" | "current";
 
 const FRESHNESS: Readonly<Record<Permission, Freshness>> = {
   anyone: "known",
@@ -22,6 +22,7 @@ const FRESHNESS: Readonly<Record<Permission, Freshness>> = {
   // Operators need these most when there is no majority.
   user: "recent",
   health: "recent",
+  status: "applied",
   "last-known-root": "recent",
   // Only the gateway checks these.
   watch: "current",
@@ -55,6 +56,7 @@ export function refusalOf(
     case "lease-keys":
     case "user":
     case "health":
+    case "status":
     case "user-at-member":
       return access.refusalOfUser(caller);
     case "root":
