@@ -21,7 +21,7 @@ const common = {
   testEnvironment: join(__dirname, "fast-globals.cjs"),
   transform: { "^.+\\.(t|m?j)s$": join(__dirname, "transform.cjs") },
   transformIgnorePatterns: [
-    "/node_modules/(?!(commander|@bomb.sh|@peculiar|asn1js|fast-check|pure-rand)/)",
+    "/node_modules/(?!(commander|@bomb.sh|@peculiar|asn1js|fast-check|fast-string-[a-z-]+|pure-rand)/)",
     "/libs/[^/]+/gen/",
   ],
   moduleNameMapper: {

@@ -7,6 +7,8 @@ const SHORT_ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\
  * JSON's, so a line of JSON keeps its meaning. A second call changes nothing.
  */
 export function printable(text: string): string {
+  // Most text is plain ASCII, which this simpler pattern finds out several times faster.
+  if (!/[^ -~]/.test(text)) return text;
   return text.replace(UNPRINTABLE, (character) => SHORT_ESCAPES[character] ?? unicodeEscapes(character));
 }
 

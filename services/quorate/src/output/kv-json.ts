@@ -72,7 +72,7 @@ export function keyValueJson(kv: KeyValue): JsonObject {
 }
 
 export function base64(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString("base64");
+  return bytes.toBase64();
 }
 
 export function headerJson({ clusterId, memberId, revision, term }: ResponseHeader): JsonObject {

@@ -1,5 +1,5 @@
 import { printable } from "@quorate/base";
-import Table from "cli-table3";
+import stringWidth from "fast-string-width";
 import { ToolExit, usageError } from "../terminal/command-error";
 import { goQuoted } from "./go-quote";
 
@@ -32,15 +32,45 @@ export function jsonLine(value: Json): Uint8Array {
   return textLine(jsonText(value));
 }
 
-function jsonText(value: Json): string {
-  if (typeof value === "bigint") return value.toString();
-  if (value === null || typeof value !== "object") return JSON.stringify(value ?? null);
-  if (isList(value)) return `[${value.map(jsonText).join(",")}]`;
-  const fields = Object.entries(value).filter(([, inner]) => inner !== undefined);
-  return `{${fields.map(([name, inner]) => `${JSON.stringify(name)}:${jsonText(inner)}`).join(",")}}`;
+/** Like {@link jsonLine}, for an object whose last field `name` is a long list. Only one part of the text is in memory at a time. */
+export function* jsonLineParts<T>(
+  fields: JsonObject,
+  name: string,
+  items: readonly T[],
+  jsonOf: (item: T) => Json,
+): Generator<Uint8Array, void> {
+  yield jsonLine({ ...fields, [name]: [] }).subarray(0, -"]}\n".length);
+  yield* inParts(items, (item, at) => Buffer.from((at > 0 ? "," : "") + printable(jsonText(jsonOf(item)))));
+  yield textLine("]}");
 }
 
-const ZEROS: ReadonlySet<Json> = new Set([undefined, 0, 0n, "", false]);
+const PART_BYTES = 64 * 1024;
+
+/** Renders the items one by one, and joins them to parts that are worth a system call. */
+export function* inParts<T>(
+  items: readonly T[],
+  render: (item: T, at: number) => Uint8Array,
+): Generator<Uint8Array, void> {
+  let part: Uint8Array[] = [];
+  let bytes = 0;
+  for (const [at, item] of items.entries()) {
+    part.push(render(item, at));
+    bytes += part.at(-1)!.length;
+    if (bytes < PART_BYTES && at < items.length - 1) continue;
+    yield Buffer.concat(part);
+    part = [];
+    bytes = 0;
+  }
+}
+
+/** TypeScript's types lack this function. */
+const { rawJSON } = JSON as JSON & { readonly rawJSON: (text: string) => object };
+
+function jsonText(value: Json): string {
+  return JSON.stringify(value ?? null, (_name, inner: Json) =>
+    typeof inner === "bigint" ? rawJSON(`${inner}`) : inner,
+  );
+}
 
 /** Removes zero, empty and missing fields, as Go's `omitempty` does. */
 export function withoutZeros(fields: JsonObject): JsonObject {
@@ -48,7 +78,7 @@ export function withoutZeros(fields: JsonObject): JsonObject {
 }
 
 function isZero(value: Json): boolean {
-  return isList(value) ? value.length === 0 : ZEROS.has(value);
+  return isList(value) ? value.length === 0 : value !== null && !value;
 }
 
 function isList(value: Json): value is readonly Json[] {
@@ -99,8 +129,30 @@ export function textLines(lines: readonly string[]): Uint8Array {
 /** One line, or several. */
 type Cell = string | readonly string[];
 
+/** Writes rows in a frame. Each column is as wide as its widest line is on a terminal. */
 export function table(head: readonly string[], rows: readonly (readonly Cell[])[]): Uint8Array {
-  const rendered = new Table({ head: [...head], style: { head: [], border: [], compact: true } });
-  for (const row of rows) rendered.push(row.map((cell) => [cell].flat().map(printable).join("\n")));
-  return Buffer.from(`${rendered.toString()}\n`, "utf8");
+  const [top, ...body] = [head, ...rows].map((row) => row.map((cell) => [cell].flat().map(printable)));
+  const widths: number[] = [];
+  for (const row of [top!, ...body])
+    row.forEach((lines, at) => {
+      widths[at] = lines.reduce((most, line) => Math.max(most, widthOf(line)), widths[at] ?? 0);
+    });
+  const rule = (left: string, middle: string, right: string): Uint8Array =>
+    Buffer.from(`${left}${widths.map((width) => "─".repeat(width + 2)).join(middle)}${right}\n`);
+  const draw = (row: readonly (readonly string[])[]): Uint8Array => {
+    let text = "";
+    for (let line = 0; line === 0 || row.some((lines) => line < lines.length); line += 1)
+      text += `│ ${widths.map((width, at) => padded(row[at]?.[line] ?? "", width)).join(" │ ")} │\n`;
+    return Buffer.from(text);
+  };
+  const middle = body.length === 0 ? [] : [rule("├", "┼", "┤")];
+  return Buffer.concat([rule("┌", "┬", "┐"), draw(top!), ...middle, ...body.map(draw), rule("└", "┴", "┘")]);
+}
+
+function padded(line: string, width: number): string {
+  return line + " ".repeat(width - widthOf(line));
+}
+
+function widthOf(line: string): number {
+  return /[^ -~]/.test(line) ? stringWidth(line) : line.length;
 }

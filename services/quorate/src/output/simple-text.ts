@@ -80,7 +80,7 @@ const forTerminal: Escaping = ({ keyText, text }) => ({
 const inHex: Escaping = ({ key, value }) => ({ key: hexOf(key), value: hexOf(value) });
 
 function hexOf(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join("");
+  return bytes.toHex().replace(/../g, "\\x$&");
 }
 
 function isList(previous: KeyValue | readonly KeyValue[] | undefined): previous is readonly KeyValue[] {
