@@ -51,14 +51,16 @@ export function entryMatcher(query: AuditQuery): (entry: AuditEntry) => boolean 
 /** Returns a quick test that no line fails whose entry fits. Most lines need not be parsed then. */
 export function linePrefilter({ key, prefix, since, leases }: AuditQuery): (line: string) => boolean {
   const text = key === undefined || prefix !== undefined ? undefined : JSON.stringify(key);
+  const wanted = leases && new Set(leases);
   return (line) => {
     if (since !== undefined && line.startsWith(TIME_FIELD) && line.slice(TIME_FIELD.length) < since)
       return false;
-    if (leases !== undefined) return leases.some((lease) => line.includes(`"lease":"${lease}"`));
+    if (wanted !== undefined) return line.match(LEASE_FIELDS)?.some((lease) => wanted.has(lease)) === true;
     return (
       text === undefined || line.includes(text) || line.includes('"end":') || line.includes('"keySha256":')
     );
   };
 }
 
+const LEASE_FIELDS = /(?<="lease":")[^"]*/g;
 const TIME_FIELD = '{"time":"';

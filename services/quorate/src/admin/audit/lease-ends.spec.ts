@@ -56,6 +56,14 @@ describe("the ends of leases", () => {
     );
   });
 
+  it("leave out exactly the keys of a deleted range", () => {
+    const puts = ["d", "b", "é", "a", "c", "bb"].map((key) => put(1, key, "ff"));
+    const range = (key: string, end: string): AuditEntry => change(2, { do: "delete", key, end, deleted: 1 });
+    expect(deleted([...puts, range("b", "d"), range("e", "ü")], [expired(3, "ff")])).toEqual([
+      "LeaseExpired 3: d,a",
+    ]);
+  });
+
   it("are in the order of revisions, whatever the clocks of the gateways say", () => {
     const early = { time: "2025-01-01T00:00:00Z" };
     expect(

@@ -1,5 +1,6 @@
+import { binaryString } from "@quorate/base";
 import { keyOfText } from "@quorate/inspection";
-import { isSelected, selectKey, type AuditedKey, type AuditEntry } from "@quorate/kv-gateway";
+import { isSelected, type AuditedKey, type AuditEntry } from "@quorate/kv-gateway";
 
 const ENDS: ReadonlySet<string> = new Set(["LeaseRevoke", "LeaseExpired"]);
 
@@ -41,6 +42,8 @@ export function deletingEnds(
 class Attachments {
   readonly #leaseOf = new Map<string, string>();
   readonly #keysOf = new Map<string, Set<string>>();
+  /** The attached keys in the order of their bytes, so that the deletion of a range looks only at its own keys. */
+  readonly #ordered: { readonly key: string; readonly start: string }[] = [];
 
   change(audited: AuditedKey): void {
     const { do: action, key, end, lease, keepsLease, deleted } = audited;
@@ -50,8 +53,11 @@ class Attachments {
     }
     if (action !== "delete" || deleted === 0) return;
     if (end === undefined) return this.#detach(key);
-    for (const known of [...this.#leaseOf.keys()])
-      if (isSelected(audited, selectKey(keyOfText(known)))) this.#detach(known);
+    const at = this.#positionOf(key);
+    for (let next = this.#ordered[at]; next !== undefined; next = this.#ordered[at]) {
+      if (!isSelected(audited, { start: next.start, end: `${next.start}\0` })) return;
+      this.#detach(next.key);
+    }
   }
 
   /** Detaches all keys of the lease, and returns them. */
@@ -64,6 +70,7 @@ class Attachments {
   #attach(key: string, lease: string): void {
     this.#leaseOf.set(key, lease);
     this.#keysOf.getOrInsertComputed(lease, () => new Set()).add(key);
+    this.#ordered.splice(this.#positionOf(key), 0, { key, start: binaryString(keyOfText(key)) });
   }
 
   #detach(key: string): void {
@@ -71,6 +78,19 @@ class Attachments {
     if (lease === undefined) return;
     this.#leaseOf.delete(key);
     this.#keysOf.get(lease)?.delete(key);
+    this.#ordered.splice(this.#positionOf(key), 1);
+  }
+
+  /** Returns the position of the first attached key that isn't before this one. */
+  #positionOf(key: string): number {
+    const start = binaryString(keyOfText(key));
+    let low = 0;
+    for (let high = this.#ordered.length; low < high;) {
+      const middle = (low + high) >>> 1;
+      if (this.#ordered[middle]!.start < start) low = middle + 1;
+      else high = middle;
+    }
+    return low;
   }
 }
 
