@@ -104,6 +104,7 @@ const quota = z.object({
     watchers: limit,
   }),
 });
+const anyLine = z.looseObject({});
 const trailer = z.object({ keys: count, leases: count, sha256: z.hash("sha256") });
 
 export type ExportHeader = z.infer<typeof header>;
@@ -179,7 +180,7 @@ export function decodeHeader(line: string): ExportHeader {
 
 /** Decodes any line after the first. @throws {SyntaxError} The line is not JSON. @throws {z.ZodError} It is not a line of an export. */
 export function decodeLine(line: string): ExportLine {
-  const json = z.looseObject({}).parse(JSON.parse(line));
+  const json = anyLine.parse(JSON.parse(line));
   if ("sha256" in json) return { kind: "trailer", trailer: trailer.parse(json) };
   if ("authentication" in json) return { kind: "users", users: users.parse(json) };
   if ("quota" in json) return { kind: "quota", quota: quota.parse(json) };

@@ -24,7 +24,9 @@ class Store {
     this.asked.push({ limit, revision });
     if (revision !== 0 && revision < this.compacted)
       return Promise.reject(
-        new QuorateError("OUT_OF_RANGE", "mvcc: required revision has been compacted", "definite"),
+        new QuorateError("OUT_OF_RANGE", "mvcc: required revision has been compacted", "definite", {
+          failure: "compacted",
+        }),
       );
     const all = this.sizes
       .map((size, at) => {
