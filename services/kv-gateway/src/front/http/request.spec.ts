@@ -11,7 +11,7 @@ async function resultsOf(sent: string, version: 1 | 2): Promise<unknown[]> {
   const results: unknown[] = [];
   const incomplete = new IncompleteRequests({ bytesMax: 100, timeoutMs: 1000 }, time);
   request.write(sent);
-  readBody(request as HttpRequest, 100, incomplete, (result) => results.push(result));
+  readBody(request as unknown as HttpRequest, 100, incomplete, (result) => results.push(result));
   await new Promise(setImmediate);
   time.advance(1000);
   return results;
