@@ -1,6 +1,7 @@
 /** The options of the calls of `QuorateClient`. */
 import { BOOLEAN, CallDeclaration, ID, withoutOptions } from "./calls/options";
 import { CALL_OPTIONS } from "./calls/pending-call";
+import { DELETED_KEYS_OPTIONS } from "./history/deleted-keys";
 import { HISTORY_OPTIONS } from "./history/key-history";
 import { TTL_OPTIONS } from "./kv/expiring-leases";
 import { GUARD_OPTIONS } from "./kv/guard";
@@ -49,5 +50,5 @@ export const CALLS = {
   election: new CallDeclaration("election", RECIPE_OPTIONS),
   session: new CallDeclaration("session", { ...RECIPE_OPTIONS, ...CALL_OPTIONS }),
   history: new CallDeclaration("history", HISTORY_OPTIONS),
-  deletedKeys: new CallDeclaration("deletedKeys", HISTORY_OPTIONS),
+  deletedKeys: new CallDeclaration("deletedKeys", DELETED_KEYS_OPTIONS),
 };

@@ -34,7 +34,7 @@ export { ClusterNameError } from "@quorate/protocol";
 export { KeyConflictError, QuorateError, type Outcome, type QuorateErrorCode } from "./errors";
 export type { TimeToLiveOptions } from "./kv/expiring-leases";
 export { GuardError, type GuardOptions } from "./kv/guard";
-export type { DeletedKey, DeletedKeys } from "./history/deleted-keys";
+export type { DeletedKey, DeletedKeys, DeletedKeysOptions } from "./history/deleted-keys";
 export type { HistoryOptions, KeyHistory, KeyVersion } from "./history/key-history";
 export {
   Informer,

@@ -41,7 +41,7 @@ import { connectToCluster } from "./connection/find-cluster";
 import { withJson } from "./json";
 import { clientClosed, invalidArgument, QuorateError } from "./errors";
 import { ExpiringLeases, refuseSharedLease, type TimeToLiveOptions } from "./kv/expiring-leases";
-import { deletedKeysOf, type DeletedKeys } from "./history/deleted-keys";
+import { deletedKeysOf, type DeletedKeys, type DeletedKeysOptions } from "./history/deleted-keys";
 import { historyOf, type HistoryOptions, type KeyHistory, type HistorySource } from "./history/key-history";
 import { withTimes } from "./history/with-times";
 import { PastEvents } from "./history/past-events";
@@ -857,7 +857,7 @@ export class QuorateClient implements AsyncDisposable {
    *
    * @param options `limit` is 10,000 unless told.
    */
-  async deletedKeys(range: Bytes | KeyRange, options: HistoryOptions = {}): Promise<DeletedKeys> {
+  async deletedKeys(range: Bytes | KeyRange, options: DeletedKeysOptions = {}): Promise<DeletedKeys> {
     CALLS.deletedKeys.check(options);
     const deleted = await deletedKeysOf(rangeOf(range), options, this.#historySource());
     if (options.times !== true) return deleted;

@@ -51,7 +51,8 @@ const OUTPUTS: Readonly<Record<string, (format: OutputFormat) => Uint8Array | st
       { revision: 3, compactRevision: 0, more: false, versions: [atTerminal(format)(event)] },
       format,
     ),
-  undelete: (format) => renderDeleted([{ key: bytes, revision: 3, previous: keyValue }], format),
+  undelete: (format) =>
+    Buffer.concat([...renderDeleted([{ key: bytes, revision: 3, previous: keyValue }], format)]),
   "lease timetolive": (format) =>
     renderTimeToLive(
       1n,

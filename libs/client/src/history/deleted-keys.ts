@@ -2,8 +2,16 @@ import { binaryString, compareBytes, pushAll, successorOf } from "@quorate/base"
 import type { RevisionTime } from "@quorate/inspection";
 import { between, exactly, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
-import type { HistoryOptions, HistorySource } from "./key-history";
+import { HISTORY_OPTIONS, type HistorySource } from "./key-history";
+import { BOOLEAN, type OptionsOf } from "../calls/options";
 import { withJson } from "../json";
+
+export const DELETED_KEYS_OPTIONS = {
+  ...HISTORY_OPTIONS,
+  /** True leaves out `previous`, so that no values are read. A `get` at the revision before a deletion returns one. Default: false. */
+  keysOnly: BOOLEAN,
+};
+export type DeletedKeysOptions = OptionsOf<typeof DELETED_KEYS_OPTIONS>;
 
 /** A key that was deleted, and doesn't exist now. */
 export interface DeletedKey {
@@ -12,7 +20,7 @@ export interface DeletedKey {
   readonly revision: number;
   /** About when that was. Only with the option `times`, and if it is known. */
   readonly time?: RevisionTime;
-  /** The key-value before the deletion. `undefined`: it was compacted. */
+  /** The key-value before the deletion. `undefined`: it was compacted, or the call had `keysOnly`. */
   readonly previous: KeyValue | undefined;
 }
 
@@ -34,7 +42,7 @@ const LOOKUPS = 1000;
 /** See `QuorateClient.deletedKeys`. */
 export async function deletedKeysOf(
   wanted: KeyRange,
-  { limit = LIMIT, ...options }: HistoryOptions,
+  { limit = LIMIT, keysOnly = false, ...options }: DeletedKeysOptions,
   { read, range }: HistorySource,
 ): Promise<DeletedKeys> {
   /** In the order of the last deletions. */
@@ -45,7 +53,7 @@ export async function deletedKeysOf(
   let compactRevision = 0;
   let more = false;
   const past = read(
-    { range: wanted, previous: true, without: "puts", ...options },
+    { range: wanted, previous: !keysOnly, without: "puts", ...options },
     {
       event: ({ revision, keyValue: { key }, previous }) => {
         const name = binaryString(key);

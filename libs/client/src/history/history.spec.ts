@@ -81,6 +81,8 @@ describe("deletedKeys", () => {
       [9, "value of j/2"],
     ]);
     expect(deleted).toMatchObject({ compactRevision: 0, more: false });
+    const names = await bench.settled(client.deletedKeys(prefix("j/"), { keysOnly: true }));
+    expect(names.keys).toEqual(deleted.keys.map((one) => ({ ...one, previous: undefined })));
     const last = await bench.settled(client.deletedKeys(prefix("j/"), { limit: 1 }));
     expect(last).toMatchObject({ keys: [{ revision: 10 }], more: true });
   });

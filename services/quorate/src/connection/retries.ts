@@ -18,12 +18,13 @@ const TEMPORARY: readonly string[] = ["UNAVAILABLE", "DEADLINE_EXCEEDED", "RESOU
 export async function forEachConcurrently<T>(
   items: Iterable<T>,
   work: (item: T) => Promise<void>,
+  concurrency = CONCURRENCY,
 ): Promise<void> {
   const iterator = items[Symbol.iterator]();
   const worker = async (): Promise<void> => {
     for (let next = iterator.next(); next.done !== true; next = iterator.next()) await work(next.value);
   };
-  await Promise.all(Array.from({ length: CONCURRENCY }, worker));
+  await Promise.all(Array.from({ length: concurrency }, worker));
 }
 
 /** Fails by the command's deadline if the cluster doesn't serve. Only work that has begun is worth the long retries. */

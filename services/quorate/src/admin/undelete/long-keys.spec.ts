@@ -16,6 +16,7 @@ describe("undelete", () => {
     const client = {
       deletedKeys: () => ({ keys, lastRevision: 3, compactRevision: 0, more: false }),
       txn: () => ({ else: () => ({ commit: () => Promise.reject(refusal) }) }),
+      get: (wanted: Uint8Array) => keys.find(({ key }) => key === wanted)?.previous,
       create: jest.fn(),
     };
     jest.mocked(withClient).mockImplementation((_flags, work) => work(client as never, {} as never));

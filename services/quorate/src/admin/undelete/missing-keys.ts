@@ -2,6 +2,7 @@ import type { KeyRange, KeyValue, QuorateClient } from "@quorate/client";
 import type { BackupChoice } from "../restore/restore-flags";
 import { backupPages } from "./backup-pages";
 import { UNDO_LIMITS } from "./undo-plan";
+import type { ValueSpool } from "./value-spool";
 
 export interface MissingKeys {
   /** The revision of the backup. */
@@ -16,6 +17,7 @@ export async function missingKeys(
   choice: BackupChoice,
   range: KeyRange,
   client: QuorateClient,
+  spool: ValueSpool,
 ): Promise<MissingKeys> {
   const keyValues: KeyValue[] = [];
   let [revision, bytes] = [0, 0];
@@ -27,7 +29,7 @@ export async function missingKeys(
     for (const keyValue of page.keyValues.filter((_, at) => current[at]!.count === 0)) {
       if (keyValues.length >= UNDO_LIMITS.keys || bytes >= UNDO_LIMITS.bytes)
         return { revision, keyValues, more: true };
-      keyValues.push(keyValue);
+      keyValues.push(spool.keep(keyValue));
       bytes += keyValue.value.length;
     }
   }

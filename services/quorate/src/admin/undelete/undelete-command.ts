@@ -1,4 +1,4 @@
-import type { DeletedKey, DeletedKeys, KeyRange, KeyValue, QuorateClient } from "@quorate/client";
+import type { DeletedKeys, KeyRange, KeyValue, QuorateClient } from "@quorate/client";
 import type { Command } from "commander";
 import { usageError } from "../../terminal/command-error";
 import { wordBytes } from "../../terminal/word-bytes";
@@ -9,15 +9,17 @@ import { keyValueFields } from "../../output/kv-fields";
 import { keyValueJson } from "../../output/kv-json";
 import {
   fieldLines,
-  jsonLine,
+  inParts,
+  jsonLineParts,
   parseOutputFormat,
   table,
-  textLines,
+  textLine,
   type OutputFormat,
 } from "../../output/output-format";
 import { periodText, timeCell, timeJson } from "../../output/revision-times";
 import { keyRange } from "../../client/range-flags";
 import { bringBack, endedLeases, keysText, needsLease } from "./undelete-writes";
+import { choose, type ChosenKeys, type Restorable } from "./chosen-keys";
 import { conflictWarnings } from "./conflicts";
 import { deletionWarning, objectKeyOf } from "./kubernetes-objects";
 import { isEncrypted } from "./kubernetes-values";
@@ -30,6 +32,7 @@ import { orderWarnings } from "./undo-output";
 import { isWrite, type UndoStep } from "./undo-step";
 import { ProgressLine } from "../../terminal/progress-line";
 import { carryOut } from "./undo-writes";
+import { ValueSpool } from "./value-spool";
 import { writeOrder } from "./write-order";
 import { printWarning } from "../../output/print-warning";
 import { wholeNumber } from "../../terminal/whole-number";
@@ -99,9 +102,10 @@ async function undelete(key: Uint8Array, flags: UndeleteFlags): Promise<void> {
   const { from } = flags;
   checkSource(flags);
   await withClient(flags, async (client, { cluster }) => {
+    using spool = new ValueSpool();
     const { keys: found, advice } = await (from === undefined
-      ? inHistory(range, after, client)
-      : inBackup(range, { ...flags, ...(await backupsOf(flags, cluster, "")) }, client));
+      ? inHistory(range, after, client, spool)
+      : inBackup(range, { ...flags, ...(await backupsOf(flags, cluster, "")) }, client, spool));
     const lastValues = found.map(({ previous }) => previous);
     const ended = await endedLeases(lastValues, client);
     const keys = found.filter(({ previous }) => !ended.has(previous.lease) || !needsLease(previous));
@@ -118,7 +122,7 @@ async function undelete(key: Uint8Array, flags: UndeleteFlags): Promise<void> {
     const written = flags.yes === true ? (await carryOut(order, client, progress)).filter(isWrite) : [];
     const done = flags.yes === true ? await bringBack(others, client, ended, progress) : undefined;
     line.end();
-    process.stdout.write(renderDeleted(keys, format, from && "EXISTED AT"));
+    for (const part of renderDeleted(keys, format, from && "EXISTED AT")) process.stdout.write(part);
     const leftOut = found.length - keys.length + (done?.leftOut ?? 0);
     if (leftOut > 0)
       process.stderr.write(`Left out ${keysText(leftOut)} whose lease has ended, such as that of a lock.\n`);
@@ -182,21 +186,32 @@ interface Found {
   readonly advice: readonly string[];
 }
 
-async function inHistory(range: KeyRange, after: number | undefined, client: QuorateClient): Promise<Found> {
+async function inHistory(
+  range: KeyRange,
+  after: number | undefined,
+  client: QuorateClient,
+  spool: ValueSpool,
+): Promise<Found> {
   const deleted = await client.deletedKeys(range, {
     limit: UNDO_LIMITS.keys,
     timeoutMs: HISTORY_READ_MS,
     times: true,
+    keysOnly: true,
   });
-  const chosen = choose(deleted, after);
+  const chosen = await choose(deleted, after, client, spool);
   const hint = deleted.compactRevision > 0 ? ["--from DIRECTORY or --from s3://… looks in a backup."] : [];
   const period = periodText(chosen.keys);
   const when = period === undefined ? [] : [`Deleted ${period}.`];
   return { keys: chosen.keys, advice: [...when, ...adviceFor(deleted, chosen), ...hint] };
 }
 
-async function inBackup(range: KeyRange, choice: BackupChoice, client: QuorateClient): Promise<Found> {
-  const { revision, keyValues, more } = await missingKeys(choice, range, client);
+async function inBackup(
+  range: KeyRange,
+  choice: BackupChoice,
+  client: QuorateClient,
+  spool: ValueSpool,
+): Promise<Found> {
+  const { revision, keyValues, more } = await missingKeys(choice, range, client, spool);
   return {
     keys: keyValues.map((previous) => ({ key: previous.key, revision, previous })),
     advice: [
@@ -206,60 +221,33 @@ async function inBackup(range: KeyRange, choice: BackupChoice, client: QuorateCl
   };
 }
 
-export interface ChosenKeys {
-  /** With values, in key order. */
-  readonly keys: readonly Restorable[];
-  /** The number of keys whose values are gone. */
-  readonly lost: number;
-  /** The last deletion before those of the chosen keys. */
-  readonly earlier: number | undefined;
-}
-
-type Restorable = DeletedKey & { readonly previous: NonNullable<DeletedKey["previous"]> };
-
-/** @param after Default: only the last deletion counts. If its keys are back, a repeated call must not take an earlier one. */
-export function choose({ keys, lastRevision }: DeletedKeys, after = lastRevision - 1): ChosenKeys {
-  const chosen = keys.filter(({ revision }) => revision > after);
-  const restorable = chosen.filter((one): one is Restorable => one.previous !== undefined);
-  return {
-    keys: restorable.sort((a, b) => Buffer.compare(a.key, b.key)),
-    lost: chosen.length - restorable.length,
-    earlier: keys.find(({ revision }) => revision <= after)?.revision,
-  };
-}
-
 export function renderDeleted(
   keys: readonly Restorable[],
   format: OutputFormat,
   revisionTitle = "DELETED AT",
-): Uint8Array {
+): Iterable<Uint8Array> {
   switch (format) {
     case "simple":
-      return textLines(keys.map(({ revision, previous }) => `${revision} ${previous.keyText}`));
+      return inParts(keys, ({ revision, previous }) => textLine(`${revision} ${previous.keyText}`));
     case "json":
-      return jsonLine({
-        deleted: keys.map(({ revision, previous, time }) => ({
-          revision,
-          prev_kv: keyValueJson(previous),
-          ...timeJson(time),
-        })),
-      });
+      return jsonLineParts({}, "deleted", keys, ({ revision, previous, time }) => ({
+        revision,
+        prev_kv: keyValueJson(previous),
+        ...timeJson(time),
+      }));
     case "fields":
-      return Buffer.concat(
-        keys.map(({ revision, previous }) =>
-          fieldLines([["DeletedRevision", revision], ...keyValueFields(previous, "Prev")]),
-        ),
+      return inParts(keys, ({ revision, previous }) =>
+        fieldLines([["DeletedRevision", revision], ...keyValueFields(previous, "Prev")]),
       );
-    case "table":
-      return table(
-        [revisionTitle, "KEY", "VALUE", "WHEN"],
-        keys.map(({ revision, previous, time }) => [
-          String(revision),
-          previous.keyText,
-          previous.text.split("\n"),
-          timeCell(time),
-        ]),
-      );
+    case "table": {
+      const rows = keys.map(({ revision, previous, time }) => [
+        String(revision),
+        previous.keyText,
+        previous.text.split("\n"),
+        timeCell(time),
+      ]);
+      return [table([revisionTitle, "KEY", "VALUE", "WHEN"], rows)];
+    }
   }
 }
 

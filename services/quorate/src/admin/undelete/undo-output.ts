@@ -1,7 +1,14 @@
 /** Shows the plan of an undo. */
 import { keyValueFields } from "../../output/kv-fields";
 import { keyValueJson } from "../../output/kv-json";
-import { fieldLines, jsonLine, table, textLines, type OutputFormat } from "../../output/output-format";
+import {
+  fieldLines,
+  inParts,
+  jsonLineParts,
+  table,
+  textLine,
+  type OutputFormat,
+} from "../../output/output-format";
 import type { PastKeys } from "./past-keys";
 import { keysText } from "./undelete-writes";
 import type { UndoPlan } from "./undo-plan";
@@ -102,41 +109,34 @@ export function renderPlan(
   { pastRevision, steps }: UndoPlan,
   name: string,
   format: OutputFormat,
-): Uint8Array {
+): Iterable<Uint8Array> {
   const isApart = ({ isAnew, object }: UndoStep): number => Number(isAnew === true && object !== undefined);
-  const rows = steps
-    .toSorted((one, other) => isApart(one) - isApart(other))
-    .map((step) => ({ ...step, action: ACTION_TEXTS[step.action] }));
+  const rows = steps.toSorted((one, other) => isApart(one) - isApart(other));
   switch (format) {
     case "simple":
-      return textLines(rows.map(({ action, past }) => `${action} ${past.keyText}`));
+      return inParts(rows, ({ action, past }) => textLine(`${ACTION_TEXTS[action]} ${past.keyText}`));
     case "json":
-      return jsonLine({
-        plan: name,
-        revision: pastRevision,
-        keys: rows.map(({ action, past, isAnew, isUncertain }) => ({
-          action,
-          kv: keyValueJson(past),
-          ...(isAnew === true && { created_anew: true }),
-          ...(isUncertain === true && { uncertain: true }),
-        })),
-      });
+      return jsonLineParts({ plan: name, revision: pastRevision }, "keys", rows, (step) => ({
+        action: ACTION_TEXTS[step.action],
+        kv: keyValueJson(step.past),
+        ...(step.isAnew === true && { created_anew: true }),
+        ...(step.isUncertain === true && { uncertain: true }),
+      }));
     case "fields":
-      return Buffer.concat(
-        rows.map(({ action, past }) => fieldLines([["Action", action], ...keyValueFields(past, "")])),
+      return inParts(rows, ({ action, past }) =>
+        fieldLines([["Action", ACTION_TEXTS[action]], ...keyValueFields(past, "")]),
       );
-    case "table":
-      return table(
-        ["ACTION", "KEY", "VALUE"],
-        rows.map(({ action, past, isAnew, isUncertain }) => [
-          [
-            action,
-            ...(isAnew === true ? ["(created anew)"] : []),
-            ...(isUncertain === true ? ["(uncertain)"] : []),
-          ],
-          past.keyText,
-          past.text.split("\n"),
-        ]),
-      );
+    case "table": {
+      const cells = rows.map(({ action, past, isAnew, isUncertain }) => [
+        [
+          ACTION_TEXTS[action],
+          ...(isAnew === true ? ["(created anew)"] : []),
+          ...(isUncertain === true ? ["(uncertain)"] : []),
+        ],
+        past.keyText,
+        past.text.split("\n"),
+      ]);
+      return [table(["ACTION", "KEY", "VALUE"], cells)];
+    }
   }
 }

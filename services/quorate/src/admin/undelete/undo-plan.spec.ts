@@ -3,6 +3,7 @@ import { KeyValue, prefix } from "@quorate/client";
 import { CommandError } from "../../terminal/command-error";
 import type { PastKeys } from "./past-keys";
 import { planUndo } from "./undo-plan";
+import { ValueSpool } from "./value-spool";
 
 function keyValue(key: string, modRevision: number, version: number): KeyValue {
   const fields = { key: utf8(key), value: utf8(`${modRevision}`), createRevision: 2, modRevision, version };
@@ -31,7 +32,7 @@ async function actions(isUnseen: boolean): Promise<string[]> {
     replaced: [],
     earlierPlanAt: undefined,
   };
-  const { steps } = await planUndo(past, { ...request, isUnseen }, client);
+  const { steps } = await planUndo(past, { ...request, isUnseen }, client, new ValueSpool());
   return steps.map(({ action, past: { keyText } }) => `${action} ${keyText}`);
 }
 

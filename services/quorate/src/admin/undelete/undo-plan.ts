@@ -16,6 +16,7 @@ import {
   isWrite,
   type UndoStep,
 } from "./undo-step";
+import type { ValueSpool } from "./value-spool";
 
 export interface UndoRequest {
   readonly selection: KeySelection;
@@ -50,14 +51,19 @@ export interface UndoPlan {
   readonly resumed: readonly UndoStep[];
 }
 
-/** The values are in memory until they are written. */
+/** The keys are in memory until they are written, and their values in a {@link ValueSpool}. */
 export const UNDO_LIMITS = { keys: 100_000, bytes: 512 * 1024 * 1024 };
 export const HISTORY_READ_MS = 300_000;
 
 type Client = Pick<QuorateClient, "get" | "range" | "pages" | "timeToLive" | "deletedKeys">;
 
 /** @throws {CommandError} Too many keys differ. */
-export async function planUndo(past: PastKeys, request: UndoRequest, client: Client): Promise<UndoPlan> {
+export async function planUndo(
+  past: PastKeys,
+  request: UndoRequest,
+  client: Client,
+  spool: ValueSpool,
+): Promise<UndoPlan> {
   const { selection, earlierPlanAt } = request;
   const steps: UndoStep[] = [];
   let [pastRevision, latest, now, unchanged, existing, bytes] = [0, 0, 0, 0, 0, 0];
@@ -82,12 +88,12 @@ export async function planUndo(past: PastKeys, request: UndoRequest, client: Cli
       page.keyValues.map((one) => compared(one, context, client)),
     )) {
       if (current !== undefined) existing += 1;
-      if (step?.writtenAt !== undefined) resumed.push(step);
+      if (step?.writtenAt !== undefined) resumed.push({ ...step, past: spool.keep(step.past) });
       if (step === undefined || step.writtenAt !== undefined) {
         unchanged += 1;
         if (current!.createRevision > pastRevision) restored.add(current!.keyText);
       } else {
-        steps.push(step);
+        steps.push({ ...step, past: spool.keep(step.past) });
         bytes += step.past.value.length;
       }
     }
@@ -211,7 +217,7 @@ async function deletedAfter(
   client: Client,
 ): Promise<ReadonlySet<string> | undefined> {
   if (!(await isReadable(revision, selection, client))) return undefined;
-  const options = { limit: UNDO_LIMITS.keys, timeoutMs: HISTORY_READ_MS };
+  const options = { limit: UNDO_LIMITS.keys, timeoutMs: HISTORY_READ_MS, keysOnly: true };
   const { keys, more, compactRevision } = await client.deletedKeys(selection.range, options);
   const later = keys.filter((key) => key.revision > revision);
   const isIncomplete = compactRevision > revision || (more && later.length === keys.length);

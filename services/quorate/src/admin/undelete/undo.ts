@@ -28,6 +28,7 @@ import { namesOf, orderWarnings, renderPlan, summaryOf } from "./undo-output";
 import { planUndo, type UndoPlan } from "./undo-plan";
 import { isWrite, type UndoStep } from "./undo-step";
 import { carryOut } from "./undo-writes";
+import { ValueSpool } from "./value-spool";
 import { writeOrder, type WriteOrder } from "./write-order";
 
 export interface UndoFlags extends OutputFlags, KeyFlags, Partial<BackupChoice> {
@@ -71,7 +72,8 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
       ...{ selection, replaced, kubernetesPrefix: namespace?.prefix, earlierPlanAt: earlier?.plannedAt },
       isUnseen,
     };
-    const plan = await planUndo(past, wish, client).catch(explainCompaction);
+    using spool = new ValueSpool();
+    const plan = await planUndo(past, wish, client, spool).catch(explainCompaction);
     if (earlier !== undefined && plan.pastRevision !== earlier.pastRevision)
       throw new CommandError(
         `--as-of doesn't lead to revision ${earlier.pastRevision} of that plan. Nothing was changed. Leave --plan out.`,
@@ -231,7 +233,7 @@ async function show(
   client: QuorateClient,
 ): Promise<void> {
   const { steps, unchanged } = plan;
-  process.stdout.write(renderPlan(plan, name, format));
+  for (const part of renderPlan(plan, name, format)) process.stdout.write(part);
   const writes = steps.filter(isWrite);
   const lines = [
     ...notes,
