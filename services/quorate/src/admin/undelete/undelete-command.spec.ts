@@ -21,7 +21,7 @@ const get: QuorateClient["get"] = async (key, options) => {
   });
 };
 const choose = (keys: DeletedKeys, after?: number): Promise<ChosenKeys> =>
-  chooseWith(keys, after, { get } as QuorateClient, new ValueSpool());
+  chooseWith(keys, after, { get } as never, new ValueSpool());
 
 const deletedKey = (name: string, revision: number): DeletedKey => ({
   key: Buffer.from(name),

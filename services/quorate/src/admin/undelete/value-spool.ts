@@ -34,6 +34,7 @@ export class ValueSpool implements Disposable {
     const { value } = keyValue;
     this.#memoryLeft -= value.length;
     if (this.#memoryLeft >= 0) return keyValue;
+    // oxlint-disable-next-line typescript/no-unsafe-class-instance-assignment -- a subclass could not replace the field `value` by a getter
     if (this.#append(value)) return new SpooledKeyValue(keyValue, this, this.#fileBytes - value.length);
     // A directory that is read-only or full must not stop an undelete.
     this.#memoryLeft = Infinity;
