@@ -53,11 +53,13 @@ class Attachments {
     }
     if (action !== "delete" || deleted === 0) return;
     if (end === undefined) return this.#detach(key);
-    const at = this.#positionOf(key);
-    for (let next = this.#ordered[at]; next !== undefined; next = this.#ordered[at]) {
-      if (!isSelected(audited, { start: next.start, end: `${next.start}\0` })) return;
-      this.#detach(next.key);
+    const inRange: string[] = [];
+    for (let at = this.#positionOf(key); at < this.#ordered.length; at += 1) {
+      const { key: known, start } = this.#ordered[at]!;
+      if (!isSelected(audited, { start, end: `${start}\0` })) break;
+      inRange.push(known);
     }
+    for (const known of inRange) this.#detach(known);
   }
 
   /** Detaches all keys of the lease, and returns them. */
