@@ -79,7 +79,7 @@ const rangeLists = fc.oneof(
 );
 
 describe("readRangeEvents", () => {
-  it("finds the same events as a scan, in every format, after compactions and restarts", () => {
+  it("finds the same events as a scan, in every format, after compactions and restarts", async () => {
     let shortened = 0;
     const scenes = fc.record({
       batches: fc.array(fc.array(commands, { minLength: 1, maxLength: 3 }), { maxLength: 10 }),
@@ -98,7 +98,7 @@ describe("readRangeEvents", () => {
         { minLength: 4 },
       ),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(scenes, ({ batches, format, rowBytesMax, compactAt, restarts, reads }) => {
         const store = new Store(rowBytesMax);
         store.layout = layoutOf(format, INLINE_BYTES_MAX);

@@ -5,7 +5,7 @@ import type { WatchItem } from "@quorate/watch";
 import type { Wait } from "./waiting-line";
 
 /** Costs are in bytes. A put needs several turns of the event loop, so each must be short. */
-const TURN_COST = { requests: 64 * 1024, deliveries: 256 * 1024 };
+const TURN_COST = { requests: 128 * 1024, deliveries: 256 * 1024 };
 /** The cost of a delivery, and of each answer that is encoded for it, besides the events. */
 const ENCODING_COST = 1024;
 /** The cost of copying an encoded answer for a watcher, besides the events. */
