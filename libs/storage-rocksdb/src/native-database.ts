@@ -198,7 +198,7 @@ export class NativeDatabase {
         lt: to,
         // A long scan must not replace the cached blocks that short reads need.
         fillCache: expect !== undefined && expect <= CACHED_SCAN_ROWS_MAX,
-        highWaterMarkBytes: CHUNK_BYTES_MAX,
+        highWaterMarkBytes: options.aheadBytesMax ?? CHUNK_BYTES_MAX,
         asyncIO: !loads && expect !== Infinity,
         ...(expect === Infinity && { readaheadSize: READ_AHEAD_BYTES[seeksBack ? "seeks" : "scan"] }),
       });

@@ -3,7 +3,7 @@ import { firstEventRow } from "./event-log";
 import { decodeEventRow, eventRowKey, holdsValue, supersededValueOf } from "../rows/event-row";
 import { SupersededVersions } from "./superseded-versions";
 import type { Revision } from "../model/types";
-import type { ReadView, WriteBatch } from "../model/view";
+import type { ReadView, ScanOptions, WriteBatch } from "../model/view";
 
 /**
  * The progress of physical compaction on this member. Members delete at their own pace. Reads can't tell, because all deleted rows
@@ -45,6 +45,7 @@ export interface CompactionLimits {
 const BYTES_PER_WORK = 4096;
 /** A smaller step would leave most of what was read ahead unused. */
 const READ_AHEAD_BUDGET = 1000;
+const SMALL_STEP: ScanOptions = { aheadBytesMax: 16 * 1024 };
 
 /**
  * Deletes the rows that compaction at `compactRevision` makes unreachable: versions superseded at or before it, and event rows that
@@ -78,7 +79,7 @@ export function compactEvents(
   };
 
   const end = eventRowKey((target + 1) as Revision, 0);
-  const rows = view.scan("event", progress.row, end, budget >= READ_AHEAD_BUDGET ? { expect: Infinity } : {});
+  const rows = view.scan("event", progress.row, end, budget >= READ_AHEAD_BUDGET ? { expect: Infinity } : SMALL_STEP);
   try {
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       if (work >= budget) return stopAt(row.key, 0);

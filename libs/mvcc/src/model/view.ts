@@ -82,6 +82,8 @@ export interface ScanOptions {
   readonly keysOnly?: boolean;
   /** Maximum number of rows that the caller expects to read: a hint for read-ahead. `Infinity`: all of a large range. */
   readonly expect?: number;
+  /** The most bytes to read ahead, for a reader that soon stops. */
+  readonly aheadBytesMax?: number;
   /** `seek` may also go back. For single rows of a whole column in any order, because each seek reads only the next row. */
   readonly seeksBack?: boolean;
 }

@@ -24,6 +24,8 @@ const LIMIT_EVERY_MS = 1000;
 export class CacheKeeper {
   #beat: Timer | undefined;
   #step: Timer | undefined;
+  /** The cache that has got a limit. A snapshot or an exception replaces it. */
+  #limited: StateMachine["cache"] | undefined;
 
   constructor(private readonly dependencies: CacheKeeperDependencies) {
     this.resume();
@@ -47,9 +49,8 @@ export class CacheKeeper {
   }
 
   resume(): void {
-    const { state, clock, cacheRoom } = this.dependencies;
+    const { clock, cacheRoom } = this.dependencies;
     if (cacheRoom === undefined) return;
-    state.stateMachine.cache.limit = cacheRoom.bytesMin;
     this.#setLimit(cacheRoom);
     this.#beat ??= everyBeat(clock, LIMIT_EVERY_MS, () => {
       this.#setLimit(cacheRoom);
@@ -60,6 +61,8 @@ export class CacheKeeper {
   /** Between its two thresholds the limit stays, so that garbage which comes and goes doesn't make the cache drop and load rows. */
   #setLimit({ bytesMin, freeBytes, roomBytes }: CacheRoom): void {
     const { cache } = this.dependencies.state.stateMachine;
+    if (cache !== this.#limited) cache.limit = bytesMin;
+    this.#limited = cache;
     const room = roomBytes();
     if (room > freeBytes) cache.limit = Math.max(bytesMin, cache.bytes + room - freeBytes);
     else if (room < 0) cache.limit = Math.max(bytesMin, cache.bytes + room - freeBytes / 2);
