@@ -63,22 +63,23 @@ function put(state: AppliedState, value: Uint8Array) {
 }
 
 describe("a put in the applier", () => {
+  // One copy of each value is for the cache.
   it.each([
     { what: "creates", bytes: 256, before: 0, copies: 3, rows: "latest event meta meta", written: 619 },
     {
       what: "updates",
       bytes: 256,
       before: 2,
-      copies: 1,
+      copies: 2,
       rows: "latest history event meta meta",
       written: 444,
     },
-    { what: "creates", bytes: 10_000, before: 0, copies: 1, rows: "latest event meta meta", written: 10_119 },
+    { what: "creates", bytes: 10_000, before: 0, copies: 2, rows: "latest event meta meta", written: 10_119 },
     {
       what: "updates",
       bytes: 10_000,
       before: 2,
-      copies: 1,
+      copies: 2,
       rows: "latest history event meta meta",
       written: 10_188,
     },

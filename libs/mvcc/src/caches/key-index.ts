@@ -152,10 +152,11 @@ export class KeyIndex {
   /** Returns the start of the first complete page after `from`, or `to` if that comes first. */
   gapEnd(from: Uint8Array, to: Uint8Array | undefined): Uint8Array | undefined {
     this.#searchPages(from);
-    let at = this.#pageAt + 1;
-    while (this.#pages[at]?.isComplete === false) at += 1;
-    const end = this.#pages[at]?.from;
-    return end !== undefined && isBefore(end, to) ? end : to;
+    for (let at = this.#pageAt + 1; ; at += 1) {
+      const page = this.#pages[at];
+      if (page === undefined || !isBefore(page.from, to)) return to;
+      if (page.isComplete) return page.from;
+    }
   }
 
   #movesTo(at: number, key: Uint8Array, tag: number): boolean {

@@ -3,7 +3,7 @@
  *
  * Each row that comes from the engine is an `ArrayBuffer` of its own, and making and collecting those takes most of the time of a list.
  * So the cache holds each key, its row of `latest` and its large value as one record in a slab. Writes keep it current. If the store fits,
- * no read of the present reaches the engine, and neither does the lookup of a put.
+ * a get, a list and the lookup of a put need the engine only for values that the cache hasn't seen yet, or that are too large for it.
  *
  * The cache returns views into its slabs. Reads only add records, so the views stay valid until the next `change` or `tidy`. `tidy` fills
  * the gaps that changed keys leave, by moving the live records out of the emptiest slab. If memory is short, it empties the oldest slab
@@ -142,8 +142,7 @@ export class KeyValueCache {
   /** Offers all rows from `from` (included) to `to` (excluded), as the engine has them. */
   offerRows(from: Uint8Array, to: Uint8Array | undefined, rows: readonly Row[]): void {
     const bytes = rows.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-    // An empty range takes little memory, and the engine may have to pass any number of deleted keys in it.
-    if (rows.length > 0 && !this.#admits(from, MISSED.rows, bytes)) return;
+    if (!this.#admits(from, MISSED.rows, bytes)) return;
     if (rows.every(({ key, value }) => this.#addRow(key, value)) && this.#hasRoom)
       this.#index.markComplete(from, to);
   }

@@ -106,6 +106,17 @@ describe("CountedView", () => {
     expect(store.scans.reduce((sum, { rows }) => sum + rows, 0)).toBeLessThan(110);
   });
 
+  it("counts the last keys of a past range at once, while a list of it is at its start", () => {
+    const { store, view, write } = counted();
+    write(...puts(0, 900));
+    const at = store.revision;
+    write(...puts(900, 901));
+    range(view, rangeRequest(keyOf(0), END, { limit: 10, revision: at }), store.revision);
+    const last = rangeRequest(keyOf(890), END, { countOnly: true, revision: at });
+    const slice = rangeSlice(view, last, store.revision, { bytes: Infinity, rows: 50 });
+    expect(slice).toMatchObject({ response: { count: 10 }, next: undefined });
+  });
+
   it("counts ahead, so that the first count of a range reads little", () => {
     const { view, write, reads } = counted({ segmentKeys: 10 });
     write(...puts(0, 900));

@@ -30,11 +30,15 @@ interface Mark {
   readonly rank: number;
 }
 
+type KeysRead = Omit<KeyCount, "count">;
+
 /** @param to `undefined`: no upper end. */
 export type OpenPastKeys = (at: Revision, from: Uint8Array, to: Uint8Array | undefined) => KeyReader;
 
 /** The heap memory of a mark and of its list, without their keys. */
 const MARK_BYTES = 400;
+/** One count reads at most so many keys between a mark and its start. */
+const GAP_KEYS_MAX = 10_000;
 
 export class PastCounts {
   readonly #lists = new Map<string, List>();
@@ -48,16 +52,20 @@ export class PastCounts {
   ) {}
 
   /**
-   * @param readMax Stops after this many read keys. 1 or more.
-   * @returns A `next` that equals `from` if all of them lay before `from`. The next call goes on from there.
+   * @param readMax Stops after this many read keys, or twice as many if it begins far from a mark. 1 or more.
+   * @returns A `next` that equals `from` if it hasn't reached `from` yet. The next call goes on from there.
    */
   count(at: Revision, from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeyCount {
     if (!isBefore(from, to)) return { count: 0, read: 0, next: undefined };
     this.#makeRoom();
     const before = this.#markBefore(at, from, to);
     const { list } = before;
-    const gap = this.#read(at, before, from, readMax);
-    if (gap.next !== undefined) return { count: 0, read: gap.read, next: from };
+    const gap = this.#read(at, before, from, Math.min(readMax, GAP_KEYS_MAX));
+    if (gap.next !== undefined) {
+      // The mark is far away, so the range itself may be shorter.
+      const { read, next } = this.#count(at, from, to, readMax);
+      return { count: next === undefined ? read : 0, read: gap.read + read, next: next && from };
+    }
     const { rank } = gap.read === 0 ? before : this.#mark(list, from, before.rank + gap.read);
     if (list.endRank !== undefined) return { count: list.endRank - rank, read: gap.read, next: undefined };
     const last = list.marks.at(-1)!;
@@ -87,19 +95,18 @@ export class PastCounts {
     return this.#mark(list, from, 0);
   }
 
-  /** Reads the keys from a mark to `to`. If they are more than `readMax`, it marks where it has stopped. */
-  #read(
-    at: Revision,
-    { list, key, rank }: Mark,
-    to: Uint8Array | undefined,
-    readMax: number,
-  ): Omit<KeyCount, "count"> {
-    if (!isBefore(key, to)) return { read: 0, next: undefined };
-    using keys = this.open(at, key, to);
+  /** Counts the keys from a mark to `to`. If they are more than `readMax`, it marks where it has stopped. */
+  #read(at: Revision, { list, key, rank }: Mark, to: Uint8Array | undefined, readMax: number): KeysRead {
+    const { read, next } = this.#count(at, key, to, readMax);
+    return { read, next: next && this.#mark(list, next, rank + read).key };
+  }
+
+  #count(at: Revision, from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeysRead {
+    if (!isBefore(from, to)) return { read: 0, next: undefined };
+    using keys = this.open(at, from, to);
     for (let read = 0; ; read += 1) {
-      const row = keys.next();
-      if (row === undefined) return { read, next: undefined };
-      if (read >= readMax) return { read, next: this.#mark(list, row.key, rank + read).key };
+      const next = keys.next()?.key;
+      if (next === undefined || read >= readMax) return { read, next };
     }
   }
 

@@ -6,7 +6,8 @@ export type MvccColumn = "latest" | "history" | "event";
 
 /**
  * The store as MVCC reads it: ordered maps from bytes to bytes. The caller decides whether it is a snapshot. Returned bytes may be
- * views into the engine's memory, which are valid until the next call.
+ * views into the engine's memory, which are valid until the next call. Those that are said to stay valid do so except within
+ * `CachedView.lend`.
  */
 export interface ReadView<Column extends string = MvccColumn> {
   /** True if what `getMany` returns for `event` and `history` stays valid, so that large values need no copy. */

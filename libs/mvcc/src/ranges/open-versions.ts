@@ -1,6 +1,7 @@
 import { successorOf } from "@quorate/base";
 import { isEmptyRange, isSingleKey } from "../model/key-range";
 import type { KeyRange, Revision, StoredVersion } from "../model/types";
+import type { RangeBudget } from "./range-budget";
 import { VersionsWithValues } from "./version-values";
 import { CurrentVersions, currentVersion, PastVersions, versionAt, type Versions } from "./versions";
 import type { ReadView, KeyCount } from "../model/view";
@@ -10,6 +11,7 @@ import type { ReadView, KeyCount } from "../model/view";
  *
  * @param current The newest revision in the view.
  * @param readsValues False: large values are not read.
+ * @param budget With it, the versions may be cut: see `Versions.isCut`.
  */
 export function openVersions(
   view: ReadView,
@@ -17,8 +19,9 @@ export function openVersions(
   at: Revision,
   current: Revision,
   readsValues: boolean,
+  budget?: RangeBudget,
 ): Omit<Versions, "countRest"> {
-  const versions = openStoredVersions(view, keys, at, current);
+  const versions = openStoredVersions(view, keys, at, current, Infinity, budget);
   return readsValues ? new VersionsWithValues(view, versions) : versions;
 }
 
@@ -29,6 +32,7 @@ export function openStoredVersions(
   at: Revision,
   current: Revision,
   wanted: number = Number.POSITIVE_INFINITY,
+  budget?: RangeBudget,
 ): Versions {
   if (isSingleKey(keys))
     return new OneVersion(
@@ -36,7 +40,7 @@ export function openStoredVersions(
       at < current ? versionAt(view, keys.key, at) : currentVersion(view, keys.key),
     );
   if (isEmptyRange(keys)) return new OneVersion(keys.key, undefined);
-  if (at < current) return new PastVersions(view, keys, at);
+  if (at < current) return new PastVersions(view, keys, at, budget);
   return new CurrentVersions(view, keys, Number.isFinite(wanted) ? wanted : undefined);
 }
 

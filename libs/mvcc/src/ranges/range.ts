@@ -7,7 +7,7 @@ import { answerOf, bytesOf, needsNoValues, isFiltered, passes } from "./range-ro
 import { SortedRange, type SortedRangeResult } from "./sorted-range";
 import { isLimitedFirst, sortingOf } from "./sorting";
 import type { RangeRequest, RangeResponse, Revision, StoredVersion } from "../model/types";
-import { withoutValue, withValues } from "../rows/stored-version";
+import { inOwnMemory, withoutValue, withValues } from "../rows/stored-version";
 import type { Versions } from "./versions";
 import type { ReadView, KeyCount } from "../model/view";
 
@@ -101,7 +101,14 @@ interface Reading {
 function rangeWithin(view: ReadView, request: RangeRequest, current: Revision, reading: Reading): RangeSlice {
   const at = request.revision > 0 ? request.revision : current;
   const { limit } = request;
-  const versions = openStoredVersions(view, request, at, current, limit > 0 ? limit + 1 : Infinity);
+  const versions = openStoredVersions(
+    view,
+    request,
+    at,
+    current,
+    limit > 0 ? limit + 1 : Infinity,
+    reading.budget,
+  );
   try {
     if (request.countOnly) {
       const { count, next } = countRest(versions, reading.budget);
@@ -142,17 +149,18 @@ function collect(versions: Versions, request: RangeRequest, budget: RangeBudget 
   let page: Collected["page"];
   for (let read = 0; ;) {
     if (found.length > limit) return { found, read, page, next: undefined };
-    if (budget !== undefined && read > 0 && isSpent(budget)) {
-      const next = versions.nextKey;
-      return { found, read, page: page ?? { count: read, next }, next };
+    const isOver = budget !== undefined && read > 0 && isSpent(budget);
+    const version = isOver ? undefined : versions.next();
+    if (version === undefined) {
+      const next = isOver || versions.isCut === true ? versions.nextKey : undefined;
+      return { found, read, page: page ?? (next && { count: read, next }), next };
     }
-    const version = versions.next();
-    if (version === undefined) return { found, read, page, next: undefined };
     read += 1;
     if (budget !== undefined) budget.rows -= 1;
     if (filtered && !passes(request, version)) continue;
     const kept = bare ? withoutValue(version) : version;
-    if (found.push(kept) === limit && !isSingleKey(request)) page = { count: read, next: versions.nextKey };
+    if (found.push(filtered ? inOwnMemory(kept) : kept) === limit && !isSingleKey(request))
+      page = { count: read, next: versions.nextKey };
     if (budget !== undefined) budget.bytes -= bytesOf(kept);
   }
 }

@@ -32,6 +32,26 @@ describe("SortedRange", () => {
     expect(result.response).toMatchObject({ revision: 4, more: true, count: 3 });
   });
 
+  it.each(["mod", "value"] as const)(
+    "passes deleted keys within its budget too, if it sorts by %s",
+    (sortTarget) => {
+      const store = filled(Array.from({ length: 300 }, () => "v"));
+      store.write((session) => session.deleteRange(deleteRequest("k1", "k9")));
+      const request = rangeRequest(END, END, { sortOrder: "descend", sortTarget, limit: 1 });
+      using sorted = new SortedRange(request, { view: store, revisions: () => store });
+      let result;
+      while (result === undefined) {
+        store.scans = [];
+        result = sorted.step({ bytes: Infinity, rows: 1 });
+        expect(
+          store.scans.filter(({ column }) => column === "history").reduce((sum, { rows }) => sum + rows, 0),
+        ).toBeLessThan(15);
+        store.write((session) => session.put(putRequest("other")));
+      }
+      expect(result).toMatchObject({ response: { count: 12, more: true } });
+    },
+  );
+
   it("limits the memory for the answer, not the number of rows read", () => {
     const store = filled(["x".repeat(500), "x".repeat(500), "x".repeat(500)]);
     const answer = (limit: number): unknown => {

@@ -6,7 +6,7 @@ import { answerOf, needsNoValues, passes, sizeOf } from "./range-rows";
 import { isLimitedFirst, sortingOf, type Comparator } from "./sorting";
 import type { KeyValue, RangeRequest, RangeResponse, Revision, StoredVersion } from "../model/types";
 import type { ReadView } from "../model/view";
-import { withoutValue } from "../rows/stored-version";
+import { inOwnMemory, withoutValue } from "../rows/stored-version";
 
 /** Limits the answer to a range that is not in key order, because it must be in memory as a whole. */
 export const SORTED_BYTES_MAX = 32 * 1024 * 1024;
@@ -86,15 +86,17 @@ export class SortedRange implements Disposable {
     const { view, revisions } = this.source;
     const keys = { key, rangeEnd: this.request.rangeEnd };
     const readsValues = this.request.sortTarget === "value";
-    const versions = openVersions(view, keys, at, revisions().revision, readsValues);
+    const versions = openVersions(view, keys, at, revisions().revision, readsValues, this.#budget);
+    let isFirst = true;
     try {
       for (let version = versions.next(); version !== undefined; version = versions.next()) {
-        if (isSpent(this.#budget) || selection.exceeds(bytesMax)) return version.key;
+        if (!isFirst && (isSpent(this.#budget) || selection.exceeds(bytesMax))) return version.key;
+        isFirst = false;
         this.#budget.rows -= 1;
         this.#budget.bytes -= sizeOf(version, !readsValues);
         selection.offer(version);
       }
-      return undefined;
+      return versions.isCut === true ? versions.nextKey : undefined;
     } finally {
       versions.close();
     }
@@ -136,7 +138,7 @@ class Selection {
     // An equal one is later in key order, so it is beyond the limit too.
     if (this.#last !== undefined && this.#compare(version, this.#last) >= 0) return;
     const kept = needsNoValues(request) ? withoutValue(version) : version;
-    this.#kept.push(kept);
+    this.#kept.push(inOwnMemory(kept));
     this.#keptBytes += sizeOf(kept, false);
     if (limit > 0 && !this.#isLimitedFirst && this.#kept.length >= 2 * limit) this.#sort();
   }

@@ -17,12 +17,12 @@
  * - A sorted range may not fit into memory either. It is then read in several passes, and each pass selects the next key-values in the sort
  *   order, as many as fit. The time grows with the square of the range's size.
  */
-import { compareBytes } from "@quorate/base";
+import { compareBytes, equalBytes } from "@quorate/base";
 import { isSingleKey, rangeContains } from "../model/key-range";
 import { openStoredVersions } from "./open-versions";
 import { bytesOf, isFiltered, passes } from "./range-rows";
 import { isLimitedFirst, sortingOf, type Comparator } from "./sorting";
-import { withoutValue, withValues } from "../rows/stored-version";
+import { inOwnMemory, withoutValue, withValues } from "../rows/stored-version";
 import type {
   KeyValue,
   RangeRequest,
@@ -100,7 +100,7 @@ export class UnreadRanges {
           const kv = selected[at++];
           if (kv === undefined) return undefined;
           return (
-            range.interim?.find(({ key }) => key === kv.key) ??
+            range.interim?.find(({ key }) => equalBytes(key, kv.key)) ??
             versionAt(this.store().view, kv.key, kv.modRevision)
           );
         }).chunk;
@@ -128,7 +128,7 @@ export class UnreadRanges {
       for (const kv of chunk) {
         if (after !== undefined && order(kv, after) <= 0) continue;
         if (firstDropped !== undefined && order(kv, firstDropped) > 0) continue;
-        selected.push(kv);
+        selected.push(inOwnMemory(kv));
         bytes += OBJECT_BYTES + bytesOf(kv);
       }
       if (bytes > bytesMax() || selected.length > 2 * wanted) {

@@ -36,6 +36,10 @@ export class VersionsWithValues implements Omit<Versions, "countRest"> {
       : successorOf(this.#ahead[this.#at - 1]!.key);
   }
 
+  get isCut(): boolean {
+    return this.versions.isCut === true;
+  }
+
   close(): void {
     this.versions.close();
   }

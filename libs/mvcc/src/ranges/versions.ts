@@ -14,6 +14,7 @@ import { versionInHistory, versionInLatest } from "../rows/stored-version";
 import type { KeyRange, Revision, StoredVersion } from "../model/types";
 import { VersionRows, type VersionRow } from "../rows/version-rows";
 import type { CountOptions, ReadView, Row, RowIterator, KeyCount, ScanOptions } from "../model/view";
+import type { RangeBudget } from "./range-budget";
 import { isSeparate } from "../migrations/separate-values";
 
 /** The versions visible at one revision, in key order. Must be closed. */
@@ -27,6 +28,8 @@ export interface Versions {
   countRest(readMax?: number): KeyCount;
   /** The key from which another reader can continue. */
   readonly nextKey: Uint8Array;
+  /** True if `next` has ended early, because keys without a visible version have used up the budget. */
+  readonly isCut?: boolean;
   close(): void;
 }
 
@@ -155,9 +158,16 @@ export class PastVersions implements Versions {
   /** The user key of `#historyRow`. */
   #pastKey: Uint8Array | undefined;
   readonly #first: Uint8Array;
-  #last: StoredVersion | undefined;
+  #last: Pick<Row, "key"> | undefined;
+  isCut = false;
 
-  constructor(view: ReadView, range: KeyRange, at: Revision) {
+  /** @param budget Pays for the keys that have no visible version. A prefix such as a queue may have any number of them. */
+  constructor(
+    view: ReadView,
+    range: KeyRange,
+    at: Revision,
+    private readonly budget?: RangeBudget,
+  ) {
     const end = upperEndOf(range);
     this.#view = view;
     this.#at = at;
@@ -175,7 +185,7 @@ export class PastVersions implements Versions {
   }
 
   next(): StoredVersion | undefined {
-    for (;;) {
+    while (!this.isCut) {
       const latest = this.#latestRow;
       const pastKey = this.#pastKey;
       if (latest === undefined && pastKey === undefined) return undefined;
@@ -184,14 +194,20 @@ export class PastVersions implements Versions {
       const old = order >= 0 ? this.#leaveKey(current === undefined) : undefined;
       const found = current ?? (old && versionInHistory(pastKey!, modOfHistoryKey(old.key), old.value));
       if (found !== undefined) return (this.#last = found);
+      if (this.budget === undefined) continue;
+      this.#last = order <= 0 ? latest : { key: pastKey! };
+      this.budget.rows -= 1;
+      this.isCut = this.budget.rows <= 0;
     }
+    return undefined;
   }
 
   countRest(readMax = Number.POSITIVE_INFINITY): KeyCount {
     const counted = this.#view.countKeys?.(this.nextKey, this.#end, { at: this.#at, readMax });
     if (counted !== undefined) return counted;
     for (let count = 0; count < readMax; count += 1) {
-      if (this.next() === undefined) return { count, read: count, next: undefined };
+      if (this.next() === undefined)
+        return { count, read: count, next: this.isCut ? this.nextKey : undefined };
     }
     return { count: readMax, read: readMax, next: this.nextKey };
   }

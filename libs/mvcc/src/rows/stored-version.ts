@@ -153,6 +153,20 @@ function keyValueOf(
   return { key, createRevision, modRevision, version, value, lease };
 }
 
+/**
+ * For a reader that keeps few of the versions that it scans. A scanned row shares its memory with its neighbours, and would keep them all
+ * alive.
+ */
+export function inOwnMemory<Version extends StoredVersion>(version: Version): Version {
+  if (version instanceof PackedKeyValue) return version;
+  const { key, value } = version;
+  return {
+    ...version,
+    key: copyOf(key),
+    value: value instanceof UnreadValue || value.length === 0 ? value : copyOf(value),
+  };
+}
+
 /** For requests of keys only. */
 export function withoutValue(version: StoredVersion): KeyValue {
   return version instanceof PackedKeyValue ? version.withoutValue() : keyValueOf(version, EMPTY_BYTES);

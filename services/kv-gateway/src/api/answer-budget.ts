@@ -293,7 +293,7 @@ export function answerHolding(
   bytes: Uint8Array,
   claim: Pick<AnswerClaim, "release">,
   done: AnswerCallback,
-  rest?: { readonly parts: AnswerParts } | { readonly pieces: JoinedBytes },
+  rest?: { readonly parts: AnswerParts } | { readonly pieces?: JoinedBytes },
 ): void {
   let kept = false;
   const release = (): void => claim.release();

@@ -16,6 +16,7 @@ export interface StreamSink {
    * Sends one encoded answer. The bytes are read before this returns. Has no effect after the end of the stream.
    *
    * @param followingBytes Only if the context has `takesParts`: these bytes are a part of an answer, and the next calls bring so many more.
+   * If a part lies in lent memory, all of that is returned once the part is sent.
    * The bytes of a part must never change.
    * @returns False if the caller reads too slowly. This answer is still delivered, but the method should wait for
    * {@link StreamCall.drained} before it sends more.

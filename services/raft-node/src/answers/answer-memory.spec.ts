@@ -11,10 +11,10 @@ describe("AnswerMemory", () => {
   it("uses returned memory again for answers that fit", () => {
     const memory = new AnswerMemory({ clock: new VirtualTime() });
     const first = memory.take(5 * MIB + 1);
-    expect([first.length, first.buffer.byteLength]).toEqual([5 * MIB + 1, 6 * MIB]);
+    expect([first.length, first.buffer.byteLength]).toEqual([5 * MIB + 1, 5.25 * MIB]);
     memory.giveBack(bufferOf(first));
-    expect(memory.take(6 * MIB + 1).buffer).not.toBe(first.buffer);
-    const second = memory.take(6 * MIB - 1);
+    expect(memory.take(5.25 * MIB + 1).buffer).not.toBe(first.buffer);
+    const second = memory.take(5.25 * MIB - 1);
     expect(second.buffer).toBe(first.buffer);
     expect(memory.take(5 * MIB).buffer).not.toBe(first.buffer);
   });

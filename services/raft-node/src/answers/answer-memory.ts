@@ -3,7 +3,7 @@ import type { Clock } from "@quorate/base";
 /** Smaller answers get new memory, which is cheap. */
 export const REUSED_BYTES_MIN = 1024 * 1024;
 /** Sizes are rounded up to a multiple of this, so that most memory fits the next answer. */
-const STEP_BYTES = 1024 * 1024;
+const STEP_BYTES = 256 * 1024;
 /** Memory that waits for the next answer, unless the budget has less. */
 const KEPT_BYTES_MAX = 32 * 1024 * 1024;
 /** Unused memory is dropped after one to two of these intervals. */
@@ -25,7 +25,11 @@ export class AnswerMemory {
   /** @returns Memory with undefined content, for the caller alone. Its buffer may be larger. */
   readonly take = (bytes: number): Uint8Array => {
     if (bytes < REUSED_BYTES_MIN) return Buffer.allocUnsafeSlow(bytes);
-    const at = this.#kept.findLastIndex(({ byteLength }) => byteLength >= bytes);
+    // The smallest that fits, because a gateway keeps a slice in its buffer only if it fills that.
+    const fitting = Math.min(
+      ...this.#kept.map(({ byteLength }) => (byteLength < bytes ? Infinity : byteLength)),
+    );
+    const at = this.#kept.findLastIndex(({ byteLength }) => byteLength === fitting);
     if (at < 0) return Buffer.allocUnsafeSlow(Math.ceil(bytes / STEP_BYTES) * STEP_BYTES).subarray(0, bytes);
     const [memory] = this.#kept.splice(at, 1);
     this.#keptBytes -= memory!.byteLength;

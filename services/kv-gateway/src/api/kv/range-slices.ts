@@ -5,6 +5,9 @@ import type { CallOutcome, ReadCall } from "../../call/routed-call";
 import type { Abandonable, CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 
+/** Key-values stay in the buffer of their slice if they fill this part of it. */
+const KEPT_PART = 7 / 8;
+
 export interface SliceOptions {
   /** The first key of the whole range. */
   readonly range: KeyRange;
@@ -121,7 +124,9 @@ export class RangeSlices implements Abandonable {
     // the size of the range. The key-values stay in that buffer, unless they would keep much more memory alive than they take.
     const { kvs } = page;
     const isKept =
-      outcome.hold !== undefined && this.#wanted === "keys" && 2 * kvs.length > kvs.buffer.byteLength;
+      outcome.hold !== undefined &&
+      this.#wanted === "keys" &&
+      kvs.length >= KEPT_PART * kvs.buffer.byteLength;
     this.#take(isKept ? page : { ...page, kvs: new Uint8Array(kvs) }, outcome.next);
     if (!isKept) returnMemory(outcome.bytes);
   }

@@ -1,4 +1,4 @@
-import { equalBytes, JoinedBytes, lendMemory, returnMemory, type Clock, type Timer } from "@quorate/base";
+import { equalBytes, returnMemory, type Clock, type Timer } from "@quorate/base";
 import type { RangeRequest } from "@quorate/mvcc";
 import { encodeRangeHead, encodeRangeTail, isLongRange, type RangeEnd } from "@quorate/protocol";
 import type { CallOutcome, ReadCall } from "../../call/routed-call";
@@ -12,6 +12,7 @@ import {
 } from "../../call/api-method";
 import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
 import { shareOf } from "../../call/shares";
+import { AnswerInPieces, JoinedAnswer, type CollectedAnswer } from "./collected-answer";
 import { RangeSlices, type SliceReader } from "./range-slices";
 
 export interface UnaryRangeCall {
@@ -239,8 +240,7 @@ function bytesMaxOf({ answerBytesMax = ANSWER_BYTES_MAX }: CallContext, answers:
 class LargeRange implements Abandonable {
   #claim: AnswerClaim;
   readonly #bytesMax: number;
-  /** The encoded key-values so far. They stay in the memory in which they have arrived. */
-  #pieces: Uint8Array[] = [];
+  readonly #answer: CollectedAnswer;
   #length = 0;
   #slices: RangeSlices;
   #attempts = 1;
@@ -256,12 +256,13 @@ class LargeRange implements Abandonable {
   ) {
     this.#bytesMax = bytesMaxOf(call.context, dependencies.answers);
     this.#claim = claim;
+    this.#answer = call.context.takesParts === true ? new AnswerInPieces() : new JoinedAnswer(this.#bytesMax);
     this.#slices = this.#open();
     this.#slices.take(first);
   }
 
   abandon(): void {
-    this.#dropPieces();
+    if (!this.#over) this.#answer.drop();
     this.#over = true;
     this.#slices.abandon();
     this.#claim.release();
@@ -280,7 +281,6 @@ class LargeRange implements Abandonable {
     const bytes = kvs.length + (head?.length ?? 0) + (tail?.length ?? 0);
     const isTooLarge =
       this.#length + bytes > this.#bytesMax || (this.#length > 0 && bytes > this.dependencies.room());
-    this.#pieces.push(kvs);
     if (isTooLarge) return this.#end(definite("answer-too-large"));
     let isSettled = false;
     const settled = (refusal: AnswerRefusal | undefined): void => {
@@ -289,15 +289,12 @@ class LargeRange implements Abandonable {
       if (refusal === "gave-way") return this.#startAgain();
       if (refusal !== undefined) return this.#end(definite(refusal));
       this.#length += bytes;
+      this.#answer.add(kvs);
       if (head === undefined || tail === undefined) this.#slices.next();
       else this.#succeed(head, tail);
     };
     this.#claim.grow(bytes, settled, end !== undefined);
     this.#hasWaited ||= !isSettled;
-  }
-
-  #dropPieces(): void {
-    for (const piece of this.#pieces.splice(0)) returnMemory(piece);
   }
 
   #failed(failure: RequestFailure): void {
@@ -314,7 +311,7 @@ class LargeRange implements Abandonable {
     const bytes = this.#length;
     this.#length = 0;
     this.#hasWaited = false;
-    this.#dropPieces();
+    this.#answer.drop();
     this.#slices.abandon();
     this.#claim.release();
     this.#claim = this.dependencies.answers.open(shareOf(this.call.context));
@@ -324,21 +321,8 @@ class LargeRange implements Abandonable {
 
   #succeed(head: Uint8Array, tail: Uint8Array): void {
     this.#over = true;
-    const { done } = this.dependencies;
-    const pieces = [...this.#pieces.splice(0), tail];
-    if (this.call.context.takesParts === true)
-      return answerHolding(head, this.#claim, done, { pieces: new JoinedBytes(pieces) });
-    const whole = new Uint8Array(this.#length);
-    let length = 0;
-    for (const piece of [head, ...pieces]) {
-      whole.set(piece, length);
-      length += piece.length;
-      returnMemory(piece);
-    }
-    // The buffer is freed as soon as it is sent. The next answer gets its share of the budget at once, and the garbage collector may come
-    // much later.
-    lendMemory(whole, (memory) => void memory.transfer(0));
-    answerHolding(whole, this.#claim, done);
+    const { bytes, ...rest } = this.#answer.finish(head, tail);
+    answerHolding(bytes, this.#claim, this.dependencies.done, rest);
   }
 
   #end(failure: RequestFailure): void {
