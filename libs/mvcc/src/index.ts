@@ -31,7 +31,7 @@ export { isEmptyRange, isSingleKey, rangeContains, upperEndOf } from "./model/ke
 export { keyOfName, readNamed } from "./rows/named-rows";
 export { prefixSizes, type PartSize, type PrefixSizes, type Steps } from "./counts/prefix-sizes";
 export { range, rangeSlice, type RangeSlice } from "./ranges/range";
-export type { RangeBudget } from "./ranges/range-budget";
+export { isSpent, type RangeBudget } from "./ranges/range-budget";
 export { changesAfter, KeptInHistory, keptInLatest, valueBefore } from "./history/readable-history";
 export { ReplayMismatchError, ReplaySession } from "./sessions/replay-session";
 export { ReadTxn, readsRanges, type ReadTxnResult } from "./transactions/read-txn";

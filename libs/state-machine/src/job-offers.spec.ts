@@ -39,6 +39,20 @@ class OffersBench {
     this.apply({ kind: "put", request: { key: utf8(`q/${job}`), value: utf8(value), ...flags } });
   }
 
+  /** Enables auth. Each user is named after its access to the queue. */
+  addUsers(): void {
+    const change = (request: AuthCommand): void => this.apply({ kind: "auth", request });
+    for (const name of ["root", "read", "write", "read-write"] as const) {
+      change({ action: "user-add", name, passwordHash: "", noPassword: true });
+      change({ action: "role-add", name });
+      change({ action: "user-grant-role", name, role: name });
+      if (name === "root") continue;
+      const permission = { access: name, key: READY.key, rangeEnd: READY.rangeEnd! };
+      change({ action: "role-grant-permission", name, permission });
+    }
+    change({ action: "enable", tokenKey: "01" });
+  }
+
   /** @returns The jobs, followed by "+" if it has left out offers to others. */
   ask(
     worker: string,
@@ -74,7 +88,27 @@ describe("the offers of jobs", () => {
   it("end when their worker asks again or leaves", () => {
     const bench = new OffersBench("abcdef");
     expect([bench.ask("1"), bench.ask("2"), bench.ask("1", { fromFront: true })]).toEqual(["ab", "cd", "ab"]);
-    expect([bench.ask("2", { isLeaving: true }), bench.ask("3")]).toEqual(["", "cd"]);
+    expect([bench.ask("2", { isLeaving: true }), bench.ask("3")]).toEqual(["", "cd+"]);
+  });
+
+  it("don't skip the jobs of a request that arrives twice", () => {
+    const bench = new OffersBench("abcdef");
+    expect([bench.ask("1"), bench.ask("1")]).toEqual(["ab", "ab"]);
+  });
+
+  it("go on behind the offers to others when a worker has taken its jobs", () => {
+    const bench = new OffersBench("abcdef");
+    for (const worker of ["1", "2"]) bench.ask(worker);
+    bench.apply({
+      kind: "delete-range",
+      request: { key: utf8("q/a"), rangeEnd: utf8("q/c"), prevKv: false },
+    });
+    expect([bench.ask("1"), bench.rows]).toEqual(["ef", 2]);
+  });
+
+  it("of a worker that leaves go to the next one, before younger jobs", () => {
+    const bench = new OffersBench("abcdef");
+    expect([bench.ask("1"), bench.ask("1", { isLeaving: true }), bench.ask("2")]).toEqual(["ab", "", "ab"]);
   });
 
   it("end after their time, however often their worker asks", () => {
@@ -119,21 +153,20 @@ describe("the offers of jobs", () => {
 
   it("are made only to a user who may read and write the jobs", () => {
     const bench = new OffersBench("abcd");
-    const change = (request: AuthCommand): void => bench.apply({ kind: "auth", request });
-    for (const name of ["root", "read", "write", "read-write"] as const) {
-      change({ action: "user-add", name, passwordHash: "", noPassword: true });
-      change({ action: "role-add", name });
-      change({ action: "user-grant-role", name, role: name });
-      if (name === "root") continue;
-      const permission = { access: name, key: READY.key, rangeEnd: READY.rangeEnd! };
-      change({ action: "role-grant-permission", name, permission });
-    }
-    change({ action: "enable", tokenKey: "01" });
+    bench.addUsers();
     const answers = ["read", "write", "nobody", "read-write"].map((user) => {
       bench.caller = { user, revision: undefined, since: undefined };
       return bench.ask(user);
     });
     expect(answers).toEqual([undefined, undefined, undefined, "ab"]);
+  });
+
+  it("are made to a user whose range ends right behind a job", () => {
+    const bench = new OffersBench("abcd");
+    bench.addUsers();
+    bench.caller = { user: "read-write", revision: undefined, since: undefined };
+    const range = { rangeEnd: utf8("q/b\0") };
+    expect([bench.ask("1", {}, range), bench.ask("2", {}, range)]).toEqual(["ab", "+"]);
   });
 
   it.each<Partial<RangeRequest>>([

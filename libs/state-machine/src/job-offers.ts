@@ -9,7 +9,14 @@
  * would save the question. But after a lost answer, its worker wouldn't know which job to look for.
  */
 import { binaryString, bytesOfBinaryString, equalBytes, invariant, successorOf, utf8 } from "@quorate/base";
-import { isSingleKey, type KeyValue, type RangeBudget, type RangeRequest } from "@quorate/mvcc";
+import {
+  isEmptyRange,
+  isSingleKey,
+  isSpent,
+  type KeyValue,
+  type RangeBudget,
+  type RangeRequest,
+} from "@quorate/mvcc";
 import type { StateMachine } from "./state-machine";
 import type { ReadCommand, ReadOutcome } from "./types";
 
@@ -38,6 +45,8 @@ type RangeRead = Extract<ReadCommand, { readonly kind: "slice" }>;
 /** The offers of one answer. */
 interface Round {
   isOver: boolean;
+  /** The key of its last job. */
+  readonly lastKey: string | undefined;
 }
 
 interface Offer {
@@ -82,12 +91,15 @@ export class JobOffers {
     }: { readonly store: OfferingStore; readonly budget: RangeBudget; readonly now: number },
   ): ReadOutcome | undefined {
     const { request, caller } = read;
-    if (!isPlainPage(request) || isUsedUp(budget) || !store.mayReadAndWrite(caller, request))
-      return undefined;
+    if (!isPlainPage(request) || isSpent(budget) || !store.mayReadAndWrite(caller, request)) return undefined;
     for (const table of [this.#offers, this.#rounds, this.#cursors]) table.forgetUpTo(now);
-    // A cursor must lie in the range for which the caller's permission was checked.
+    // The name includes the whole range, because a cursor must lie in the one for which the caller's permission was checked.
     const queue = `${request.key.length} ${binaryString(request.key)}${binaryString(request.rangeEnd!)}`;
-    const round = this.#beginRound(`${queue} ${asked.worker}`, now);
+    const worker = `${queue} ${asked.worker}`;
+    const earlier = this.#rounds.get(worker);
+    if (earlier !== undefined) earlier.isOver = true;
+    // The worker has left jobs before the cursor, for example because its request was repeated.
+    if (earlier?.lastKey !== undefined && isReady(earlier.lastKey, read, store)) this.#cursors.delete(queue);
     const response = { revision: store.position.revision, kvs: [], more: false, count: 0 };
     if (asked.isLeaving) return { ok: true, kind: "range", response };
 
@@ -96,12 +108,12 @@ export class JobOffers {
     const cursor = asked.fromFront ? undefined : this.#cursors.get(queue);
     let frontAt = cursor?.frontAt ?? -Infinity;
     let found = now < frontAt + FRONT_MS ? search(bytesOfBinaryString(cursor!.key)) : undefined;
-    if (found === undefined || (found.jobs.length < request.limit && !isUsedUp(budget))) {
+    if (found === undefined || (found.jobs.length < request.limit && !isSpent(budget))) {
       found = search(request.key);
       frontAt = now;
     }
     this.#cursors.set(queue, { key: binaryString(found.stoppedAt), frontAt }, now, found.stoppedAt.length);
-    for (const job of found.jobs) this.#offer(job, round, now);
+    this.#beginRound(worker, found.jobs, now);
     return {
       ok: true,
       kind: "range",
@@ -109,12 +121,11 @@ export class JobOffers {
     };
   }
 
-  #beginRound(worker: string, now: number): Round {
-    const last = this.#rounds.get(worker);
-    if (last !== undefined) last.isOver = true;
-    const round = { isOver: false };
-    this.#rounds.set(worker, round, now);
-    return round;
+  #beginRound(worker: string, jobs: readonly KeyValue[], now: number): void {
+    const lastKey = jobs.at(-1)?.key;
+    const round = { isOver: false, lastKey: lastKey && binaryString(lastKey) };
+    this.#rounds.set(worker, round, now, lastKey?.length);
+    for (const job of jobs) this.#offer(job, round, now);
   }
 
   #search(read: RangeRead, asked: JobRequest, store: OfferingStore, budget: RangeBudget): Found {
@@ -123,11 +134,13 @@ export class JobOffers {
     const jobs: KeyValue[] = [];
     let hasPassedOffer = false;
     let from = read.request.key;
-    for (let pageRows = limit; !isUsedUp(budget); pageRows *= 2) {
+    for (let pageRows = limit; !isSpent(budget); pageRows *= 2) {
       // The rows end before the limit is exceeded, so the rest of the range isn't counted.
       const rows = Math.min(pageRows, budget.rows);
       const page = { bytes: budget.bytes, rows };
-      const outcome = store.read({ ...read, request: { ...read.request, key: from, limit: rows } }, page);
+      const request = { ...read.request, key: from, limit: rows };
+      if (isEmptyRange(request)) break; // no permission covers it
+      const outcome = store.read({ ...read, request }, page);
       invariant(outcome.ok && outcome.kind === "range", "a permitted range of current keys is answered");
       budget.bytes = page.bytes;
       budget.rows -= rows - page.rows;
@@ -157,8 +170,10 @@ export class JobOffers {
   }
 }
 
-function isUsedUp({ rows, bytes }: RangeBudget): boolean {
-  return rows <= 0 || bytes <= 0;
+function isReady(key: string, read: RangeRead, store: OfferingStore): boolean {
+  const request = { ...read.request, key: bytesOfBinaryString(key), rangeEnd: undefined, countOnly: true };
+  const outcome = store.read({ ...read, request });
+  return outcome.ok && outcome.kind === "range" && outcome.response.count > 0;
 }
 
 /** Whether a request is for the first keys of a range, as they are now. */
@@ -192,16 +207,20 @@ class FadingTable<Value> {
   /** @param valueBytes The memory of the value, if that may be large. */
   set(name: string, value: Value, now: number, valueBytes = 0): void {
     const bytes = ENTRY_BYTES + name.length + valueBytes;
-    this.#bytes += bytes - (this.#entries.get(name)?.bytes ?? 0);
-    this.#entries.delete(name);
+    this.delete(name);
+    this.#bytes += bytes;
     this.#entries.set(name, { value, until: now + OFFER_MS, bytes });
   }
 
+  delete(name: string): void {
+    this.#bytes -= this.#entries.get(name)?.bytes ?? 0;
+    this.#entries.delete(name);
+  }
+
   forgetUpTo(now: number): void {
-    for (const [name, { until, bytes }] of this.#entries) {
+    for (const [name, { until }] of this.#entries) {
       if (until > now && this.#bytes <= this.bytesMax) return;
-      this.#entries.delete(name);
-      this.#bytes -= bytes;
+      this.delete(name);
     }
   }
 }

@@ -107,6 +107,23 @@ describe("workers that are offered jobs", () => {
     expect(Math.floor(bench.time.now() / 100)).toBe(20);
   });
 
+  it("look for abandoned jobs twice a second, although they have a backlog", async () => {
+    const bench = new OffersBench();
+    await bench.add(40);
+    const other = bench.client("other");
+    await bench.settled(other.queue("q").take());
+    const claim = bench.cluster.keys.find((key) => key.startsWith("q/taken/"))!;
+    const stop = new AbortController();
+    const handler = async ({ text }: Job): Promise<void> => {
+      bench.handled.push(Number(text));
+      if (text === "0") return stop.abort();
+      if (text === "1") await other.delete(claim); // as the end of its lease does
+      await new Promise<void>((resolve) => bench.time.setTimer(200, resolve));
+    };
+    await bench.settled(bench.client("worker").queue("q").work(handler, { signal: stop.signal }));
+    expect(bench.handled).toEqual([1, 2, 3, 0]);
+  });
+
   it("finish each job once at a cluster that makes no offers", async () => {
     const bench = new OffersBench();
     bench.cluster.offersJobs = false;

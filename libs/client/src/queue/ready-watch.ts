@@ -31,8 +31,8 @@ const ABANDONED_MS = 1000;
 /** The wall clock may jump, and timers don't. So a worker looks at a long delay again after this time. */
 const DELAYED_MS_MAX = 60_000;
 const BACKLOG_JOBS = 256;
-/** With a backlog, a worker looks for abandoned jobs and new delays this often. */
-const BACKLOG_READ_MS = 1000;
+/** With a backlog, a worker looks for abandoned jobs and new delays this often. That leaves time to return such a job within {@link ABANDONED_MS}. */
+const BACKLOG_READ_MS = ABANDONED_MS / 2;
 /** For so long the watch stays open while nobody wants a job. */
 const UNUSED_MS = 10_000;
 

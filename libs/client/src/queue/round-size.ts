@@ -1,8 +1,8 @@
 import { maxOf } from "@quorate/base";
+import { OFFERED_JOBS_MAX } from "@quorate/protocol";
 import { payloadBytesOf } from "./job-ids";
 import type { ReadyJob } from "./queue-keys";
 
-const ROUND_JOBS = 128;
 /** The payloads that a round lets the cluster write again and return. */
 const ROUND_BYTES = 4 * 1024 * 1024;
 /** A job of unknown size may be far larger than those before it. So a round has at most 32 of them. */
@@ -12,7 +12,7 @@ const UNKNOWN_BYTES_MIN = ROUND_BYTES / 32;
 export class RoundSize {
   /** For a job whose id tells no size: about the largest payload of the last rounds. Before the first one, it is a cautious guess. */
   #payloadBytes = ROUND_BYTES / 8;
-  #jobsMax = ROUND_JOBS;
+  #jobsMax = OFFERED_JOBS_MAX;
 
   /** It is lower after a round of large jobs, so that the worker isn't offered many more than it takes. */
   get jobsMax(): number {
@@ -24,7 +24,7 @@ export class RoundSize {
     let bytes = 0;
     const end = jobs.findIndex(({ id }) => (bytes += payloadBytesOf(id) ?? this.#payloadBytes) > ROUND_BYTES);
     const count = end < 0 ? jobs.length : Math.max(1, end);
-    this.#jobsMax = end < 0 ? Math.min(ROUND_JOBS, 2 * this.#jobsMax) : count;
+    this.#jobsMax = end < 0 ? Math.min(OFFERED_JOBS_MAX, 2 * this.#jobsMax) : count;
     return jobs.slice(0, count);
   }
 

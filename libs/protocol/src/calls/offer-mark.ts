@@ -1,5 +1,7 @@
 // The mark with which a worker of a queue asks for jobs that no other worker is about to take. See proto/api/v1/offers.proto.
+import type { RangeRequest } from "@quorate/mvcc";
 import { decodeMessage, quorate } from "../encoding/messages";
+import { isLongRange } from "./range-pages";
 
 const { OfferMark } = quorate.api.v1;
 
@@ -10,6 +12,9 @@ export interface OfferRequest {
   readonly isLeaving: boolean;
 }
 
+/** The most jobs that a worker asks for at once. */
+export const OFFERED_JOBS_MAX = 128;
+
 /** The tag of field 1001. */
 const TAG = Uint8Array.of(0xca, 0x3e);
 
@@ -19,6 +24,12 @@ export function withOfferMark(range: Uint8Array, offer: OfferRequest): Uint8Arra
 
 export function hasOfferMark(range: Uint8Array): boolean {
   return range[0] === TAG[0] && range[1] === TAG[1];
+}
+
+/** False for a marked range that may be long. Requests for offers share batches, so it would delay those of other workers. */
+export function asksForOffers(bytes: Uint8Array, range: RangeRequest): boolean {
+  const hasFewJobs = range.limit > 0 && range.limit <= OFFERED_JOBS_MAX;
+  return hasOfferMark(bytes) && hasFewJobs && !isLongRange({ ...range, limit: 1 });
 }
 
 /** @returns `undefined` for an ordinary range. @throws {DecodeError} */

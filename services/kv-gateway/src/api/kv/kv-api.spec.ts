@@ -60,6 +60,21 @@ describe("KvApi", () => {
     ]);
   });
 
+  it.each([{ limit: 0 }, { limit: 129 }, { limit: 1, countOnly: true }, { limit: 1, minModRevision: 2 }])(
+    "doesn't let a marked range with %j delay the offers of jobs",
+    (fields) => {
+      const time = new VirtualTime();
+      const { gateway, nodes } = testGateway({ clock: time, scheduler: time }, { readPreference: "leader" });
+      nodes[0].leads(5);
+      time.advance(1000);
+      const offer = { worker: "w", fromFront: false, withoutValue: "", isLeaving: false };
+      const range = etcdserverpb.RangeRequest.encode({ key: utf8("k"), rangeEnd: utf8("l"), ...fields });
+      gateway.kv.range(withOfferMark(range.finish(), offer), CONTEXT, () => undefined);
+      time.advance(10);
+      expect(nodes[0].reads).toMatchObject([{ serializable: false, length: "long" }]);
+    },
+  );
+
   it.each([
     ["small", 200, 100],
     ["large", 200_000, 10],

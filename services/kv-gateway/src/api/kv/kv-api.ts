@@ -14,7 +14,7 @@ import {
   type TxnRequest,
   type TxnLimits,
 } from "@quorate/mvcc";
-import { hasOfferMark, type BatchCall } from "@quorate/protocol";
+import type { BatchCall } from "@quorate/protocol";
 import {
   decodeCompactRequest,
   decodeDeleteRangeRequest,
@@ -133,7 +133,15 @@ export class KvApi implements SliceReader {
 
   slice(
     bytes: Uint8Array,
-    { range, long, needsSteps = false, inParts = false, serializable, takesLarge }: SliceOptions,
+    {
+      range,
+      long,
+      needsSteps = false,
+      inParts = false,
+      isForOffers = false,
+      serializable,
+      takesLarge,
+    }: SliceOptions,
     context: CallContext,
     done: AnswerCallback,
   ): ReadCall {
@@ -144,7 +152,7 @@ export class KvApi implements SliceReader {
     call.takesLarge = takesLarge;
     call.inParts = inParts;
     const short = context.mayLag === true && serializable ? readers.lagging : readers;
-    if (hasOfferMark(bytes) && !needsSteps && !inParts) readers.offers.tell(call);
+    if (isForOffers) readers.offers.tell(call);
     else readerOf(needsSteps ? readers.stepped : long ? readers.long : short, serializable).tell(call);
     return call;
   }

@@ -18,6 +18,8 @@ export interface SliceOptions {
   readonly needsSteps?: boolean;
   /** Whether the whole range is wanted in parts, instead of its first slice. Needs `needsSteps`. */
   readonly inParts?: boolean;
+  /** Whether a worker of a queue asks for jobs. */
+  readonly isForOffers?: boolean;
   /** Whether one large slice is better than several smaller ones. */
   readonly takesLarge: boolean;
 }

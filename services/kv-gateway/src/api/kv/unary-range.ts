@@ -1,6 +1,12 @@
 import { equalBytes, returnMemory, type Clock, type Timer } from "@quorate/base";
 import type { RangeRequest } from "@quorate/mvcc";
-import { encodeRangeHead, encodeRangeTail, isLongRange, type RangeEnd } from "@quorate/protocol";
+import {
+  asksForOffers,
+  encodeRangeHead,
+  encodeRangeTail,
+  isLongRange,
+  type RangeEnd,
+} from "@quorate/protocol";
 import type { CallOutcome, ReadCall } from "../../call/routed-call";
 import { type AnswerBudget, type AnswerClaim, type AnswerRefusal, answerHolding } from "../answer-budget";
 import {
@@ -109,6 +115,7 @@ export class UnaryRange implements Abandonable {
       serializable: request.serializable,
       long: isLongRange(request),
       needsSteps: this.#needsSteps,
+      isForOffers: asksForOffers(bytes, request),
       // While other answers wait for memory, this slice will probably be dropped and read again. So a small one is requested.
       takesLarge: this.#reserved !== undefined || !answers.hasWaiting,
     };

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from "@quorate/base";
-import { prefix, type DeadJob, type Queue, type QuorateClient } from "@quorate/client";
+import { prefix, type DeadJob, type Queue, type QueueCounts, type QuorateClient } from "@quorate/client";
 import { shortened } from "@quorate/inspection";
 import { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
@@ -80,12 +80,13 @@ function deadJobsCommand(verb: string, { description, change, field, sentence }:
       const [format, timeoutMs] = [parseOutputFormat(flags.writeOut), timeoutOf(flags)];
       return withClient(flags, async (client) => {
         const queue = queueNamed(name, client);
-        const total = await countDeadJobs(name, queue);
+        const counts = await queue.counts();
+        warnIfMissing(name, counts);
         const progress = new ProgressLine(process.stderr, "jobs");
         const missing: string[] = [];
         let count = 0;
         const onChanged = (jobs: number): void =>
-          progress.reach(field, (count += jobs), flags.all === true ? total : ids.length);
+          progress.reach(field, (count += jobs), flags.all === true ? counts.dead : ids.length);
         try {
           if (flags.all === true) await queue.changeAllDead(change, { timeoutMs, onChanged });
           for (const id of ids) {
@@ -108,14 +109,12 @@ function queueNamed(name: string, client: QuorateClient): Queue {
   return end === 0 ? client.queue(name) : client.namespace(name.slice(0, end)).queue(name.slice(end));
 }
 
-/** Also warns if the queue has no jobs at all. It exists only as their keys, so a mistyped name looks like an empty queue, and is no error. */
-async function countDeadJobs(name: string, queue: Queue): Promise<number> {
-  const { waiting, taken, dead } = await queue.counts();
+/** A queue exists only as the keys of its jobs. So a mistyped name looks like an empty queue, and is no error. */
+function warnIfMissing(name: string, { waiting, taken, dead }: QueueCounts): void {
   if (waiting + taken + dead === 0)
     process.stderr.write(
       textLine(`No queue has the name ${name}, or it is empty. \`quorate queue list\` shows the queues.`),
     );
-  return dead;
 }
 
 async function printQueues(start: Uint8Array, isJson: boolean, client: QuorateClient): Promise<void> {
@@ -136,7 +135,7 @@ async function printDeadJobs(
   client: QuorateClient,
 ): Promise<void> {
   const queue = queueNamed(name, client);
-  await countDeadJobs(name, queue);
+  warnIfMissing(name, await queue.counts());
   const jobs: DeadJobFields[] = [];
   const ids = new Set<string>();
   let more = false;
