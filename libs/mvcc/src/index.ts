@@ -22,6 +22,7 @@ export { firstEventRow, previousKeyValue, previousKeyValues, readEvents } from "
 export { CountedView } from "./counts/counted-view";
 export { EVENT_ROW_BYTES, EventRecorder, type EventRecorderOptions } from "./history/event-recorder";
 export { readRangeEvents, type EventStore } from "./history/range-events";
+export { NO_END } from "./model/key-intervals";
 export { SimpleRevisions } from "./history/simple-revisions";
 export { decodeEventRow, EventFormatError, mainOfEventRowKey } from "./rows/event-row";
 export { KeyValueHash, workOf, type HashRun } from "./history/hash-kv";

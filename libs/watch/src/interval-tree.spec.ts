@@ -1,8 +1,9 @@
 import * as fc from "fast-check";
+import { NO_END } from "@quorate/mvcc";
 import { IntervalTree, type Interval } from "./interval-tree";
 
 const key = fc.string({ unit: fc.constantFrom("\u0000", "a", "b", "\u00ff"), maxLength: 3 });
-const interval: fc.Arbitrary<Interval> = fc.record({ from: key, to: fc.option(key, { nil: undefined }) });
+const interval: fc.Arbitrary<Interval> = fc.record({ from: key, to: fc.option(key, { nil: NO_END }) });
 const step = fc.record({ add: fc.boolean(), interval, value: fc.integer({ min: 0, max: 2 }) });
 
 describe("IntervalTree", () => {
@@ -26,7 +27,7 @@ describe("IntervalTree", () => {
           const found: string[] = [];
           tree.visit(wanted, (value) => found.push(value));
           const expected = [...list.values()]
-            .filter(({ interval: { from, to } }) => from <= wanted && (to === undefined || wanted < to))
+            .filter(({ interval: { from, to } }) => from <= wanted && wanted < to)
             .map(({ value }) => value);
           expect(found.sort()).toEqual(expected.sort());
         }

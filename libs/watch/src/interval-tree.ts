@@ -1,9 +1,9 @@
 import { adding, has, removing, visitAll, type OneOrMore } from "./one-or-more";
 
-/** Keys from `from` (included) to `to` (excluded). `undefined` means no upper bound. Both are binary strings, ordered by `<`. */
+/** Keys from `from` (included) to `to` (excluded). Both are binary strings, ordered by `<`. */
 export interface Interval {
   readonly from: string;
-  readonly to: string | undefined;
+  readonly to: string;
 }
 
 /**
@@ -61,7 +61,7 @@ class Node<T> {
   right: Node<T> | undefined;
   height = 1;
   /** The greatest end in this subtree. */
-  greatestTo: string | undefined;
+  greatestTo: string;
 
   constructor(
     readonly interval: Interval,
@@ -73,10 +73,10 @@ class Node<T> {
 }
 
 function stab<T>(node: Node<T> | undefined, key: string, visitor: (value: T) => void): void {
-  if (node === undefined || !endsAfter(node.greatestTo, key)) return;
+  if (node === undefined || key >= node.greatestTo) return;
   stab(node.left, key, visitor);
   if (key < node.interval.from) return;
-  if (endsAfter(node.interval.to, key)) visitAll(node.values, visitor);
+  if (key < node.interval.to) visitAll(node.values, visitor);
   stab(node.right, key, visitor);
 }
 
@@ -149,7 +149,7 @@ function measure<T>(node: Node<T>): void {
   node.height = Math.max(heightOf(node.left), heightOf(node.right)) + 1;
   node.greatestTo = node.interval.to;
   for (const child of [node.left, node.right]) {
-    if (child !== undefined) node.greatestTo = laterEnd(node.greatestTo, child.greatestTo);
+    if (child !== undefined && child.greatestTo > node.greatestTo) node.greatestTo = child.greatestTo;
   }
 }
 
@@ -157,18 +157,8 @@ function heightOf<T>(node: Node<T> | undefined): number {
   return node === undefined ? 0 : node.height;
 }
 
-function laterEnd(a: string | undefined, b: string | undefined): string | undefined {
-  return a === undefined || b === undefined ? undefined : a > b ? a : b;
-}
-
-function endsAfter(to: string | undefined, key: string): boolean {
-  return to === undefined || key < to;
-}
-
 function compareIntervals(a: Interval, b: Interval): number {
   if (a.from !== b.from) return a.from < b.from ? -1 : 1;
   if (a.to === b.to) return 0;
-  if (a.to === undefined) return 1;
-  if (b.to === undefined) return -1;
   return a.to < b.to ? -1 : 1;
 }

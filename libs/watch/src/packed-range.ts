@@ -1,8 +1,5 @@
 import { binaryString, bytesOfBinaryString } from "@quorate/base";
-import type { KeyRange } from "@quorate/mvcc";
-
-/** Comes after every binary string. */
-const NO_END = "\u0100";
+import { NO_END, type KeyRange } from "@quorate/mvcc";
 
 /**
  * A range that a watcher keeps, as binary strings. A short key takes 32 bytes as a string and about 200 as a `Uint8Array`, and the index of

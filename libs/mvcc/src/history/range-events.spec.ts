@@ -158,6 +158,30 @@ describe("readRangeEvents", () => {
     expect(store.read(NAMESPACE, store.revision).events).toHaveLength(10);
   });
 
+  /** Each key gets so many versions. Then come 200 events of other keys, and a delete of the namespace. */
+  function readAfterVersions(keys: number, versions: number) {
+    const store = new Store();
+    const puts =
+      (prefix: string, length: number): Write =>
+      (session) =>
+        Array.from({ length }, (_, at) => session.put(putRequest(`${prefix}${at}`)));
+    store.apply(...Array.from({ length: versions }, () => puts("n7/", keys)));
+    const from = store.revision + 1;
+    store.apply(puts("other/", 200), (session) => session.deleteRange(deleteRequest("n7/", "n70")));
+    const limits = { skippedEventsMin: 64, rowsMax: 1200 };
+    return store.read(NAMESPACE, from, 0, limits);
+  }
+
+  it("counts the older versions of many keys, which the engine reads ahead anyway", () => {
+    const { events, skipped } = readAfterVersions(40, 40);
+    expect([events.length, skipped]).toEqual([40, 200]);
+  });
+
+  it("skips most older versions of a key that has very many", () => {
+    const { events, skipped } = readAfterVersions(2, 700);
+    expect([shown(events), skipped]).toEqual([["delete n7/0", "delete n7/1"], 64]);
+  });
+
   it("scans the revisions from before a restart once", () => {
     const store = namespaces();
     store.simpleRevisions = new SimpleRevisions(store.revision);

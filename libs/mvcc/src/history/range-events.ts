@@ -9,7 +9,7 @@
  * only when the scan has met mostly other keys. An index of the events by key would need neither, but would add a write to every put.
  */
 import { binaryString, successorOf } from "@quorate/base";
-import { KeyIntervals } from "../model/key-intervals";
+import { KeyIntervals, NO_END } from "../model/key-intervals";
 import { isSingleKey, upperEndOf } from "../model/key-range";
 import type { Event, KeyRange, Revision, StoredVersion } from "../model/types";
 import type { ReadView, Row } from "../model/view";
@@ -50,12 +50,15 @@ const SKIPPED_PER_WANTED = 4;
 const ROWS_PER_RANGE = 32;
 /** The same for the scan of one revision, which may decode a large row for a few events. */
 const ROWS_PER_REVISION = 200;
+/**
+ * Older versions are skipped by a seek only once for so many of them. A seek drops up to as many rows that the engine has read ahead, and
+ * these aren't counted.
+ */
+const OLDER_ROWS_BEFORE_SEEK = 512;
 /** A row counts once more for each time that it has this size. */
 const ROW_BYTES = 1024;
 /** Values are read ahead up to these limits. One lookup of many rows costs less than one for each. */
 const READ_AHEAD = { events: 128, bytes: 64 * 1024 };
-/** Comes after every binary string. */
-const NO_END = "\u0100";
 
 /** An event that was read. Those of other keys come too, because the caller must limit the work for them. */
 export interface ReadEvent {
@@ -184,18 +187,21 @@ class RangeChanges {
 
   #readHistory(from: Uint8Array, to: Uint8Array | undefined): boolean {
     using rows = this.view.scan("history", historyPrefix(from), to && historyPrefix(to));
+    let olderRows = 0;
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       const superseding = supersedingOf(row.value);
       if (superseding === 0 || !this.#hasRoomFor(row)) return false;
       const prefix = prefixOfHistoryKey(row.key);
-      const mod = modOfHistoryKey(row.key);
       if (superseding >= this.from) {
+        const mod = modOfHistoryKey(row.key);
         const version = versionInHistory(userKeyOfPrefix(prefix), mod, row.value);
         this.#addEnd(version, superseding);
         const sub = isReferringHistory(row.value) ? referenceOf(row.value).sub : undefined;
         if (mod >= this.from) this.#addPut(version, sub);
-      }
-      if (mod < this.from) rows.seek(historyAfterPrefix(prefix));
+      } else olderRows += 1;
+      if (olderRows < OLDER_ROWS_BEFORE_SEEK) continue;
+      rows.seek(historyAfterPrefix(prefix));
+      olderRows = 0;
     }
     return true;
   }

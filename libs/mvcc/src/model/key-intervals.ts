@@ -1,3 +1,6 @@
+/** The end of an interval that has none. It comes after every binary string. */
+export const NO_END = "\u0100";
+
 interface Interval {
   readonly start: string;
   /** Excluded. */
