@@ -34,6 +34,7 @@ import { ProgressLine } from "../../terminal/progress-line";
 import { carryOut } from "./undo-writes";
 import { ValueSpool } from "./value-spool";
 import { writeOrder } from "./write-order";
+import { printParts } from "../../output/print-parts";
 import { printWarning } from "../../output/print-warning";
 import { wholeNumber } from "../../terminal/whole-number";
 
@@ -122,7 +123,7 @@ async function undelete(key: Uint8Array, flags: UndeleteFlags): Promise<void> {
     const written = flags.yes === true ? (await carryOut(order, client, progress)).filter(isWrite) : [];
     const done = flags.yes === true ? await bringBack(others, client, ended, progress) : undefined;
     line.end();
-    for (const part of renderDeleted(keys, format, from && "EXISTED AT")) process.stdout.write(part);
+    await printParts(renderDeleted(keys, format, from && "EXISTED AT"));
     const leftOut = found.length - keys.length + (done?.leftOut ?? 0);
     if (leftOut > 0)
       process.stderr.write(`Left out ${keysText(leftOut)} whose lease has ended, such as that of a lock.\n`);

@@ -5,6 +5,7 @@ import { keyRange, type KeyFlags } from "../../client/range-flags";
 import type { OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { parseOutputFormat, textLine, type OutputFormat } from "../../output/output-format";
+import { printParts } from "../../output/print-parts";
 import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { ProgressLine } from "../../terminal/progress-line";
@@ -233,7 +234,7 @@ async function show(
   client: QuorateClient,
 ): Promise<void> {
   const { steps, unchanged } = plan;
-  for (const part of renderPlan(plan, name, format)) process.stdout.write(part);
+  await printParts(renderPlan(plan, name, format));
   const writes = steps.filter(isWrite);
   const lines = [
     ...notes,

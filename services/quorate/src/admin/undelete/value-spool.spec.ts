@@ -1,4 +1,4 @@
-import { mkdtempDisposableSync, readdirSync } from "node:fs";
+import fs, { mkdtempDisposableSync, readdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { KeyValue } from "@quorate/client";
@@ -22,6 +22,18 @@ describe("ValueSpool", () => {
     expect([kept[3]!.keyText, kept[3]!.text, kept[1]!.json()]).toEqual(["k3", '"ü"', [5]]);
     expect(kept[1]!.key.buffer.byteLength).toBe(2);
     expect(readdirSync(directory.path)).toEqual([]);
+  });
+
+  it("writes no value as it is, and equal values differently", () => {
+    using directory = mkdtempDisposableSync(join(tmpdir(), "spool-"));
+    using spool = new ValueSpool({ memoryBytes: 0, directory: directory.path });
+    using open = jest.spyOn(fs, "openSync");
+    const secret = new KeyValue({ ...GIVEN[0]!, value: Buffer.from("a secret of twenty b") });
+    const kept = [spool.keep(secret), spool.keep(secret)];
+    const stored = fs.readFileSync(open.mock.results[0]!.value as number, "latin1");
+    expect(stored).toHaveLength(40);
+    expect(new Set([stored.slice(0, 20), stored.slice(20), secret.text]).size).toBe(3);
+    expect(kept.map(({ text }) => text)).toEqual([secret.text, secret.text]);
   });
 
   it("keeps the values in memory if it can't write a file", () => {

@@ -3,16 +3,18 @@
  *
  * An undelete checks and orders all its keys before the first write. Reading the values a second time for the writes would need no file.
  * But a compaction could then remove them halfway, and a backup would have to be restored twice.
+ *
+ * The values may be secrets, and a disk keeps the blocks of a freed file. So they are encrypted with a key that only this process has.
  */
-import { randomUUID } from "node:crypto";
+import { createCipheriv, generateKeySync, randomUUID, type KeyObject } from "node:crypto";
 import { closeSync, openSync, readSync, unlinkSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { invariant, textOf } from "@quorate/base";
+import { invariant, textOf, writeUint64 } from "@quorate/base";
 import { KeyValue } from "@quorate/client";
 
 export interface ValueSpoolOptions {
-  /** So many bytes of values stay in memory. Default: 16 MiB, so that a usual undelete writes no secrets to a disk. */
+  /** So many bytes of values stay in memory. Default: 16 MiB, so that a usual undelete needs no file. */
   readonly memoryBytes?: number;
   /** Default: `TMPDIR`. */
   readonly directory?: string;
@@ -20,6 +22,7 @@ export interface ValueSpoolOptions {
 
 export class ValueSpool implements Disposable {
   readonly #directory: string;
+  readonly #key: KeyObject = generateKeySync("aes", { length: 256 });
   #memoryLeft: number;
   #file: number | undefined;
   #fileBytes = 0;
@@ -46,7 +49,7 @@ export class ValueSpool implements Disposable {
     invariant(this.#file !== undefined, "values are read only while their spool is open");
     const value = Buffer.allocUnsafe(length);
     invariant(readSync(this.#file, value, 0, length, position) === length, "a spooled value is whole");
-    return value;
+    return this.#crypt(value, position);
   }
 
   [Symbol.dispose](): void {
@@ -57,12 +60,20 @@ export class ValueSpool implements Disposable {
   #append(value: Uint8Array): boolean {
     try {
       this.#file ??= namelessFile(this.#directory);
-      if (writeSync(this.#file, value, 0, value.length, this.#fileBytes) < value.length) return false;
+      const encrypted = this.#crypt(value, this.#fileBytes);
+      if (writeSync(this.#file, encrypted, 0, value.length, this.#fileBytes) < value.length) return false;
     } catch {
       return false;
     }
     this.#fileBytes += value.length;
     return true;
+  }
+
+  /** Encrypts or decrypts, which is the same in counter mode. The position makes the counters of each value unique. */
+  #crypt(bytes: Uint8Array, position: number): Uint8Array {
+    const counter = new Uint8Array(16);
+    writeUint64(counter, 0, position);
+    return createCipheriv("aes-256-ctr", this.#key, counter).update(bytes);
   }
 }
 
