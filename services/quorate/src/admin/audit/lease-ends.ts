@@ -23,7 +23,9 @@ export function deletingEnds(
   leaseEntries: readonly AuditEntry[],
 ): readonly AuditEntry[] {
   const ends = firstOfEach(leaseEntries.filter(({ operation }) => ENDS.has(operation)));
-  const attachments = new Attachments();
+  const attachments = new Attachments(
+    entries.flatMap(({ keys = [] }) => keys.flatMap(({ key, lease }) => (lease === undefined ? [] : key))),
+  );
   // The clocks of gateways differ, but the revision is one for all.
   const changes = [...entries, ...ends]
     .filter(({ outcome, revision }) => outcome === "ok" && revision !== undefined)
@@ -42,8 +44,18 @@ export function deletingEnds(
 class Attachments {
   readonly #leaseOf = new Map<string, string>();
   readonly #keysOf = new Map<string, Set<string>>();
-  /** The attached keys in the order of their bytes, so that the deletion of a range looks only at its own keys. */
-  readonly #ordered: { readonly key: string; readonly start: string }[] = [];
+  /** In the order of their bytes, so that the deletion of a range looks only at its own keys. */
+  readonly #ordered: readonly { readonly key: string; readonly start: string }[];
+  /** 1 at the position of each key that is attached now. Inserting into a sorted list would move all later keys each time. */
+  readonly #attached: Buffer;
+
+  /** @param keys All that will be attached. */
+  constructor(keys: readonly string[]) {
+    this.#ordered = Array.from(new Set(keys), (key) => ({ key, start: binaryString(keyOfText(key)) })).sort(
+      (a, b) => (a.start < b.start ? -1 : 1),
+    );
+    this.#attached = Buffer.alloc(this.#ordered.length);
+  }
 
   change(audited: AuditedKey): void {
     const { do: action, key, end, lease, keepsLease, deleted } = audited;
@@ -53,13 +65,12 @@ class Attachments {
     }
     if (action !== "delete" || deleted === 0) return;
     if (end === undefined) return this.#detach(key);
-    const inRange: string[] = [];
-    for (let at = this.#positionOf(key); at < this.#ordered.length; at += 1) {
+    const attached = this.#attached;
+    for (let at = attached.indexOf(1, this.#positionOf(key)); at >= 0; at = attached.indexOf(1, at + 1)) {
       const { key: known, start } = this.#ordered[at]!;
       if (!isSelected(audited, { start, end: `${start}\0` })) break;
-      inRange.push(known);
+      this.#detach(known);
     }
-    for (const known of inRange) this.#detach(known);
   }
 
   /** Detaches all keys of the lease, and returns them. */
@@ -72,7 +83,7 @@ class Attachments {
   #attach(key: string, lease: string): void {
     this.#leaseOf.set(key, lease);
     this.#keysOf.getOrInsertComputed(lease, () => new Set()).add(key);
-    this.#ordered.splice(this.#positionOf(key), 0, { key, start: binaryString(keyOfText(key)) });
+    this.#attached[this.#positionOf(key)] = 1;
   }
 
   #detach(key: string): void {
@@ -80,10 +91,10 @@ class Attachments {
     if (lease === undefined) return;
     this.#leaseOf.delete(key);
     this.#keysOf.get(lease)?.delete(key);
-    this.#ordered.splice(this.#positionOf(key), 1);
+    this.#attached[this.#positionOf(key)] = 0;
   }
 
-  /** Returns the position of the first attached key that isn't before this one. */
+  /** Returns the position of the first key that isn't before this one. */
   #positionOf(key: string): number {
     const start = binaryString(keyOfText(key));
     let low = 0;
