@@ -27,12 +27,13 @@ describe("ValueSpool", () => {
   it("writes no value as it is, and equal values differently", () => {
     using directory = mkdtempDisposableSync(join(tmpdir(), "spool-"));
     using spool = new ValueSpool({ memoryBytes: 0, directory: directory.path });
-    using open = jest.spyOn(fs, "openSync");
-    const secret = new KeyValue({ ...GIVEN[0]!, value: Buffer.from("a secret of twenty b") });
+    const open = jest.spyOn(fs, "openSync");
+    const secret = GIVEN[0]!;
     const kept = [spool.keep(secret), spool.keep(secret)];
     const stored = fs.readFileSync(open.mock.results[0]!.value as number, "latin1");
-    expect(stored).toHaveLength(40);
-    expect(new Set([stored.slice(0, 20), stored.slice(20), secret.text]).size).toBe(3);
+    open.mockRestore();
+    expect(stored).toHaveLength(8);
+    expect(new Set([stored.slice(0, 4), stored.slice(4), secret.text]).size).toBe(3);
     expect(kept.map(({ text }) => text)).toEqual([secret.text, secret.text]);
   });
 
