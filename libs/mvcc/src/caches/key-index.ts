@@ -107,7 +107,7 @@ export class KeyIndex {
   /** Removes the key that `find` has just found. */
   delete(): void {
     shift(this.#page, this.#at + 1, -1);
-    this.#joinNeighbours();
+    if (this.#page.size <= this.pageKeys / 4) this.#joinNeighbours();
   }
 
   /** Notes that the store has a key at the cursor that the index lacks, or is about to lose. */
