@@ -54,10 +54,10 @@ export const MVCC_MUTANTS: readonly Mutant[] = [
     suites: STORE,
   },
   {
-    name: "scanned-rows-not-told",
+    name: "cache-not-told",
     breaks: "a repeated read of a range includes later writes",
     file: "libs/state-machine/src/state-machine.ts",
-    find: "this.#scanned.changed(changedRows, removedSpans);",
+    find: "this.#cached.changed(changedRows, removedSpans);",
     replace: "",
     suites: STORE,
   },
