@@ -203,8 +203,8 @@ describe("StateMachine", () => {
     ["very little", 6000],
     ["little", 20_000],
     ["ample", 1 << 20],
-  ])("answers like the naive model with %s memory for its cache", (_memory, cacheBytesMax) => {
-    fc.assert(
+  ])("answers like the naive model with %s memory for its cache", async (_memory, cacheBytesMax) => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40, size: "max" }), (steps) => {
         const run = new Run(cacheBytesMax);
         for (const next of steps) run.take(next);

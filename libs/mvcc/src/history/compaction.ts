@@ -79,7 +79,12 @@ export function compactEvents(
   };
 
   const end = eventRowKey((target + 1) as Revision, 0);
-  const rows = view.scan("event", progress.row, end, budget >= READ_AHEAD_BUDGET ? { expect: Infinity } : SMALL_STEP);
+  const rows = view.scan(
+    "event",
+    progress.row,
+    end,
+    budget >= READ_AHEAD_BUDGET ? { expect: Infinity } : SMALL_STEP,
+  );
   try {
     for (let row = rows.next(); row !== undefined; row = rows.next()) {
       if (work >= budget) return stopAt(row.key, 0);

@@ -26,8 +26,9 @@ export class AnswerMemory {
   readonly take = (bytes: number): Uint8Array => {
     if (bytes < REUSED_BYTES_MIN) return Buffer.allocUnsafeSlow(bytes);
     // The smallest that fits, because a gateway keeps a slice in its buffer only if it fills that.
-    const fitting = Math.min(
-      ...this.#kept.map(({ byteLength }) => (byteLength < bytes ? Infinity : byteLength)),
+    const fitting = this.#kept.reduce(
+      (least, { byteLength }) => (byteLength < bytes ? least : Math.min(least, byteLength)),
+      Infinity,
     );
     const at = this.#kept.findLastIndex(({ byteLength }) => byteLength === fitting);
     if (at < 0) return Buffer.allocUnsafeSlow(Math.ceil(bytes / STEP_BYTES) * STEP_BYTES).subarray(0, bytes);
