@@ -106,8 +106,8 @@ describe("answers above 64 MiB", () => {
 
   it("arrive with the keys of a lease", async () => {
     const { ID } = await client.call(etcdMethods.leaseGrant, { TTL: 3600 });
-    const padding = "k".repeat(20_000);
-    const names = Array.from({ length: 3600 }, (_, at) => `${at}/${padding}`);
+    const padding = "k".repeat(8000);
+    const names = Array.from({ length: 9000 }, (_, at) => `${at}/${padding}`);
     for (let at = 0; at < names.length; at += 72) {
       const puts = names.slice(at, at + 72).map((name) => ({ requestPut: { key: bytes(name), lease: ID } }));
       await client.txn({ success: puts });
