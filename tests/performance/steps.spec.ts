@@ -106,9 +106,10 @@ describe("the steps in all threads of three members", () => {
 
   // The limits include the commit notices and a batch for each follower's applier, which a slow machine needs for every put.
   // The limits for all members together also leave room for three answers to heartbeats and probes.
+  // Each member copies a value once into its cache.
 
   it("don't grow for a put, at the leader", () =>
-    expectAtMost([leader], { messages: 4, clones: 0, turns: 1, writes: 5, copies: 18 }, put));
+    expectAtMost([leader], { messages: 4, clones: 0, turns: 1, writes: 5, copies: 19 }, put));
 
   it("don't grow for a linearizable read, at the leader", async () => {
     const key = Buffer.from("read");
@@ -123,16 +124,16 @@ describe("the steps in all threads of three members", () => {
       servers: cluster.planOf(leader).natsUrl,
       cluster: cluster.name,
     });
-    await expectAtMost([leader], { messages: 4, clones: 0, turns: 1, writes: 5, copies: 18 }, () =>
+    await expectAtMost([leader], { messages: 4, clones: 0, turns: 1, writes: 5, copies: 19 }, () =>
       library.put(`key/${(keys += 1)}`, VALUE),
     );
   });
 
   it("don't grow for a put and its event, at the leader", () =>
-    expectWatchedPutAtMost([leader], { messages: 5, clones: 0, turns: 2, writes: 6, copies: 24 }));
+    expectWatchedPutAtMost([leader], { messages: 5, clones: 0, turns: 2, writes: 6, copies: 25 }));
 
   it("don't grow for a put with a watcher at each member", () =>
-    expectWatchedPutAtMost(cluster.founders, { messages: 13, clones: 0, turns: 4, writes: 17, copies: 48 }));
+    expectWatchedPutAtMost(cluster.founders, { messages: 13, clones: 0, turns: 4, writes: 17, copies: 51 }));
 });
 
 describe("three idle members with TLS, and with the watches of Kubernetes", () => {
