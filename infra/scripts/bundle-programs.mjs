@@ -60,8 +60,9 @@ async function bundlePage() {
     target: "es2023",
     // The other files of libs/base and libs/lifecycle need Node.
     alias: {
-      "@quorate/base": "./libs/base/src/bytes.ts",
+      "@quorate/base": "./libs/base/src/browser.ts",
       "@quorate/inspection": "./libs/inspection/src/index.ts",
+      "@quorate/kubernetes": "./libs/kubernetes/src/index.ts",
       "@quorate/lifecycle": "./libs/lifecycle/src/advice/remedy.ts",
       "@quorate/quorum": "./libs/quorum/src/index.ts",
     },

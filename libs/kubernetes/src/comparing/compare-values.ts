@@ -1,0 +1,99 @@
+import { decodeValue } from "../decoding/decode-value";
+import type { DisplayOptions } from "../decoding/describe-object";
+import { isKeyOfSecret, secretPaths, type MemberPath } from "../decoding/secrets";
+import { sameBytes, validText } from "../json/byte-text";
+import { parseJson, textAt, type JsonObject } from "../json/json";
+import { kindSchema } from "../schema/schema";
+import { toDifference, type Difference } from "./difference";
+import { jsonDifferences, type JsonDifference } from "./json-differences";
+import { withoutNoise } from "./noise";
+import { writerOf } from "./writer";
+
+export interface CompareOptions extends DisplayOptions {
+  /** Keeps leases, events, `status` and bookkeeping such as `managedFields`. */
+  readonly showNoise?: boolean | undefined;
+  /**
+   * The newer value was not written before this time, in milliseconds since 1970. With it, an object that was restored isn't taken for
+   * a write of its old manager.
+   */
+  readonly earliest?: number | undefined;
+}
+
+export interface Comparison {
+  readonly differences: readonly Difference[];
+  /** How many differences were left out as noise. */
+  readonly noiseCount: number;
+  /** The field manager that wrote the newer value, if `managedFields` tells. */
+  readonly writer: string | undefined;
+  /** Why no difference can be shown, such as `encrypted by Kubernetes`. */
+  readonly note: string | undefined;
+  /** The kind of the newer value, if both are objects of Kubernetes. */
+  readonly kind: string | undefined;
+}
+
+export const NO_DIFFERENCES: Comparison = {
+  differences: [],
+  noiseCount: 0,
+  writer: undefined,
+  note: undefined,
+  kind: undefined,
+};
+
+/** Compares two values of any key: as objects of Kubernetes, as JSON, or as text. */
+export function compareValues(
+  key: string,
+  before: Uint8Array,
+  after: Uint8Array,
+  options: CompareOptions = {},
+): Comparison {
+  if (sameBytes(before, after)) return { ...NO_DIFFERENCES, note: "the same value" };
+  const oldValue = decodeValue(before);
+  const newValue = decodeValue(after);
+  if ("object" in oldValue && "object" in newValue)
+    return compareObjects(oldValue.object, newValue.object, options);
+  if (oldValue.format === "encrypted" || newValue.format === "encrypted")
+    return { ...NO_DIFFERENCES, note: "encrypted by Kubernetes, so the differences can't be shown" };
+  const objects = [oldValue, newValue].flatMap((value) => ("object" in value ? [value.object] : []));
+  if (!options.showSecrets && (isKeyOfSecret(key, options.prefix) || secretPaths(objects).length > 0))
+    return { ...NO_DIFFERENCES, differences: [{ path: "", change: "changed", isHidden: true }] };
+  const oldText = validText(before);
+  const newText = validText(after);
+  if (oldText === undefined || newText === undefined)
+    return { ...NO_DIFFERENCES, note: `binary, ${before.length} -> ${after.length} bytes` };
+  return {
+    ...NO_DIFFERENCES,
+    differences: compareTexts(oldText, newText).map((found) => toDifference(found, false)),
+  };
+}
+
+function compareObjects(before: JsonObject, after: JsonObject, options: CompareOptions): Comparison {
+  const kind = textAt(after, "kind")!;
+  const all = jsonDifferences(before, after, kindSchema(textAt(after, "apiVersion")!, kind));
+  const shown = options.showNoise ? all : withoutNoise(all);
+  const secrets = options.showSecrets ? [] : secretPaths([before, after]);
+  return {
+    differences: shown.map((found) =>
+      toDifference(
+        found,
+        secrets.some((path) => overlaps(found, path)),
+      ),
+    ),
+    noiseCount: all.length - shown.length,
+    writer: writerOf(before, after, options.earliest),
+    note: all.length === 0 ? "the same object in another encoding" : undefined,
+    kind,
+  };
+}
+
+/** True if a difference lies inside a path, or contains it. */
+function overlaps({ path }: JsonDifference, other: MemberPath): boolean {
+  return other.every((name, at) => at >= path.length || path[at] === name);
+}
+
+/** JSON that differs only in its spelling is compared as text. */
+function compareTexts(before: string, after: string): JsonDifference[] {
+  const oldJson = /^\s*[[{]/.test(before) ? parseJson(before) : undefined;
+  const newJson = /^\s*[[{]/.test(after) ? parseJson(after) : undefined;
+  const found = oldJson === undefined || newJson === undefined ? [] : jsonDifferences(oldJson, newJson);
+  return found.length > 0 ? found : [{ path: [], before, after }];
+}

@@ -1,0 +1,64 @@
+import { printable } from "@quorate/base";
+import { objectOf } from "../decoding/decode-value";
+import { textAt } from "../json/json";
+import { builtInKindOf, parseRegistryKey, type RegistryKey } from "../schema/registry-key";
+import { compareValues, NO_DIFFERENCES, type CompareOptions, type Comparison } from "./compare-values";
+import { noiseOfKey, type Noise } from "./noise";
+import { writerOf } from "./writer";
+
+/** One write of a key. */
+export interface KeyWrite {
+  readonly key: string;
+  /** `undefined` if the key didn't exist, or if its value isn't known. */
+  readonly before: Uint8Array | undefined;
+  /** `undefined` for a deletion. */
+  readonly after: Uint8Array | undefined;
+  /** Default: true if there is no `before`. */
+  readonly isCreation?: boolean;
+}
+
+export interface Change extends Comparison {
+  readonly action: "created" | "modified" | "deleted";
+  /** Such as `Deployment shop/api`, or the key. Control characters are escaped. */
+  readonly subject: string;
+  /** Set if the whole change is noise. Never set with `showNoise`. */
+  readonly noise: Noise | undefined;
+}
+
+/** Says what a write did, and whether it is worth showing. */
+export function describeChange(write: KeyWrite, options: CompareOptions = {}): Change {
+  const { key, before, after, isCreation = before === undefined } = write;
+  const action = after === undefined ? "deleted" : isCreation ? "created" : "modified";
+  const parsed = parseRegistryKey(key, options.prefix);
+  const keyNoise = parsed === undefined || options.showNoise ? undefined : noiseOfKey(parsed);
+  const comparison = keyNoise === undefined ? compare(write, action, options) : NO_DIFFERENCES;
+  const kind = comparison.kind ?? (parsed && builtInKindOf(parsed));
+  const isStatus = comparison.noiseCount > 0 && comparison.differences.length === 0;
+  const noise = keyNoise ?? (isStatus ? "status" : undefined);
+  return { ...comparison, kind, action, subject: printable(subjectOf(key, parsed, kind)), noise };
+}
+
+function compare(
+  { key, before, after }: KeyWrite,
+  action: Change["action"],
+  options: CompareOptions,
+): Comparison {
+  if (action === "modified" && before !== undefined) return compareValues(key, before, after!, options);
+  const value = after ?? before;
+  const object = value && objectOf(value);
+  return {
+    ...NO_DIFFERENCES,
+    kind: textAt(object, "kind"),
+    writer: action === "created" && object ? writerOf(undefined, object, options.earliest) : undefined,
+    note: action === "modified" ? "the value before is no longer known" : undefined,
+  };
+}
+
+function subjectOf(key: string, parsed: RegistryKey | undefined, kind: string | undefined): string {
+  if (parsed === undefined) return key;
+  // Only the key says what a record of the API server itself is, such as `/registry/ranges/serviceips`.
+  const isListed = parsed.group !== undefined || builtInKindOf(parsed) !== undefined;
+  if (!isListed && (kind === undefined || parsed.namespace === undefined)) return key;
+  const type = kind ?? [parsed.resource, parsed.group].filter(Boolean).join(".");
+  return `${type} ${[parsed.namespace, parsed.name].filter(Boolean).join("/")}`;
+}

@@ -1,0 +1,84 @@
+/**
+ * Tells who wrote a version of an object, from its `managedFields`.
+ *
+ * An API server stamps the writer's entry with the time of each write that sets a field. It records nothing for a write that only removes
+ * fields. A restore or an undo writes past it, and brings back old entries. A wrong name is worse than none, so any doubt gives none.
+ */
+import {
+  equalJson,
+  isList,
+  isObject,
+  listAt,
+  parseJson,
+  textAt,
+  valueAt,
+  type Json,
+  type JsonObject,
+} from "../json/json";
+
+/** The clocks of the API server and of the store may differ by so many milliseconds. */
+const CLOCK_SKEW_MS = 60_000;
+
+/**
+ * @param before `undefined` if the write created the object.
+ * @param earliest The write was not before this time, in milliseconds since 1970.
+ */
+export function writerOf(
+  before: JsonObject | undefined,
+  after: JsonObject,
+  earliest = 0,
+): string | undefined {
+  const oldEntries = listAt(before, "metadata", "managedFields");
+  const newEntries = listAt(after, "metadata", "managedFields");
+  const isSameObject =
+    before === undefined || textAt(before, "metadata", "uid") === textAt(after, "metadata", "uid");
+  if (!isSameObject || generationOf(after) < generationOf(before)) return undefined;
+  const notBefore = oldEntries.reduce<number>(
+    (time, entry) => Math.max(time, timeOf(entry) ?? 0),
+    earliest - CLOCK_SKEW_MS,
+  );
+  // The entry of a write through `scale` has no time.
+  const recent = newEntries.filter((entry) => (timeOf(entry) ?? Infinity) >= notBefore);
+  const oldStamps = new Set(oldEntries.map(stampOf));
+  const stamped = recent.filter((entry) => !oldStamps.has(stampOf(entry)));
+  // A second write within one second leaves the stamp as it was. But whoever changes a field becomes its owner.
+  const writers =
+    stamped.length > 0
+      ? stamped
+      : recent.filter((entry) => ownsChange(valueAt(entry, "fieldsV1"), before, after));
+  const names = new Set(writers.map((entry) => textAt(entry, "manager")));
+  const isRestored = before === undefined && recent.length < newEntries.length;
+  return names.size === 1 && !isRestored ? [...names][0] : undefined;
+}
+
+function generationOf(object: JsonObject | undefined): number {
+  const generation = valueAt(object, "metadata", "generation");
+  return typeof generation === "number" ? generation : 0;
+}
+
+function timeOf(entry: Json): number | undefined {
+  const time = textAt(entry, "time");
+  // eslint-disable-next-line no-restricted-globals -- This parses a given time, and reads no clock.
+  return time === undefined ? undefined : Date.parse(time);
+}
+
+function stampOf(entry: Json): string {
+  return JSON.stringify(["manager", "operation", "subresource", "time"].map((name) => textAt(entry, name)));
+}
+
+/** True if a set of fields has one that got a new value. In the set, `f:NAME` is a member, and `k:JSON` an item with these members. */
+function ownsChange(fields: Json | undefined, before: Json | undefined, after: Json | undefined): boolean {
+  if (!isObject(fields) || after === undefined || equalJson(before, after)) return false;
+  const steps = Object.entries(fields);
+  if (steps.length === 0) return !isObject(after);
+  return steps.some(([step, inner]) => ownsChange(inner, follow(before, step), follow(after, step)));
+}
+
+function follow(json: Json | undefined, step: string): Json | undefined {
+  if (step.startsWith("f:")) return valueAt(json, step.slice(2));
+  const keys = step.startsWith("k:") ? parseJson(step.slice(2)) : undefined;
+  if (!isObject(keys) || !isList(json)) return undefined;
+  return json.find((item) =>
+    Object.entries(keys).every(([name, value]) => equalJson(valueAt(item, name), value)),
+  );
+}

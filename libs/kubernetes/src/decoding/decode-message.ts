@@ -1,0 +1,121 @@
+/**
+ * Turns a protobuf message into the JSON that Kubernetes' Go types would write for it.
+ *
+ * Nothing is dropped. A field that the table lacks, or whose bytes don't fit its type, appears under its number, as in `#17`.
+ */
+import { base64Text, utf8Text, validText } from "../json/byte-text";
+import { parseJson, setMember, valueAt, type Json, type JsonObject } from "../json/json";
+import { messageSchema, parseFields, type FieldSchema, type MessageSchema } from "../schema/schema";
+import { protobufFields, varintValue, WIRE_TYPE, type ProtobufField } from "./protobuf-fields";
+
+/** Unknown fields that are nested more deeply appear as bytes. */
+const UNKNOWN_DEPTH_MAX = 20;
+/** The seconds since 1970 of the years 1 and 10000. */
+const SECONDS = { min: -62_135_596_800, max: 253_402_300_800 };
+
+/** A message that JSON shows as one value. `toJson` returns `undefined` for fields that make no such value. */
+interface Wrapper {
+  readonly schema: MessageSchema;
+  readonly toJson: (fields: JsonObject) => Json | undefined;
+}
+
+const WRAPPERS: ReadonlyMap<string, Wrapper> = new Map([
+  wrapper("quantity", "1 text string", ({ text = "0" }) => text),
+  wrapper("strings", "1 items []string", ({ items = [] }) => items),
+  wrapper("json", "1 text string", ({ text = "" }) => (text === "" ? null : parseJson(text as string))),
+  wrapper("intOrString", "1 type int,2 number int,3 text string", ({ type, number = 0, text = "" }) =>
+    type === 1 ? text : number,
+  ),
+  wrapper("time", "1 seconds int,2 nanos int", (fields) => timeJson(fields, false)),
+  wrapper("microTime", "1 seconds int,2 nanos int", (fields) => timeJson(fields, true)),
+]);
+
+/** Returns `undefined` if the bytes are no message. */
+export function decodeMessage(bytes: Uint8Array, schema: MessageSchema): Record<string, Json> | undefined {
+  const fields = protobufFields(bytes);
+  if (fields === undefined) return undefined;
+  const object: Record<string, Json> = {};
+  const unknown: ProtobufField[] = [];
+  for (const field of fields) {
+    const known = schema.get(field.number);
+    if (known === undefined || !addField(object, field, known)) unknown.push(field);
+  }
+  for (const { name, isNullIfMissing } of schema.values()) if (isNullIfMissing) object[name!] ??= null;
+  return unknown.length === 0 ? object : Object.assign(object, unknownFields(unknown, 0));
+}
+
+/** Returns false if the bytes don't fit the field's type. */
+function addField(object: Record<string, Json>, field: ProtobufField, schema: FieldSchema): boolean {
+  const { name, shape, type, omitsZero } = schema;
+  if (shape === "map") return addEntry(object, field, schema);
+  const value = decodeField(field, type);
+  if (value === undefined) return false;
+  if (name === undefined) {
+    // The number of an inlined struct keeps its unknown fields apart from those of its parent.
+    for (const [inner, member] of Object.entries(value as JsonObject))
+      object[inner.startsWith("#") ? `#${field.number}${inner}` : inner] = member;
+  } else if (shape === "list") ((object[name] ??= []) as Json[]).push(value);
+  else if (!omitsZero || Boolean(value)) object[name] = value;
+  return true;
+}
+
+/** An entry of a map is a message with the key in field 1 and the value in field 2. */
+function addEntry(object: Record<string, Json>, entry: ProtobufField, { name, type }: FieldSchema): boolean {
+  const fields = entry.wireType === WIRE_TYPE.lengthDelimited ? protobufFields(entry.bytes) : undefined;
+  const [keyField, valueField, extra] = fields ?? [];
+  if (keyField?.number !== 1 || (valueField?.number ?? 2) !== 2 || extra !== undefined) return false;
+  const key = decodeField(keyField, "string");
+  const value = decodeField(valueField ?? { ...entry, bytes: new Uint8Array(0) }, type);
+  if (typeof key !== "string" || value === undefined) return false;
+  setMember((object[name!] ??= {}) as Record<string, Json>, key, value);
+  return true;
+}
+
+function decodeField({ wireType, bytes }: ProtobufField, type: string): Json | undefined {
+  if (type === "int" || type === "bool") {
+    if (wireType !== WIRE_TYPE.varint) return undefined;
+    return type === "int" ? varintValue(bytes) : varintValue(bytes) !== 0;
+  }
+  if (wireType !== WIRE_TYPE.lengthDelimited) return undefined;
+  if (type === "string") return utf8Text(bytes);
+  if (type === "bytes") return base64Text(bytes);
+  const wrapped = WRAPPERS.get(type);
+  const object = decodeMessage(bytes, wrapped?.schema ?? messageSchema(type)!);
+  if (wrapped === undefined || object === undefined) return object;
+  return Object.keys(object).some((name) => name.startsWith("#")) ? undefined : wrapped.toJson(object);
+}
+
+/** Without a type, a field that occurs once is taken for a single value, and any other for a list. */
+function unknownFields(fields: readonly ProtobufField[], depth: number): JsonObject {
+  const object: Record<string, Json> = {};
+  for (const [number, group] of Map.groupBy(fields, (field) => field.number)) {
+    const values = group.map((field) => unknownValue(field, depth));
+    object[`#${number}`] = values.length === 1 ? values[0]! : values;
+  }
+  return object;
+}
+
+function unknownValue({ wireType, bytes }: ProtobufField, depth: number): Json {
+  if (wireType === WIRE_TYPE.varint) return varintValue(bytes);
+  if (wireType !== WIRE_TYPE.lengthDelimited) return { "#base64": base64Text(bytes) };
+  const text = validText(bytes);
+  // The tag of field 1 is a line feed, so a message may look like text.
+  if (text !== undefined && !/^\n|[^\P{Cc}\t\n\r]/u.test(text)) return text;
+  const fields = depth < UNKNOWN_DEPTH_MAX ? protobufFields(bytes) : undefined;
+  return fields === undefined ? (text ?? { "#base64": base64Text(bytes) }) : unknownFields(fields, depth + 1);
+}
+
+/** Go writes a time without fields as `null`. */
+function timeJson(fields: JsonObject, hasMicroseconds: boolean): Json | undefined {
+  if (Object.keys(fields).length === 0) return null;
+  const seconds = Number(valueAt(fields, "seconds") ?? 0);
+  const nanos = Number(valueAt(fields, "nanos") ?? 0);
+  if (seconds < SECONDS.min || seconds >= SECONDS.max || nanos < 0 || nanos >= 1e9) return undefined;
+  // eslint-disable-next-line no-restricted-globals -- This formats a given time, and reads no clock.
+  const whole = new Date(seconds * 1000).toISOString().slice(0, -".000Z".length);
+  return hasMicroseconds ? `${whole}.${String(Math.floor(nanos / 1000)).padStart(6, "0")}Z` : `${whole}Z`;
+}
+
+function wrapper(type: string, row: string, toJson: Wrapper["toJson"]): [string, Wrapper] {
+  return [type, { schema: parseFields(row), toJson }];
+}

@@ -1,0 +1,56 @@
+import { printable } from "@quorate/base";
+import { objectAt, textAt, type JsonObject } from "../json/json";
+import { yamlText } from "../json/yaml-text";
+import { decodeValue } from "./decode-value";
+import { isKeyOfSecret, secretPaths, withHidden } from "./secrets";
+
+export interface DisplayOptions {
+  /** Shows a Secret's data, and the annotations that repeat them. */
+  readonly showSecrets?: boolean | undefined;
+  /** The start of the API server's keys, if it isn't `/registry/`. */
+  readonly prefix?: string | undefined;
+}
+
+/** A stored value for people. Control characters are escaped. */
+export interface ObjectDescription {
+  /** Such as `Deployment shop/api (apps/v1)`. */
+  readonly title: string;
+  /** The object as YAML. Empty if it can't be read. */
+  readonly text: string;
+  /** The object that `text` shows. */
+  readonly object: JsonObject | undefined;
+  /** True if `showSecrets` would show more. */
+  readonly hasHidden: boolean;
+}
+
+/**
+ * Returns a value as `kubectl get -o yaml` shows it, or `undefined` if it isn't of Kubernetes.
+ *
+ * @param options `revision` is the key's mod revision, which Kubernetes shows as `resourceVersion`.
+ */
+export function describeObject(
+  key: string,
+  value: Uint8Array,
+  { showSecrets, prefix, revision }: DisplayOptions & { readonly revision?: number | undefined } = {},
+): ObjectDescription | undefined {
+  const stored = decodeValue(value);
+  const unreadable = { text: "", object: undefined, hasHidden: false };
+  if (stored.format === "encrypted") {
+    const keyName = stored.keyName === undefined ? "" : ` (${printable(stored.keyName)})`;
+    return { ...unreadable, title: `Encrypted by Kubernetes${keyName}` };
+  }
+  if (stored.format === "other") {
+    const isHidden = !showSecrets && isKeyOfSecret(key, prefix);
+    return isHidden ? { ...unreadable, title: "A Secret that can't be decoded", hasHidden: true } : undefined;
+  }
+  const paths = showSecrets ? [] : secretPaths([stored.object]);
+  const visible = withHidden(stored.object, paths);
+  const metadata = objectAt(visible, "metadata");
+  const object =
+    revision === undefined || metadata === undefined
+      ? visible
+      : { ...visible, metadata: { ...metadata, resourceVersion: String(revision) } };
+  const name = [textAt(metadata, "namespace"), textAt(metadata, "name")].filter(Boolean).join("/");
+  const title = [textAt(object, "kind"), name, `(${textAt(object, "apiVersion")})`].filter(Boolean).join(" ");
+  return { title: printable(title), text: yamlText(object), object, hasHidden: paths.length > 0 };
+}

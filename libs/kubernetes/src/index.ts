@@ -1,0 +1,19 @@
+export { compareValues, type CompareOptions, type Comparison } from "./comparing/compare-values";
+export { describeChange, type Change, type KeyWrite } from "./comparing/describe-change";
+export { differenceLines, type Difference } from "./comparing/difference";
+export { noiseOfKey, type Noise } from "./comparing/noise";
+export { decodeValue, objectOf, type StoredValue } from "./decoding/decode-value";
+export { describeObject, type DisplayOptions, type ObjectDescription } from "./decoding/describe-object";
+export { protobufFields, WIRE_TYPE, type ProtobufField } from "./decoding/protobuf-fields";
+export {
+  equalJson,
+  jsonText,
+  listAt,
+  objectAt,
+  textAt,
+  valueAt,
+  type Json,
+  type JsonObject,
+} from "./json/json";
+export * from "./schema/registry-key";
+export { fieldNumberOf } from "./schema/schema";

@@ -1,0 +1,45 @@
+/** Writes YAML in the layout of `kubectl get -o yaml`. A library for that would make the web UI half as large again. */
+import { printable } from "@quorate/base";
+import { isList, isObject, jsonText, type Json } from "./json";
+
+/** Text that no version of YAML reads as anything else. */
+const PLAIN = /^(?:[A-Za-z_/]|\d+[A-DF-NP-WYZac-df-np-wyz])(?:[\w./@=+,()-]|[: ](?=[\w/(]))*$/;
+const KEYWORD = /^(?:y|n|yes|no|true|false|on|off|null)$/i;
+
+export function yamlText(json: Json): string {
+  const lines: string[] = [];
+  write(json, "", "", lines);
+  return `${lines.join("\n")}\n`;
+}
+
+/** @param start What stands before the value in its first line. @param indent What stands before its other lines. */
+function write(json: Json, start: string, indent: string, lines: string[]): void {
+  if (isList(json) && json.length > 0) {
+    json.forEach((item, at) => write(item, `${at === 0 ? start : indent}- `, `${indent}  `, lines));
+  } else if (isObject(json) && Object.keys(json).length > 0) {
+    for (const [at, name] of Object.keys(json).sort().entries()) {
+      const value = json[name]!;
+      const label = `${at === 0 ? start : indent}${scalarText(name)}:`;
+      const inner = isList(value) ? indent : `${indent}  `;
+      const hasOwnLines = typeof value === "object" && value !== null && Object.keys(value).length > 0;
+      if (hasOwnLines) lines.push(label);
+      write(value, hasOwnLines ? inner : `${label} `, inner, lines);
+    }
+  } else if (typeof json === "string" && indent !== "" && fitsBlock(json)) {
+    lines.push(`${start}${json.endsWith("\n") ? "|" : "|-"}`);
+    for (const line of json.replace(/\n$/, "").split("\n")) lines.push(line === "" ? "" : indent + line);
+  } else {
+    lines.push(start + scalarText(json));
+  }
+}
+
+/** True for several lines that a block keeps exactly. It has no escapes, and treats white space at its ends specially. */
+function fitsBlock(text: string): boolean {
+  const visible = text.replaceAll(/[\n\t]/g, "");
+  return text.includes("\n") && /^\S/.test(text) && /\S\n?$/.test(text) && printable(visible) === visible;
+}
+
+function scalarText(json: Json): string {
+  const isPlain = typeof json === "string" && json.length < 1000 && PLAIN.test(json) && !KEYWORD.test(json);
+  return isPlain ? json : jsonText(json);
+}

@@ -1,0 +1,102 @@
+/** What the key of a Kubernetes object tells. That works with encrypted values too. */
+import { KINDS } from "./api-types";
+
+export const REGISTRY_PREFIX = "/registry/";
+
+export interface RegistryKey {
+  /** The start of all keys of the API server. It ends with a slash. */
+  readonly prefix: string;
+  /** Only the keys of custom resources, of their definitions and of APIServices have it. */
+  readonly group: string | undefined;
+  /** As it is stored, such as `pods`, `ingress` or `services/specs`. */
+  readonly resource: string;
+  /** `undefined` for an object of the whole cluster. */
+  readonly namespace: string | undefined;
+  readonly name: string;
+}
+
+/** The kinds that aren't stored under their plural. */
+const STORED_AS: ReadonlyMap<string, string> = new Map([
+  ["Service", "services/specs"],
+  ["Endpoints", "services/endpoints"],
+  ["ReplicationController", "controllers"],
+  ["Node", "minions"],
+  ["Ingress", "ingress"],
+  ["CustomResourceDefinition", "apiextensions.k8s.io/customresourcedefinitions"],
+  ["APIService", "apiregistration.k8s.io/apiservices"],
+]);
+/** The built-in kinds that are stored as JSON, and so aren't in the table. */
+const JSON_KINDS = [
+  "apiextensions.k8s.io/v1 CustomResourceDefinition",
+  "apiregistration.k8s.io/v1 APIService",
+];
+
+let builtIns:
+  { readonly kindByPath: Map<string, string>; readonly pathByKind: Map<string, string> } | undefined;
+
+/**
+ * After the prefix, the key of an object is `[GROUP/]RESOURCE/[NAMESPACE/]NAME`. Groups have a dot, and resources don't. Services and
+ * endpoints are below `services/`. Returns `undefined` for any other key.
+ */
+export function parseRegistryKey(key: string, prefix = REGISTRY_PREFIX): RegistryKey | undefined {
+  if (!key.startsWith(prefix)) return undefined;
+  const parts = key.slice(prefix.length).split("/");
+  const group = parts[0]!.includes(".") ? parts.shift() : undefined;
+  const resource = parts.splice(0, group === undefined && parts[0] === "services" ? 2 : 1).join("/");
+  const name = parts.pop();
+  if (name === undefined || parts.length > 1) return undefined;
+  return { prefix, group, resource, namespace: parts[0], name };
+}
+
+/** True for the objects in a namespace, and for the Namespace object itself. */
+export function isInNamespace(key: RegistryKey, namespace: string): boolean {
+  return key.namespace === namespace || (storedPathOf(key) === "namespaces" && key.name === namespace);
+}
+
+/** The rule of Kubernetes for such names. */
+export function isNamespaceName(name: string): boolean {
+  return /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(name);
+}
+
+/** Returns `undefined` for a custom resource, whose kind only its value or its definition tells. */
+export function builtInKindOf(key: RegistryKey): string | undefined {
+  return builtInKinds().kindByPath.get(storedPathOf(key));
+}
+
+/** Returns the part of a built-in kind's keys between the prefix and the namespace or name; `undefined` for other kinds. */
+export function storedResourceOf(apiVersion: string, kind: string): string | undefined {
+  return builtInKinds().pathByKind.get(`${groupOf(apiVersion)} ${kind}`);
+}
+
+/** Returns the resource as the API and kubectl name it, such as `nodes` for `minions`. */
+export function apiResourceOf(key: RegistryKey): string {
+  const kind = builtInKindOf(key);
+  return kind === undefined ? key.resource : pluralOf(kind);
+}
+
+/** Returns the resource of a kind by Kubernetes' convention. The definition of a custom resource may choose another. */
+export function pluralOf(kind: string): string {
+  if (kind === "Endpoints") return "endpoints";
+  const stem = kind.toLowerCase().replace(/(?<=[^aeiou])y$/, "ie");
+  return /(?:s|x|ch|sh)$/.test(stem) ? `${stem}es` : `${stem}s`;
+}
+
+function storedPathOf({ group, resource }: RegistryKey): string {
+  return group === undefined ? resource : `${group}/${resource}`;
+}
+
+function groupOf(apiVersion: string): string {
+  return apiVersion.slice(0, Math.max(0, apiVersion.indexOf("/")));
+}
+
+function builtInKinds(): NonNullable<typeof builtIns> {
+  if (builtIns !== undefined) return builtIns;
+  builtIns = { kindByPath: new Map(), pathByKind: new Map() };
+  for (const name of [...Object.keys(KINDS), ...JSON_KINDS]) {
+    const [apiVersion = "", kind = ""] = name.split(" ");
+    const path = STORED_AS.get(kind) ?? pluralOf(kind);
+    builtIns.kindByPath.set(path, kind);
+    builtIns.pathByKind.set(`${groupOf(apiVersion)} ${kind}`, path);
+  }
+  return builtIns;
+}

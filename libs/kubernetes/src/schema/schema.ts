@@ -1,0 +1,67 @@
+/**
+ * Reads the generated table of Kubernetes' messages, each when it is first needed.
+ *
+ * A row lists fields as `NUMBER NAME TYPE`. The name `-` marks an inlined struct. Before a type, `{}` means a map, and `[name]` a list
+ * with its merge keys. After it, `?` means that JSON leaves out the zero value, and `!` that it has `null` for a missing field.
+ */
+import { KINDS, MESSAGES } from "./api-types";
+
+export interface FieldSchema {
+  readonly number: number;
+  /** The name in JSON. `undefined` for an inlined struct, whose fields JSON shows as those of its parent. */
+  readonly name: string | undefined;
+  readonly shape: "single" | "list" | "map";
+  /** A scalar such as `string` or `quantity`, or the name of a message. */
+  readonly type: string;
+  /** The members that identify an item of a list. */
+  readonly mergeKeys: readonly string[];
+  readonly omitsZero: boolean;
+  readonly isNullIfMissing: boolean;
+}
+
+/** The fields by number. */
+export type MessageSchema = ReadonlyMap<number, FieldSchema>;
+
+const FIELD = /(\d+) (\S+) (\{\}|\[(.*?)\])?(\w+)([?!]?)/g;
+const parsed = new Map<string, MessageSchema>();
+
+/** Returns `undefined` for a scalar. */
+export function messageSchema(type: string): MessageSchema | undefined {
+  if (!parsed.has(type) && Object.hasOwn(MESSAGES, type)) parsed.set(type, parseFields(MESSAGES[type]!));
+  return parsed.get(type);
+}
+
+/** Returns `undefined` for a kind that the table lacks. */
+export function kindSchema(apiVersion: string, kind: string): MessageSchema | undefined {
+  const type = KINDS[`${apiVersion} ${kind}`];
+  return type === undefined ? undefined : messageSchema(type);
+}
+
+/** Finds a field by its name in JSON, also in inlined structs. */
+export function fieldNamed(schema: MessageSchema | undefined, name: string): FieldSchema | undefined {
+  for (const field of schema?.values() ?? []) {
+    const found = field.name === undefined ? fieldNamed(messageSchema(field.type), name) : field;
+    if (found?.name === name) return found;
+  }
+  return undefined;
+}
+
+/** Returns the protobuf number of a top-level field such as `status`, or `undefined` if the table lacks the kind or the field. */
+export function fieldNumberOf(apiVersion: string, kind: string, name: string): number | undefined {
+  return [...(kindSchema(apiVersion, kind)?.values() ?? [])].find((field) => field.name === name)?.number;
+}
+
+export function parseFields(row: string): MessageSchema {
+  const fields = new Map<number, FieldSchema>();
+  for (const [, number, name, shape, mergeKeys, type, flag] of row.matchAll(FIELD))
+    fields.set(Number(number), {
+      number: Number(number),
+      name: name === "-" ? undefined : name,
+      shape: shape === undefined ? "single" : shape === "{}" ? "map" : "list",
+      type: type!,
+      mergeKeys: mergeKeys ? mergeKeys.split("+") : [],
+      omitsZero: flag === "?",
+      isNullIfMissing: flag === "!",
+    });
+  return fields;
+}
