@@ -55,6 +55,13 @@ describe("ApplyBatcher", () => {
     expect(told).toEqual(expected);
   });
 
+  it("holds no entry that an earlier read waits for", () => {
+    const { held, told } = holding();
+    held.tell({ kind: "read", minIndex: 5 } as never);
+    for (const index of [4, 5, 6]) held.tell(apply(index));
+    expect(told).toEqual(["2 3", "read", "4", "5"]);
+  });
+
   it("holds nothing while watchers want events", () => {
     const { held, told } = holding();
     held.tell({ kind: "feed", mode: "full" });

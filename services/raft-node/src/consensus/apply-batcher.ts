@@ -15,12 +15,15 @@ const HELD_BYTES_MAX = 256 * 1024;
  *
  * Nothing is held while a watcher wants events, and the first entry after a pause isn't held either. Any other message
  * for the applier, such as a read, is sent after the held entries. So it sees the same state as without this class.
+ * A read may also wait for entries that this member doesn't know as committed yet. Those aren't held when they come.
  */
 export class ApplyBatcher implements ActorRef<ApplierMessage> {
   #entries: Entry[] = [];
   #bytes = 0;
   #raftTerm = 0 as Term;
   #isWatched = false;
+  /** The last entry that the applier must have applied before it can answer all requests so far. */
+  #awaitedIndex = 0;
   /** Runs while entries come one after the other. */
   #timer: Timer | undefined;
 
@@ -34,6 +37,7 @@ export class ApplyBatcher implements ActorRef<ApplierMessage> {
       this.#startTimer(APPLY_HOLD_MS);
     }
     if (message.kind === "feed") this.#isWatched = message.mode === "full" || message.mode === "events";
+    if ("minIndex" in message) this.#awaitedIndex = Math.max(this.#awaitedIndex, message.minIndex);
     this.#release();
     this.dependencies.applier.tell(message);
   }
@@ -46,11 +50,12 @@ export class ApplyBatcher implements ActorRef<ApplierMessage> {
   }
 
   /**
-   * Only commands that this member needn't answer may wait. Other entries, such as a change of members, take effect in Raft only once they
+   * Only commands that no client waits for may be held. Other entries, such as a change of members, take effect in Raft only once they
    * are applied.
    */
   #canWait({ answered, entries }: ApplyMessage): boolean {
-    return answered.length === 0 && !this.#isWatched && entries.every(({ type }) => type === "command");
+    const isAwaited = answered.length > 0 || this.#isWatched || entries[0]!.index <= this.#awaitedIndex;
+    return !isAwaited && entries.every(({ type }) => type === "command");
   }
 
   #hold({ entries, raftTerm }: ApplyMessage): void {
