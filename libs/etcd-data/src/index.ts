@@ -25,7 +25,9 @@ export {
   etcdChanges,
   EtcdHistory,
   etcdLeases,
+  etcdMemberIds,
   quotasIn,
+  revisionsOf,
   type EtcdChange,
 } from "./rows/etcd-rows";
 export { EtcdSnapshot } from "./snapshot/etcd-snapshot";

@@ -1,4 +1,4 @@
-import { copyOf, equalBytes } from "@quorate/base";
+import { binaryString, copyOf, equalBytes, textOf } from "@quorate/base";
 import { decodeMessage, mvccpb } from "@quorate/protocol";
 import { EtcdBucket, EtcdMeta, QUOTA_BUCKET } from "./etcd-schema";
 import type { BucketReader, DatabaseReader, Row } from "../bbolt/database-reader";
@@ -29,6 +29,11 @@ export function quotasIn(reader: DatabaseReader): QuotaDefinition[] {
 
 export function etcdLeases(reader: DatabaseReader): EtcdLease[] {
   return reader.rowsOf(EtcdBucket.LEASE).map(({ value }) => decodeLeaseRow(value));
+}
+
+/** Returns the ids of the members, in hexadecimal. A database has no cluster id. @throws {DamagedDatabaseError} */
+export function etcdMemberIds(reader: DatabaseReader): string[] {
+  return reader.rowsOf(EtcdBucket.MEMBERS).map(({ key }) => textOf(key));
 }
 
 /** Reads the history of an etcd database, by revision. @throws {DamagedDatabaseError | DecodeError} */
@@ -72,6 +77,26 @@ export class EtcdHistory {
     for (const row of this.#bucket.rows(from)) {
       const { main, sub, isTombstone } = revisionOf(row.key);
       yield { main, sub, isTombstone, row, stored: decodeMessage("KeyValue", mvccpb.KeyValue, row.value) };
+    }
+  }
+
+  /**
+   * Returns the chosen keys as they were at a revision, in key order. It holds their names in memory, but only one value at a time.
+   *
+   * @param revision Must not be compacted.
+   */
+  *keysAt(revision: number, isChosen: (key: Uint8Array) => boolean): Generator<mvccpb.KeyValue> {
+    const lastPuts = new Map<string, { readonly main: number; readonly sub: number }>();
+    for (const { main, sub, isTombstone, stored } of this.changes()) {
+      if (main > revision) break;
+      if (!isChosen(stored.key)) continue;
+      if (isTombstone) lastPuts.delete(binaryString(stored.key));
+      else lastPuts.set(binaryString(stored.key), { main, sub });
+    }
+    for (const key of [...lastPuts.keys()].sort()) {
+      const { main, sub } = lastPuts.get(key)!;
+      const [put] = this.changes(main, sub);
+      yield put!.stored;
     }
   }
 

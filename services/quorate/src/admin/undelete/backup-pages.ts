@@ -2,7 +2,7 @@
 import { tmpdir } from "node:os";
 import { NoSuchBackupError } from "@quorate/backup";
 import { equalBytes } from "@quorate/base";
-import { KeyValue, prefix, QuorateError, type KeyRange, type QuorateClient } from "@quorate/client";
+import { everyKey, exactly, KeyValue, QuorateError, type Bytes, type KeyRange, type QuorateClient } from "@quorate/client";
 import type { LineageFacts } from "@quorate/inspection";
 import { scratchRange, type KeyLookup } from "@quorate/restore";
 import { withRetries } from "../../connection/retries";
@@ -46,7 +46,7 @@ export async function* backupPages(
     using rows = new RowProgress(opened.point);
     const check = (lookUp: KeyLookup): void => {
       rows.end();
-      const fits = old.every((one) => isIn(lookUp, one));
+      const fits = old.every((one) => isSameVersion(one, lookUp(one.key)));
       if (fits && isInPast(pastIn(opened.histories), opened)) return;
       const { id } = opened.history;
       const doubt = `These backups are of the history ${id}, which is not known to be this cluster's past`;
@@ -102,22 +102,39 @@ async function lineageFacts(client: Client): Promise<LineageFacts | undefined> {
   }
 }
 
-/** A backup of the cluster's past has each live key that hasn't changed since. That also finds a rollback which no agent has seen. */
-async function liveSample(range: KeyRange, client: Client): Promise<KeyValue[]> {
+/**
+ * Returns some live keys of the range and of the whole store, and the `named` ones, as far as the user may read them. A copy of the cluster's past
+ * has each that hasn't changed since. That also finds a rollback which no agent has seen.
+ *
+ * @param revision 0: the newest.
+ */
+export async function liveSample(
+  range: KeyRange,
+  client: Pick<Client, "range">,
+  revision = 0,
+  named: readonly Bytes[] = [],
+): Promise<KeyValue[]> {
   const read = async (keys: KeyRange): Promise<readonly KeyValue[]> =>
-    (await withRetries((options) => client.range(keys, { ...options, limit: COMPARED_KEYS }))).keyValues;
-  const anywhere = await read(prefix("")).catch((error: unknown) => {
-    if (error instanceof QuorateError && error.code === "PERMISSION_DENIED") return [];
-    throw error;
-  });
-  return [...anywhere, ...(await read(range))];
+    (await withRetries((options) => client.range(keys, { ...options, revision, limit: COMPARED_KEYS })))
+      .keyValues;
+  const others = [everyKey(), ...named.map(exactly)].map(async (keys) => (await unlessDenied(read(keys))) ?? []);
+  return (await Promise.all([...others, read(range)])).flat();
 }
 
-function isIn(lookUp: KeyLookup, { key, value, createRevision, modRevision }: KeyValue): boolean {
-  const saved = lookUp(key);
+export function isSameVersion(live: KeyValue, saved: ReturnType<KeyLookup> | KeyValue): boolean {
   return (
-    saved?.createRevision === createRevision &&
-    saved.modRevision === modRevision &&
-    equalBytes(saved.value, value)
+    saved?.createRevision === live.createRevision &&
+    saved.modRevision === live.modRevision &&
+    equalBytes(saved.value, live.value)
   );
+}
+
+/** Returns `undefined` if the user may not read that. */
+export async function unlessDenied<T>(read: Promise<T>): Promise<T | undefined> {
+  try {
+    return await read;
+  } catch (error) {
+    if (error instanceof QuorateError && error.code === "PERMISSION_DENIED") return undefined;
+    throw error;
+  }
 }

@@ -10,13 +10,11 @@ import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { ProgressLine } from "../../terminal/progress-line";
 import { givenWords } from "../../terminal/word-bytes";
-import { adminDirectory } from "../../connection/installation";
-import { findTarget } from "../backup/find-target";
-import { rememberedIn } from "../restore/remembered-backups";
 import { timeText } from "../restore/point-notes";
 import type { BackupChoice } from "../restore/restore-flags";
 import { momentOf } from "./as-of";
 import { conflictWarnings } from "./conflicts";
+import { backupsOf } from "./find-backups";
 import { deletionWarning, isNamespaceName, KUBERNETES_PREFIX, placeInNamespace } from "./kubernetes-objects";
 import { requireWritableKeys } from "./long-keys";
 import { namespaceNotes, type Namespace } from "./namespace-notes";
@@ -170,44 +168,6 @@ function keysOf(namespace: Namespace): KeySelection {
     range: prefix(namespace.prefix),
     has: (key) => placeInNamespace(textOf(key).slice(namespace.prefix.length), namespace.name) !== undefined,
   };
-}
-
-/** The running agent tells how far the backups reach, and without `--from` where they are. */
-export async function backupsOf(
-  flags: Omit<UndoFlags, "asOf"> & { readonly asOf?: string },
-  cluster: string | undefined,
-  why: string,
-): Promise<BackupChoice> {
-  // A client address leads to an agent only through admin/env.sh. A broker on this machine may be another cluster's.
-  const isReached = cluster !== undefined || adminDirectory(process.env, flags.endpoints) !== undefined;
-  const known = isReached ? await agentTarget(flags) : undefined;
-  const found = flags.from === undefined ? known : undefined;
-  const { history, from = found?.target, clusterOf = found?.cluster } = flags;
-  const { encryptionKeyFile = found?.encryptionKeyFile } = flags;
-  const reach = flags.dataDir === undefined ? "Give a member's --data-dir to reach one, or name" : "Name";
-  if (from === undefined)
-    throw new CommandError(
-      `${why}, and no backup agent answers this command. ${reach} the backups: --from DIRECTORY, or --from s3://BUCKET/PREFIX.`,
-    );
-  process.stderr.write(textLine(`Reading the backups in ${from} ...`));
-  return {
-    from,
-    ...(flags.asOf && { asOf: flags.asOf }),
-    remembered: await rememberedIn({ target: from, s3Files: found?.s3Files }, flags.dataDir, known),
-    s3Files: found?.s3Files,
-    ...(clusterOf && { clusterOf }),
-    ...(history && { history }),
-    ...(encryptionKeyFile && { encryptionKeyFile }),
-  };
-}
-
-async function agentTarget(flags: OutputFlags): Promise<Awaited<ReturnType<typeof findTarget>> | undefined> {
-  try {
-    return await findTarget(flags);
-  } catch (error) {
-    if (error instanceof CommandError) return undefined;
-    throw error;
-  }
 }
 
 function explainCompaction(error: unknown): never {

@@ -1,0 +1,107 @@
+/**
+ * Decides whether a snapshot is the running cluster's own past.
+ *
+ * A snapshot has no cluster id, and a restore would change that id anyway. Its members may all have been replaced, and two clusters with the
+ * same peer URLs have the same member ids. So the data must tell. Kubernetes is known by the UID of its namespace `kube-system`. But a clone
+ * has that UID too, so a sample of the live keys must also be in the snapshot, with their values and revisions. Without a UID, equal keys
+ * could come from the same script, so a shared member is needed as well.
+ */
+import { binaryString, equalBytes, hexId } from "@quorate/base";
+import { everyKey, type KeyValue, type QuorateClient } from "@quorate/client";
+import { decodeValue, objectOf, REGISTRY_PREFIX, textAt } from "@quorate/kubernetes";
+import { CALL_TIMEOUT_MS, withRetries } from "../../connection/retries";
+import { CommandError } from "../../terminal/command-error";
+import { isSameVersion, liveSample } from "./backup-pages";
+import { currentHeader, isReadable, type KeySelection } from "./past-keys";
+import type { Snapshot } from "./snapshot";
+
+export interface OriginFacts {
+  readonly snapshotRevision: number;
+  readonly liveRevision: number;
+  /** Of `kube-system`. `undefined` if that is missing or encrypted. */
+  readonly snapshotUid: string | undefined;
+  readonly liveUid: string | undefined;
+  /** Keys that the cluster had at the snapshot's revision, each with what the snapshot has. */
+  readonly sample: readonly { readonly live: KeyValue; readonly saved: KeyValue | undefined }[];
+  readonly sharesMember: boolean;
+}
+
+type Client = Pick<QuorateClient, "get" | "range" | "pages" | "members">;
+
+/** So many of the keys that were written last before the snapshot are compared. A clone differs there first. */
+const NEWEST_KEYS = 50;
+
+/** Says why the snapshot must not be used; `undefined` if it is the cluster's past. */
+export function objectionTo(facts: OriginFacts): string | undefined {
+  const { snapshotRevision, liveRevision, snapshotUid, liveUid, sample } = facts;
+  const hasUids = snapshotUid !== undefined && liveUid !== undefined;
+  if (hasUids && snapshotUid !== liveUid)
+    return `is of another cluster: its namespace kube-system has the UID ${snapshotUid}, and this cluster's has ${liveUid}`;
+  const stranger = "is of another cluster, or of a state that a restore has given up";
+  if (snapshotRevision > liveRevision)
+    return `${stranger}: it has revision ${snapshotRevision}, and this cluster only ${liveRevision}`;
+  const other = sample.find(({ live, saved }) => !isSameVersion(live, saved));
+  if (other !== undefined)
+    return `${stranger}: it lacks ${other.live.keyText} as this cluster wrote it at revision ${other.live.modRevision}`;
+  // Encryption is randomized, so no other cluster has written the same bytes.
+  const sharesCiphertext = sample.some(({ live }) => decodeValue(live.value).format === "encrypted");
+  if (hasUids || sharesCiphertext || (facts.sharesMember && sample.length > 0)) return undefined;
+  const lacking = sample.length > 0 ? "member" : "unchanged key";
+  return `may be of another cluster: the two share no ${lacking}, and no namespace kube-system`;
+}
+
+/** @throws {CommandError} The snapshot is of another cluster, or nothing shows that it is of this one. */
+export async function requireOwnSnapshot(
+  snapshot: Snapshot,
+  selection: KeySelection,
+  client: Client,
+  kubernetesPrefix = REGISTRY_PREFIX,
+): Promise<void> {
+  const { revision: liveRevision } = await currentHeader(selection, client);
+  // Keys that have changed since are evidence too, as long as the history has them.
+  const isInHistory = await isReadable(snapshot.revision, selection, client);
+  const revision = isInHistory ? snapshot.revision : liveRevision;
+  const systemKey = `${kubernetesPrefix}namespaces/kube-system`;
+  const live = await liveSample(selection.range, client, revision, [
+    systemKey,
+    ...(await newestKeys(snapshot.revision, revision, selection, client)),
+  ]);
+  const wanted = new Set(live.map(({ key }) => binaryString(key)));
+  const has = (key: Uint8Array): boolean => wanted.has(binaryString(key));
+  const saved = [...snapshot.keysAt(snapshot.revision, { range: everyKey(), has })];
+  const uidIn = (keyValues: readonly KeyValue[]): string | undefined => {
+    const system = keyValues.find(({ keyText }) => keyText === systemKey);
+    return system && textAt(objectOf(system.value), "metadata", "uid");
+  };
+  const members = await withRetries((options) => client.members(options));
+  const objection = objectionTo({
+    snapshotRevision: snapshot.revision,
+    liveRevision,
+    snapshotUid: uidIn(saved),
+    liveUid: uidIn(live),
+    sample: live
+      .filter(({ modRevision }) => modRevision <= snapshot.revision)
+      .map((one) => ({ live: one, saved: saved.find(({ key }) => equalBytes(key, one.key)) })),
+    sharesMember: members.some(({ id }) => snapshot.memberIds.includes(hexId(id))),
+  });
+  if (objection !== undefined)
+    throw new CommandError([
+      `${snapshot.path} ${objection}. Nothing was changed.`,
+      "Check --endpoints, or give another snapshot. To copy keys from one cluster to another, use quorate import.",
+    ]);
+}
+
+/** Returns the keys of the range at `revision` whose last changes are the newest up to `upTo`. */
+async function newestKeys(
+  upTo: number,
+  revision: number,
+  { range }: KeySelection,
+  client: Client,
+): Promise<Uint8Array[]> {
+  let newest: KeyValue[] = [];
+  for await (const page of client.pages(range, { revision, keysOnly: true, timeoutMs: CALL_TIMEOUT_MS }))
+    newest = [...newest, ...page.keyValues.filter(({ modRevision }) => modRevision <= upTo)]
+      .sort((a, b) => b.modRevision - a.modRevision)
+      .slice(0, NEWEST_KEYS);
+  return newest.map(({ key }) => key);
+}

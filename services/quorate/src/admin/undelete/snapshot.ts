@@ -1,0 +1,100 @@
+import { statSync } from "node:fs";
+import { compareBytes, copyOf, equalBytes, FILE_HEAD_BYTES, fileKindOf, messageOf } from "@quorate/base";
+import { KeyValue } from "@quorate/client";
+import {
+  DatabaseReader,
+  EtcdHistory,
+  etcdMemberIds,
+  hasSnapshotDigest,
+  InputFile,
+  isDatabase,
+  revisionsOf,
+} from "@quorate/etcd-data";
+import { signedId } from "@quorate/protocol";
+import { openPromise } from "yauzl";
+import { CommandError } from "../../terminal/command-error";
+import { checkSnapshotDigest } from "../import/file-contents";
+import type { KeySelection } from "./past-keys";
+import { ScratchFile } from "./scratch-file";
+
+/** True if `--from` names a file. Backups are in a directory, or have a URL. */
+export function isSnapshotFile(from: string | undefined): from is string {
+  return from !== undefined && statSync(from, { throwIfNoEntry: false })?.isFile() === true;
+}
+
+/** A file of `etcdctl snapshot save`, as a source of the past. */
+export class Snapshot implements Disposable {
+  readonly revision: number;
+  /** A snapshot has the cluster's history back to the last compaction. */
+  readonly oldestRevision: number;
+  readonly history: EtcdHistory;
+  /** In hexadecimal. */
+  readonly memberIds: readonly string[];
+
+  private constructor(
+    readonly path: string,
+    reader: DatabaseReader,
+    private readonly files: DisposableStack,
+  ) {
+    const { revision, compactRevision } = revisionsOf(reader);
+    this.revision = Math.max(revision, 1);
+    this.oldestRevision = Math.max(compactRevision, 1);
+    this.history = new EtcdHistory(reader);
+    this.memberIds = etcdMemberIds(reader);
+  }
+
+  /** Opens a snapshot, also a zipped one as k3s and RKE2 store it. @throws {CommandError} The file is unreadable, corrupt, or no snapshot. */
+  static async open(path: string): Promise<Snapshot> {
+    using files = new DisposableStack();
+    try {
+      const given = files.use(new InputFile(path));
+      const isZipped = fileKindOf(given.readAt(0, FILE_HEAD_BYTES)) === "a zip archive";
+      const { size, readAt } = isZipped ? await unzip(path, files.use(new ScratchFile())) : given;
+      if (!hasSnapshotDigest(size) || !isDatabase(readAt))
+        throw new Error("it is not a whole file of `etcdctl snapshot save`, or a zip archive with one");
+      checkSnapshotDigest({ path, size, readAt });
+      return new Snapshot(path, new DatabaseReader({ readAt }), files.move());
+    } catch (cause) {
+      if (cause instanceof CommandError) throw cause;
+      throw new CommandError(`Cannot read the snapshot ${path}: ${messageOf(cause)}`, 1, { cause });
+    }
+  }
+
+  /** Returns the selected keys of a revision, in key order. @throws {CommandError} The snapshot lacks that revision. */
+  *keysAt(revision: number, selection: KeySelection): Generator<KeyValue> {
+    if (revision < this.oldestRevision || revision > this.revision)
+      throw new CommandError(
+        `${this.path} has the revisions ${this.oldestRevision} to ${this.revision}, but not ${revision}. Give one of those, or another snapshot.`,
+      );
+    for (const stored of this.history.keysAt(revision, (key) => isSelected(key, selection)))
+      yield new KeyValue({
+        // A view would keep its whole page in memory.
+        key: copyOf(stored.key),
+        value: copyOf(stored.value),
+        createRevision: Number(signedId(stored.createRevision)),
+        modRevision: Number(signedId(stored.modRevision)),
+        version: Number(signedId(stored.version)),
+        lease: signedId(stored.lease),
+      });
+  }
+
+  [Symbol.dispose](): void {
+    this.files.dispose();
+  }
+}
+
+/** A database is read in random order, which a zip archive doesn't allow. */
+async function unzip(path: string, into: ScratchFile): Promise<ScratchFile> {
+  const archive = await openPromise(path);
+  for await (const entry of archive.eachEntry()) {
+    if (archive.entryCount > 1) throw new Error("the zip archive has several files. Unpack the snapshot first");
+    for await (const chunk of await archive.openReadStreamPromise(entry)) into.append(chunk as Uint8Array);
+  }
+  return into;
+}
+
+function isSelected(key: Uint8Array, { range: { start, end }, has }: KeySelection): boolean {
+  if (end === undefined) return equalBytes(key, start);
+  const isUnbounded = end.length <= 1 && !end[0];
+  return compareBytes(key, start) >= 0 && (isUnbounded || compareBytes(key, end) < 0) && (has?.(key) ?? true);
+}
