@@ -76,9 +76,9 @@ for (const [name, start] of Object.entries(SERVERS)) {
         });
       });
 
-      it("undelete ends for a range without events", async () => {
+      it("undelete ends with an error for a range without events", async () => {
         await put("other");
-        expect(await quorate("undelete --prefix unused/")).toMatchObject({ exitCode: 0, stdout: "" });
+        expect(await quorate("undelete --prefix unused/")).toMatchObject({ exitCode: 1, stdout: "" });
       });
 
       it("undelete --plan leaves a key alone that was deleted after the plan", async () => {

@@ -125,7 +125,7 @@ describe("a continuous backup", () => {
       expect(await undelete(...again)).toMatchObject({
         exitCode: 1,
         stderr: expect.stringContaining(
-          `${came} came back.\nError: Left alone 2 keys that changed after the plan, such as app/raced`,
+          `${came} came back.\nError: 1 key didn't come back (skip-leased): app/expired.\nLeft alone 2 keys that changed after the plan, such as app/raced`,
         ),
       });
     expect(await values("app/")).toEqual({
@@ -144,7 +144,7 @@ describe("a continuous backup", () => {
   }, 60_000);
 
   it("brings a namespace back from the agent's backups after a compaction, where the released form only warns", async () => {
-    const object = (mark = "") => `{"apiVersion":"v1","metadata":{${mark}"name":"x"}}`;
+    const object = (mark = "") => `{"apiVersion":"v1","kind":"Any","metadata":{${mark}"name":"x"}}`;
     const own = [
       "namespaces/shop",
       "services/specs/shop/web",

@@ -60,14 +60,16 @@ describe("an undo", () => {
     for (const key of keys) await remove(key).then(() => put(key, fresh));
     const asOf = ["--prefix", "/", "--as-of", `${revision}`, "--yes"];
     expect(await undelete(...asOf)).toMatchObject({
-      exitCode: 0,
+      exitCode: 1,
       stdout: `overwrite ${keys[0]}\nskip-anew ${keys[1]}\n`,
       stderr: expect.stringContaining("although they were created anew: 1 key (/registry/plain)") as string,
     });
     expect(await Promise.all(keys.map(valueOf))).toEqual(["old", fresh]);
 
     expect(await undelete(...asOf, "--replace", "")).toMatchObject({ stdout: "", exitCode: 2 });
-    expect((await undelete(...asOf, "--replace", "/misspelt")).stderr).toContain("/misspelt has no effect");
+    expect((await undelete(...asOf, "--replace", "/misspelt")).stderr).toContain(
+      "No key of this undo begins with /misspelt",
+    );
     const { stderr } = await undelete(...asOf, "--replace", "/registry/persistentvolumeclaims/");
     expect(stderr).toContain("Kubernetes will delete what belongs to the new objects");
     expect(await Promise.all(keys.map(valueOf))).toEqual(["old", old]);

@@ -1,34 +1,98 @@
 import type { Mutant } from "./mutant";
 
-const UNDO = { suites: ["kubernetes-undo"], unsimulated: "it has no controllers of Kubernetes" } as const;
-const WRITE_ORDER = "services/quorate/src/admin/undelete/write-order.ts";
+const FOLDER = "services/quorate/src/admin/undelete";
+const unsimulated = "it has no controllers of Kubernetes";
+const WITH_KUBERNETES = { suites: ["kubernetes-undo"], unsimulated } as const;
+const PLANNER = { suites: ["unit:quorate/undelete"], unsimulated } as const;
 
-/** Planted bugs by which an undo makes Kubernetes destroy something. */
+/** Mutants by which an undo makes Kubernetes destroy something, or do its work again. */
 export const UNDO_MUTANTS: readonly Mutant[] = [
   {
     name: "undo-overwrites-new-object",
     breaks: "an undo leaves an object alone that was created anew",
-    file: "services/quorate/src/admin/undelete/undo-step.ts",
-    find: "if (isProtected && current!.createRevision <= plannedAt)",
-    replace: "if (false)",
-    ...UNDO,
+    file: `${FOLDER}/undo-step.ts`,
+    find: "object && isAnew && !isChosen && live.createRevision <= plannedAt",
+    replace: "false",
+    ...WITH_KUBERNETES,
   },
   {
     name: "undo-claim-after-controller",
     breaks: "a StatefulSet can't replace a claim that an undo brings back",
-    file: WRITE_ORDER,
-    // Owners still come first. Otherwise the order is that of creation, which begins with the namespace.
-    find: "const stages = [[...plain, ...upper], stageOf(waits), packed(opening, NESTED)];",
-    replace: `const dueAt = (step) => Math.max(step.past.createRevision, ...owners.get(step).map((owner) => dueAt(owner) + 0.5));
-      const stages = [packed(objects.toSorted((a, b) => dueAt(a) - dueAt(b)).map((step) => [step]), PLAIN)];`,
-    ...UNDO,
+    file: `${FOLDER}/write-order.ts`,
+    find: ".sort((a, b) => rankOf(a) - rankOf(b))",
+    replace: ".sort((a, b) => rankOf(b) - rankOf(a))",
+    ...PLANNER,
   },
   {
     name: "undo-dependant-before-owner",
     breaks: "an undo brings no object back before its younger owner",
-    file: WRITE_ORDER,
-    find: "const { owners, relatives } = ownersAmong(objects);",
-    replace: "const owners = new Map(objects.map((step) => [step, []])), relatives = owners;",
-    ...UNDO,
+    file: `${FOLDER}/write-order.ts`,
+    find: "stepOf(one) ?? []",
+    replace: "[]",
+    ...WITH_KUBERNETES,
+  },
+  {
+    name: "undo-overwrites-live-job",
+    breaks: "live Jobs, Pods and Leases stay",
+    file: `${FOLDER}/undo-step.ts`,
+    find: "ALWAYS_MANAGED.includes(liveObject.path) || ",
+    replace: "",
+    ...PLANNER,
+  },
+  {
+    name: "undo-rewinds-status",
+    breaks: "a live object keeps its status",
+    file: `${FOLDER}/undo-step.ts`,
+    find: "past: restored ?? past",
+    replace: "past",
+    ...PLANNER,
+  },
+  {
+    name: "undo-reruns-job",
+    breaks: "a Job that would run again needs the user's choice",
+    file: `${FOLDER}/undo-step.ts`,
+    find: "object.runsAt <= time",
+    replace: "false",
+    ...PLANNER,
+  },
+  {
+    name: "undo-competes-with-controller",
+    breaks: "a Pod comes back only with its namespace",
+    file: `${FOLDER}/ownership.ts`,
+    find: "!missing.has(namespace) || runsAt",
+    replace: "runsAt",
+    ...PLANNER,
+  },
+  {
+    name: "undo-without-safe-order",
+    breaks: "--yes alone writes nothing if no order is safe",
+    file: `${FOLDER}/undo-plan.ts`,
+    find: "...unsafeOrder(order), ",
+    replace: "",
+    ...PLANNER,
+  },
+  {
+    name: "undo-shares-address",
+    breaks: "--yes alone gives no Service a taken address",
+    file: `${FOLDER}/undo-plan.ts`,
+    find: "holders.has(address)",
+    replace: "false",
+    ...PLANNER,
+  },
+  {
+    name: "undo-checks-only-keys-of-secrets",
+    breaks: "--yes alone writes no value whose encryption key may be gone",
+    file: `${FOLDER}/undo-plan.ts`,
+    find: "object!.encryptionKey && !usedKeys",
+    replace: 'object!.path === "secrets" && object!.encryptionKey && !usedKeys',
+    ...PLANNER,
+  },
+  {
+    name: "undo-trusts-snapshot-of-clone",
+    breaks: "a snapshot of another cluster is refused",
+    file: `${FOLDER}/snapshot-origin.ts`,
+    find: "!isSameVersion(live, saved)",
+    replace: "false",
+    ...PLANNER,
   },
 ];

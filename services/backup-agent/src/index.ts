@@ -1,5 +1,5 @@
 export type { AgentStatus, BackupNotice, BackupSummary } from "./agent-status";
-export { cronFault } from "./cron-schedule";
+export { cronFault, cronSchedule } from "./cron-schedule";
 export { makeBackup } from "./one-backup";
 export { parseAgentOptions, RETENTION_DEFAULT } from "./options";
 export { startAgent } from "./wiring";

@@ -15,7 +15,7 @@ import { renderTimeToLive } from "./output/lease-output";
 import { renderAddition, renderMembers, renderStatus } from "./admin/members/member-output";
 import type { OutputFormat } from "./output/output-format";
 import { resultEscaper } from "./output/simple-text";
-import { renderDeleted } from "./admin/undelete/undelete-command";
+import { renderDifferences, renderPlan } from "./admin/undelete/undo-output";
 import { renderEvent } from "./client/watch-command";
 import { renderNames, renderRole, renderUser } from "./admin/users/auth-output";
 
@@ -51,8 +51,14 @@ const OUTPUTS: Readonly<Record<string, (format: OutputFormat) => Uint8Array | st
       { revision: 3, compactRevision: 0, more: false, versions: [atTerminal(format)(event)] },
       format,
     ),
-  undelete: (format) =>
-    Buffer.concat([...renderDeleted([{ key: bytes, revision: 3, previous: keyValue }], format)]),
+  undelete: (format) => {
+    const steps = [{ action: "overwrite", past: keyValue, live: keyValue }] as const;
+    const views = [undefined, "plan"].map((name) => ({ format, name }));
+    const plan = { pastRevision: 3, steps, hazards: [] };
+    return Buffer.concat(
+      views.flatMap((view) => [...renderPlan(plan, view), ...renderDifferences(steps, view)]),
+    );
+  },
   "lease timetolive": (format) =>
     renderTimeToLive(
       1n,

@@ -32,6 +32,7 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     "quorate undelete --prefix jobs/ --from ./backups",
     "quorate undelete --prefix config/ --as-of 2026-01-31T12:00:00Z",
     "quorate undelete --kubernetes-namespace shop --as-of 10m",
+    "quorate undelete --kubernetes-namespace shop --from snapshot.db --endpoints 127.0.0.1:2379",
   ],
   "lease grant": ["quorate lease grant 60"],
   "lease list": ["quorate lease list"],

@@ -75,7 +75,11 @@ function readable<T>(path: string, read: () => T): T {
 const READ_BYTES = 1024 * 1024;
 
 /** Checks the digest at the end of an etcd snapshot. @throws {CommandError} The digest is missing or wrong. */
-export function checkSnapshotDigest({ path, size, readAt }: Pick<InputFile, "path" | "size" | "readAt">): void {
+export function checkSnapshotDigest({
+  path,
+  size,
+  readAt,
+}: Pick<InputFile, "path" | "size" | "readAt">): void {
   if (!hasSnapshotDigest(size)) {
     throw new CommandError(
       `${path} has no digest at its end. \`etcdctl snapshot save\` adds one, so this file is incomplete, is not a snapshot, or is a copied database ` +

@@ -2,7 +2,15 @@
 import { tmpdir } from "node:os";
 import { NoSuchBackupError } from "@quorate/backup";
 import { equalBytes } from "@quorate/base";
-import { everyKey, exactly, KeyValue, QuorateError, type Bytes, type KeyRange, type QuorateClient } from "@quorate/client";
+import {
+  everyKey,
+  exactly,
+  KeyValue,
+  QuorateError,
+  type Bytes,
+  type KeyRange,
+  type QuorateClient,
+} from "@quorate/client";
 import type { LineageFacts } from "@quorate/inspection";
 import { scratchRange, type KeyLookup } from "@quorate/restore";
 import { withRetries } from "../../connection/retries";
@@ -117,7 +125,9 @@ export async function liveSample(
   const read = async (keys: KeyRange): Promise<readonly KeyValue[]> =>
     (await withRetries((options) => client.range(keys, { ...options, revision, limit: COMPARED_KEYS })))
       .keyValues;
-  const others = [everyKey(), ...named.map(exactly)].map(async (keys) => (await unlessDenied(read(keys))) ?? []);
+  const others = [everyKey(), ...named.map(exactly)].map(
+    async (keys) => (await unlessDenied(read(keys))) ?? [],
+  );
   return (await Promise.all([...others, read(range)])).flat();
 }
 

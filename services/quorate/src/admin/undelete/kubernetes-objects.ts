@@ -1,185 +1,174 @@
-/** What the key of a Kubernetes object tells. That works with encrypted values too. */
+/** Reads what an undo must know of a stored Kubernetes object. It is little, so that a plan need not keep or decode the object again. */
+import { cronSchedule } from "@quorate/backup-agent";
 import type { KeyValue } from "@quorate/client";
 import {
-  claimOfVolume,
-  isBeingDeleted,
-  isOfApiServer,
-  metaOf,
-  type OwnerReference,
-} from "./kubernetes-values";
+  decodeValue,
+  listAt,
+  parseRegistryKey,
+  pluralOf,
+  REGISTRY_PREFIX,
+  storedResourceOf,
+  textAt,
+  valueAt,
+  type Json,
+  type RegistryKey,
+} from "@quorate/kubernetes";
 
-export const KUBERNETES_PREFIX = "/registry/";
-
-/** Where an API server keeps an object. */
-export interface ObjectPlace {
-  /** Such as `pods`. */
-  readonly resource: string;
-  /** Only the keys of custom resources, and of a few built-in ones, have it. */
-  readonly group: string | undefined;
+export interface Owner {
+  readonly uid: string | undefined;
+  /** Where it may be stored: in its dependant's namespace, or outside any. */
+  readonly keys: readonly string[];
+  /** False for a custom resource, whose definition may choose any plural. It may have none of the `keys` then. */
+  readonly isBuiltIn: boolean;
+  readonly isController: boolean;
 }
 
-export interface ObjectKey extends ObjectPlace {
-  /** Of all keys of the API server. It ends with a slash. */
-  readonly prefix: string;
-  /** `undefined` for an object of the whole cluster. */
-  readonly namespace: string | undefined;
-  readonly name: string;
+/** Of an encrypted object, only the key tells something. */
+export interface KubernetesObject extends RegistryKey {
+  /** The resource with its group, such as `pods` or `example.com/databases`. */
+  readonly path: string;
+  readonly isEncrypted: boolean;
+  /** The provider and the name of the key, such as `aescbc:v1:key1`. */
+  readonly encryptionKey: string | undefined;
+  readonly uid: string | undefined;
+  /** The objects without which Kubernetes deletes this one. For a volume that may be its claim. */
+  readonly owners: readonly Owner[];
+  /** Kubernetes marks a namespace, a pod, or an object with finalizers before it deletes the key. */
+  readonly isBeingDeleted: boolean;
+  /** True for Endpoints and EndpointSlices that a controller fills. */
+  readonly listsPods: boolean;
+  /** The UID of a volume's claim, or the name of a claim's volume. */
+  readonly binding: string | undefined;
+  /** What only one Service may have, such as `cluster IP 10.0.0.7` and `node port 30080`. */
+  readonly addresses: readonly string[];
+  /** When Kubernetes would run a Job, CronJob or Pod that does its work once, in milliseconds since 1970. Infinite if never. */
+  readonly runsAt: number;
 }
-
-/** The groups whose keys don't name them, and the kinds whose keys don't use their plural. */
-const BUILT_IN_GROUPS = ["", "apps", "batch"];
-const SPECIAL_RESOURCES: Readonly<Record<string, string>> = {
-  Service: "services/specs",
-  Endpoints: "services/endpoints",
-  ReplicationController: "controllers",
-  Node: "minions",
-};
 
 /** They find the end of an unknown prefix. Of the objects outside namespaces, only these two kinds matter to an undo. */
 const PATH_IN_NAMESPACE = /(?<=.\/)(?:(?:services|[^/]*\.[^/]*)\/)?[^/]+\/[^/]+\/[^/]+$/;
 const PATH_OUTSIDE = /(?<=\/)(?:namespaces|persistentvolumes)\/[^/]+$/;
-/** Resources without a controller that would create objects for them. They seldom own anything. */
-const PASSIVE: ReadonlySet<string> = new Set([
-  ...[
-    "configmaps",
-    "secrets",
-    "persistentvolumeclaims",
-    "persistentvolumes",
-    "controllerrevisions",
-    "events",
-    "leases",
-  ],
-  ...["endpointslices", "services/endpoints", "roles", "rolebindings"],
-]);
+const AT_ONCE = 0;
 
 /**
- * After the prefix, the key of an object is `[GROUP/]RESOURCE/[NAMESPACE/]NAME`. Groups have a dot, and resources don't. Services and
- * endpoints are below `services/`.
- */
-function splitPath(path: string): Omit<ObjectKey, "prefix"> | undefined {
-  const parts = path.split("/");
-  const first = parts[0]!.includes(".") || parts[0] === "services" ? parts.shift() : undefined;
-  if (parts.length !== 2 && parts.length !== 3) return undefined;
-  const [resource, name] = [parts.shift()!, parts.pop()!];
-  const place =
-    first === "services"
-      ? { resource: `services/${resource}`, group: undefined }
-      : { resource, group: first };
-  return { ...place, namespace: parts[0], name };
-}
-
-/**
- * Tells whether an object is a namespace or lies in it.
- *
- * @param path The key without the API server's prefix.
- * @returns `undefined` for all other keys.
- */
-export function placeInNamespace(path: string, namespace: string): ObjectPlace | undefined {
-  const found = splitPath(path);
-  if (found === undefined || (found.namespace !== namespace && path !== `namespaces/${namespace}`))
-    return undefined;
-  return { resource: found.resource, group: found.group };
-}
-
-/**
- * `undefined` for a key that is not of Kubernetes.
+ * Returns `undefined` for a key that is not of Kubernetes.
  *
  * @param given The API server's prefix, if the user has said that the keys are of Kubernetes. Otherwise the value must show that.
  */
-export function objectKeyOf({ keyText, value }: KeyValue, given?: string): ObjectKey | undefined {
-  const isUsual = keyText.startsWith(KUBERNETES_PREFIX);
-  if (given === undefined && !isOfApiServer(value, isUsual)) return undefined;
-  const prefix =
-    given ??
-    (isUsual
-      ? KUBERNETES_PREFIX
-      : keyText.replace(PATH_OUTSIDE.test(keyText) ? PATH_OUTSIDE : PATH_IN_NAMESPACE, ""));
-  const path = keyText.slice(prefix.length);
+export function kubernetesObjectOf(
+  { keyText, value }: KeyValue,
+  given?: string,
+): KubernetesObject | undefined {
+  const stored = decodeValue(value);
+  const json = "object" in stored ? stored.object : undefined;
+  const uid = textAt(json, "metadata", "uid");
+  const isUsual = keyText.startsWith(REGISTRY_PREFIX);
+  const isManifest = stored.format === "json" && !isUsual && uid === undefined;
+  if (given === undefined && (stored.format === "other" || isManifest)) return undefined;
+  const ending = PATH_OUTSIDE.test(keyText) ? PATH_OUTSIDE : PATH_IN_NAMESPACE;
+  const prefix = given ?? (isUsual ? REGISTRY_PREFIX : keyText.replace(ending, ""));
+  const key = parseRegistryKey(keyText, prefix);
+  if (key === undefined) return undefined;
+  const path = key.group === undefined ? key.resource : `${key.group}/${key.resource}`;
+  const isEncrypted = stored.format === "encrypted";
+  const owners = ownersOf(key, path, json);
   return {
-    prefix,
-    ...(splitPath(path) ?? { resource: "", group: undefined, namespace: undefined, name: path }),
+    ...key,
+    path,
+    isEncrypted,
+    encryptionKey: isEncrypted ? stored.keyName : undefined,
+    uid,
+    owners,
+    isBeingDeleted: textAt(json, "metadata", "deletionTimestamp") !== undefined,
+    listsPods:
+      path === "endpointslices" ? owners.length > 0 : path === "services/endpoints" && isFilled(json),
+    binding: bindingOf(path, json),
+    addresses: path === "services/specs" ? addressesOf(valueAt(json, "spec")) : [],
+    runsAt: isEncrypted && ["jobs", "cronjobs", "pods"].includes(path) ? AT_ONCE : runTimeOf(path, json),
   };
 }
 
-export function isPassive({ resource }: ObjectKey): boolean {
-  return PASSIVE.has(resource);
-}
-
-/** The objects without which Kubernetes deletes this one. For a volume that may be its claim. `undefined` if the value can't be read. */
-export function ownersOf({ resource }: ObjectKey, value: Uint8Array): readonly OwnerReference[] | undefined {
-  const claim = resource === "persistentvolumes" ? claimOfVolume(value) : undefined;
-  return claim?.deletesVolume === true ? [claim] : metaOf(value)?.owners;
-}
-
-/**
- * Returns the keys at which an owner may be stored: in its dependant's namespace, or outside any.
- *
- * `isCertain` is false for a custom resource, whose definition may choose any plural.
- */
-export function keysOfOwner(
-  { prefix, namespace: own }: ObjectKey,
-  { apiVersion, kind, name, namespace = own }: OwnerReference,
-): { readonly keys: readonly string[]; readonly isCertain: boolean } {
-  const group = apiVersion.includes("/") ? apiVersion.split("/")[0]! : "";
-  const isCertain = BUILT_IN_GROUPS.includes(group);
-  const plural =
-    kind
-      .toLowerCase()
-      .replace(/(?<=[^aeiou])y$/, "ie")
-      .replace(/(?<=s|x|ch|sh)$/, "e") + "s";
-  const resources = isCertain ? [SPECIAL_RESOURCES[kind] ?? plural] : [`${group}/${plural}`, plural];
-  const names = namespace === undefined ? [name] : [`${namespace}/${name}`, name];
-  return {
-    keys: resources.flatMap((resource) => names.map((one) => `${prefix}${resource}/${one}`)),
-    isCertain,
+function ownersOf({ prefix, namespace: own }: RegistryKey, path: string, json: Json | undefined): Owner[] {
+  const ownerOf = (reference: Json, apiVersion: string, kind: string): Owner => {
+    const stored = storedResourceOf(apiVersion, kind);
+    const resources = stored ? [stored] : [`${apiVersion.split("/")[0]}/${pluralOf(kind)}`, pluralOf(kind)];
+    const name = textAt(reference, "name") ?? "";
+    const namespace = textAt(reference, "namespace") ?? own;
+    const names = namespace === undefined ? [name] : [`${namespace}/${name}`, name];
+    return {
+      uid: textAt(reference, "uid"),
+      keys: resources.flatMap((resource) => names.map((one) => `${prefix}${resource}/${one}`)),
+      isBuiltIn: stored !== undefined,
+      isController: valueAt(reference, "controller") === true,
+    };
   };
+  const claim = path === "persistentvolumes" ? valueAt(json, "spec", "claimRef") : undefined;
+  if (textAt(claim, "uid") && textAt(json, "spec", "persistentVolumeReclaimPolicy") !== "Retain")
+    return [ownerOf(claim!, "v1", "PersistentVolumeClaim")];
+  return listAt(json, "metadata", "ownerReferences").map((reference) =>
+    ownerOf(reference, textAt(reference, "apiVersion") ?? "", textAt(reference, "kind") ?? ""),
+  );
 }
 
-/**
- * Returns the keys of the objects that may control this one, by the names that built-in controllers give: `data-db-0` is a claim of the
- * StatefulSet `db`. They find the owner of an encrypted object, and also the controller that would replace an object which it doesn't own.
- */
-export function keysOfNamesakes({ prefix, group, resource, namespace, name }: ObjectKey): string[] {
-  if (namespace === undefined || group !== undefined) return [];
-  const stem = name.replace(/-[^-]+$/, "");
-  const at = (names: readonly string[], ...resources: string[]): string[] =>
-    resources.flatMap((owner) => names.map((one) => `${prefix}${owner}/${namespace}/${one}`));
-  switch (resource) {
-    case "persistentvolumeclaims": {
-      // Both the template's name and the StatefulSet's may have dashes.
-      const tails = stem.split("-").map((_, from, parts) => parts.slice(from).join("-"));
-      return /-\d+$/.test(name) ? at(tails.slice(1), "statefulsets") : [];
-    }
-    case "pods":
-      return stem === name
-        ? []
-        : at([stem], "statefulsets", "replicasets", "daemonsets", "jobs", "controllers");
-    case "controllerrevisions":
-      return at([stem], "statefulsets", "daemonsets");
-    case "replicasets":
-      return stem === name ? [] : at([stem], "deployments");
+/** The controller of Endpoints leaves a label since Kubernetes 1.33, and an annotation after most changes. */
+function isFilled(endpoints: Json | undefined): boolean {
+  const label = valueAt(endpoints, "metadata", "labels", "endpoints.kubernetes.io/managed-by");
+  const trigger = valueAt(
+    endpoints,
+    "metadata",
+    "annotations",
+    "endpoints.kubernetes.io/last-change-trigger-time",
+  );
+  return (label ?? trigger) !== undefined;
+}
+
+function bindingOf(path: string, json: Json | undefined): string | undefined {
+  if (path === "persistentvolumes") return textAt(json, "spec", "claimRef", "uid");
+  return path === "persistentvolumeclaims" ? textAt(json, "spec", "volumeName") : undefined;
+}
+
+function addressesOf(spec: Json | undefined): string[] {
+  const ips = new Set([valueAt(spec, "clusterIP"), ...listAt(spec, "clusterIPs")]);
+  const ports = listAt(spec, "ports").map((port) => valueAt(port, "nodePort"));
+  return [
+    ...[...ips].flatMap((ip) => (typeof ip === "string" && ip && ip !== "None" ? `cluster IP ${ip}` : [])),
+    ...[...new Set([...ports, valueAt(spec, "healthCheckNodePort")])].flatMap((port) =>
+      typeof port === "number" && port > 0 ? `node port ${port}` : [],
+    ),
+  ];
+}
+
+function runTimeOf(path: string, json: Json | undefined): number {
+  const isEnd = (condition: Json): boolean =>
+    ["Complete", "Failed"].includes(textAt(condition, "type") ?? "") &&
+    textAt(condition, "status") === "True";
+  switch (path) {
     case "jobs":
-      return /-\d+$/.test(name) ? at([stem], "cronjobs") : [];
-    case "endpointslices":
-      return at([stem], "services/specs");
-    case "services/endpoints":
-      return at([name], "services/specs");
+      return listAt(json, "status", "conditions").some(isEnd) ? Infinity : AT_ONCE;
+    case "pods": {
+      const isService = (textAt(json, "spec", "restartPolicy") ?? "Always") === "Always";
+      return isService || ["Succeeded", "Failed"].includes(textAt(json, "status", "phase") ?? "")
+        ? Infinity
+        : AT_ONCE;
+    }
+    case "cronjobs":
+      return valueAt(json, "spec", "suspend") === true ? Infinity : nextRunOf(json);
     default:
-      return [];
+      return Infinity;
   }
 }
 
-/** The rule of Kubernetes for such names. */
-export function isNamespaceName(name: string): boolean {
-  return /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(name);
-}
-
-/** Returns a warning if Kubernetes will or may delete some of these values again. @param remedy How to get earlier values. */
-export function deletionWarning(keyValues: readonly KeyValue[], remedy: string): string | undefined {
-  const marked = keyValues.filter(({ value }) => isBeingDeleted(value));
-  const [first] = marked;
-  if (first === undefined) return undefined;
-  const which =
-    marked.length === 1 ? `${first.keyText} has` : `${first.keyText} and ${marked.length - 1} more have`;
-  return `${which} a deletionTimestamp, so Kubernetes will delete ${marked.length === 1 ? "it" : "them"} again. ${remedy}`;
+/** A CronJob makes up for the runs that it finds missed since its last one, although those may have happened before its deletion. */
+function nextRunOf(cronJob: Json | undefined): number {
+  const last =
+    textAt(cronJob, "status", "lastScheduleTime") ?? textAt(cronJob, "metadata", "creationTimestamp");
+  const zone = textAt(cronJob, "spec", "timeZone");
+  // Without a zone it has that of kube-controller-manager: UTC in a container, and else most likely this machine's.
+  const zones = zone === undefined ? ["UTC", new Intl.DateTimeFormat().resolvedOptions().timeZone] : [zone];
+  try {
+    const schedules = zones.map((one) => cronSchedule(textAt(cronJob, "spec", "schedule") ?? "", one));
+    return Math.min(...schedules.map((schedule) => schedule.after(Date.parse(last ?? "")) ?? AT_ONCE));
+  } catch {
+    return AT_ONCE; // a schedule that only Kubernetes understands
+  }
 }

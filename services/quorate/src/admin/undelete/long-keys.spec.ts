@@ -4,6 +4,8 @@ import { undeleteCommand } from "./undelete-command";
 
 jest.mock("../../connection/connection");
 
+afterEach(() => jest.restoreAllMocks());
+
 describe("undelete", () => {
   it("writes nothing if the cluster refuses one of the keys for its length", async () => {
     const keys = ["a", "k".repeat(9000)].map((name) => {
@@ -15,15 +17,16 @@ describe("undelete", () => {
     Object.defineProperty(refusal, "failure", { value: "key-too-large" });
     const client = {
       deletedKeys: () => ({ keys, lastRevision: 3, compactRevision: 0, more: false }),
-      txn: () => ({ else: () => ({ commit: () => Promise.reject(refusal) }) }),
-      get: (wanted: Uint8Array) => keys.find(({ key }) => key === wanted)?.previous,
-      create: jest.fn(),
+      txn: jest.fn(() => ({ else: () => ({ commit: () => Promise.reject(refusal) }) })),
+      get: async (wanted: Uint8Array) => keys.find(({ key }) => key === wanted)?.previous,
+      range: () => ({ header: { revision: 3 } }),
     };
+    for (const output of [process.stdout, process.stderr]) jest.spyOn(output, "write").mockReturnValue(true);
     jest.mocked(withClient).mockImplementation((_flags, work) => work(client as never, {} as never));
 
     await expect(undeleteCommand().parseAsync(["", "--prefix", "--yes"], { from: "user" })).rejects.toThrow(
       "has 9000 bytes",
     );
-    expect(client.create).not.toHaveBeenCalled();
+    expect(client.txn).toHaveBeenCalledTimes(1);
   });
 });

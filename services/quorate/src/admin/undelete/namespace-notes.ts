@@ -1,7 +1,5 @@
-import { textOf } from "@quorate/base";
 import type { QuorateClient } from "@quorate/client";
-import { placeInNamespace } from "./kubernetes-objects";
-import { isBeingDeleted } from "./kubernetes-values";
+import { kubernetesObjectOf } from "./kubernetes-objects";
 import { isWrite, type UndoStep } from "./undo-step";
 
 export interface Namespace {
@@ -16,16 +14,13 @@ export async function namespaceNotes(
   steps: readonly UndoStep[],
   client: Pick<QuorateClient, "get">,
 ): Promise<string[]> {
-  const places = steps
-    .filter(isWrite)
-    .flatMap(({ past }) => placeInNamespace(textOf(past.key).slice(prefix.length), name) ?? []);
+  const places = steps.filter(isWrite).flatMap(({ object }) => object ?? []);
   if (places.length === 0) return [];
-  const has = (resource: string): boolean => places.some((place) => place.resource === resource);
   const notes = [
     "Only objects in the namespace come back, and nothing outside the store: not the data of volumes, the files and memory of pods, " +
       "or what a controller has removed elsewhere, such as load balancers and DNS records.",
   ];
-  if (has("persistentvolumeclaims"))
+  if (places.some(({ path }) => path === "persistentvolumeclaims"))
     notes.push(
       "A claim gets its volume back only if that still exists, as with the reclaim policy Retain. Otherwise the claim is Lost.",
     );
@@ -39,7 +34,7 @@ export async function namespaceNotes(
       );
   }
   const current = await client.get(`${prefix}namespaces/${name}`);
-  if (current !== undefined && isBeingDeleted(current.value))
+  if (current !== undefined && kubernetesObjectOf(current, prefix)?.isBeingDeleted === true)
     notes.push(
       `Kubernetes is still deleting ${name}, and may delete what comes back. Wait until the namespace is gone, and plan again.`,
     );

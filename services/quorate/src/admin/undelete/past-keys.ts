@@ -1,6 +1,13 @@
 /** Finds the keys of an earlier time or revision: in the cluster's history if that still has them, and otherwise in the backups. */
 import { pause } from "@quorate/base";
-import { QuorateError, type KeyRange, type QuorateClient, type ResponseHeader } from "@quorate/client";
+import {
+  QuorateError,
+  type DeletedKey,
+  type KeyRange,
+  type KeyValue,
+  type QuorateClient,
+  type ResponseHeader,
+} from "@quorate/client";
 import type { RevisionTime } from "@quorate/inspection";
 import { CALL_TIMEOUT_MS, withRetries } from "../../connection/retries";
 import { CommandError } from "../../terminal/command-error";
@@ -15,13 +22,18 @@ export interface KeySelection {
   readonly has?: (key: Uint8Array) => boolean;
 }
 
+/** The selected keys, from any source of the past. */
 export interface PastKeys {
-  readonly source: "history" | "backups";
+  readonly source: "history" | "backups" | "snapshot";
   /** There is at least one page. */
-  readonly pages: AsyncIterable<KeyPage>;
+  readonly pages: AsyncIterable<KeyPage> | Iterable<KeyPage>;
   readonly notes: readonly string[];
-  /** Reads the keys of a later revision in the same way. @throws {CommandError} */
-  readonly pagesAt: (revision: number) => Promise<AsyncIterable<KeyPage>>;
+  /** Says which selected keys the pages lack. It is complete when they have been read. */
+  readonly gaps: string[];
+  /** Set for the last deletion: its keys, as binary strings. All of them are missing. */
+  readonly deletions?: ReadonlyMap<string, DeletedKey>;
+  /** Set if the revision may be inexact. Reads the keys of a later one in the same way. @throws {CommandError} */
+  readonly pagesAt?: (revision: number) => Promise<AsyncIterable<KeyPage>>;
 }
 
 export interface PastRequest {
@@ -45,6 +57,10 @@ const UNTIMED = { attempts: 6, pauseMs: 500 };
 /** @throws {CommandError} Neither source has that moment. */
 export async function pastKeys(request: PastRequest, client: Client): Promise<PastKeys> {
   const { moment, selection, hasBackups, needsBackups, findBackups } = request;
+  if ("time" in moment && !hasBackups && (await timesOf(1, client)) === undefined)
+    throw new CommandError(
+      "etcd doesn't record when a revision was written. Give --as-of a revision, or give --from a snapshot of that time.",
+    );
   const found = needsBackups ? undefined : await inHistory(moment, selection, client);
   const isRough = found?.knownUntil !== undefined;
   const latest =
@@ -56,7 +72,7 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
     }
   };
   let store: BackupChoice | undefined;
-  const pagesAt: PastKeys["pagesAt"] = async (revision) => {
+  const pagesAt = async (revision: number): Promise<AsyncIterable<KeyPage>> => {
     if (!needsBackups && (await isReadable(revision, selection, client)))
       return historyPages(revision, selection, client);
     store ??= await findBackups(`Revision ${revision} is compacted`);
@@ -78,6 +94,7 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
       source: "history",
       pages: limited(historyPages(found.revision, selection, client)),
       notes,
+      gaps: [],
       pagesAt,
     };
   }
@@ -92,7 +109,7 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
       ? { toTime: timeText(moment.time), revisionAtTime }
       : { toRevision: `${moment.revision}` };
   const pages = limited(chosenPages({ ...store, ...point }, selection, client));
-  return { source: "backups", pages, notes: [], pagesAt };
+  return { source: "backups", pages, notes: [], gaps: [], pagesAt };
 }
 
 export async function currentHeader(
@@ -103,17 +120,32 @@ export async function currentHeader(
     .header;
 }
 
+/** Returns a key as it was at a revision; `undefined` if it didn't exist, or that revision is compacted. */
+export function versionAt(
+  key: Uint8Array,
+  revision: number,
+  client: Pick<Client, "get">,
+): Promise<KeyValue | undefined> {
+  return unlessCompacted(withRetries((options) => client.get(key, { ...options, revision })));
+}
+
 /** False if the revision is compacted. */
 export async function isReadable(
   revision: number,
   { range }: KeySelection,
   client: Pick<Client, "range">,
 ): Promise<boolean> {
+  const read = withRetries((options) =>
+    client.range(range, { ...options, revision, limit: 1, keysOnly: true }),
+  );
+  return (await unlessCompacted(read)) !== undefined;
+}
+
+async function unlessCompacted<T>(read: Promise<T>): Promise<T | undefined> {
   try {
-    await withRetries((options) => client.range(range, { ...options, revision, limit: 1, keysOnly: true }));
-    return true;
+    return await read;
   } catch (error) {
-    if (error instanceof QuorateError && error.code === "OUT_OF_RANGE") return false;
+    if (error instanceof QuorateError && error.code === "OUT_OF_RANGE") return undefined;
     throw error;
   }
 }
@@ -166,12 +198,20 @@ async function latestAt(time: number, selection: KeySelection, client: Client): 
 }
 
 async function periodOf(revision: number, client: Client): Promise<RevisionTime | undefined> {
-  const asked = withRetries((options) => client.inspection.revisionTimes([revision], options));
-  // etcd tells no times. Any other failure would lead a search to a wrong revision.
-  const times = await asked.catch((error: unknown) => {
-    if (!(error instanceof QuorateError) || error.code !== "UNIMPLEMENTED") throw error;
-  });
-  return times?.get(revision);
+  return (await timesOf(revision, client))?.get(revision);
+}
+
+/** `undefined` at etcd, which has no times. Any other failure would lead a search to a wrong revision. */
+async function timesOf(
+  revision: number,
+  client: Client,
+): Promise<ReadonlyMap<number, RevisionTime> | undefined> {
+  return await withRetries((options) => client.inspection.revisionTimes([revision], options)).catch(
+    (error: unknown) => {
+      if (error instanceof QuorateError && error.code === "UNIMPLEMENTED") return undefined;
+      throw error;
+    },
+  );
 }
 
 async function* historyPages(

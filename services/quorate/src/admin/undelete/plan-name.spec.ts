@@ -6,7 +6,7 @@ const NOW = Date.UTC(2026, 0, 31, 13);
 const facts = { source: "history", pastRevision: 5, plannedAt: 9, isUnseen: true } as const;
 const request = {
   ...{ range: prefix("config/"), namespace: undefined, moment: momentOf("10m", NOW) },
-  ...{ replaced: [], clusterId: 1n },
+  ...{ replaced: [], rerun: [], clusterId: 1n },
 };
 const name = planName(facts, request);
 
@@ -20,6 +20,7 @@ describe("the name of a plan", () => {
     ["cluster", { clusterId: 2n }],
     ["age", { moment: pinnedMoment(momentOf("5h", NOW), name) }],
     ["prefix", { range: prefix("other/") }],
+    ["--rerun", { rerun: ["config/a"] }],
     ["--replace", { replaced: ["config/a"] }],
   ])("is refused with another %s", (_, change) =>
     expect(() => planNamed(name, { ...request, ...change })).toThrow("That plan was made for other keys"),

@@ -22,11 +22,12 @@ export interface PlanRequest {
   readonly namespace: string | undefined;
   readonly moment: Moment;
   readonly replaced: readonly string[];
+  readonly rerun: readonly string[];
   readonly clusterId: bigint;
 }
 
 const PLAN_NAME =
-  /^(?<source>history|backups)-(?<past>[1-9]\d{0,15})-(?<plannedAt>[1-9]\d{0,15})-(?<checksum>[0-9a-f]{4})(?:-(?<time>\d{1,15}))?(?<unseen>-unseen)?$/;
+  /^(?<source>history|backups|snapshot)-(?<past>[1-9]\d{0,15})-(?<plannedAt>[1-9]\d{0,15})-(?<checksum>[0-9a-f]{4})(?:-(?<time>\d{1,15}))?(?<unseen>-unseen)?$/;
 
 export function planName(
   { source, pastRevision, plannedAt, isUnseen }: PlanFacts,
@@ -48,7 +49,7 @@ export function planNamed(name: string, request: PlanRequest): PlanFacts {
   const { source, past, plannedAt, checksum, unseen } = partsOf(name);
   if (checksum !== checksumOf(request))
     throw usageError(
-      "That plan was made for other keys, or for another --as-of, --replace or cluster. Nothing was changed. Give the same again, or leave --plan out.",
+      "That plan was made for other keys, or for another --as-of, --replace, --rerun or cluster. Nothing was changed. Give the same again, or leave --plan out.",
     );
   return {
     source: source as PlanFacts["source"],
@@ -65,13 +66,14 @@ function partsOf(name: string): Readonly<Record<string, string | undefined>> {
   return parts;
 }
 
-function checksumOf({ range, namespace, moment, replaced, clusterId }: PlanRequest): string {
+function checksumOf({ range, namespace, moment, replaced, rerun, clusterId }: PlanRequest): string {
   const asked = [
     [...range.start],
     range.end && [...range.end],
     namespace,
     moment,
     ...replaced,
+    ...rerun.map((start) => [start]),
     `${clusterId}`,
   ];
   return (crc32(utf8(JSON.stringify(asked))) & 0xffff).toString(16).padStart(4, "0");

@@ -4,28 +4,31 @@ import type { KeyValue, QuorateClient } from "@quorate/client";
 import { forEachConcurrently, withRetries } from "../../connection/retries";
 import { textLine } from "../../output/output-format";
 import { CommandError } from "../../terminal/command-error";
-import { isBeingDeleted } from "./kubernetes-values";
-import { keysText } from "./undelete-writes";
-import { isWrite, type UndoStep } from "./undo-step";
+import { kubernetesObjectOf } from "./kubernetes-objects";
+import { isWrite, keysText, type UndoStep } from "./undo-step";
 
 /** The garbage collector and most controllers act within this many milliseconds. */
 const SETTLE_MS = 5000;
+const REMEDY =
+  "Run the command without --plan and --yes for a new plan. If the objects were marked for deletion, give --as-of a time before that. " +
+  "Before you remove a replacement, check what belongs to it: a claim may take its volume with it.";
 
 /** Says what has happened to a written key; `undefined` if it is still the same object. */
 export function lossOf(
-  { writtenAt = Infinity }: UndoStep,
+  { writtenAt = Infinity, object }: UndoStep,
   current: KeyValue | undefined,
 ): string | undefined {
   if (current === undefined) return "was deleted again";
   if (current.createRevision > writtenAt) return "was replaced by a new object";
-  return isBeingDeleted(current.value) ? "is being deleted" : undefined;
+  return kubernetesObjectOf(current, object?.prefix)?.isBeingDeleted === true
+    ? "is being deleted"
+    : undefined;
 }
 
-/** @param remedy What to do about a loss. @throws {CommandError} An object is gone. */
+/** @throws {CommandError} An object is gone. */
 export async function checkResult(
   done: readonly UndoStep[],
   client: Pick<QuorateClient, "get">,
-  remedy: string,
 ): Promise<void> {
   // An event ends with its lease.
   const objects = done.filter((step) => isWrite(step) && step.object !== undefined && step.past.lease === 0n);
@@ -39,6 +42,6 @@ export async function checkResult(
   });
   for (const loss of losses.sort()) process.stderr.write(textLine(loss));
   if (losses.length > 0)
-    throw new CommandError(`Kubernetes didn't keep ${keysText(losses.length)}. ${remedy}`);
+    throw new CommandError(`Kubernetes didn't keep ${keysText(losses.length)}. ${REMEDY}`);
   process.stderr.write(textLine("All are still there."));
 }

@@ -1,4 +1,4 @@
-import { statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { compareBytes, copyOf, equalBytes, FILE_HEAD_BYTES, fileKindOf, messageOf } from "@quorate/base";
 import { KeyValue } from "@quorate/client";
 import {
@@ -14,12 +14,16 @@ import { signedId } from "@quorate/protocol";
 import { openPromise } from "yauzl";
 import { CommandError } from "../../terminal/command-error";
 import { checkSnapshotDigest } from "../import/file-contents";
+import type { KeyPage } from "./backup-pages";
 import type { KeySelection } from "./past-keys";
 import { ScratchFile } from "./scratch-file";
 
+/** The keys of a page are compared with the cluster at once. */
+const PAGE = { keys: 500, bytes: 4 * 1024 * 1024 };
+
 /** True if `--from` names a file. Backups are in a directory, or have a URL. */
 export function isSnapshotFile(from: string | undefined): from is string {
-  return from !== undefined && statSync(from, { throwIfNoEntry: false })?.isFile() === true;
+  return from !== undefined && existsSync(from) && statSync(from).isFile();
 }
 
 /** A file of `etcdctl snapshot save`, as a source of the past. */
@@ -78,6 +82,20 @@ export class Snapshot implements Disposable {
       });
   }
 
+  /** Like {@link keysAt}. There is at least one page. */
+  *pagesAt(revision: number, selection: KeySelection): Generator<KeyPage> {
+    let keyValues: KeyValue[] = [];
+    let bytes = 0;
+    for (const one of this.keysAt(revision, selection)) {
+      bytes += one.value.length;
+      if (keyValues.push(one) < PAGE.keys && bytes < PAGE.bytes) continue;
+      yield { revision, latestRevision: revision, keyValues };
+      keyValues = [];
+      bytes = 0;
+    }
+    yield { revision, latestRevision: revision, keyValues };
+  }
+
   [Symbol.dispose](): void {
     this.files.dispose();
   }
@@ -87,7 +105,8 @@ export class Snapshot implements Disposable {
 async function unzip(path: string, into: ScratchFile): Promise<ScratchFile> {
   const archive = await openPromise(path);
   for await (const entry of archive.eachEntry()) {
-    if (archive.entryCount > 1) throw new Error("the zip archive has several files. Unpack the snapshot first");
+    if (archive.entryCount > 1)
+      throw new Error("the zip archive has several files. Unpack the snapshot first");
     for await (const chunk of await archive.openReadStreamPromise(entry)) into.append(chunk as Uint8Array);
   }
   return into;

@@ -1,4 +1,7 @@
 /** Shows the plan of an undo. */
+import { binaryString, EMPTY_BYTES } from "@quorate/base";
+import { KeyValue } from "@quorate/client";
+import { compareValues, describeObject, differenceLines, type Comparison } from "@quorate/kubernetes";
 import { keyValueFields } from "../../output/kv-fields";
 import { keyValueJson } from "../../output/kv-json";
 import {
@@ -7,136 +10,184 @@ import {
   jsonLineParts,
   table,
   textLine,
+  textLines,
   type OutputFormat,
 } from "../../output/output-format";
+import { timeCell, timeJson } from "../../output/revision-times";
 import type { PastKeys } from "./past-keys";
-import { keysText } from "./undelete-writes";
-import type { UndoPlan } from "./undo-plan";
-import type { UndoAction, UndoStep } from "./undo-step";
-import type { WriteOrder } from "./write-order";
+import type { ReadPlan } from "./read-plan";
+import { isWrite, keysText, namesOf, type UndoAction, type UndoStep } from "./undo-step";
 
-const ACTION_TEXTS: Readonly<Record<UndoAction, string>> = {
-  create: "create",
-  overwrite: "overwrite",
-  changed: "skip-changed",
-  leased: "skip-leased",
-  anew: "skip-anew",
-  orphan: "skip-orphan",
-  harmful: "skip-harmful",
-  uncertain: "skip-uncertain",
-};
-/** A note names so many keys. `-w json` and `-w table` mark all of them. */
-const NAMED_MAX = 10;
-
-const RISK_TEXTS: Readonly<Record<NonNullable<WriteOrder["risk"]>, string>> = {
-  encrypted:
-    "There is no safe order for these writes: they need several transactions, and encrypted values hide their owners. " +
-    "Kubernetes may delete or replace an object meanwhile. To rule that out, stop kube-controller-manager and your operators first",
-  "too-large":
-    "There is no safe order for these writes: an owner and its dependants don't fit into one transaction, so its controller may replace some. " +
-    "To rule that out, stop kube-controller-manager and your operators first",
-};
-
-export function orderWarnings({ risk, middleLinks }: WriteOrder): string[] {
-  const chain =
-    `The garbage collector may delete ${keysText(middleLinks.length)} again, with the dependants, if it remembers an owner as deleted: ${namesOf(middleLinks)}. ` +
-    "To rule that out, restart kube-controller-manager first";
-  return [...(risk === undefined ? [] : [RISK_TEXTS[risk]]), ...(middleLinks.length === 0 ? [] : [chain])];
+export interface PlanView {
+  readonly format: OutputFormat;
+  readonly showSecrets?: boolean | undefined;
+  /** `undefined` for the undo of a deletion. Its list has only the keys that come back, each with a revision in place of its action. */
+  readonly name: string | undefined;
+  readonly deletions?: PastKeys["deletions"];
 }
 
-export function summaryOf(
-  { pastRevision, isInexact, steps, unchanged, newer, missesDeletions }: UndoPlan,
-  source: PastKeys["source"],
-): string[] {
+/** Each text follows the number of keys. */
+const SKIP_TEXTS: Readonly<Partial<Record<UndoAction, string>>> = {
+  managed: "left to Kubernetes, because controllers write them. Live Jobs, Pods and Leases always stay.",
+  rerun: "left alone, because Kubernetes may run a Job or Pod a second time. --rerun PREFIX allows that.",
+  anew:
+    "left alone, because they were created anew, and are other objects now. " +
+    "--replace PREFIX overwrites them, but Kubernetes then deletes what belongs to the new ones, such as the volume of a claim.",
+  orphan:
+    "left alone, because an owner is gone, so Kubernetes would delete them. " +
+    "An encrypted object hides its owner, so there this is a precaution, which --replace PREFIX overrides.",
+  harmful:
+    "left alone, because the old value would delete a live object, part a volume and its claim, or rewind a status that can't be read. " +
+    "--replace PREFIX overrides this.",
+  leased: "can't come back: the lease has expired, or the key is a place in a lock.",
+  changed: "changed after the plan, and won't be written.",
+};
+
+export function renderPlan(
+  { pastRevision, steps, hazards }: Pick<ReadPlan, "pastRevision" | "steps" | "hazards">,
+  view: PlanView,
+): Iterable<Uint8Array> {
+  const { name, deletions } = view;
+  const isList = name === undefined;
+  // The objects that were created anew come last, apart from the others.
+  const isApart = ({ isAnew, object }: UndoStep): number => Number(isAnew === true && object !== undefined);
+  const rows = isList ? steps.filter(isWrite) : steps.toSorted((one, other) => isApart(one) - isApart(other));
+  const deletionOf = ({ past }: UndoStep) =>
+    deletions?.get(binaryString(past.key)) ?? { revision: pastRevision, time: undefined };
+  const labelOf = (step: UndoStep): string =>
+    isList ? `${deletionOf(step).revision}` : `${isWrite(step) ? "" : "skip-"}${step.action}`;
+  const confirm =
+    hazards.length > 0 ? [...new Set(hazards.map(({ confirmation }) => confirmation))] : undefined;
+  switch (view.format) {
+    case "simple":
+      return inParts(rows, (step) => textLine(`${labelOf(step)} ${step.past.keyText}`));
+    case "json":
+      return isList
+        ? jsonLineParts({ confirm }, "deleted", rows, (step) => ({
+            revision: deletionOf(step).revision,
+            prev_kv: keyValueJson(visible(step, view)),
+            ...timeJson(deletionOf(step).time),
+          }))
+        : jsonLineParts({ plan: name, revision: pastRevision, confirm }, "keys", rows, (step) => ({
+            action: labelOf(step),
+            kv: keyValueJson(visible(step, view)),
+            ...(step.isAnew === true && { created_anew: true }),
+            ...(step.isUncertain === true && { uncertain: true }),
+            ...(step.mayBeOrphan === true && { may_be_orphan: true }),
+            differences: comparisonOf(step, view)?.differences.map((difference) => ({ ...difference })),
+          }));
+    case "fields":
+      return inParts(rows, (step) =>
+        fieldLines([
+          isList ? ["DeletedRevision", deletionOf(step).revision] : ["Action", labelOf(step)],
+          ...keyValueFields(visible(step, view), isList ? "Prev" : ""),
+        ]),
+      );
+    case "table": {
+      const cells = rows.map((step) => [
+        [
+          labelOf(step),
+          ...(step.isAnew ? ["(created anew)"] : []),
+          ...(step.isUncertain ? ["(uncertain)"] : []),
+        ],
+        step.past.keyText,
+        valueText(step, view).split("\n"),
+        ...(isList ? [timeCell(deletionOf(step).time)] : []),
+      ]);
+      const first = isList ? `${deletions ? "DELETED" : "EXISTED"} AT` : "ACTION";
+      return [table([first, "KEY", "VALUE", ...(isList ? ["WHEN"] : [])], cells)];
+    }
+  }
+}
+
+/** Shows what the undo would change in each live key, as `quorate changes` does. Scripts read the list of keys, so this is not part of it. */
+export function renderDifferences(steps: readonly UndoStep[], view: PlanView): Iterable<Uint8Array> {
+  return inParts(steps, (step) => {
+    const comparison = comparisonOf(step, view);
+    if (comparison === undefined) return EMPTY_BYTES;
+    const lines = [
+      ...comparison.differences.flatMap(differenceLines),
+      ...(comparison.note ? [comparison.note] : []),
+    ];
+    return textLines([`${step.past.keyText}, now -> then:`, ...lines.map((line) => `    ${line}`)]);
+  });
+}
+
+function comparisonOf(
+  { action, past, live, object }: UndoStep,
+  { showSecrets }: PlanView,
+): Comparison | undefined {
+  if (!["overwrite", "uncertain", "harmful"].includes(action)) return undefined;
+  return compareValues(past.keyText, live!.value, past.value, { showSecrets, prefix: object?.prefix });
+}
+
+function valueText({ past, object }: UndoStep, { showSecrets }: PlanView): string {
+  const described = describeObject(past.keyText, past.value, { showSecrets, prefix: object?.prefix });
+  return described === undefined ? past.text : described.text.trimEnd() || described.title;
+}
+
+/** Returns the key-value for scripts. That of a readable Secret has no value. */
+function visible({ past, object }: UndoStep, { showSecrets }: PlanView): KeyValue {
+  if (showSecrets === true || object?.path !== "secrets" || object.isEncrypted) return past;
+  const { key, createRevision, modRevision, version, lease } = past;
+  return new KeyValue({ key, value: EMPTY_BYTES, createRevision, modRevision, version, lease });
+}
+
+export function summaryOf(plan: ReadPlan, { source }: PastKeys, { name }: PlanView): string[] {
+  const { pastRevision, isInexact, steps, unchanged, newer, missesDeletions } = plan;
   const all = (action: UndoAction): UndoStep[] => steps.filter((step) => step.action === action);
-  const note = (chosen: readonly UndoStep[], text: (keys: string) => string): string[] =>
-    chosen.length === 0 ? [] : [text(keysText(chosen.length))];
-  const [creates, overwrites] = [all("create"), all("overwrite")];
-  const anew = overwrites.filter(({ isAnew }) => isAnew === true);
-  const uncertain = [...overwrites, ...all("uncertain")].filter(({ isUncertain }) => isUncertain === true);
+  const note = (chosen: readonly UndoStep[], text: string): string[] =>
+    chosen.length === 0 ? [] : [`${keysText(chosen.length)} ${text} (${namesOf(chosen)})`];
+  const creates = all("create");
+  const overwrites = all("overwrite");
+  const writes = [...creates, ...overwrites];
+  const anew = overwrites.filter(({ isAnew }) => isAnew);
+  const marked = writes.filter(({ object }) => object?.isBeingDeleted);
+  const lines = Object.entries(SKIP_TEXTS).flatMap(([action, text]) => note(all(action as UndoAction), text));
+  if (name !== undefined)
+    lines.unshift(
+      `Back to revision ${pastRevision}, from the ${source}: ${keysText(creates.length)} to create, ${overwrites.length} to overwrite, ${unchanged} unchanged.`,
+    );
+  else if (source === "backups")
+    lines.unshift(
+      `The backup was read at revision ${pastRevision}. For keys that were gone by then, give an earlier --to-revision or --to-time.`,
+    );
+  if (anew.length > 0)
+    lines.push(
+      `To be overwritten although they were created anew: ${keysText(anew.length)} (${namesOf(anew)}).`,
+    );
+  if (anew.some(({ object }) => object))
+    lines.push("Kubernetes will delete what belongs to the new objects, such as the volume of a claim.");
+  for (const { past } of marked.slice(0, 1))
+    lines.push(
+      `${past.keyText} ${marked.length === 1 ? "has" : `and ${marked.length - 1} more have`} a deletionTimestamp, so Kubernetes will delete them again. ` +
+        "If that deletion is the mistake, give --as-of a time or revision before it began.",
+    );
+  if (name === undefined && writes.some(({ object }) => object?.isEncrypted))
+    lines.push(
+      "Some values are encrypted. If they have a deletionTimestamp, Kubernetes will delete them again. --as-of can go further back.",
+    );
   return [
-    `Back to revision ${pastRevision}, from the ${source}: ${keysText(creates.length)} to create, ${overwrites.length} to overwrite, ${unchanged} unchanged.`,
+    ...lines,
     ...note(
-      all("anew"),
-      (keys) =>
-        `Left alone because they were created anew, and are other objects now: ${keys}. ` +
-        "--replace PREFIX overwrites them, but Kubernetes then deletes what belongs to the new ones, such as the volume of a claim.",
-    ),
-    ...note(anew, (keys) => `To be overwritten although they were created anew: ${keys} (${namesOf(anew)}).`),
-    ...(anew.some(({ object }) => object !== undefined)
-      ? ["Kubernetes will delete what belongs to the new objects, such as the volume of a claim."]
-      : []),
-    ...note(
-      all("orphan"),
-      (keys) =>
-        `Left alone because an owner is gone, so Kubernetes would delete them: ${keys}. ` +
-        "An encrypted object hides its owner, so there this is a precaution, which --replace PREFIX overrides.",
+      writes.filter(({ mayBeOrphan }) => mayBeOrphan),
+      "with encrypted values may belong to an object that doesn't come back. Kubernetes then deletes them again.",
     ),
     ...note(
-      all("harmful"),
-      (keys) =>
-        `Left alone because the old value would delete a live object, or take a volume from its claim: ${keys}. --replace PREFIX overrides this.`,
+      writes.filter(({ leaseNeed }) => leaseNeed === "ended"),
+      "whose lease has ended will be written without a lease. Such keys stay until they are deleted.",
     ),
     ...note(
-      uncertain,
-      (keys) =>
-        `That time is not known exactly, so ${keys} may have had a later value by then (${namesOf(uncertain)}). --yes alone doesn't overwrite them.`,
+      [...overwrites, ...all("uncertain")].filter(({ isUncertain }) => isUncertain),
+      "may have had a later value by then, because that time is not known exactly. --yes alone doesn't overwrite them.",
     ),
     ...note(
       isInexact ? creates : [],
-      (keys) =>
-        `That time is not known exactly, so ${keys} to create may have been changed or deleted between revision ${pastRevision} and then (${namesOf(creates)}).`,
+      `to create may have been changed or deleted between revision ${pastRevision} and then, because that time is not known exactly.`,
     ),
-    ...note(
-      all("leased"),
-      (keys) => `${keys} can't come back: the lease has expired, or the key is a place in a lock.`,
-    ),
-    ...note(all("changed"), (keys) => `${keys} changed after the plan, and won't be written.`),
     ...(missesDeletions && creates.length > 0
       ? ["The history was compacted after the plan, so keys that were deleted since then come back too."]
       : []),
     ...(newer > 0 ? [`${keysText(newer)} didn't exist then, and won't be deleted.`] : []),
   ];
-}
-
-export function namesOf(steps: readonly UndoStep[]): string {
-  const names = steps.slice(0, NAMED_MAX).map(({ past }) => past.keyText);
-  return [...names, ...(steps.length > NAMED_MAX ? ["…"] : [])].join(", ");
-}
-
-/** The objects that were created anew come last, apart from the others. */
-export function renderPlan(
-  { pastRevision, steps }: UndoPlan,
-  name: string,
-  format: OutputFormat,
-): Iterable<Uint8Array> {
-  const isApart = ({ isAnew, object }: UndoStep): number => Number(isAnew === true && object !== undefined);
-  const rows = steps.toSorted((one, other) => isApart(one) - isApart(other));
-  switch (format) {
-    case "simple":
-      return inParts(rows, ({ action, past }) => textLine(`${ACTION_TEXTS[action]} ${past.keyText}`));
-    case "json":
-      return jsonLineParts({ plan: name, revision: pastRevision }, "keys", rows, (step) => ({
-        action: ACTION_TEXTS[step.action],
-        kv: keyValueJson(step.past),
-        ...(step.isAnew === true && { created_anew: true }),
-        ...(step.isUncertain === true && { uncertain: true }),
-      }));
-    case "fields":
-      return inParts(rows, ({ action, past }) =>
-        fieldLines([["Action", ACTION_TEXTS[action]], ...keyValueFields(past, "")]),
-      );
-    case "table": {
-      const cells = rows.map(({ action, past, isAnew, isUncertain }) => [
-        [
-          ACTION_TEXTS[action],
-          ...(isAnew === true ? ["(created anew)"] : []),
-          ...(isUncertain === true ? ["(uncertain)"] : []),
-        ],
-        past.keyText,
-        past.text.split("\n"),
-      ]);
-      return [table(["ACTION", "KEY", "VALUE"], cells)];
-    }
-  }
 }

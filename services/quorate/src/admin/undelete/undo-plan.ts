@@ -1,247 +1,142 @@
-/** Compares the keys of the past with the cluster's. */
-import { binaryString, minOf } from "@quorate/base";
-import { QuorateError, type KeyValue, type QuorateClient } from "@quorate/client";
-import { CALL_TIMEOUT_MS, forEachConcurrently, withRetries } from "../../connection/retries";
-import { CommandError } from "../../terminal/command-error";
-import { objectKeyOf, ownersOf } from "./kubernetes-objects";
-import { ownerKeysOf, withoutOrphans } from "./orphans";
-import { currentHeader, isReadable, type KeySelection, type PastKeys } from "./past-keys";
-import { endedLeases } from "./undelete-writes";
-import {
-  actionFor,
-  isAsBefore,
-  isCreatedAnew,
-  isHarmful,
-  isUnchangedUntil,
-  isWrite,
-  type UndoStep,
-} from "./undo-step";
-import type { ValueSpool } from "./value-spool";
+/**
+ * The planner of every undo. It is pure: `read-plan.ts` asks the cluster, and `undo-writes.ts` acts.
+ *
+ * `stepFor` has judged each key by itself, while the past was streamed. This file judges the steps together: their leases and owners, the
+ * order of the writes, and what only the user can rule out.
+ */
+import type { KubernetesObject } from "./kubernetes-objects";
+import { withOwnership, type OtherOwners } from "./ownership";
+import { isWrite, namesOf, withEndedLeases, type UndoRequest, type UndoStep } from "./undo-step";
+import { writeOrder, type WriteOrder } from "./write-order";
 
-export interface UndoRequest {
-  readonly selection: KeySelection;
-  /** The API server's prefix, if the user has chosen a namespace. */
-  readonly kubernetesPrefix: string | undefined;
-  /** The objects under these prefixes are overwritten even if they were created anew. */
-  readonly replaced: readonly string[];
-  /** The revision of a plan that the user has seen. */
-  readonly earlierPlanAt: number | undefined;
-  /** True if the plan is carried out without a dry run, so that nobody has accepted an inexact time. */
-  readonly isUnseen: boolean;
+/** The values of `--confirm`. */
+export const CONFIRMATIONS = ["controllers-stopped", "address-conflict", "encryption-key"] as const;
+export type Confirmation = (typeof CONFIRMATIONS)[number];
+
+/** A danger for which `--yes` is not enough. */
+export interface Hazard {
+  readonly confirmation: Confirmation;
+  readonly text: string;
+}
+
+export interface LiveObject {
+  readonly keyText: string;
+  readonly modRevision: number;
+  readonly object: KubernetesObject;
+}
+
+/** What the cluster has beside the keys of the steps. */
+export interface Surroundings extends OtherOwners {
+  readonly endedLeases: ReadonlySet<bigint>;
+  /** The uncertain steps whose keys still had their old values at the last revision that may be from before the given time. */
+  readonly proven: ReadonlySet<UndoStep>;
+  /** Of all namespaces, if a step writes a Service. `undefined` if the user may not read them. */
+  readonly services: readonly LiveObject[] | undefined;
+  /** The encryption keys that live objects use, as {@link keyUseOf} names them. */
+  readonly usedKeys: ReadonlySet<string>;
 }
 
 export interface UndoPlan {
-  /** The revision to which the keys go back. */
-  readonly pastRevision: number;
-  /** True if later revisions may also be from before the given time. */
-  readonly isInexact: boolean;
-  /** No key that has changed after this revision is written. */
-  readonly plannedAt: number;
-  /** The revision before the first write of this undo, also of an attempt that was interrupted. */
-  readonly revisionBefore: number;
-  /** For the keys that differ, in key order. */
+  /** For the keys that differ. */
   readonly steps: readonly UndoStep[];
-  /** The number of keys that are as they were. */
-  readonly unchanged: number;
-  /** The number of keys that exist now and didn't then. An undo deletes nothing. */
-  readonly newer: number;
-  /** True if an earlier plan's revision is compacted, so that nothing tells which keys were deleted after it. */
-  readonly missesDeletions: boolean;
-  /** The keys that an interrupted attempt at the same plan has written. */
-  readonly resumed: readonly UndoStep[];
+  readonly order: WriteOrder;
+  readonly hazards: readonly Hazard[];
 }
 
-/** The keys are in memory until they are written, and their values in a {@link ValueSpool}. */
-export const UNDO_LIMITS = { keys: 100_000, bytes: 512 * 1024 * 1024 };
-export const HISTORY_READ_MS = 300_000;
+const UNSAFE_TEXTS: Readonly<Record<keyof WriteOrder["unsafe"], string>> = {
+  encrypted: "encrypted objects hide their owners",
+  tooLarge: "an owner and its dependants don't fit into one transaction",
+  chained: "the garbage collector remembers the owner of their owner as deleted",
+};
 
-type Client = Pick<QuorateClient, "get" | "range" | "pages" | "timeToLive" | "deletedKeys">;
-
-/** @throws {CommandError} Too many keys differ. */
-export async function planUndo(
-  past: PastKeys,
+export function planUndo(
+  differing: readonly UndoStep[],
+  around: Surroundings,
   request: UndoRequest,
-  client: Client,
-  spool: ValueSpool,
-): Promise<UndoPlan> {
-  const { selection, earlierPlanAt } = request;
-  const steps: UndoStep[] = [];
-  let [pastRevision, latest, now, unchanged, existing, bytes] = [0, 0, 0, 0, 0, 0];
-  const resumed: UndoStep[] = [];
-  const restored = new Set<string>();
-  let deletedLater: ReadonlySet<string> | undefined;
-  for await (const page of past.pages) {
-    // Only now, because the first page of a backup may take so long that this revision would be compacted.
-    if (now === 0) {
-      now = (await currentHeader(selection, client)).revision;
-      if ((earlierPlanAt ?? 0) > now)
-        throw new CommandError(
-          "That plan was made for another cluster, or before a restore. Leave --plan out.",
-        );
-      if (earlierPlanAt !== undefined) deletedLater = await deletedAfter(earlierPlanAt, selection, client);
-    }
-    pastRevision = page.revision;
-    // Whoever has seen the plan has accepted its revision.
-    latest = earlierPlanAt === undefined || request.isUnseen ? (page.latestRevision ?? now) : pastRevision;
-    const context = { ...request, now, deletedLater, doubtUntil: latest > pastRevision ? latest : undefined };
-    for (const { step, current } of await Promise.all(
-      page.keyValues.map((one) => compared(one, context, client)),
-    )) {
-      if (current !== undefined) existing += 1;
-      if (step?.writtenAt !== undefined) resumed.push({ ...step, past: spool.keep(step.past) });
-      if (step === undefined || step.writtenAt !== undefined) {
-        unchanged += 1;
-        if (current!.createRevision > pastRevision) restored.add(current!.keyText);
-      } else {
-        steps.push({ ...step, past: spool.keep(step.past) });
-        bytes += step.past.value.length;
-      }
-    }
-    if (steps.length > UNDO_LIMITS.keys || bytes > UNDO_LIMITS.bytes)
-      throw new CommandError(
-        "More than 100,000 keys or 512 MiB differ. Nothing was changed. Put them back in parts, with longer prefixes.",
-      );
-  }
-  const newer = (await countKeys(selection, now, client)) - existing;
-  const certain = await withProofs(await withoutEndedLeases(steps, client), past, latest);
-  const allowed = certain.map((step): UndoStep =>
-    request.isUnseen && step.isUncertain === true ? { ...step, action: "uncertain" } : step,
-  );
+): UndoPlan {
+  const certain = differing.map((step): UndoStep => {
+    const isUncertain = step.isUncertain === true && !around.proven.has(step);
+    const action = isUncertain && request.isUnseen ? "uncertain" : step.action;
+    return withEndedLeases({ ...step, action, isUncertain }, around.endedLeases);
+  });
+  const steps = withOwnership(certain, around);
+  const order = writeOrder(steps);
+  const writes = steps.filter((step) => isWrite(step) && step.object !== undefined);
   return {
-    ...{ pastRevision, unchanged, newer, resumed },
-    isInexact: latest > pastRevision,
-    revisionBefore: minOf([now, ...resumed.map(({ writtenAt }) => writtenAt! - 1)]),
-    plannedAt: earlierPlanAt ?? now,
-    steps: withoutOrphans(allowed, await currentValues(ownerKeysOf(allowed), client), pastRevision, restored),
-    missesDeletions: earlierPlanAt !== undefined && deletedLater === undefined,
+    steps,
+    order,
+    hazards: [...unsafeOrder(order), ...takenAddresses(writes, around), ...lostKeys(writes, around)],
   };
 }
 
-interface Comparison extends UndoRequest {
-  readonly now: number;
-  readonly deletedLater: ReadonlySet<string> | undefined;
-  /** The revisions up to this one may be from before the given time. */
-  readonly doubtUntil: number | undefined;
+/** Returns the hazards that forbid the writes. */
+export function unconfirmed({ hazards }: UndoPlan, confirmed: readonly string[] = []): Hazard[] {
+  return hazards.filter(({ confirmation }) => !confirmed.includes(confirmation));
 }
 
-/** @returns No step if the key is as it was, and one with `writtenAt` if an interrupted attempt at the same plan has written it. */
-async function compared(
-  past: KeyValue,
-  { now, deletedLater, doubtUntil, earlierPlanAt, kubernetesPrefix, replaced }: Comparison,
-  client: Client,
-): Promise<{ readonly step?: UndoStep; readonly current: KeyValue | undefined }> {
-  const current = await withRetries((options) => client.get(past.key, { ...options, revision: now }));
-  const plannedAt = earlierPlanAt ?? now;
-  if (current !== undefined && isAsBefore(current, past) && current.modRevision <= plannedAt)
-    return { current };
-  const object = objectKeyOf(past, kubernetesPrefix);
-  const known = { past, object, modRevision: current?.modRevision ?? 0 };
-  const doneAt = (writtenAt: number) => ({
-    current,
-    step: { ...known, action: "create" as const, writtenAt },
-  });
-  if (current !== undefined && isAsBefore(current, past)) return doneAt(current.modRevision);
-  let isAnew = current !== undefined && current.createRevision !== past.createRevision;
-  if (isAnew && object !== undefined) {
-    isAnew = isCreatedAnew(past, current!, await firstValueOf(current!, client));
-    // It is back, and its controller has gone on from there.
-    if (!isAnew && current!.createRevision > plannedAt) return doneAt(current!.createRevision);
-  }
-  const isChosen = replaced.some((start) => past.keyText.startsWith(start));
-  const isGuarded = object !== undefined && !isChosen;
-  const wasDeletedLater = deletedLater?.has(binaryString(past.key)) === true;
-  let action = actionFor(past, current, { plannedAt, wasDeletedLater, isProtected: isGuarded && isAnew })!;
-  if (action === "overwrite" && isGuarded && isHarmful(object, past, current!)) action = "harmful";
-  const isUncertain =
-    action === "overwrite" && doubtUntil !== undefined && !isUnchangedUntil(doubtUntil, past, current!);
-  const liveOwners = object && current && ownersOf(object, current.value)?.map(({ uid }) => uid);
-  return { current, step: { ...known, action, isAnew, isChosen, isUncertain, liveOwners } };
+/** True for a key that was asked for and isn't back. Nobody misses what controllers make again, or an event that has expired. */
+export function isMissed(step: UndoStep): boolean {
+  return !isWrite(step) && step.action !== "managed" && step.object?.path !== "events";
 }
 
-/** Returns a key as it was created; `undefined` if that is compacted. */
-export async function firstValueOf(
-  current: KeyValue,
-  client: Pick<Client, "get">,
-): Promise<KeyValue | undefined> {
-  if (current.version === 1) return current;
-  try {
-    return await withRetries((options) =>
-      client.get(current.key, { ...options, revision: current.createRevision }),
+/** The API server has a list of encryption keys for each resource. */
+export function keyUseOf(object: KubernetesObject | undefined): string | undefined {
+  return object?.encryptionKey && `${object.path} ${object.encryptionKey}`;
+}
+
+function unsafeOrder({ unsafe }: WriteOrder): Hazard[] {
+  const reasons = (Object.keys(unsafe) as (keyof typeof unsafe)[]).filter(
+    (reason) => unsafe[reason].length > 0,
+  );
+  return reasons.map((reason) => ({
+    confirmation: "controllers-stopped",
+    text:
+      `There is no safe order for these writes, because ${UNSAFE_TEXTS[reason]}: ${namesOf(unsafe[reason])}. ` +
+      "Stop kube-controller-manager and your operators until the undo is done",
+  }));
+}
+
+function takenAddresses(
+  writes: readonly UndoStep[],
+  { services, pastRevision, restored }: Surroundings,
+): Hazard[] {
+  const wanted = writes.filter(({ object }) => object!.path === "services/specs");
+  const written = new Set(wanted.map(({ past }) => past.keyText));
+  const others = services?.filter(({ keyText }) => !written.has(keyText)) ?? [];
+  const holders = new Map(
+    others.flatMap(({ keyText, object }) => object.addresses.map((one) => [one, keyText])),
+  );
+  const texts = wanted.flatMap(({ past, object }) =>
+    object!.addresses
+      .filter((address) => holders.has(address))
+      .map(
+        (address) =>
+          `${past.keyText} comes back with the ${address}, which ${holders.get(address)} has now. ` +
+          "Delete that one first and create it again afterwards, or both get the traffic",
+      ),
+  );
+  // Only a Service that was written since can have taken an address.
+  const rivals = others.filter(
+    ({ keyText, modRevision }) => modRevision > pastRevision && !restored.has(keyText),
+  );
+  const isHidden = services === undefined || rivals.some(({ object }) => object.isEncrypted);
+  const unknown = wanted.filter(({ object }) => isHidden || (object!.isEncrypted && rivals.length > 0));
+  if (unknown.length > 0)
+    texts.push(
+      `Another Service may have taken an address of ${namesOf(unknown)}, but this command can't read them all. Check that with kubectl`,
     );
-  } catch (error) {
-    if (error instanceof QuorateError && error.code === "OUT_OF_RANGE") return undefined;
-    throw error;
-  }
+  return texts.map((text) => ({ confirmation: "address-conflict", text }));
 }
 
-/** A key's value at the given time is certain if it was still the same at `latest`, the last revision that may be from before that time. */
-async function withProofs(steps: UndoStep[], past: PastKeys, latest: number): Promise<UndoStep[]> {
-  const open = steps.filter(({ isUncertain, modRevision }) => isUncertain === true && modRevision > latest);
-  if (open.length === 0) return steps;
-  const [byKey, proven] = [
-    new Map(open.map((step) => [binaryString(step.past.key), step])),
-    new Set<UndoStep>(),
-  ];
-  try {
-    for await (const { keyValues } of await past.pagesAt(latest))
-      for (const { key, modRevision } of keyValues) {
-        const step = byKey.get(binaryString(key));
-        if (step?.past.modRevision === modRevision) proven.add(step);
-      }
-  } catch (error) {
-    if (!(error instanceof CommandError)) throw error; // neither the history nor a backup has that revision
-  }
-  return steps.map((step) => (proven.has(step) ? { ...step, isUncertain: false } : step));
-}
-
-/** A key that the user may not read is left out. */
-async function currentValues(
-  keys: readonly string[],
-  client: Client,
-): Promise<Map<string, KeyValue | undefined>> {
-  const found = new Map<string, KeyValue | undefined>();
-  await forEachConcurrently(keys, async (key) => {
-    try {
-      found.set(key, await withRetries((options) => client.get(key, options)));
-    } catch (error) {
-      if (!(error instanceof QuorateError) || error.code !== "PERMISSION_DENIED") throw error;
-    }
+function lostKeys(writes: readonly UndoStep[], { usedKeys }: Surroundings): Hazard[] {
+  const unused = writes.filter(({ object }) => object!.encryptionKey && !usedKeys.has(keyUseOf(object)!));
+  return [...Map.groupBy(unused, ({ object }) => keyUseOf(object)).values()].map((steps) => {
+    const { path, encryptionKey } = steps[0]!.object!;
+    return {
+      confirmation: "encryption-key",
+      text:
+        `Found no live object in ${path} with the encryption key ${encryptionKey}, which these need: ${namesOf(steps)}. ` +
+        `Make sure that the API servers still have that key. Otherwise every list of ${path} fails`,
+    };
   });
-  return found;
-}
-
-/** Returns the keys as binary strings; `undefined` if the history can't tell all of them. */
-async function deletedAfter(
-  revision: number,
-  selection: KeySelection,
-  client: Client,
-): Promise<ReadonlySet<string> | undefined> {
-  if (!(await isReadable(revision, selection, client))) return undefined;
-  const options = { limit: UNDO_LIMITS.keys, timeoutMs: HISTORY_READ_MS, keysOnly: true };
-  const { keys, more, compactRevision } = await client.deletedKeys(selection.range, options);
-  const later = keys.filter((key) => key.revision > revision);
-  const isIncomplete = compactRevision > revision || (more && later.length === keys.length);
-  return isIncomplete ? undefined : new Set(later.map(({ key }) => binaryString(key)));
-}
-
-export async function withoutEndedLeases(
-  steps: readonly UndoStep[],
-  client: Pick<Client, "timeToLive">,
-): Promise<UndoStep[]> {
-  const ended = await endedLeases(
-    steps.filter(isWrite).map(({ past }) => past),
-    client,
-  );
-  return steps.map((step) =>
-    isWrite(step) && ended.has(step.past.lease) ? { ...step, action: "leased" } : step,
-  );
-}
-
-async function countKeys({ range, has }: KeySelection, revision: number, client: Client): Promise<number> {
-  const options = { revision, timeoutMs: CALL_TIMEOUT_MS };
-  if (has === undefined) return (await client.range(range, { ...options, countOnly: true })).count;
-  let count = 0;
-  for await (const { keyValues } of client.pages(range, { ...options, keysOnly: true }))
-    count += keyValues.filter(({ key }) => has(key)).length;
-  return count;
 }

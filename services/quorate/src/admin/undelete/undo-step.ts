@@ -1,98 +1,215 @@
-/** The decision for one key of an undo. */
+/** The first half of the planner: what an undo does with one key, judged by that key alone. It is pure. */
 import { equalBytes } from "@quorate/base";
-import type { KeyValue } from "@quorate/client";
-import type { ObjectKey } from "./kubernetes-objects";
-import { claimOfVolume, isBeingDeleted, metaOf } from "./kubernetes-values";
-import { needsLease } from "./undelete-writes";
+import { KeyValue } from "@quorate/client";
+import { kubernetesObjectOf, type KubernetesObject } from "./kubernetes-objects";
+import { differOnlyInStatus, withLiveStatus } from "./live-status";
 
 /**
  * Only the first two write. The key is left alone if
  * - "changed": it has changed after the plan;
  * - "leased": its lease has ended, or it is a place in a lock;
+ * - "uncertain": it may have had another value at the given time, and nobody has seen the plan;
+ * - "managed": it is the work of a controller, and so no part of the user's mistake;
+ * - "rerun": Kubernetes would run it again;
  * - "anew": it is another object of Kubernetes now;
  * - "orphan": its owner doesn't come back;
- * - "harmful": the old value would get a live object deleted, or take a volume from its claim;
- * - "uncertain": it may have had another value at the given time, and nobody has seen the plan.
+ * - "harmful": the old value would get a live object deleted, part a volume and its claim, or rewind a status.
  */
 export type UndoAction =
-  "create" | "overwrite" | "changed" | "leased" | "anew" | "orphan" | "harmful" | "uncertain";
+  | "create"
+  | "overwrite"
+  | "changed"
+  | "leased"
+  | "uncertain"
+  | "managed"
+  | "rerun"
+  | "anew"
+  | "orphan"
+  | "harmful";
 
 export interface UndoStep {
   readonly action: UndoAction;
+  /** What is written. For a live object that is the old value with the live status. */
   readonly past: KeyValue;
-  /** The revision of the key's last change, which it must still have when it is written; 0: it doesn't exist. */
-  readonly modRevision: number;
-  /** Set for an object of Kubernetes. */
-  readonly object?: ObjectKey | undefined;
+  /** The key must still have this revision when it is written. */
+  readonly live: KeyValue | undefined;
+  /** Set if `past` is an object of Kubernetes. */
+  readonly object?: KubernetesObject | undefined;
+  readonly liveObject?: KubernetesObject | undefined;
   /** The key was deleted and created again. */
   readonly isAnew?: boolean;
   /** The user has named it with `--replace`. */
   readonly isChosen?: boolean;
-  /** The UIDs of the owners that the live object has. */
-  readonly liveOwners?: readonly string[] | undefined;
   /** `past` may have been replaced before the given time. */
   readonly isUncertain?: boolean;
+  /** It is encrypted, and may belong to an object that doesn't come back. */
+  readonly mayBeOrphan?: boolean;
+  /** "optional": the key comes back also if its lease has ended. "ended": it has. */
+  readonly leaseNeed?: "optional" | "ended" | undefined;
   /** The revision at which the undo has written it. */
   readonly writtenAt?: number;
 }
 
+/** What the user has asked for. */
+export interface UndoRequest {
+  /** True for the undo of a deletion, which leaves all live keys alone. */
+  readonly onlyMissing: boolean;
+  /** The API server's prefix, if the user has chosen a namespace. */
+  readonly kubernetesPrefix: string | undefined;
+  /** The prefixes of `--replace` and `--rerun`. */
+  readonly replaced: readonly string[];
+  readonly rerun: readonly string[];
+  /** True if the plan is carried out without a dry run, so that nobody has accepted an inexact time. */
+  readonly isUnseen: boolean;
+  /** Milliseconds since 1970. */
+  readonly time: number;
+}
+
 export interface KeyFacts {
+  readonly past: KeyValue;
+  readonly live: KeyValue | undefined;
   /** No key that has changed after this revision is written. */
   readonly plannedAt: number;
+  /** The live key as it was created, and as it was at the plan. They matter only for objects, and may be compacted. */
+  readonly first?: KeyValue | undefined;
+  readonly planned?: KeyValue | undefined;
   /** True if the key was deleted after the plan, also if it was missing at the plan and written in between. */
-  readonly wasDeletedLater: boolean;
-  /** True for an object that was created anew, unless the user has chosen to replace it. */
-  readonly isProtected?: boolean;
+  readonly wasDeletedLater?: boolean;
+  /** The revisions up to this one may be from before the given time. */
+  readonly doubtUntil?: number | undefined;
 }
 
-/** Decides what happens to one key; `undefined` if it is as it was. */
-export function actionFor(
+/** An old version of these would repeat work, or take a lock from its holder. */
+const ALWAYS_MANAGED = ["jobs", "pods", "leases", "events"];
+/** These can be overwritten even if they are encrypted. */
+const WITHOUT_STATUS = ["secrets", "configmaps", "serviceaccounts", "roles", "rolebindings"];
+/** A note names so many keys. */
+const NAMED_MAX = 10;
+
+/** Returns no step if the key is as it was, and one with `writtenAt` if an interrupted attempt at the same plan has written it. */
+export function stepFor(facts: KeyFacts, request: UndoRequest): UndoStep | undefined {
+  const { past, live, plannedAt, planned, doubtUntil } = facts;
+  if (
+    live !== undefined &&
+    (request.onlyMissing || (live.modRevision <= plannedAt && isAsBefore(live, past)))
+  )
+    return undefined;
+  const object = kubernetesObjectOf(past, request.kubernetesPrefix);
+  const known = { past, live, object };
+  if (live === undefined) {
+    const leaseNeed = request.onlyMissing && object === undefined ? "optional" : undefined;
+    return { ...known, action: actionForMissing(facts, object, request), leaseNeed };
+  }
+  const isLater = live.modRevision > plannedAt && !(object && planned && isAsBefore(live, planned, object));
+  const isAnew = object
+    ? isCreatedAnew(object, past, live, facts.first)
+    : live.createRevision !== past.createRevision;
+  // An object that is back may have been changed by its controller since, so its last revision is not that of the undo.
+  const writtenAt = object ? Math.max(live.createRevision, plannedAt + 1) : live.modRevision;
+  if (isAsBefore(live, past, object)) return isLater ? { ...known, action: "create", writtenAt } : undefined;
+  if (object && !isAnew && live.createRevision > plannedAt) return { ...known, action: "create", writtenAt };
+
+  const liveObject = object && kubernetesObjectOf(live, object.prefix);
+  const isChosen = request.replaced.some((start) => past.keyText.startsWith(start));
+  const step = (action: UndoAction): UndoStep => ({ ...known, action, liveObject, isAnew, isChosen });
+  if (liveObject && (ALWAYS_MANAGED.includes(liveObject.path) || liveObject.listsPods))
+    return step("managed");
+  // The plan has promised nothing for it, so its later changes don't matter.
+  if (object && isAnew && !isChosen && live.createRevision <= plannedAt) return step("anew");
+  if (isLater) return step("changed");
+  if (isPlaceInLock(past)) return step("leased");
+  const restored = restoredVersion(step("overwrite"));
+  if (object && !isChosen && (restored === undefined || isHarmful(object, liveObject!)))
+    return step("harmful");
+  const isUncertain = doubtUntil !== undefined && !isUnchangedUntil(doubtUntil, past, live);
+  return { ...step("overwrite"), past: restored ?? past, isUncertain };
+}
+
+function actionForMissing(
+  { past, wasDeletedLater }: KeyFacts,
+  object: KubernetesObject | undefined,
+  { rerun, time }: UndoRequest,
+): UndoAction {
+  if (wasDeletedLater === true) return "changed";
+  if (isPlaceInLock(past)) return "leased";
+  const wouldRun = object !== undefined && object.runsAt <= time;
+  return wouldRun && !rerun.some((start) => past.keyText.startsWith(start)) ? "rerun" : "create";
+}
+
+/** Returns what overwrites the live key; `undefined` if its status can't be kept. */
+export function restoredVersion({ past, live, object, liveObject, isAnew }: UndoStep): KeyValue | undefined {
+  if (object === undefined || isAnew === true || WITHOUT_STATUS.includes(object.path)) return past;
+  // The phase Terminating belongs to the mark of deletion. Without that, it would close the namespace for ever.
+  if (object.path === "namespaces" && liveObject?.isBeingDeleted === true) return past;
+  const value = withLiveStatus(past.value, live!.value);
+  const { key, createRevision, modRevision, version, lease } = past;
+  return value && new KeyValue({ key, value, createRevision, modRevision, version, lease });
+}
+
+/** @param object Set for an object of Kubernetes, whose status doesn't count. */
+export function isAsBefore(live: KeyValue, past: KeyValue, object?: KubernetesObject): boolean {
+  if (live.lease !== past.lease) return false;
+  return (
+    equalBytes(live.value, past.value) || (object !== undefined && differOnlyInStatus(live.value, past.value))
+  );
+}
+
+/**
+ * Whether an object was deleted and created again since `past`. An earlier undo does that too, but brings the same object back.
+ *
+ * @param first The first value of `live`; `undefined` if it is unknown.
+ */
+export function isCreatedAnew(
+  { uid, prefix }: KubernetesObject,
   past: KeyValue,
-  current: KeyValue | undefined,
-  { plannedAt, wasDeletedLater, isProtected = false }: KeyFacts,
-): UndoAction | undefined {
-  if (current !== undefined && isAsBefore(current, past)) return undefined;
-  // The plan has promised nothing for it, so its later changes are no failure.
-  if (isProtected && current!.createRevision <= plannedAt) return "anew";
-  if (current === undefined ? wasDeletedLater : current.modRevision > plannedAt) return "changed";
-  // Its owner has given the place up. If it came back, it would block the others.
-  if (past.lease !== 0n && needsLease(past)) return "leased";
-  return current === undefined ? "create" : "overwrite";
+  live: KeyValue,
+  first: KeyValue | undefined,
+): boolean {
+  if (live.createRevision === past.createRevision) return false;
+  if (uid !== undefined) return uid !== kubernetesObjectOf(live, prefix)?.uid;
+  return first === undefined || !equalBytes(first.value, past.value);
 }
 
-export function isAsBefore(current: KeyValue, past: KeyValue): boolean {
-  return current.lease === past.lease && equalBytes(current.value, past.value);
+/** Whether to overwrite a live object would mark it for deletion, or part a volume and its claim. */
+function isHarmful(past: KubernetesObject, live: KubernetesObject): boolean {
+  return (past.isBeingDeleted && !live.isBeingDeleted) || (!!live.binding && live.binding !== past.binding);
+}
+
+/** True if the key's only change since `past` came after this revision. */
+function isUnchangedUntil(revision: number, past: KeyValue, live: KeyValue): boolean {
+  return (
+    live.modRevision > revision &&
+    live.createRevision === past.createRevision &&
+    live.version === past.version + 1
+  );
+}
+
+/**
+ * Whether the key is a place in a lock or election, a worker's claim on a job, or a marker of `transact`. Its owner has given it up, so it
+ * would only block others.
+ */
+function isPlaceInLock({ keyText, lease }: KeyValue): boolean {
+  if (lease === 0n) return false;
+  const contender = new RegExp(`/${lease.toString(16)}(-\\d+)?$`);
+  return (
+    contender.test(keyText) || /\/taken\/\d{16}|(^|\/)quorate\/(transactions|users\/[^/]+)\//.test(keyText)
+  );
+}
+
+export function withEndedLeases(step: UndoStep, ended: ReadonlySet<bigint>): UndoStep {
+  if (!isWrite(step) || !ended.has(step.past.lease)) return step;
+  return step.leaseNeed === undefined ? { ...step, action: "leased" } : { ...step, leaseNeed: "ended" };
 }
 
 export function isWrite({ action }: UndoStep): boolean {
   return action === "create" || action === "overwrite";
 }
 
-/**
- * Whether a key was deleted and created again since `past`. An earlier undo does that too, but brings the same object back.
- *
- * @param first The first value of `current`; `undefined` if it is unknown.
- */
-export function isCreatedAnew(past: KeyValue, current: KeyValue, first: KeyValue | undefined): boolean {
-  if (current.createRevision === past.createRevision) return false;
-  const uid = metaOf(past.value)?.uid;
-  return uid
-    ? uid !== metaOf(current.value)?.uid
-    : first === undefined || !equalBytes(first.value, past.value);
+export function keysText(keys: number): string {
+  return keys === 1 ? "1 key" : `${keys} keys`;
 }
 
-/** Whether to overwrite a live object would mark it for deletion, or release the volume of a claim. */
-export function isHarmful({ resource }: ObjectKey, past: KeyValue, current: KeyValue): boolean {
-  if (isBeingDeleted(past.value) && !isBeingDeleted(current.value)) return true;
-  const claim = resource === "persistentvolumes" ? claimOfVolume(current.value) : undefined;
-  return claim !== undefined && claim.uid !== claimOfVolume(past.value)?.uid;
-}
-
-/** True if the key's only change since `past` came after this revision. */
-export function isUnchangedUntil(revision: number, past: KeyValue, current: KeyValue): boolean {
-  return (
-    current.modRevision > revision &&
-    current.createRevision === past.createRevision &&
-    current.version === past.version + 1
-  );
+export function namesOf(steps: readonly UndoStep[]): string {
+  const names = steps.slice(0, NAMED_MAX).map(({ past }) => past.keyText);
+  return [...names, ...(steps.length > NAMED_MAX ? ["…"] : [])].join(", ");
 }

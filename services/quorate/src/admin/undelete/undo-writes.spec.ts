@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
-import { KeyValue, operation, QuorateError, type QuorateClient } from "@quorate/client";
-import { objectKeyOf } from "./kubernetes-objects";
-import { actionFor, type UndoStep } from "./undo-step";
+import { compare, KeyValue, QuorateError, type QuorateClient } from "@quorate/client";
+import { kubernetesObjectOf } from "./kubernetes-objects";
+import type { UndoStep } from "./undo-step";
 import { carryOut } from "./undo-writes";
 import { writeOrder } from "./write-order";
 
@@ -19,39 +19,50 @@ const keyValue = (
     lease,
   });
 };
-const create = (past: KeyValue): UndoStep => ({ action: "create", past, modRevision: 0 });
+const create = (past: KeyValue): UndoStep => ({ action: "create", past, live: undefined });
 
-/** Keeps keys like a cluster, for transactions that put what they have compared. */
+interface Put {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly lease: bigint;
+}
+
+jest.mock("@quorate/client", () => ({
+  ...jest.requireActual<object>("@quorate/client"),
+  operation: { put: (key: Uint8Array, value: Uint8Array, { lease }: Put): Put => ({ key, value, lease }) },
+}));
+
+/** Keeps keys like a cluster in which the lease 7 has ended, for transactions that put what they have compared. */
 function cluster(steps: readonly UndoStep[], { keysMax = 128, losesAnswer = false } = {}) {
   const stored = new Map<string, KeyValue>();
   const transactions: string[][] = [];
-  const stepOf = (put: object): UndoStep =>
-    steps.find(({ past }) =>
-      isDeepStrictEqual(put, operation.put(past.key, past.value, { lease: past.lease })),
-    )!;
-  const commit = (own: readonly UndoStep[]) => {
-    if (own.length > keysMax)
+  const nameOf = ({ key }: Pick<Put, "key">): string => Buffer.from(key).toString();
+  const commit = (conditions: readonly object[], puts: readonly Put[]) => {
+    if (puts.length > keysMax)
       throw new QuorateError(
         "INVALID_ARGUMENT",
         "etcdserver: too many operations in txn request",
         "definite",
       );
-    if (own.some(({ past, modRevision }) => (stored.get(past.keyText)?.modRevision ?? 0) !== modRevision))
-      return { succeeded: false };
-    if (own.some(({ past }) => past.lease === 7n))
+    const holding = puts.map((put) =>
+      compare.modRevision(put.key, "=", stored.get(nameOf(put))?.modRevision ?? 0),
+    );
+    if (!isDeepStrictEqual(conditions, holding)) return { succeeded: false };
+    if (puts.some(({ lease }) => lease === 7n))
       throw new QuorateError("NOT_FOUND", "etcdserver: requested lease not found", "definite");
-    for (const { past } of own) stored.set(past.keyText, keyValue(past.keyText, { modRevision: 50 }));
-    transactions.push(own.map(({ past }) => past.keyText));
+    for (const put of puts)
+      stored.set(nameOf(put), new KeyValue({ ...put, createRevision: 2, modRevision: 50, version: 1 }));
+    transactions.push(puts.map(nameOf));
     // The repeated request then finds the keys changed.
     return { succeeded: !losesAnswer, revision: 50, results: [] };
   };
   const client = {
     txn: () => ({
-      if: () => ({
-        then: (...operations: object[]) => ({ commit: async () => commit(operations.map(stepOf)) }),
+      if: (...conditions: object[]) => ({
+        then: (...puts: Put[]) => ({ commit: async () => commit(conditions, puts) }),
       }),
     }),
-    get: async (key: Uint8Array) => stored.get(Buffer.from(key).toString()),
+    get: async (key: Uint8Array) => stored.get(nameOf({ key })),
     timeToLive: async () => undefined,
   } as unknown as QuorateClient;
   const run = async () =>
@@ -85,15 +96,33 @@ describe("the writes of an undo", () => {
     expect(stored.get("pod")?.text).toBe("new");
   });
 
+  it("write a key of a deletion without the lease that has ended meanwhile", async () => {
+    const { stored, run } = cluster([
+      { ...create(keyValue("leased", { lease: 7n })), leaseNeed: "optional" },
+    ]);
+    expect([await run(), stored.get("leased")?.lease]).toEqual([{ leased: "create" }, 0n]);
+  });
+
+  const json = (members: object): string => JSON.stringify({ apiVersion: "v1", kind: "Any", ...members });
+
+  it.each([
+    ["its status", 0, { spec: 3, status: "newest" }],
+    ["more", 1, { spec: 1, status: "newest" }],
+  ])("keep what a live object has got meanwhile: %s", async (_, spec, expected) => {
+    const key = "/registry/deployments/shop/web";
+    const past = keyValue(key, { value: json({ spec: 3, status: "new" }) });
+    const live = keyValue(key, { value: json({ spec: 0, status: "new" }), modRevision: 30 });
+    const { stored, run } = cluster([{ action: "overwrite", past, live, object: kubernetesObjectOf(past) }]);
+    stored.set(key, keyValue(key, { value: json({ spec, status: "newest" }), modRevision: 40 }));
+    await run();
+    expect(stored.get(key)?.json()).toMatchObject(expected);
+  });
+
   it("leave out a live object whose owner has been created anew since the plan", async () => {
     const object = (path: string, metadata: object, modRevision: number): UndoStep => {
-      const past = keyValue(`/registry/${path}`, { value: JSON.stringify({ metadata }) });
-      return {
-        action: modRevision === 0 ? "create" : "overwrite",
-        past,
-        modRevision,
-        object: objectKeyOf(past),
-      };
+      const past = keyValue(`/registry/${path}`, { value: json({ metadata }) });
+      const live = modRevision === 0 ? undefined : keyValue(past.keyText, { modRevision });
+      return { action: live ? "overwrite" : "create", past, live, object: kubernetesObjectOf(past) };
     };
     const set = object("statefulsets/shop/db", { uid: "old" }, 0);
     const claim = object("persistentvolumeclaims/shop/data", { ownerReferences: [{ uid: "old" }] }, 30);
@@ -109,13 +138,5 @@ describe("the writes of an undo", () => {
       "create",
       "create",
     ]);
-  });
-});
-
-describe("an undo", () => {
-  it("doesn't bring back a place in a lock, even if its lease lives", () => {
-    const plan = { plannedAt: 10, wasDeletedLater: false };
-    expect(actionFor(keyValue("locks/a/2a", { lease: 0x2an }), undefined, plan)).toBe("leased");
-    expect(actionFor(keyValue("shards/0"), undefined, plan)).toBe("create");
   });
 });

@@ -4,11 +4,18 @@
  * A cluster allows 128 conditions in a transaction, which is too few for an owner with all its dependants. So a larger one is nested: each key
  * gets a transaction of its own, with conditions on itself and on its owners. All of them run at one revision.
  */
-import { pause, pushAll } from "@quorate/base";
+import { equalBytes, pause, pushAll } from "@quorate/base";
 import { compare, operation, QuorateError, type KeyValue, type QuorateClient } from "@quorate/client";
 import { forEachConcurrently, withRetries } from "../../connection/retries";
-import { firstValueOf, withoutEndedLeases } from "./undo-plan";
-import { isAsBefore, isCreatedAnew, isWrite, type UndoStep } from "./undo-step";
+import { endedLeases, firstVersionOf } from "./read-plan";
+import {
+  isAsBefore,
+  isCreatedAnew,
+  isWrite,
+  restoredVersion,
+  withEndedLeases,
+  type UndoStep,
+} from "./undo-step";
 import { NESTING, type WriteOrder } from "./write-order";
 
 const FLAT_KEYS_MAX = 128;
@@ -41,6 +48,8 @@ class UndoWriter {
   readonly done: UndoStep[] = [];
   /** The objects that don't come back after all, because somebody has deleted or replaced them meanwhile. */
   readonly #lost = new Set<UndoStep>();
+  /** The steps whose objects have got a newer status meanwhile. */
+  readonly #renewed = new Map<UndoStep, UndoStep>();
 
   constructor(
     private readonly order: WriteOrder,
@@ -60,8 +69,12 @@ class UndoWriter {
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       if (error.code === "NOT_FOUND") {
-        const checked = await withoutEndedLeases(steps, this.client);
-        if (checked.every(isWrite)) throw error;
+        const ended = await endedLeases(
+          steps.filter(({ leaseNeed }) => leaseNeed !== "ended"),
+          this.client,
+        );
+        if (ended.size === 0) throw error;
+        const checked = steps.map((step) => withEndedLeases(step, ended));
         pushAll(
           this.done,
           checked.filter((step) => !isWrite(step)),
@@ -86,8 +99,12 @@ class UndoWriter {
   async #commit(
     steps: readonly UndoStep[],
   ): Promise<{ readonly revision: number; readonly written: boolean[] }> {
-    const isUnchanged = ({ past, modRevision }: UndoStep) => compare.modRevision(past.key, "=", modRevision);
-    const put = ({ past }: UndoStep) => operation.put(past.key, past.value, { lease: past.lease });
+    const isUnchanged = (step: UndoStep) =>
+      compare.modRevision(step.past.key, "=", this.#expectedRevision(step));
+    const put = (step: UndoStep) => {
+      const { past, leaseNeed } = this.#renewed.get(step) ?? step;
+      return operation.put(past.key, past.value, { lease: leaseNeed === "ended" ? 0n : past.lease });
+    };
     // The conditions make a repetition harmless.
     const commit = (transaction: ReturnType<Client["txn"]>) =>
       withRetries((options) => transaction.commit(options));
@@ -121,12 +138,18 @@ class UndoWriter {
     const unchanged = new Set<UndoStep>();
     await forEachConcurrently(steps, async (step) => {
       const current = await withRetries((options) => this.client.get(step.past.key, options));
-      if ((current?.modRevision ?? 0) === step.modRevision) return void unchanged.add(step);
+      const isUnchanged = (current?.modRevision ?? 0) === this.#expectedRevision(step);
+      if (isUnchanged || (current !== undefined && this.#renews(step, current)))
+        return void unchanged.add(step);
       const isSame = current !== undefined && (await this.#isSameObject(step, current));
       if (!isSame) this.#lost.add(step);
       // An attempt whose answer was lost may have written it, and a controller may have changed it since.
+      const hasOldValue = current !== undefined && equalBytes(current.value, step.past.value);
       const isWritten =
-        current !== undefined && (isAsBefore(current, step.past) || (isSame && step.action === "create"));
+        current !== undefined &&
+        (isAsBefore(current, step.past, step.object) ||
+          (step.leaseNeed === "ended" && hasOldValue) ||
+          (isSame && step.action === "create"));
       this.done.push(
         isWritten ? { ...step, writtenAt: current.modRevision } : { ...step, action: "changed" },
       );
@@ -134,7 +157,23 @@ class UndoWriter {
     return steps.filter((step) => unchanged.has(step));
   }
 
+  #expectedRevision(step: UndoStep): number {
+    return (this.#renewed.get(step) ?? step).live?.modRevision ?? 0;
+  }
+
+  /** The status of a failing workload changes all the time. That must not keep its undo from being written. */
+  #renews(step: UndoStep, current: KeyValue): boolean {
+    if (step.object === undefined || step.live === undefined || !isAsBefore(current, step.live, step.object))
+      return false;
+    const past = restoredVersion({ ...step, live: current });
+    if (past !== undefined) this.#renewed.set(step, { ...step, past, live: current });
+    return past !== undefined;
+  }
+
   async #isSameObject({ past, object }: UndoStep, current: KeyValue): Promise<boolean> {
-    return object !== undefined && !isCreatedAnew(past, current, await firstValueOf(current, this.client));
+    return (
+      object !== undefined &&
+      !isCreatedAnew(object, past, current, await firstVersionOf(current, this.client))
+    );
   }
 }

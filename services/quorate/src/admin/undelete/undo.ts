@@ -1,42 +1,62 @@
-/** `quorate undelete --as-of`: puts keys back as they were at a time or a revision. */
+/**
+ * The one flow of `quorate undelete`. A source of the past (the history, the backups or a snapshot) and a selection (the keys as of a moment,
+ * or those that are missing) feed the planner. The plan is shown, confirmed, written and checked.
+ */
 import { textOf } from "@quorate/base";
 import { prefix, QuorateError, type QuorateClient } from "@quorate/client";
+import { isInNamespace, isNamespaceName, parseRegistryKey, REGISTRY_PREFIX } from "@quorate/kubernetes";
 import { keyRange, type KeyFlags } from "../../client/range-flags";
 import type { OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
-import { parseOutputFormat, textLine, type OutputFormat } from "../../output/output-format";
+import { parseOutputFormat, textLine } from "../../output/output-format";
 import { printParts } from "../../output/print-parts";
 import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { ProgressLine } from "../../terminal/progress-line";
+import { wholeNumber } from "../../terminal/whole-number";
 import { givenWords } from "../../terminal/word-bytes";
 import { timeText } from "../restore/point-notes";
 import type { BackupChoice } from "../restore/restore-flags";
-import { momentOf } from "./as-of";
-import { conflictWarnings } from "./conflicts";
+import { momentOf, type Moment } from "./as-of";
+import { backupPages } from "./backup-pages";
 import { backupsOf } from "./find-backups";
-import { deletionWarning, isNamespaceName, KUBERNETES_PREFIX, placeInNamespace } from "./kubernetes-objects";
+import { lastDeletion } from "./last-deletion";
 import { requireWritableKeys } from "./long-keys";
 import { namespaceNotes, type Namespace } from "./namespace-notes";
 import { currentHeader, pastKeys, type KeySelection, type PastKeys } from "./past-keys";
-import { pinnedMoment, planName, planNamed } from "./plan-name";
+import { pinnedMoment, planName, planNamed, type PlanFacts } from "./plan-name";
+import { readPlan, type ReadPlan } from "./read-plan";
 import { checkResult } from "./result-check";
+import { isSnapshotFile, Snapshot } from "./snapshot";
+import { requireOwnSnapshot } from "./snapshot-origin";
 import { takeBackCommand } from "./take-back";
-import { keysText } from "./undelete-writes";
-import { namesOf, orderWarnings, renderPlan, summaryOf } from "./undo-output";
-import { planUndo, type UndoPlan } from "./undo-plan";
-import { isWrite, type UndoStep } from "./undo-step";
+import { renderDifferences, renderPlan, summaryOf } from "./undo-output";
+import { isMissed, unconfirmed } from "./undo-plan";
+import { isWrite, keysText, namesOf, type UndoStep } from "./undo-step";
 import { carryOut } from "./undo-writes";
 import { ValueSpool } from "./value-spool";
-import { writeOrder, type WriteOrder } from "./write-order";
 
 export interface UndoFlags extends OutputFlags, KeyFlags, Partial<BackupChoice> {
-  readonly asOf: string;
   readonly kubernetesNamespace?: string;
   readonly plan?: string;
   readonly replace?: readonly string[];
+  readonly rerun?: readonly string[];
+  readonly confirm?: readonly string[];
   readonly rev?: string;
+  readonly showSecrets?: boolean;
   readonly yes?: boolean;
+}
+
+/** The request, as far as it chooses the past. */
+interface Wanted {
+  readonly flags: UndoFlags;
+  readonly selection: KeySelection;
+  readonly namespace: Namespace | undefined;
+  readonly snapshot: Snapshot | undefined;
+  /** `undefined`: only missing keys come back. */
+  readonly moment: Moment | undefined;
+  /** The plan that the user has seen. */
+  readonly earlier: PlanFacts | undefined;
 }
 
 /** A write that takes longer than so many milliseconds is mentioned, because its retries may take minutes. */
@@ -44,97 +64,174 @@ const SLOW_WRITE_MS = 5000;
 
 /** @param key With `--kubernetes-namespace` it is the API server's prefix, and may be missing. */
 export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promise<void> {
+  const { asOf, replace: replaced = [], rerun = [], showSecrets } = flags;
   const format = parseOutputFormat(flags.writeOut);
-  if ((flags.rev ?? flags.backup ?? flags.toRevision ?? flags.toTime) !== undefined)
-    throw usageError("--as-of chooses the state, so leave out --rev, --backup, --to-revision and --to-time.");
   const namespace = namespaceOf(key, flags);
   const selection = namespace ? keysOf(namespace) : { range: keyRange(key!, flags) };
-  const replaced = flags.replace ?? [];
-  if (replaced.includes(""))
-    throw usageError("--replace needs a prefix of keys, such as /registry/configmaps/shop/.");
-  const moment = pinnedMoment(momentOf(flags.asOf), flags.plan);
+  const given = asOf === undefined ? undefined : pinnedMoment(momentOf(asOf), flags.plan);
+  using snapshot = isSnapshotFile(flags.from) ? await Snapshot.open(flags.from) : undefined;
+  const moment = given ?? (snapshot && { revision: snapshot.revision });
   await withClient(flags, async (client, { cluster }) => {
-    const { clusterId } = await currentHeader(selection, client);
-    const asked = { range: selection.range, namespace: namespace?.name, moment, replaced, clusterId };
-    const earlier = flags.plan === undefined ? undefined : planNamed(flags.plan, asked);
-    const isUnseen = earlier?.isUnseen ?? flags.yes === true;
-    if ("time" in moment) process.stderr.write(textLine(`Going back to ${timeText(moment.time)}.`));
-    const request = {
-      moment: earlier?.source === "history" && !isUnseen ? { revision: earlier.pastRevision } : moment,
-      selection,
-      hasBackups: flags.from !== undefined,
-      needsBackups: earlier?.source === "backups" || (flags.clusterOf ?? flags.history) !== undefined,
-      findBackups: (why: string) => backupsOf(flags, cluster, why),
+    const asked = moment && {
+      ...{ range: selection.range, namespace: namespace?.name, moment, replaced, rerun },
+      clusterId: (await currentHeader(selection, client)).clusterId,
     };
-    const past = await pastKeys(request, client);
-    const wish = {
-      ...{ selection, replaced, kubernetesPrefix: namespace?.prefix, earlierPlanAt: earlier?.plannedAt },
-      isUnseen,
+    const earlier = asked && flags.plan !== undefined ? planNamed(flags.plan, asked) : undefined;
+    const wanted = { flags, selection, namespace, snapshot, moment, earlier };
+    const past = await pastOf(wanted, client, cluster);
+    const request = {
+      ...{
+        selection,
+        replaced,
+        rerun,
+        kubernetesPrefix: namespace?.prefix,
+        earlierPlanAt: earlier?.plannedAt,
+      },
+      onlyMissing: moment === undefined,
+      isUnseen: earlier?.isUnseen ?? flags.yes === true,
+      time: Date.now(),
     };
     using spool = new ValueSpool();
-    const plan = await planUndo(past, wish, client, spool).catch(explainCompaction);
-    if (earlier !== undefined && plan.pastRevision !== earlier.pastRevision)
-      throw new CommandError(
-        `--as-of doesn't lead to revision ${earlier.pastRevision} of that plan. Nothing was changed. Leave --plan out.`,
-      );
-    const name = planName(
-      { ...plan, source: past.source, isUnseen: plan.steps.some(({ action }) => action === "uncertain") },
-      asked,
-    );
-    const order = writeOrder(plan.steps);
-    await show(plan, past, { name, format, namespace, flags }, client);
-    for (const warning of orderWarnings(order)) printWarning(warning);
-    if (flags.yes === true) await carryOutAndCheck(plan, order, name, client);
+    const plan = await readPlan(past, request, client, spool).catch(explainCompaction);
+    requireMatches(plan, past, wanted);
+    const isUnseen = plan.steps.some(({ action }) => action === "uncertain");
+    const name = asked && planName({ ...plan, source: past.source, isUnseen }, asked);
+    const view = { format, showSecrets, name, deletions: past.deletions };
+    await printParts(renderPlan(plan, view));
+    if (format !== "json") await printParts(renderDifferences(plan.steps, view), process.stderr);
+    const notes = namespace ? await namespaceNotes(namespace, plan.steps, client) : [];
+    for (const line of [...past.notes, ...summaryOf(plan, past, view), ...notes]) say(line);
+    if (flags.yes === true) await carryOutAndCheck(plan, past, name, flags, client);
+    else advise(plan, past, name, flags);
   });
 }
 
-/** @throws {CommandError} Some keys are not as they were. */
-async function carryOutAndCheck(
-  plan: UndoPlan,
-  order: WriteOrder,
-  name: string,
-  client: QuorateClient,
-): Promise<void> {
-  const { steps, revisionBefore } = plan;
-  await requireWritableKeys(
-    steps.filter(isWrite).map(({ past }) => past),
-    client,
-  );
-  const say = (line: string): void => void process.stderr.write(textLine(line));
-  if (steps.some(isWrite)) say(`To take this undo back: ${takeBackCommand(givenWords(), revisionBefore)}`);
-  if (steps.some(({ action }) => action === "create"))
-    say(
-      `That leaves the keys which it creates. Delete those with ${steps.some(({ object }) => object) ? "kubectl delete" : "quorate del"}.`,
-    );
-  const done = [...steps.filter((step) => !isWrite(step)), ...(await write(order, name, client))];
-  say(`${keysText(done.filter(isWrite).length)} came back.`);
-  const remedy =
-    "Run the command without --plan and --yes for a new plan. If the objects were marked for deletion, choose an earlier --as-of. " +
-    "Before you remove a replacement, check what belongs to it: a claim may take its volume with it.";
-  await checkResult([...plan.resumed, ...done], client, remedy);
-  const [changed, uncertain] = (["changed", "uncertain"] as const).map((wanted) =>
-    done.filter(({ action }) => action === wanted),
-  ) as [UndoStep[], UndoStep[]];
-  const held = done.filter(({ action }) => ["anew", "orphan", "harmful"].includes(action));
-  if (held.length > 0) printWarning(`${keysText(held.length)} didn't come back: ${namesOf(held)}`);
-  if (changed.length > 0)
+async function pastOf(wanted: Wanted, client: QuorateClient, cluster: string | undefined): Promise<PastKeys> {
+  const { flags, selection, snapshot, moment, earlier } = wanted;
+  const findBackups = (why: string): Promise<BackupChoice> => backupsOf(flags, cluster, why);
+  if (moment === undefined) {
+    const after = flags.rev === undefined ? undefined : wholeNumber("--rev", flags.rev);
+    if (flags.from === undefined) return await lastDeletion(selection.range, after, client);
+    const pages = backupPages({ ...flags, ...(await findBackups("")) }, selection.range, client);
+    return { source: "backups", pages, notes: [], gaps: [] };
+  }
+  if (snapshot !== undefined) {
+    if ("time" in moment)
+      throw usageError(
+        "etcd doesn't record when a revision was written. With a snapshot, leave --as-of out, or give a revision.",
+      );
+    await requireOwnSnapshot(snapshot, selection, client, wanted.namespace?.prefix);
+    return { source: "snapshot", pages: snapshot.pagesAt(moment.revision, selection), notes: [], gaps: [] };
+  }
+  if ("time" in moment) say(`Going back to ${timeText(moment.time)}.`);
+  const request = {
+    moment: earlier?.source === "history" && !earlier.isUnseen ? { revision: earlier.pastRevision } : moment,
+    selection,
+    hasBackups: flags.from !== undefined,
+    needsBackups: earlier?.source === "backups" || (flags.clusterOf ?? flags.history) !== undefined,
+    findBackups,
+  };
+  return await pastKeys(request, client);
+}
+
+/** @throws {CommandError} A name or a plan that the user has given matches nothing. */
+function requireMatches(plan: ReadPlan, past: PastKeys, { flags, namespace, earlier }: Wanted): void {
+  const { pastRevision, steps, unchanged, unmatched } = plan;
+  if (earlier !== undefined && pastRevision !== earlier.pastRevision)
     throw new CommandError(
-      `Left alone ${keysText(changed.length)} that changed after the plan, such as ${changed[0]!.past.keyText}. For a new plan, run the command without --plan and --yes.`,
+      `--as-of doesn't lead to revision ${earlier.pastRevision} of that plan. Nothing was changed. Leave --plan out.`,
     );
-  if (uncertain.length > 0)
+  if (steps.length + unchanged === 0 && past.deletions === undefined)
     throw new CommandError(
-      `Left alone ${keysText(uncertain.length)} that may have had a later value at that time: ${namesOf(uncertain)}. ` +
-        "Give a revision to --as-of, or run the command without --yes, and carry out its plan with --plan.",
+      namespace
+        ? `No key below ${namespace.prefix} belonged to ${namespace.name} at revision ${pastRevision}. Check the name, or go further back. If the API server has another --etcd-prefix, give it as the key.`
+        : `No such key existed at revision ${pastRevision}.${flags.prefix === true ? "" : " For all keys that begin with it, add --prefix."}`,
+    );
+  if (unmatched.length > 0)
+    throw new CommandError(
+      `No key of this undo begins with ${unmatched[0]}. Nothing was changed. Check --replace and --rerun.`,
     );
 }
 
-/** @throws {CommandError} The cluster has failed, perhaps after some of the writes. */
-async function write(order: WriteOrder, name: string, client: QuorateClient): Promise<UndoStep[]> {
-  const slow = setTimeout(
-    () => process.stderr.write(textLine("The cluster is slow to answer. Still trying ...")),
-    SLOW_WRITE_MS,
+/** Ends a dry run with the way on. */
+function advise(plan: ReadPlan, past: PastKeys, name: string | undefined, flags: UndoFlags): void {
+  const writes = plan.steps.filter(isWrite).length;
+  const yes = ["--yes", ...confirmFlags(plan, flags)].join(" ");
+  for (const line of past.gaps) say(line);
+  for (const { text } of plan.hazards) printWarning(text);
+  if (name === undefined)
+    say(
+      writes > 0
+        ? `${keysText(writes)} can come back. Add ${yes} to write them.`
+        : "No deleted key can come back.",
+    );
+  else if (writes > 0)
+    say(`Keys that change from now on are left alone if you carry out this plan with: ${yes} --plan ${name}`);
+}
+
+function confirmFlags(plan: ReadPlan, flags: UndoFlags): string[] {
+  return [
+    ...new Set(unconfirmed(plan, flags.confirm).map(({ confirmation }) => `--confirm ${confirmation}`)),
+  ];
+}
+
+/** @throws {CommandError} A hazard forbids the writes, or not all that was asked for is back. */
+async function carryOutAndCheck(
+  plan: ReadPlan,
+  past: PastKeys,
+  name: string | undefined,
+  flags: UndoFlags,
+  client: QuorateClient,
+): Promise<void> {
+  const dangers = unconfirmed(plan, flags.confirm).map(({ text }) => `${text}.`);
+  if (dangers.length > 0)
+    throw new CommandError([
+      ...dangers,
+      `Nothing was changed. When you have dealt with this, add: ${confirmFlags(plan, flags).join(" ")}`,
+    ]);
+  const writes = plan.steps.filter(isWrite);
+  await requireWritableKeys(
+    writes.map((step) => step.past),
+    client,
   );
-  const [line, total] = [new ProgressLine(process.stderr), order.stages.flat(2).length];
+  const again = name === undefined ? "" : ` with: --plan ${name}`;
+  if (writes.length > 0) say(`If this is interrupted, repeat it${again || "."}`);
+  if (name !== undefined && (writes.some(({ live }) => live) || plan.resumed.length > 0))
+    say(
+      `To take this undo back: ${takeBackCommand(givenWords(), plan.revisionBefore, past.source === "snapshot")}`,
+    );
+  if (writes.some(({ live }) => !live))
+    say(
+      `To take back the keys that it creates, delete them with ${writes.some(({ object }) => object) ? "kubectl delete" : "quorate del"}.`,
+    );
+  const done = [...plan.steps.filter((step) => !isWrite(step)), ...(await write(plan, again, client))];
+  say(`${keysText(done.filter(isWrite).length)} came back.`);
+  await checkResult([...plan.resumed, ...done], client);
+  // Whoever asks only for the work of controllers has got nothing.
+  const missed = plan.unchanged === 0 && !done.some(isWrite) ? done : done.filter(isMissed);
+  const failures = [
+    ...[...Map.groupBy(missed, ({ action }) => action).values()].map(failureText),
+    ...past.gaps,
+  ];
+  if (failures.length > 0) throw new CommandError(failures);
+}
+
+/** @param steps They have the same action. */
+function failureText(steps: readonly UndoStep[]): string {
+  const { action, past } = steps[0]!;
+  const keys = keysText(steps.length);
+  if (action === "changed")
+    return `Left alone ${keys} that changed after the plan, such as ${past.keyText}. For a new plan, run the command without --plan and --yes.`;
+  const advice =
+    action === "uncertain" ? " Give --as-of a revision, or carry out the plan of a dry run with --plan." : "";
+  return `${keys} didn't come back (skip-${action}): ${namesOf(steps)}.${advice}`;
+}
+
+/** @param again The flag for a repetition. @throws {QuorateError} The cluster has failed, perhaps after some of the writes. */
+async function write({ order }: ReadPlan, again: string, client: QuorateClient): Promise<UndoStep[]> {
+  const slow = setTimeout(() => say("The cluster is slow to answer. Still trying ..."), SLOW_WRITE_MS);
+  const line = new ProgressLine(process.stderr);
+  const total = order.stages.flat(2).length;
   const progress = (keys: number): void => {
     slow.refresh();
     line.add("written", keys, total);
@@ -142,12 +239,11 @@ async function write(order: WriteOrder, name: string, client: QuorateClient): Pr
   try {
     return await carryOut(order, client, progress).finally(() => line.end());
   } catch (error) {
-    if (error instanceof QuorateError) {
-      const how = error.code === "PERMISSION_DENIED" ? "as a user who may write them, and with" : "with";
-      process.stderr.write(
-        textLine(`Some keys may be back already. To finish, repeat the command ${how}: --plan ${name}`),
-      );
-    }
+    const who =
+      error instanceof QuorateError && error.code === "PERMISSION_DENIED"
+        ? " as a user who may write them"
+        : "";
+    say(`Some keys may be back already. To finish, repeat the command${who}${again || "."}`);
     throw error;
   } finally {
     clearTimeout(slow);
@@ -160,14 +256,15 @@ function namespaceOf(key: Uint8Array | undefined, flags: UndoFlags): Namespace |
   if (!isNamespaceName(name)) throw usageError(`"${name}" is not the name of a Kubernetes namespace.`);
   if (flags.fromKey === true || flags.rangeEnd !== undefined)
     throw usageError("--kubernetes-namespace chooses the keys, so leave out --from-key and --range-end.");
-  return { name, prefix: key?.length ? textOf(key).replace(/\/?$/, "/") : KUBERNETES_PREFIX };
+  return { name, prefix: key?.length ? textOf(key).replace(/\/?$/, "/") : REGISTRY_PREFIX };
 }
 
 function keysOf(namespace: Namespace): KeySelection {
-  return {
-    range: prefix(namespace.prefix),
-    has: (key) => placeInNamespace(textOf(key).slice(namespace.prefix.length), namespace.name) !== undefined,
+  const has = (key: Uint8Array): boolean => {
+    const parsed = parseRegistryKey(textOf(key), namespace.prefix);
+    return parsed !== undefined && isInNamespace(parsed, namespace.name);
   };
+  return { range: prefix(namespace.prefix), has };
 }
 
 function explainCompaction(error: unknown): never {
@@ -177,49 +274,6 @@ function explainCompaction(error: unknown): never {
   );
 }
 
-async function show(
-  plan: UndoPlan,
-  { source, notes }: PastKeys,
-  {
-    name,
-    format,
-    namespace,
-    flags,
-  }: {
-    readonly name: string;
-    readonly format: OutputFormat;
-    readonly namespace: Namespace | undefined;
-    readonly flags: UndoFlags;
-  },
-  client: QuorateClient,
-): Promise<void> {
-  const { steps, unchanged } = plan;
-  await printParts(renderPlan(plan, name, format));
-  const writes = steps.filter(isWrite);
-  const lines = [
-    ...notes,
-    ...summaryOf(plan, source),
-    ...(namespace ? await namespaceNotes(namespace, steps, client) : []),
-  ];
-  for (const start of flags.replace ?? [])
-    if (!steps.some(({ past }) => past.keyText.startsWith(start)))
-      lines.push(`--replace ${start} has no effect: no key of the plan begins with it.`);
-  if (steps.length + unchanged === 0)
-    lines.push(
-      namespace
-        ? `No key below ${namespace.prefix} belonged to ${namespace.name} then. Check the name, or choose an earlier --as-of. If the API server has another --etcd-prefix, give it as the key.`
-        : `No such key existed then.${flags.prefix === true ? "" : " For all keys that begin with it, add --prefix."}`,
-    );
-  if (writes.length > 0)
-    lines.push(
-      flags.yes === true
-        ? `If this is interrupted, repeat it with: --plan ${name}`
-        : `Keys that change from now on are left alone if you carry out this plan with: --yes --plan ${name}`,
-    );
-  for (const line of lines) process.stderr.write(textLine(line));
-  const warning = deletionWarning(
-    writes.map(({ past }) => past),
-    "If that deletion is the mistake, choose an earlier --as-of",
-  );
-  for (const text of [warning ?? [], await conflictWarnings(writes, client)].flat()) printWarning(text);
+function say(line: string): void {
+  process.stderr.write(textLine(line));
 }

@@ -30,7 +30,7 @@ describe("ValueSpool", () => {
     const open = jest.spyOn(fs, "openSync");
     const secret = GIVEN[0]!;
     const kept = [spool.keep(secret), spool.keep(secret)];
-    const stored = fs.readFileSync(open.mock.results[0]!.value as number, "latin1");
+    const stored = fs.readFileSync(`/dev/fd/${open.mock.results[0]!.value as number}`, "latin1");
     open.mockRestore();
     expect(stored).toHaveLength(8);
     expect(new Set([stored.slice(0, 4), stored.slice(4), secret.text]).size).toBe(3);

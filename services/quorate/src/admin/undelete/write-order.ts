@@ -7,14 +7,13 @@
  *
  * One transaction is not enough for a chain of three, such as a custom resource, its StatefulSet and a claim. The garbage collector has a watch
  * for each kind, and remembers the UIDs of deleted owners. If it sees the claim first, it looks the StatefulSet up, finds that one's owner among
- * the deleted, and deletes it. So where the namespace is missing, the lower links follow after a pause. Where it exists, no order helps.
+ * the deleted, and deletes it. So where the namespace is missing, each lower link follows after a pause. Where it exists, no order helps.
  *
- * An encrypted object doesn't tell its owners. Its name finds the usual ones. For the others only revisions are left: an owner is mostly older
- * than what it owns, and was always created before its dependant was last changed.
+ * An encrypted object doesn't tell its owners, and nothing here guesses them. Encrypted Secrets are safe in the last transaction, after all
+ * that may own them. For other encrypted objects no order is known.
  */
 import { pushAll } from "@quorate/base";
-import { isPassive, keysOfNamesakes, keysOfOwner, ownersOf } from "./kubernetes-objects";
-import { metaOf } from "./kubernetes-values";
+import { missingNamespaces, ownerFinder } from "./ownership";
 import { isWrite, type UndoStep } from "./undo-step";
 
 /** Owners come first. So it may be split anywhere if the cluster allows less. */
@@ -25,10 +24,8 @@ export interface WriteOrder {
   readonly stages: readonly (readonly Transaction[])[];
   /** For each object, the others without which it must not be written. */
   readonly owners: ReadonlyMap<UndoStep, readonly UndoStep[]>;
-  /** Why a controller may still see half an undo; `undefined` if none can. */
-  readonly risk: "encrypted" | "too-large" | undefined;
-  /** The objects in an existing namespace that come back with a dependant, and that have or may have an owner which does too. */
-  readonly middleLinks: readonly UndoStep[];
+  /** The objects that running controllers may delete or replace, by the reason. */
+  readonly unsafe: Readonly<Record<"encrypted" | "tooLarge" | "chained", readonly UndoStep[]>>;
 }
 
 interface Limit {
@@ -44,90 +41,76 @@ const NESTED: Limit = { keys: NESTING.parts * NESTING.keys, bytes: 1.4 * 1024 * 
 /** The bytes that a request needs for each condition beside its key. */
 const OVERHEAD_BYTES = 32;
 
+/** Resources without a controller that would create objects for them. */
+const PASSIVE = [
+  "configmaps",
+  "secrets",
+  "persistentvolumeclaims",
+  "persistentvolumes",
+  "services/endpoints",
+];
+
 export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
   const writes = steps.filter(isWrite).sort((a, b) => a.past.createRevision - b.past.createRevision);
-  const plain = packed(
-    writes.filter(({ object }) => object === undefined).map((step) => [step]),
-    PLAIN,
-  );
+  const plain = writes.filter(({ object }) => object === undefined).map((step) => [step]);
   const objects = writes.filter(({ object }) => object !== undefined);
-  const unreadable = new Set(objects.filter(({ past }) => metaOf(past.value) === undefined));
-  const { owners, relatives } = ownersAmong(objects);
-  const families = familiesOf(objects, relatives).map((members) => {
-    const roots = members.filter((step) => unreadable.has(step) && relatives.get(step)!.length === 0);
-    return { members, place: roots.reduce((last, step) => Math.max(last, placeOf(step)), rankOf(members)) };
-  });
-  const ordered = families.sort((a, b) => a.place - b.place).map(({ members }) => members);
-  const opening = ordered.filter((members) => members.some(opensNamespace));
-  const inner = ordered.filter((members) => !opening.includes(members));
-  const closed = new Set(objects.filter(opensNamespace).map(({ object }) => object!.name));
-  const isClosed = ({ object }: UndoStep): boolean => closed.has(object!.namespace ?? "");
-  const mayBeOwned = (step: UndoStep): boolean =>
-    step.action === "create" &&
-    (unreadable.has(step) || owners.get(step)!.some(({ action }) => action === "create"));
-  const middleLinksOf = (step: UndoStep): UndoStep[] =>
-    (unreadable.has(step) ? relatives : owners).get(step)!.filter(mayBeOwned);
-  const waits = (step: UndoStep): boolean => isClosed(step) && middleLinksOf(step).length > 0;
-  const stageOf = (has: (step: UndoStep) => boolean): UndoStep[][] =>
-    packed(
-      inner.map((members) => members.filter(has)).filter((members) => members.length > 0),
-      NESTED,
-    );
-  const upper = stageOf((step) => !waits(step));
-  const isSplit = (members: readonly UndoStep[]): boolean =>
-    packed([members], NESTED).length > 1 && !members.every(isClosed);
-  const isUnknown = upper.length > 1 && inner.flat().some((step) => unreadable.has(step));
-  const stages = [[...plain, ...upper], stageOf(waits), packed(opening, NESTED)];
+  const stepOf = ownerFinder(objects);
+  const owners = new Map(
+    objects.map((step) => [step, step.object!.owners.flatMap((one) => stepOf(one) ?? [])]),
+  );
+  const families = familiesOf(objects, owners).sort((a, b) => rankOf(a) - rankOf(b));
+  const missing = missingNamespaces(objects);
+  const isClosed = ({ object }: UndoStep): boolean => missing.has(object!.namespace);
+
+  // The depth of an object is the length of the chain of missing owners above it.
+  const depths = new Map<UndoStep, number>();
+  for (const step of families.flat()) {
+    const above = owners.get(step)!.filter(({ action }) => action === "create");
+    depths.set(step, Math.max(0, ...above.map((owner) => (depths.get(owner) ?? 0) + 1)));
+  }
+  const opensNamespace = ({ action, object }: UndoStep): boolean =>
+    action === "create" && object!.path === "namespaces";
+  const encrypted = objects.filter(({ object }) => object!.isEncrypted);
+  const last = new Set([
+    ...encrypted.filter(isClosed),
+    ...families.filter((members) => members.some(opensNamespace)).flat(),
+  ]);
+  const staged: UndoStep[][][] = [];
+  for (const members of families) {
+    const others = members.filter((step) => !last.has(step));
+    const byStage = Map.groupBy(others, (step) => (isClosed(step) ? Math.max(depths.get(step)! - 1, 0) : 0));
+    for (const [stage, group] of byStage) (staged[stage] ??= []).push(group);
+  }
+  const [first = [], ...later] = Array.from(staged, (groups = []) => packed(groups, NESTED));
+  const final = packed([[...last]], NESTED);
+
+  const isAlone = (step: UndoStep): boolean =>
+    !objects.some((other) => other !== step && other.action === "create");
+  const owning = new Set([...owners.values()].flat());
+  const isFlat = first.length <= 1 && !depths.values().some((depth) => depth > 0);
+  const isSafeSecret = (step: UndoStep): boolean =>
+    step.object!.path === "secrets" && !owning.has(step) && (isClosed(step) ? final.length === 1 : isFlat);
+  const hasCreates = objects.some(({ action }) => action === "create");
   return {
-    stages: stages.filter((stage) => stage.length > 0),
+    stages: [[...packed(plain, PLAIN), ...first], ...later, final].filter((stage) => stage.length > 0),
     owners,
-    risk: isUnknown ? "encrypted" : ordered.some(isSplit) ? "too-large" : undefined,
-    middleLinks: [...new Set(objects.filter((step) => !isClosed(step)).flatMap(middleLinksOf))],
+    unsafe: {
+      encrypted: hasCreates ? encrypted.filter((step) => !isSafeSecret(step) && !isAlone(step)) : [],
+      tooLarge: families
+        .filter((members) => !members.every(isClosed) && packed([members], NESTED).length > 1)
+        .flat(),
+      chained: objects.filter((step) => !isClosed(step) && depths.get(step)! > 1),
+    },
   };
 }
 
-/** True for the step after which controllers can create objects in a namespace again. */
-function opensNamespace({ action, object }: UndoStep): boolean {
-  return action === "create" && object?.resource === "namespaces" && object.group === undefined;
-}
-
-/** The order of families whose owners are known. What a controller may need comes before it. */
+/** The order of the families. What a controller may need comes before it, and above all the claims that it would replace. */
 function rankOf(members: readonly UndoStep[]): number {
-  const resources = members.map(({ object }) => object!.resource);
+  const paths = members.map(({ object }) => object!.path);
   // A namespace that is being deleted loses its mark first. And the token of a missing service account is deleted.
-  if (resources.includes("namespaces") || resources.includes("serviceaccounts")) return -2;
-  return members.every(({ object }) => isPassive(object!)) ? -1 : 0;
-}
-
-/**
- * The place of an encrypted object in the order of creation. One that may own others stays at its creation. A passive one waits for all that
- * were created before its last change, because any of them may have adopted it.
- */
-function placeOf({ past, object }: UndoStep): number {
-  return isPassive(object!) ? past.modRevision : past.createRevision;
-}
-
-/** For each object, the others that own it. `relatives` also has the controllers that would replace it. */
-function ownersAmong(
-  objects: readonly UndoStep[],
-): Record<"owners" | "relatives", Map<UndoStep, UndoStep[]>> {
-  const uidOf = ({ past }: UndoStep): string | undefined => metaOf(past.value)?.uid;
-  const byUid = new Map(objects.flatMap((step) => (uidOf(step) ? [[uidOf(step), step]] : [])));
-  const byKey = new Map(objects.map((step) => [step.past.keyText, step]));
-  const withKeys = (keys: readonly string[]): UndoStep[] => keys.flatMap((key) => byKey.get(key) ?? []);
-  const [owners, relatives] = [new Map<UndoStep, UndoStep[]>(), new Map<UndoStep, UndoStep[]>()];
-  for (const step of objects) {
-    const object = step.object!;
-    const namesakes = withKeys(keysOfNamesakes(object));
-    const named = ownersOf(object, step.past.value)?.flatMap(
-      (owner) => byUid.get(owner.uid) ?? withKeys(keysOfOwner(object, owner).keys),
-    );
-    // A missing claim comes back in any case, because most claims have no owner.
-    const isFreeClaim = object.resource === "persistentvolumeclaims" && step.action === "create";
-    owners.set(step, named ?? (isFreeClaim ? [] : namesakes));
-    relatives.set(step, [...(named ?? []), ...namesakes]);
-  }
-  return { owners, relatives };
+  if (paths.includes("namespaces") || paths.includes("serviceaccounts")) return 0;
+  if (paths.every((path) => PASSIVE.includes(path))) return 1;
+  return paths.includes("persistentvolumeclaims") ? 2 : 3;
 }
 
 /** Groups the objects that are linked by ownership. In a family each object follows its owners, and a claim follows them at once. */
@@ -140,14 +123,15 @@ function familiesOf(objects: readonly UndoStep[], owners: ReadonlyMap<UndoStep, 
     return head;
   };
   for (const step of objects) for (const owner of owners.get(step)!) heads.set(headOf(step), headOf(owner));
-  const [sorted, seen] = [new Array<UndoStep>(), new Set<UndoStep>()];
+  const sorted: UndoStep[] = [];
+  const seen = new Set<UndoStep>();
   const visit = (step: UndoStep): void => {
     if (seen.has(step)) return;
     seen.add(step);
     for (const owner of owners.get(step)!) visit(owner);
     sorted.push(step);
   };
-  for (const step of objects) if (step.object!.resource === "persistentvolumeclaims") visit(step);
+  for (const step of objects) if (step.object!.path === "persistentvolumeclaims") visit(step);
   for (const step of objects) visit(step);
   return [...Map.groupBy(sorted, headOf).values()];
 }
@@ -164,7 +148,7 @@ function packed(groups: readonly (readonly UndoStep[])[], limit: Limit): UndoSte
     pushAll(transactions.at(-1)!, steps);
     bytes += size;
   };
-  for (const group of groups) {
+  for (const group of groups.filter((steps) => steps.length > 0)) {
     const size = group.reduce((sum, step) => sum + sizeOf(step), 0);
     if (size <= limit.bytes && group.length <= limit.keys) add(group, size);
     else {

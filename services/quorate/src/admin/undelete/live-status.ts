@@ -1,0 +1,121 @@
+/**
+ * Keeps an object's `status` through an undo. The status is what controllers have seen and done, so an old one would make them do it again.
+ *
+ * The live status is spliced into the old value. Decoding and encoding the whole object instead could lose fields that this build doesn't
+ * know, or digits of a number. The generation goes on too, because a controller takes one that it has already observed for no change.
+ */
+import { concatBytes, textOf, utf8 } from "@quorate/base";
+import {
+  decodeValue,
+  equalJson,
+  fieldNumberOf,
+  objectAt,
+  objectOf,
+  protobufFields,
+  textAt,
+  valueAt,
+  WIRE_TYPE,
+  type JsonObject,
+} from "@quorate/kubernetes";
+import { Writer } from "protobufjs/minimal";
+
+const MAGIC_BYTES = "k8s\0".length;
+/** Field numbers: of the object in its envelope, of the metadata in any object, and of the generation in those. */
+const FIELD = { object: 2, metadata: 1, generation: 7 };
+const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},:]/g;
+
+/** True if two values are objects that differ at most in their status and in the API server's bookkeeping. */
+export function differOnlyInStatus(one: Uint8Array, other: Uint8Array): boolean {
+  const wanted = (object: JsonObject): JsonObject => ({
+    ...object,
+    status: null,
+    metadata: {
+      ...objectAt(object, "metadata"),
+      generation: null,
+      managedFields: null,
+      resourceVersion: null,
+    },
+  });
+  const first = objectOf(one);
+  const second = first && objectOf(other);
+  return first !== undefined && second !== undefined && equalJson(wanted(first), wanted(second));
+}
+
+/** Returns `past` with the status of `live`; `undefined` if one is encrypted, or their formats allow no splice. */
+export function withLiveStatus(past: Uint8Array, live: Uint8Array): Uint8Array | undefined {
+  const old = decodeValue(past);
+  const current = decodeValue(live);
+  if (old.format === "encrypted" || current.format === "encrypted") return undefined;
+  if (old.format === "other" || current.format === "other") return past;
+  const apiVersion = textAt(current.object, "apiVersion")!;
+  const isAlike = old.format === current.format && textAt(old.object, "apiVersion") === apiVersion;
+  const generation = Number(valueAt(current.object, "metadata", "generation") ?? 0);
+  if (isAlike && old.format === "json") return spliceJson(textOf(past), textOf(live), generation);
+  const status = fieldNumberOf(apiVersion, textAt(current.object, "kind")!, "status");
+  if (isAlike && old.format === "protobuf" && status !== undefined)
+    return spliceProtobuf(past, live, status, generation);
+  // A kind that the table lacks shows its fields by number, and any of them may be the status.
+  const isUnknown = Object.keys(current.object).some((name) => name.startsWith("#"));
+  const isSame = equalJson(old.object["status"] ?? null, current.object["status"] ?? null);
+  return isSame && !isUnknown ? past : undefined;
+}
+
+/** @param generation The live one; 0 if the kind has none. */
+function spliceProtobuf(past: Uint8Array, live: Uint8Array, status: number, generation: number): Uint8Array {
+  const envelope = past.subarray(MAGIC_BYTES);
+  const liveObject = fieldOf(live.subarray(MAGIC_BYTES), FIELD.object)!;
+  let object = withField(fieldOf(envelope, FIELD.object)!, status, fieldOf(liveObject, status));
+  const metadata = fieldOf(object, FIELD.metadata);
+  if (generation > 0 && metadata !== undefined)
+    object = withField(object, FIELD.metadata, withField(metadata, FIELD.generation, generation + 1));
+  return concatBytes([past.subarray(0, MAGIC_BYTES), withField(envelope, FIELD.object, object)]);
+}
+
+function fieldOf(message: Uint8Array, wanted: number): Uint8Array | undefined {
+  return protobufFields(message)?.find(({ number }) => number === wanted)?.bytes;
+}
+
+/** Replaces, adds or removes one field. All others keep their bytes and their order. */
+function withField(message: Uint8Array, wanted: number, value: Uint8Array | number | undefined): Uint8Array {
+  const old = protobufFields(message)?.find(({ number }) => number === wanted);
+  const writer = new Writer();
+  if (typeof value === "number") writer.uint32(wanted * 8 + WIRE_TYPE.varint).int64(value);
+  else if (value !== undefined) writer.uint32(wanted * 8 + WIRE_TYPE.lengthDelimited).bytes(value);
+  const { start = message.length, end = message.length } = old ?? {};
+  return concatBytes([message.subarray(0, start), writer.finish(), message.subarray(end)]);
+}
+
+function spliceJson(past: string, live: string, generation: number): Uint8Array {
+  let object = withMember(past, "status", membersOf(live).get('"status"'));
+  const metadata = membersOf(object).get('"metadata"');
+  if (generation > 0 && metadata !== undefined)
+    object = withMember(object, "metadata", withMember(metadata, "generation", `${generation + 1}`));
+  return utf8(object);
+}
+
+/** Replaces, adds or removes one member. All others keep their text and their order. */
+function withMember(object: string, name: string, value: string | undefined): string {
+  const members = membersOf(object);
+  if (value === undefined) members.delete(`"${name}"`);
+  else members.set(`"${name}"`, value);
+  return `{${[...members].map((member) => member.join(":")).join(",")}}`;
+}
+
+/** Splits a valid JSON object into the texts of its names and values. */
+function membersOf(object: string): Map<string, string> {
+  const members = new Map<string, string>();
+  let depth = 0;
+  let name: string | undefined;
+  let start = 0;
+  for (const { 0: token, index } of object.matchAll(JSON_TOKEN)) {
+    if (depth === 1 && token.startsWith('"')) name ??= token;
+    if (depth === 1 && token === ":") start = index + 1;
+    if (depth === 1 && name !== undefined && (token === "," || token === "}")) {
+      members.set(name, object.slice(start, index));
+      name = undefined;
+    }
+    if (token === "{" || token === "[") depth += 1;
+    if (token === "}" || token === "]") depth -= 1;
+  }
+  return members;
+}

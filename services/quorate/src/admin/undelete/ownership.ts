@@ -1,0 +1,104 @@
+/**
+ * Applies the rules that depend on an object's owners.
+ *
+ * Kubernetes deletes an object when none of its owners exists with the UID that it names. To write a missing one is then only useless. But a
+ * live one, which a new owner has adopted since, would be lost.
+ *
+ * Some objects are made by their controller whenever it needs them, and an old one would only compete with its successor. They come back
+ * only together with that controller. Pods and EndpointSlices also need a missing namespace: in any other, the controller is faster.
+ */
+import type { KeyValue } from "@quorate/client";
+import { kubernetesObjectOf, type KubernetesObject, type Owner } from "./kubernetes-objects";
+import { isWrite, type UndoAction, type UndoStep } from "./undo-step";
+
+const SHORT_LIVED = ["pods", "endpointslices"];
+const MADE_ON_DEMAND = [...SHORT_LIVED, "jobs", "replicasets", "controllerrevisions"];
+
+/** What is known of the owners that have no step. */
+export interface OtherOwners {
+  /** The live values of {@link otherOwnerKeys}, as far as the user may read them. */
+  readonly live: ReadonlyMap<string, KeyValue | undefined>;
+  /** The keys that are as they were, even if an earlier undo has given them new revisions. */
+  readonly restored: ReadonlySet<string>;
+  readonly pastRevision: number;
+}
+
+/** Returns a function that finds the step of an owner. */
+export function ownerFinder(steps: readonly UndoStep[]): (owner: Owner) => UndoStep | undefined {
+  const objects = steps.filter(({ object }) => object !== undefined);
+  const byKey = new Map(objects.map((step) => [step.past.keyText, step]));
+  const byUid = new Map(objects.filter(({ object }) => object!.uid).map((step) => [step.object!.uid, step]));
+  return ({ uid, keys }) => byUid.get(uid) ?? keys.map((key) => byKey.get(key)).find(Boolean);
+}
+
+export function otherOwnerKeys(steps: readonly UndoStep[]): Set<string> {
+  const stepOf = ownerFinder(steps);
+  const owners = steps.filter(isWrite).flatMap(({ object }) => object?.owners ?? []);
+  return new Set(owners.filter((owner) => stepOf(owner) === undefined).flatMap(({ keys }) => keys));
+}
+
+/** Returns the namespaces that the steps create. Until then, the API server refuses to create anything in them. */
+export function missingNamespaces(steps: readonly UndoStep[]): Set<string | undefined> {
+  const created = steps.filter(({ action, object }) => action === "create" && object?.path === "namespaces");
+  return new Set(created.map(({ object }) => object!.name));
+}
+
+export function withOwnership(steps: readonly UndoStep[], others: OtherOwners): UndoStep[] {
+  const objects = steps.filter(({ object }) => object !== undefined);
+  const stepOf = ownerFinder(objects);
+  const missing = missingNamespaces(objects);
+  const skipped = new Map<UndoStep, UndoAction>();
+  const isWritten = (step: UndoStep): boolean => isWrite(step) && !skipped.has(step);
+  const isGone = (step: UndoStep): boolean =>
+    !isWritten(step) && (step.live === undefined || step.isAnew === true);
+
+  /** `undefined` if it is unknown. */
+  const exists = (owner: Owner, { prefix }: KubernetesObject): boolean | undefined => {
+    const step = stepOf(owner);
+    if (step !== undefined) return !isGone(step) && (step.object!.uid ?? owner.uid) === owner.uid;
+    const found = owner.keys.map((key) => others.live.get(key)).find(Boolean);
+    if (found === undefined)
+      return owner.isBuiltIn && owner.keys.every((key) => others.live.has(key)) ? false : undefined;
+    const uid = kubernetesObjectOf(found, prefix)?.uid;
+    if (uid !== undefined) return uid === owner.uid;
+    return found.createRevision <= others.pastRevision || others.restored.has(found.keyText) || undefined;
+  };
+  const isManaged = ({ live, object }: UndoStep): boolean => {
+    const { path, owners, namespace, runsAt } = object!;
+    const controller = owners.find(({ isController }) => isController);
+    if (live !== undefined || controller === undefined || !MADE_ON_DEMAND.includes(path)) return false;
+    if (SHORT_LIVED.includes(path) && (!missing.has(namespace) || runsAt !== Infinity)) return true;
+    // After an interruption, the controller in a missing namespace may be back already.
+    const step = stepOf(controller);
+    if (missing.has(namespace)) return exists(controller, object!) === false;
+    return step === undefined || step.live !== undefined || !isWritten(step);
+  };
+  const isOrphan = ({ action, object, liveObject }: UndoStep): boolean => {
+    const found = object!.owners.map((owner) => exists(owner, object!));
+    if (action === "create") return found.length > 0 && found.every((one) => one === false);
+    // A live object needs proof, unless it keeps an owner that it has now.
+    const keepsOwner = object!.owners.some(({ uid }) =>
+      liveObject!.owners.some((owner) => owner.uid === uid),
+    );
+    return found.length > 0 && !found.includes(true) && !keepsOwner;
+  };
+  // Any object that stays away may be the owner that an encrypted one hides.
+  const mayOwn = (step: UndoStep): boolean => ![...SHORT_LIVED, "events"].includes(step.object!.path);
+  let isOwnerGone = false;
+  for (let count = -1; count < skipped.size;) {
+    count = skipped.size;
+    isOwnerGone = objects.some((step) => isGone(step) && mayOwn(step));
+    for (const step of objects) {
+      if (skipped.has(step) || !(isWrite(step) || step.action === "rerun")) continue;
+      const risksLiveObject = isOwnerGone && step.object!.isEncrypted && step.live && step.isChosen !== true;
+      if (isManaged(step)) skipped.set(step, "managed");
+      else if (isWrite(step) && (risksLiveObject || isOrphan(step))) skipped.set(step, "orphan");
+    }
+  }
+  return steps.map((step) => {
+    if (skipped.has(step)) return { ...step, action: skipped.get(step)! };
+    return isOwnerGone && isWrite(step) && step.object?.isEncrypted === true
+      ? { ...step, mayBeOrphan: true }
+      : step;
+  });
+}

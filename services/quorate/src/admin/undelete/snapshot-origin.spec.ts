@@ -1,0 +1,56 @@
+import { KeyValue } from "@quorate/client";
+import { objectionTo, type OriginFacts } from "./snapshot-origin";
+
+function version(value: string, modRevision = 5): KeyValue {
+  return new KeyValue({
+    key: Buffer.from("k"),
+    value: Buffer.from(value),
+    createRevision: 2,
+    modRevision,
+    version: 2,
+    lease: 0n,
+  });
+}
+
+const equal = (value: string): OriginFacts["sample"] => [{ live: version(value), saved: version(value) }];
+const STRANGERS: OriginFacts = {
+  ...{ snapshotRevision: 10, liveRevision: 20, snapshotUid: undefined, liveUid: undefined },
+  ...{ sample: equal("v"), sharesMember: false },
+};
+const SAME_UID = { snapshotUid: "a", liveUid: "a" };
+
+it.each<[string, Partial<OriginFacts>]>([
+  ["the same kube-system, after all members were replaced", SAME_UID],
+  ["an equal ciphertext", { sample: equal("k8s:enc:aescbc:v1:a:random") }],
+  ["an equal key and a shared member", { sharesMember: true }],
+])("a snapshot is the cluster's past with %s", (_, facts) => {
+  expect(objectionTo({ ...STRANGERS, ...facts })).toBeUndefined();
+});
+
+it.each<[string, Partial<OriginFacts>, string]>([
+  [
+    "another kube-system at the same addresses",
+    { snapshotUid: "a", liveUid: "b", sharesMember: true },
+    "has the UID a",
+  ],
+  ["a later revision", { ...SAME_UID, snapshotRevision: 21 }, "it has revision 21"],
+  [
+    "a clone that lacks a key",
+    { ...SAME_UID, sample: [{ live: version("v"), saved: undefined }] },
+    "it lacks k",
+  ],
+  [
+    "a clone with another value",
+    { ...SAME_UID, sample: [{ live: version("v"), saved: version("w") }] },
+    "it lacks k",
+  ],
+  [
+    "a clone with a later write",
+    { ...SAME_UID, sample: [{ live: version("v"), saved: version("v", 6) }] },
+    "it lacks k",
+  ],
+  ["equal keys alone", {}, "share no member"],
+  ["a shared member alone", { sample: [], sharesMember: true }, "share no unchanged key"],
+])("a snapshot is refused with %s", (_, facts, text) => {
+  expect(objectionTo({ ...STRANGERS, ...facts })).toContain(text);
+});
