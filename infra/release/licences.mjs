@@ -9,12 +9,15 @@ const LICENCE_FILE = /^(?:licen[cs]e|copying|notice)/i;
 
 export const LICENCES_FILE = "THIRD-PARTY-LICENSES.txt";
 
+/** An npm package, or our library whose table is made from other people's work. Its NOTICE credits them. */
+const CREDITED = /^.*node_modules\/(?:@[^/]+\/)?[^/]+|^libs\/kubernetes(?=\/src\/schema\/api-types)/;
+
 /** Returns the folders of the npm packages whose code is in the outputs of esbuild's `metafile`. */
 export function packagesIn({ outputs }) {
   return Object.values(outputs)
     .flatMap(({ inputs }) => Object.entries(inputs))
     .filter(([, { bytesInOutput }]) => bytesInOutput > 0)
-    .flatMap(([path]) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
+    .flatMap(([path]) => CREDITED.exec(path)?.[0] ?? []);
 }
 
 /** Returns a section for each npm package. @throws {Error} One names no licence. */

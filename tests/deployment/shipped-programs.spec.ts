@@ -54,6 +54,7 @@ describe("what a release brings along", () => {
       "zod",
       "@aws-sdk/client-s3",
       "@peculiar/asn1-x509",
+      "@quorate/kubernetes",
       "preact",
       "uplot",
     ];

@@ -12,6 +12,7 @@ export {
   findChain,
   linksOf,
   listedIdOf,
+  timelineOf,
   type BackupChain,
   type RestorePoint,
   type RestoreTarget,
@@ -59,6 +60,7 @@ export {
   type RestorePlan,
   type RestoreWish,
 } from "./restore-plan";
+export { Timeline } from "./timeline";
 export type { RetentionPolicy } from "./retention";
 export type { BlobInfo, BlobStore, ListHints } from "./blobs/blob-store";
 export { DeferredBlobStore } from "./blobs/deferred-blob-store";

@@ -34,6 +34,21 @@ export class Timeline {
     };
   }
 
+  /** The times between which a revision was written. `undefined` unless there are marks on both sides of it. */
+  periodOf(revision: number): { revision: number; earliest: number; latest: number } | undefined {
+    let low = 0;
+    for (let high = this.#marks.length; low < high;) {
+      const middle = (low + high) >>> 1;
+      if (this.#marks[middle]!.revision < revision) low = middle + 1;
+      else high = middle;
+    }
+    const next = this.#marks[low];
+    let at = low - 1;
+    while (this.#marks[at]?.isLeaderless === true) at -= 1;
+    const before = this.#marks[at];
+    return before && next && { revision, earliest: before.time, latest: next.time };
+  }
+
   /** The first known time at which a revision existed. */
   writtenBy(revision: number): number | undefined {
     return this.#marks.find((mark) => mark.revision >= revision)?.time;

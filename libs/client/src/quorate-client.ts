@@ -44,6 +44,7 @@ import { ExpiringLeases, refuseSharedLease, type TimeToLiveOptions } from "./kv/
 import { deletedKeysOf, type DeletedKeys, type DeletedKeysOptions } from "./history/deleted-keys";
 import { historyOf, type HistoryOptions, type KeyHistory, type HistorySource } from "./history/key-history";
 import { withTimes } from "./history/with-times";
+import { eventBatches, type EventSpan } from "./history/event-batches";
 import { PastEvents } from "./history/past-events";
 import { Informer, type InformerOptions } from "./informer/informer";
 import { exactly, type KeyRange, rangeOf } from "./values/key-range";
@@ -121,7 +122,13 @@ import {
 import { CallPolicy, type LeaderSearch } from "./policy/call-policy";
 import { KnownStore } from "./watch/restore-check";
 import { StartingWatches } from "./watch/starting-watches";
-import { Watch, type WatchDependencies, type WatchedRanges, type WatchOptions } from "./watch/watch";
+import {
+  Watch,
+  type WatchDependencies,
+  type WatchedRanges,
+  type WatchEvent,
+  type WatchOptions,
+} from "./watch/watch";
 import { givenId, givenWholeNumber } from "./values/whole-number";
 
 export interface ClientDependencies {
@@ -862,6 +869,15 @@ export class QuorateClient implements AsyncDisposable {
     const deleted = await deletedKeysOf(rangeOf(range), options, this.#historySource());
     if (options.times !== true) return deleted;
     return { ...deleted, keys: await withTimes(deleted.keys, this.inspection, options.signal) };
+  }
+
+  /** @internal For the command line: the events of some past revisions, with their previous values. */
+  pastEvents(
+    range: KeyRange,
+    span: EventSpan,
+    signal: AbortSignal,
+  ): AsyncGenerator<readonly WatchEvent[], void> {
+    return eventBatches(range, span, signal, this.#historySource());
   }
 
   #historySource(): HistorySource {

@@ -59,7 +59,7 @@ export {
   type TxnLimits,
 } from "./model/validation";
 export { VALUE_LAYOUT, type ValueLayout } from "./rows/value-layout";
-export { versionAt } from "./ranges/versions";
+export { currentVersion, versionAt } from "./ranges/versions";
 export { VersionRows, type VersionRow } from "./rows/version-rows";
 export * from "./model/view";
 export {

@@ -8,5 +8,6 @@ export {
 export { readAccess } from "./read-access";
 export { restoreState, type RestoreRequest } from "./restore-state";
 export { openState } from "./open-state";
+export { ScratchHistory } from "./scratch-history";
 export { scratchHash, scratchRange, type KeyLookup } from "./scratch-state";
 export { loadEngine } from "@quorate/storage-rocksdb";

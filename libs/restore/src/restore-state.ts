@@ -91,12 +91,25 @@ const COMPACTION_WORK = 4000;
 export async function restoreState(
   request: RestoreRequest,
 ): Promise<{ readonly position: AppliedPosition; readonly hash: number }> {
-  const { directory, backups, revision, expected, founding } = request;
+  const { directory, revision, expected, founding } = request;
   const bumpRevision = founding?.bumpRevision ?? 0;
   if (bumpRevision > 0 && revision + bumpRevision > RESTORED_REVISION_MAX)
     throw new RevisionLimitError(revision, bumpRevision);
   await using storage = await openState(directory);
   const restorer = new StateRestorer({ target: revision, access: request.access }, { store: storage.store });
+  await readBackups(restorer, request);
+  const isComparable = expected?.revision === revision;
+  const hash = await hashOf(restorer, isComparable ? expected.compactRevision : undefined);
+  if (isComparable && hash !== expected.hash) throw new HashMismatchError(hash, expected);
+  const finishing = restorer.finish(founding, request.sharesThread === true ? undefined : COMPACTION_WORK);
+  return { position: await inSteps(finishing), hash };
+}
+
+/** Gives the rows of all backups to a restorer. */
+export async function readBackups(
+  restorer: StateRestorer,
+  { backups, progress }: Pick<RestoreRequest, "backups" | "progress">,
+): Promise<void> {
   let rows = 0;
   for (const { kind, chunks } of backups) {
     restorer.begin(kind);
@@ -109,15 +122,10 @@ export async function restoreState(
         restorer.rows(section);
         rows += section.keys.length;
       }
-      request.progress?.(rows);
+      progress?.(rows);
     }
     restorer.end();
   }
-  const isComparable = expected?.revision === revision;
-  const hash = await hashOf(restorer, isComparable ? expected.compactRevision : undefined);
-  if (isComparable && hash !== expected.hash) throw new HashMismatchError(hash, expected);
-  const finishing = restorer.finish(founding, request.sharesThread === true ? undefined : COMPACTION_WORK);
-  return { position: await inSteps(finishing), hash };
 }
 
 async function inSteps<T>(steps: Generator<void, T>): Promise<T> {

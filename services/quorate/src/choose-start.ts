@@ -4,7 +4,7 @@ import { SERVICES, type Service } from "./run-service";
 
 /** The commands for a running cluster, in the order of the help text. */
 export const ETCDCTL_COMMANDS = [
-  ...["put", "get", "del", "txn", "watch", "history", "lease", "lock", "elect", "compact"],
+  ...["put", "get", "del", "txn", "watch", "lease", "lock", "elect", "compact"],
   ...["status", "members", "member", "move-leader", "alarm", "user", "role", "auth"],
 ] as const;
 

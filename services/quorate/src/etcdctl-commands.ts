@@ -4,7 +4,6 @@ import { authCommand } from "./admin/users/auth-command";
 import { roleCommand } from "./admin/users/role-commands";
 import { userCommand } from "./admin/users/user-commands";
 import { electCommand } from "./client/elect-command";
-import { historyCommand } from "./client/history-command";
 import { leaseCommand } from "./client/lease-commands";
 import { lockCommand } from "./client/lock-command";
 import {
@@ -24,7 +23,6 @@ const MAKERS: Readonly<Record<EtcdctlCommand, (dialect: Dialect) => Command>> = 
   del: delCommand,
   txn: txnCommand,
   watch: watchCommand,
-  history: historyCommand,
   lease: leaseCommand,
   lock: lockCommand,
   elect: electCommand,

@@ -15,6 +15,8 @@ import { eventsCommand } from "./admin/inspect/events-command";
 import { usageCommand } from "./admin/inspect/usage-command";
 import { undeleteCommand } from "./admin/undelete/undelete-command";
 import { takeoverProgram } from "./admin/takeover/takeover-command";
+import { changesCommand } from "./admin/changes/changes-command";
+import { historyCommand } from "./client/history-command";
 import { kvCommands } from "./etcdctl-commands";
 import { recoverCommand } from "./admin/recover/recover-command";
 import { restoreCommand } from "./admin/restore/restore-command";
@@ -27,6 +29,8 @@ describe("the examples in the help", () => {
     importCommand(),
     restoreCommand(),
     recoverCommand(),
+    changesCommand(),
+    historyCommand(),
     undeleteCommand(),
     backupCommand(),
     certsCommand(),

@@ -25,6 +25,12 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   del: ["quorate del jobs/2 --prev-kv", "quorate del --prefix jobs/", "quorate del --range jobs/1 jobs/5"],
   txn: [String.raw`printf 'version("a") = "0"\n\nput a 1\n\nget a\n\n' | quorate txn`],
   watch: ["quorate watch greeting", "quorate watch --prefix jobs/ --rev 2"],
+  changes: [
+    "quorate changes --kubernetes-namespace shop --since 30m",
+    "quorate changes --kind deployment --name api --since 2d --until 1d",
+    "quorate changes --kubernetes-namespace shop --from snapshot.db --endpoints 127.0.0.1:2379",
+    "quorate changes --prefix config/ -w json",
+  ],
   history: ["quorate history jobs/1", "quorate history jobs/1 --limit 1"],
   undelete: [
     "quorate undelete --prefix jobs/",

@@ -4,6 +4,7 @@ import { auditCommand } from "./admin/audit/audit-command";
 import { backupCommand } from "./admin/backup/backup-command";
 import { brokerConfigCommand } from "./admin/broker/broker-config-command";
 import { certsCommand } from "./admin/certs/certs-command";
+import { changesCommand } from "./admin/changes/changes-command";
 import { checkProgram } from "./admin/check/check-command";
 import { doctorCommand } from "./admin/doctor/doctor-command";
 import { exportCommand } from "./admin/export/export-command";
@@ -20,6 +21,7 @@ import { undeleteCommand } from "./admin/undelete/undelete-command";
 import { siteCommand } from "./admin/sites/site-command";
 import { takeoverProgram } from "./admin/takeover/takeover-command";
 import { witnessCommand } from "./admin/witness/witness-command";
+import { historyCommand } from "./client/history-command";
 import { devProgram } from "./dev/dev-program";
 import { kvCommands } from "./etcdctl-commands";
 import { programOf } from "./program-of";
@@ -44,6 +46,8 @@ export function quorateProgram({
     recoverCommand(),
     siteCommand(),
     witnessCommand(),
+    changesCommand(),
+    historyCommand(),
     undeleteCommand(),
     doctorCommand(),
     topCommand(),

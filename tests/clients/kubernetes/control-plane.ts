@@ -3,7 +3,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
 import { join } from "node:path";
-import { text } from "node:stream/consumers";
+import { buffer, text } from "node:stream/consumers";
 
 import { run } from "../../harness/child-process";
 import { findProgram } from "../../harness/etcd-server";
@@ -102,16 +102,31 @@ export class ControlPlane implements AsyncDisposable {
 
   /** @param object Sent as JSON. With PATCH, it is merged into the stored object. */
   async send(server: number, method: string, path: string, object?: object): Promise<Answer> {
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    const response = await this.#request(server, method, path, "*/*", object);
+    return { status: response.statusCode!, body: await text(response) };
+  }
+
+  /** Returns an object in protobuf, which is also how an API server stores it. */
+  async getProtobuf(server: number, path: string): Promise<Uint8Array> {
+    return await buffer(await this.#request(server, "GET", path, "application/vnd.kubernetes.protobuf"));
+  }
+
+  #request(
+    server: number,
+    method: string,
+    path: string,
+    accept: string,
+    object?: object,
+  ): Promise<IncomingMessage> {
+    return new Promise((resolve, reject) => {
       const type = method === "PATCH" ? "application/merge-patch+json" : "application/json";
-      const headers = { authorization: `Bearer ${TOKEN}`, "content-type": type };
+      const headers = { authorization: `Bearer ${TOKEN}`, "content-type": type, accept };
       // The API server made its certificate itself.
       const options = { method, headers, rejectUnauthorized: false, timeout: COMMAND_MAX_MS };
       request(`${this.#servers[server]}${path}`, options, resolve)
         .once("error", reject)
         .end(object && JSON.stringify(object));
     });
-    return { status: response.statusCode!, body: await text(response) };
   }
 
   startControllers(flags: readonly string[]): void {

@@ -12,6 +12,8 @@ import { watchEvent, type WatchEvent, type WatchOptions } from "../watch/watch";
 
 export interface PastEventsOptions extends Pick<WatchOptions, "previous" | "without" | "signal"> {
   readonly range: KeyRange;
+  /** The revisions to read, from the first to the last. Default: all that exist when the read begins. */
+  readonly revisions?: { readonly first: number; readonly last: number };
   /** Default: 30,000. */
   readonly timeoutMs?: number | undefined;
 }
@@ -31,6 +33,8 @@ export interface PastEventsReceiver {
    * @param signal Ends requests when the read ends.
    */
   readonly compacted: (revision: number, signal: AbortSignal) => Promise<void>;
+  /** Called after the events of each delivery. Further deliveries wait in the store until `consumed` is called. Default: none waits. */
+  readonly delivered?: (consumed: () => void) => void;
 }
 
 /** The revision of the first change in a store. */
@@ -64,7 +68,9 @@ export class PastEvents implements AsyncDisposable {
       needsReliableProgress: true,
       receive: (items, delivery) => {
         for (const item of items) this.#take(item);
-        this.#connection.consumed(delivery);
+        const consumed = (): void => this.#connection.consumed(delivery);
+        if (receiver.delivered === undefined) consumed();
+        else receiver.delivered(consumed);
       },
       failed: (error) => this.#fail(error),
       restored: () =>
@@ -95,9 +101,10 @@ export class PastEvents implements AsyncDisposable {
   async #begin(): Promise<void> {
     try {
       const { signal } = this.#over;
-      const { revision } = await this.dependencies.range(this.options.range, { countOnly: true, signal });
-      this.#revision = revision;
-      this.#watch(FIRST_REVISION);
+      const { range, revisions } = this.options;
+      this.#revision =
+        revisions?.last ?? (await this.dependencies.range(range, { countOnly: true, signal })).revision;
+      this.#watch(revisions?.first ?? FIRST_REVISION);
       this.#askProgress();
     } catch (error) {
       this.#fail(error);

@@ -7,16 +7,11 @@ import { kindSchema } from "../schema/schema";
 import { toDifference, type Difference } from "./difference";
 import { jsonDifferences, type JsonDifference } from "./json-differences";
 import { withoutNoise } from "./noise";
-import { writerOf } from "./writer";
+import { writerOf, type WriterOptions } from "./writer";
 
-export interface CompareOptions extends DisplayOptions {
+export interface CompareOptions extends DisplayOptions, WriterOptions {
   /** Keeps leases, events, `status` and bookkeeping such as `managedFields`. */
   readonly showNoise?: boolean | undefined;
-  /**
-   * The newer value was not written before this time, in milliseconds since 1970. With it, an object that was restored isn't taken for
-   * a write of its old manager.
-   */
-  readonly earliest?: number | undefined;
 }
 
 export interface Comparison {
@@ -71,6 +66,8 @@ function compareObjects(before: JsonObject, after: JsonObject, options: CompareO
   const all = jsonDifferences(before, after, kindSchema(textAt(after, "apiVersion")!, kind));
   const shown = options.showNoise ? all : withoutNoise(all);
   const secrets = options.showSecrets ? [] : secretPaths([before, after]);
+  // Nothing records who has removed a field.
+  const hasOtherWriter = options.spansWrites === true && shown.some((found) => found.after === undefined);
   return {
     differences: shown.map((found) =>
       toDifference(
@@ -79,7 +76,7 @@ function compareObjects(before: JsonObject, after: JsonObject, options: CompareO
       ),
     ),
     noiseCount: all.length - shown.length,
-    writer: writerOf(before, after, options.earliest),
+    writer: hasOtherWriter ? undefined : writerOf(before, after, options),
     note: all.length === 0 ? "the same object in another encoding" : undefined,
     kind,
   };

@@ -49,7 +49,7 @@ function compare(
   return {
     ...NO_DIFFERENCES,
     kind: textAt(object, "kind"),
-    writer: action === "created" && object ? writerOf(undefined, object, options.earliest) : undefined,
+    writer: action === "created" && object ? writerOf(undefined, object, options) : undefined,
     note: action === "modified" ? "the value before is no longer known" : undefined,
   };
 }

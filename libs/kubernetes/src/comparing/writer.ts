@@ -19,36 +19,46 @@ import {
 /** The clocks of the API server and of the store may differ by so many milliseconds. */
 const CLOCK_SKEW_MS = 60_000;
 
-/**
- * @param before `undefined` if the write created the object.
- * @param earliest The write was not before this time, in milliseconds since 1970.
- */
+export interface WriterOptions {
+  /**
+   * The newer value was not written before this time, in milliseconds since 1970. With it, an object that was restored isn't taken for
+   * a write of its old manager.
+   */
+  readonly earliest?: number | undefined;
+  /** There may have been many writes between the two values, as between a snapshot and the live cluster. */
+  readonly spansWrites?: boolean | undefined;
+}
+
+/** @param before `undefined` if the write created the object. */
 export function writerOf(
   before: JsonObject | undefined,
   after: JsonObject,
-  earliest = 0,
+  { earliest = 0, spansWrites }: WriterOptions,
 ): string | undefined {
   const oldEntries = listAt(before, "metadata", "managedFields");
   const newEntries = listAt(after, "metadata", "managedFields");
-  const isSameObject =
-    before === undefined || textAt(before, "metadata", "uid") === textAt(after, "metadata", "uid");
-  if (!isSameObject || generationOf(after) < generationOf(before)) return undefined;
+  const isReplaced =
+    before !== undefined && textAt(before, "metadata", "uid") !== textAt(after, "metadata", "uid");
+  if (isReplaced || generationOf(after) < generationOf(before)) return undefined;
   const notBefore = oldEntries.reduce<number>(
     (time, entry) => Math.max(time, timeOf(entry) ?? 0),
     earliest - CLOCK_SKEW_MS,
   );
   // The entry of a write through `scale` has no time.
   const recent = newEntries.filter((entry) => (timeOf(entry) ?? Infinity) >= notBefore);
+  if (before === undefined && recent.length < newEntries.length) return undefined;
+  // Whoever changes a field becomes its owner.
+  const owners = recent.filter((entry) => ownsChange(valueAt(entry, "fieldsV1"), before, after));
+  if (spansWrites) return onlyManagerOf(owners.filter((entry) => textAt(entry, "subresource") !== "status"));
   const oldStamps = new Set(oldEntries.map(stampOf));
   const stamped = recent.filter((entry) => !oldStamps.has(stampOf(entry)));
-  // A second write within one second leaves the stamp as it was. But whoever changes a field becomes its owner.
-  const writers =
-    stamped.length > 0
-      ? stamped
-      : recent.filter((entry) => ownsChange(valueAt(entry, "fieldsV1"), before, after));
-  const names = new Set(writers.map((entry) => textAt(entry, "manager")));
-  const isRestored = before === undefined && recent.length < newEntries.length;
-  return names.size === 1 && !isRestored ? [...names][0] : undefined;
+  // A second write within one second leaves the stamp as it was.
+  return onlyManagerOf(stamped.length > 0 ? stamped : owners);
+}
+
+function onlyManagerOf(entries: readonly Json[]): string | undefined {
+  const names = new Set(entries.map((entry) => textAt(entry, "manager")));
+  return names.size === 1 ? [...names][0] : undefined;
 }
 
 function generationOf(object: JsonObject | undefined): number {

@@ -1,5 +1,5 @@
 import { startsWith, utf8Text, validText } from "../json/byte-text";
-import { isObject, parseJson, textAt, type Json, type JsonObject } from "../json/json";
+import { isObject, listAt, objectAt, parseJson, textAt, type Json, type JsonObject } from "../json/json";
 import { kindSchema, parseFields } from "../schema/schema";
 import { decodeCbor } from "./decode-cbor";
 import { decodeMessage } from "./decode-message";
@@ -53,5 +53,17 @@ function decodeEnvelope(envelope: Uint8Array): JsonObject | undefined {
   const apiVersion = textAt(type, "apiVersion") ?? "";
   const kind = textAt(type, "kind") ?? "";
   const object = decodeMessage(objectField.bytes, kindSchema(apiVersion, kind) ?? UNKNOWN_KIND);
-  return object && { apiVersion, kind, ...object };
+  return object && { apiVersion, kind, ...(kind === "StatefulSet" ? withTypedClaims(object) : object) };
+}
+
+/** Protobuf has no types for nested objects. An API server adds them to the claims of a StatefulSet, and nowhere else. */
+function withTypedClaims(object: JsonObject): JsonObject {
+  const claims = listAt(object, "spec", "volumeClaimTemplates").filter(isObject);
+  if (claims.length === 0) return object;
+  const volumeClaimTemplates = claims.map((claim) => ({
+    apiVersion: "v1",
+    kind: "PersistentVolumeClaim",
+    ...claim,
+  }));
+  return { ...object, spec: { ...objectAt(object, "spec"), volumeClaimTemplates } };
 }

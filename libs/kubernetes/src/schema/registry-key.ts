@@ -31,6 +31,13 @@ const JSON_KINDS = [
   "apiregistration.k8s.io/v1 APIService",
 ];
 
+/** The short names that kubectl knows. */
+const SHORT_NAMES =
+  "cj CronJob,cm ConfigMap,crd CustomResourceDefinition,csr CertificateSigningRequest,deploy Deployment,ds DaemonSet,ep Endpoints," +
+  "ev Event,hpa HorizontalPodAutoscaler,ing Ingress,limits LimitRange,netpol NetworkPolicy,no Node,ns Namespace,pc PriorityClass," +
+  "pdb PodDisruptionBudget,po Pod,pv PersistentVolume,pvc PersistentVolumeClaim,quota ResourceQuota,rc ReplicationController," +
+  "rs ReplicaSet,sa ServiceAccount,sc StorageClass,sts StatefulSet,svc Service";
+
 let builtIns:
   { readonly kindByPath: Map<string, string>; readonly pathByKind: Map<string, string> } | undefined;
 
@@ -66,6 +73,25 @@ export function builtInKindOf(key: RegistryKey): string | undefined {
 /** Returns the part of a built-in kind's keys between the prefix and the namespace or name; `undefined` for other kinds. */
 export function storedResourceOf(apiVersion: string, kind: string): string | undefined {
   return builtInKinds().pathByKind.get(`${groupOf(apiVersion)} ${kind}`);
+}
+
+/**
+ * Finds a built-in kind by a name that kubectl takes, such as `Deployment`, `deployments`, `deploy` or `deployments.apps`.
+ *
+ * @returns The kind, and the part of its keys that {@link storedResourceOf} gives.
+ */
+export function builtInKindNamed(
+  given: string,
+): { readonly kind: string; readonly path: string } | undefined {
+  const [name, ...labels] = given.toLowerCase().split(".");
+  const abbreviations = SHORT_NAMES.split(",");
+  for (const [groupAndKind, path] of builtInKinds().pathByKind) {
+    const [group, kind = ""] = groupAndKind.split(" ");
+    const isNamed =
+      name === kind.toLowerCase() || name === pluralOf(kind) || abbreviations.includes(`${name} ${kind}`);
+    if (isNamed && (labels.length === 0 || labels.join(".") === group)) return { kind, path };
+  }
+  return undefined;
 }
 
 /** Returns the resource as the API and kubectl name it, such as `nodes` for `minions`. */

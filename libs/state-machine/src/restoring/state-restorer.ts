@@ -160,7 +160,7 @@ export class StateRestorer {
    */
   *finish(founding?: Founding, compactionWork = STEP_ROWS): Generator<void, AppliedPosition> {
     const store = this.#store;
-    this.#flushAll();
+    this.flush();
     if (this.#revision !== this.#target)
       throw new RestoreError(
         `The backups end at revision ${this.#revision}, but revision ${this.#target} was requested`,
@@ -212,9 +212,15 @@ export class StateRestorer {
    * @param compactRevision Not below the compact revision of the backups, which is the default.
    */
   hashKv(compactRevision?: number): HashRun {
-    this.#flushAll();
+    this.flush();
     const compacted = (compactRevision ?? loadPosition(this.#store).compactRevision) as Revision;
     return new KeyValueHash(this.#store, this.#revision, compacted);
+  }
+
+  /** Writes all changes so far. The store then has their whole history, of which `finish` would compact the older part. */
+  flush(): void {
+    this.#replay();
+    this.#replaced.flush();
   }
 
   *#storedBytes(): Generator<undefined, number> {
@@ -255,11 +261,6 @@ export class StateRestorer {
       this.#revision = event.main;
     }
     if (this.#changes.length > 0) this.#changedBytes += row.length;
-  }
-
-  #flushAll(): void {
-    this.#replay();
-    this.#replaced.flush();
   }
 
   /** Many changes at once, because one lookup of many keys costs far less than one for each. */

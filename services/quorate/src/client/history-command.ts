@@ -1,9 +1,10 @@
-import type { KeyHistory, KeyVersion } from "@quorate/client";
+import type { KeyHistory } from "@quorate/client";
 import type { Command } from "commander";
 import { usageError } from "../terminal/command-error";
 import { wordBytes } from "../terminal/word-bytes";
 import { type OutputFlags, clusterCommand } from "../connection/cluster-command";
 import { withClient } from "../connection/connection";
+import { differenceOptions, differencesJson, type DifferenceFlags } from "../output/differences";
 import { keyValueFields } from "../output/kv-fields";
 import { keyValueJson } from "../output/kv-json";
 import {
@@ -16,40 +17,52 @@ import {
   type OutputFormat,
 } from "../output/output-format";
 import { periodText, timeCell, timeJson } from "../output/revision-times";
-import { hexOption, resultEscaper, type HexFlags } from "../output/simple-text";
+import { hexOption, resultEscaper, wantsHex, type HexFlags } from "../output/simple-text";
 import { wholeNumber } from "../terminal/whole-number";
+import { versionViews, type VersionView } from "./version-views";
 
-interface HistoryFlags extends OutputFlags, HexFlags {
+interface HistoryFlags extends OutputFlags, HexFlags, DifferenceFlags {
+  readonly full?: boolean;
   readonly limit?: string;
 }
 
 export function historyCommand(): Command {
-  return hexOption(clusterCommand("history"))
+  return differenceOptions(hexOption(clusterCommand("history")))
     .description(
-      "print the versions of a key that are still kept, newest first, and about when they were written",
+      "print the versions of a key that are still kept, newest first, with their times and differences",
     )
     .argument("<key>", "", wordBytes)
     .option("--limit <count>", "largest number of versions (1000)")
+    .option("--full", "print each whole value, in place of the differences; a Kubernetes object as YAML")
     .action(async (key: Uint8Array, flags: HistoryFlags) => {
       const format = parseOutputFormat(flags.writeOut);
       const limit = flags.limit === undefined ? undefined : wholeNumber("--limit", flags.limit);
       if (limit === 0) throw usageError("--limit must be at least 1.");
       const history = await withClient(flags, (client) => client.history(key, { times: true, limit }));
-      const versions = history.versions.map(resultEscaper(flags, format));
       // Scripts read the simple format, so there its lines stay as they were.
       const isForScript = format === "simple" && !process.stdout.isTTY;
+      const views = versionViews(history.versions, { ...flags, isForPeople: !isForScript });
+      const wantsBytes = format === "simple" && wantsHex(flags);
+      const versions = views
+        .map((view) => (wantsBytes && view.isHidden !== true ? { ...view, lines: undefined } : view))
+        .map(resultEscaper(flags, format));
       const shown = isForScript ? versions.map(({ time: _, ...version }) => version) : versions;
       process.stdout.write(renderHistory({ ...history, versions: shown }, format));
       const period = isForScript ? periodText(history.versions) : undefined;
       if (period !== undefined)
         process.stderr.write(`Written ${period}. -w table and -w json have the time of each version.\n`);
+      if (views.some(({ isHidden }) => isHidden))
+        process.stderr.write("The data of Secrets is hidden. --show-secrets shows it.\n");
       const end = endOf(history);
       // Not on standard output, which scripts read. The other formats have fields for it.
       if ((format === "simple" || format === "table") && end !== undefined) process.stderr.write(`${end}\n`);
     });
 }
 
-export function renderHistory(history: KeyHistory, format: OutputFormat): Uint8Array {
+export function renderHistory(
+  history: Omit<KeyHistory, "versions"> & { readonly versions: readonly VersionView[] },
+  format: OutputFormat,
+): Uint8Array {
   const { versions, revision, compactRevision, more } = history;
   switch (format) {
     case "simple":
@@ -57,10 +70,12 @@ export function renderHistory(history: KeyHistory, format: OutputFormat): Uint8A
     case "json":
       return jsonLine({
         header: { revision },
-        versions: versions.map(({ type, keyValue, time }) => ({
+        versions: versions.map(({ type, keyValue, time, writer, isHidden, comparison }) => ({
           type,
           kv: keyValueJson(keyValue),
           ...timeJson(time),
+          ...withoutZeros({ writer, hidden: isHidden }),
+          ...(comparison && differencesJson(comparison)),
         })),
         ...withoutZeros({ compact_revision: compactRevision, more }),
       });
@@ -76,10 +91,10 @@ export function renderHistory(history: KeyHistory, format: OutputFormat): Uint8A
     case "table":
       return table(
         ["REVISION", "CHANGE", "VALUE", "VERSION", "WHEN"],
-        versions.map(({ type, revision: at, keyValue, time }) => [
+        versions.map(({ type, revision: at, keyValue, time, lines }) => [
           String(at),
           type,
-          keyValue.text.split("\n"),
+          lines ?? keyValue.text.split("\n"),
           type === "put" ? String(keyValue.version) : "",
           timeCell(time),
         ]),
@@ -95,8 +110,9 @@ export function endOf({ versions, compactRevision, more }: KeyHistory): string |
   return versions.length === 0 ? "This key never existed." : undefined;
 }
 
-function versionLines({ type, revision, keyValue, time }: KeyVersion): Uint8Array[] {
+function versionLines({ type, revision, keyValue, time, writer, lines }: VersionView): Uint8Array[] {
   const when = time === undefined ? "" : `, ${timeCell(time)}`;
   if (type === "delete") return [textLine(`DELETE at revision ${revision}${when}`)];
-  return [textLine(`PUT at revision ${revision}${when}`), keyValue.value, Buffer.from("\n")];
+  const head = textLine(`PUT at revision ${revision}${when}${writer === undefined ? "" : `, by ${writer}`}`);
+  return [head, lines === undefined ? keyValue.value : Buffer.from(lines.join("\n")), Buffer.from("\n")];
 }

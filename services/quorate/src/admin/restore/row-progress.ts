@@ -1,4 +1,4 @@
-import type { RestorePoint } from "@quorate/backup";
+import type { BackupChain } from "@quorate/backup";
 import { ProgressLine } from "../../terminal/progress-line";
 
 /** Shows how many rows of a restore point's backups have been read. */
@@ -6,7 +6,7 @@ export class RowProgress implements Disposable {
   readonly #line = new ProgressLine(process.stderr, "rows");
   readonly #total: number;
 
-  constructor({ chain }: RestorePoint) {
+  constructor({ chain }: BackupChain) {
     this.#total = chain.reduce((sum, { rows }) => sum + rows, 0);
   }
 

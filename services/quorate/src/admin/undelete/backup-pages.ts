@@ -34,6 +34,14 @@ type Client = Pick<QuorateClient, "range" | "inspection">;
 /** So many live keys of the whole store, and as many of the range, are compared with the backups. */
 const COMPARED_KEYS = 50;
 
+/** A state in the backups that is meant to be the running cluster's past. */
+export interface OwnBackup extends AsyncDisposable {
+  readonly opened: OpenRestorePoint;
+  readonly past: readonly OwnPast[];
+  /** Must be called with the restored state before it is used. @throws {CommandError} It may be another cluster's. */
+  readonly check: (lookUp: KeyLookup) => void;
+}
+
 /** Restores a backup into a temporary directory, and reads a range of it. @throws {CommandError} The backup can't be read. */
 export async function* backupPages(
   choice: BackupChoice,
@@ -41,42 +49,64 @@ export async function* backupPages(
   client: Client,
 ): AsyncGenerator<KeyPage, void> {
   try {
-    const { header } = await withRetries((options) =>
-      client.range(range, { ...options, limit: 1, keysOnly: true }),
-    );
-    const facts = await lineageFacts(client);
-    const pastIn = (all: OpenRestorePoint["histories"]): OwnPast[] => ownPastIn(all, header.clusterId, facts);
-    // Where the source is unknown, live keys must show whether a backup is the cluster's past.
-    const mayHaveSource = facts === undefined || facts.hasUnknownSource === true;
-    await using opened = await openOwn(choice, pastIn, mayHaveSource);
-    const { revision, next } = opened.point;
-    const old = (await liveSample(range, client)).filter(({ modRevision }) => modRevision <= revision);
-    using rows = new RowProgress(opened.point);
+    await using own = await openOwnBackup(choice, range, client);
+    const { point, state } = own.opened;
+    using rows = new RowProgress(point);
     const check = (lookUp: KeyLookup): void => {
       rows.end();
-      const fits = old.every((one) => isSameVersion(one, lookUp(one.key)));
-      if (fits && isInPast(pastIn(opened.histories), opened)) return;
-      const { id } = opened.history;
-      const doubt = `These backups are of the history ${id}, which is not known to be this cluster's past`;
-      if ((choice.history ?? choice.backup) === undefined && !(fits && mayHaveSource && old.length > 0))
-        throw new CommandError(
-          `${doubt}. Nothing was changed. To read them all the same, give --history ${id}.`,
-        );
-      printWarning(`${doubt}. They may have another cluster's keys`);
+      own.check(lookUp);
     };
-    expectBulkData();
-    const request = { ...opened.state, scratchDirectory: tmpdir(), check, progress: rows.progress };
+    const request = { ...state, scratchDirectory: tmpdir(), check, progress: rows.progress };
     for await (const page of scratchRange(request, { key: range.start, rangeEnd: range.end }))
       yield {
-        revision,
-        latestRevision: next?.revision,
+        revision: point.revision,
+        latestRevision: point.next?.revision,
         keyValues: page.map((fields) => new KeyValue(fields)),
       };
   } catch (error) {
-    // An error without a code is unexpected, and its stack is shown.
-    if (error instanceof CommandError || !(error instanceof Error && "code" in error)) throw error;
-    throw new CommandError(error.message, 1, { cause: error });
+    throw explainedBackupError(error);
   }
+}
+
+/** An error without a code is unexpected, and stays as it is, so that its stack is shown. */
+export function explainedBackupError(error: unknown): unknown {
+  if (error instanceof CommandError || !(error instanceof Error && "code" in error)) return error;
+  return new CommandError(error.message, 1, { cause: error });
+}
+
+/** Asks the judge of restores for a state of the cluster's own history. @throws As `openRestorePoint`. */
+export async function openOwnBackup(
+  choice: BackupChoice,
+  range: KeyRange,
+  client: Client,
+): Promise<OwnBackup> {
+  const { header } = await withRetries((options) =>
+    client.range(range, { ...options, limit: 1, keysOnly: true }),
+  );
+  const facts = await lineageFacts(client);
+  const pastIn = (all: OpenRestorePoint["histories"]): OwnPast[] => ownPastIn(all, header.clusterId, facts);
+  // Where the source is unknown, live keys must show whether a backup is the cluster's past.
+  const mayHaveSource = facts === undefined || facts.hasUnknownSource === true;
+  await using stack = new AsyncDisposableStack();
+  const opened = stack.use(await openOwn(choice, pastIn, mayHaveSource));
+  const past = pastIn(opened.histories);
+  const old = (await liveSample(range, client)).filter(
+    ({ modRevision }) => modRevision <= opened.point.revision,
+  );
+  const check = (lookUp: KeyLookup): void => {
+    const fits = old.every((one) => isSameVersion(one, lookUp(one.key)));
+    if (fits && isInPast(past, opened)) return;
+    const { id } = opened.history;
+    const doubt = `These backups are of the history ${id}, which is not known to be this cluster's past`;
+    if ((choice.history ?? choice.backup) === undefined && !(fits && mayHaveSource && old.length > 0))
+      throw new CommandError(
+        `${doubt}. Nothing was changed. To read them all the same, give --history ${id}.`,
+      );
+    printWarning(`${doubt}. They may have another cluster's keys`);
+  };
+  expectBulkData();
+  const owned = stack.move();
+  return { opened, past, check, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }
 
 async function openOwn(

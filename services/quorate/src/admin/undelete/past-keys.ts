@@ -57,7 +57,7 @@ const UNTIMED = { attempts: 6, pauseMs: 500 };
 /** @throws {CommandError} Neither source has that moment. */
 export async function pastKeys(request: PastRequest, client: Client): Promise<PastKeys> {
   const { moment, selection, hasBackups, needsBackups, findBackups } = request;
-  if ("time" in moment && !hasBackups && (await timesOf(1, client)) === undefined)
+  if ("time" in moment && !hasBackups && (await timesOf([1], client)) === undefined)
     throw new CommandError(
       "etcd doesn't record when a revision was written. Give --as-of a revision, or give --from a snapshot of that time.",
     );
@@ -155,7 +155,7 @@ async function unlessCompacted<T>(read: Promise<T>): Promise<T | undefined> {
  *
  * `knownUntil` is set if later revisions may also be from before that time.
  */
-async function inHistory(
+export async function inHistory(
   moment: Moment,
   selection: KeySelection,
   client: Client,
@@ -179,7 +179,11 @@ async function inHistory(
 }
 
 /** Returns the last revision that may have been written by a time; `undefined` if the cluster knows no times. */
-async function latestAt(time: number, selection: KeySelection, client: Client): Promise<number | undefined> {
+export async function latestAt(
+  time: number,
+  selection: KeySelection,
+  client: Client,
+): Promise<number | undefined> {
   const { revision: newest } = await currentHeader(selection, client);
   for (let attempt = 1; ; attempt += 1) {
     let [before, after, isTimed, isSure] = [0, newest + 1, false, false];
@@ -198,15 +202,15 @@ async function latestAt(time: number, selection: KeySelection, client: Client): 
 }
 
 async function periodOf(revision: number, client: Client): Promise<RevisionTime | undefined> {
-  return (await timesOf(revision, client))?.get(revision);
+  return (await timesOf([revision], client))?.get(revision);
 }
 
 /** `undefined` at etcd, which has no times. Any other failure would lead a search to a wrong revision. */
-async function timesOf(
-  revision: number,
-  client: Client,
+export async function timesOf(
+  revisions: readonly number[],
+  client: Pick<Client, "inspection">,
 ): Promise<ReadonlyMap<number, RevisionTime> | undefined> {
-  return await withRetries((options) => client.inspection.revisionTimes([revision], options)).catch(
+  return await withRetries((options) => client.inspection.revisionTimes(revisions, options)).catch(
     (error: unknown) => {
       if (error instanceof QuorateError && error.code === "UNIMPLEMENTED") return undefined;
       throw error;

@@ -112,7 +112,7 @@ async function unzip(path: string, into: ScratchFile): Promise<ScratchFile> {
   return into;
 }
 
-function isSelected(key: Uint8Array, { range: { start, end }, has }: KeySelection): boolean {
+export function isSelected(key: Uint8Array, { range: { start, end }, has }: KeySelection): boolean {
   if (end === undefined) return equalBytes(key, start);
   const isUnbounded = end.length <= 1 && !end[0];
   return compareBytes(key, start) >= 0 && (isUnbounded || compareBytes(key, end) < 0) && (has?.(key) ?? true);

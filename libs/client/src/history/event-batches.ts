@@ -1,0 +1,56 @@
+import type { KeyRange } from "../values/key-range";
+import { WatchCompactedError, type WatchEvent } from "../watch/watch";
+import type { HistorySource } from "./key-history";
+
+/** The revisions after `after`, up to and including `until`. */
+export interface EventSpan {
+  readonly after: number;
+  readonly until: number;
+}
+
+/**
+ * Yields the past events of a range in order, with their previous values. One window of the watch is in memory, and the rest waits in the
+ * store for as long as the caller takes. So there is no time limit: `signal` ends the read.
+ *
+ * @throws {WatchCompactedError} After the events before the compaction.
+ */
+export async function* eventBatches(
+  range: KeyRange,
+  { after, until }: EventSpan,
+  signal: AbortSignal,
+  { read }: HistorySource,
+): AsyncGenerator<readonly WatchEvent[], void> {
+  let events: WatchEvent[] = [];
+  let deliveries: (() => void)[] = [];
+  let wake = (): void => undefined;
+  // The events of the compacted revision itself can be watched, but lack their previous values. So the watch begins one revision early.
+  const revisions = { first: after, last: until };
+  await using past = read(
+    { range, revisions, previous: true, signal, timeoutMs: Number.MAX_SAFE_INTEGER },
+    {
+      event: (event) => {
+        if (event.revision > after) events.push(event);
+      },
+      compacted: (revision) => Promise.reject(new WatchCompactedError(revision)),
+      delivered: (consumed) => {
+        deliveries.push(consumed);
+        wake();
+      },
+    },
+  );
+  past.revision.then(
+    () => wake(),
+    () => wake(),
+  );
+  while (!past.isEnded || events.length > 0) {
+    if (deliveries.length === 0 && events.length === 0)
+      await new Promise<void>((resolve) => (wake = resolve));
+    const batch = events;
+    const taken = deliveries;
+    events = [];
+    deliveries = [];
+    if (batch.length > 0) yield batch;
+    if (!past.isEnded) for (const consumed of taken) consumed();
+  }
+  await past.revision;
+}

@@ -1,0 +1,121 @@
+/** The text and the JSON of `quorate changes`. */
+import { clockText, revisionTimeText, type RevisionTime } from "@quorate/inspection";
+import { differenceLines } from "@quorate/kubernetes";
+import { differencesJson } from "../../output/differences";
+import { jsonLine, textLines, withoutZeros } from "../../output/output-format";
+import { timeJson } from "../../output/revision-times";
+import type { ChangeReport, ShownChange } from "./change-report";
+import type { Gap } from "./past-item";
+import type { UndoAdvice } from "./undo-commands";
+
+/** A gap, with the time from its first revision to its last one, if that is known. */
+export type TimedGap = Gap & { readonly time: RevisionTime | undefined };
+
+export interface Ending {
+  readonly report: ChangeReport;
+  readonly undo: UndoAdvice;
+  readonly isSnapshot: boolean;
+}
+
+/** Makes what goes to standard output. */
+export interface ChangeOutput {
+  change(change: ShownChange): Uint8Array;
+  gap(gap: TimedGap): Uint8Array;
+  end(ending: Ending): Uint8Array;
+}
+
+/** A time that is known less exactly than this many milliseconds says how far off it may be. */
+const EXACT_MS = 3000;
+
+export class TextOutput implements ChangeOutput {
+  #day: string | undefined;
+
+  change({ time, revision, subject, action, writer, note, differences }: ShownChange): Uint8Array {
+    const [, day, clock, error] = /^(.*)T(.*)Z(.*)$/.exec(time ? revisionTimeText(time) : "") ?? [];
+    const heading = day === undefined || day === this.#day ? [] : [`${day} (UTC)`];
+    this.#day = day ?? this.#day;
+    const columns = [
+      time && `${clock}${time.latest - time.earliest > EXACT_MS ? error : ""}`,
+      revision === undefined ? undefined : `rev ${revision}`,
+      subject,
+      writer === undefined ? action : `${action} by ${writer}`,
+    ];
+    const details = [...(note === undefined ? [] : [`(${note})`]), ...differences.flatMap(differenceLines)];
+    return textLines([
+      ...heading,
+      columns.filter(Boolean).join("  "),
+      ...details.map((line) => `    ${line}`),
+    ]);
+  }
+
+  gap({ after, until, why, time }: TimedGap): Uint8Array {
+    const revisions = after + 1 === until ? `revision ${until}` : `revisions ${after + 1} to ${until}`;
+    const period = time === undefined ? "" : ` (${clockText(time.earliest)} to ${clockText(time.latest)})`;
+    return textLines([`GAP: the changes of ${revisions}${period} are unknown. ${why.replace(/\.?$/, ".")}`]);
+  }
+
+  end({ undo: { commands }, isSnapshot }: Ending): Uint8Array {
+    const lead = isSnapshot ? "To go back to the snapshot:" : "To go back to before the first of these:";
+    if (commands.length <= 1) return textLines(commands.map((command) => `${lead} ${command}`));
+    return textLines([lead, ...commands.map((command) => `  ${command}`)]);
+  }
+}
+
+/** One line of JSON for each change and gap, and one at the end. */
+export const JSON_OUTPUT: ChangeOutput = {
+  change: (change) => {
+    const { action, revision, time, key, kind, writer } = change;
+    return jsonLine({
+      type: action,
+      revision,
+      ...timeJson(time),
+      key,
+      kind,
+      writer,
+      ...differencesJson(change),
+    });
+  },
+  gap: ({ after, until, why, time }) =>
+    jsonLine({
+      type: "gap",
+      first_revision: after + 1,
+      last_revision: until,
+      ...timeJson(time),
+      reason: why,
+    }),
+  end: ({ report: { counts, noise, noiseFields }, undo }) =>
+    jsonLine({
+      type: "summary",
+      ...counts,
+      left_out: { leases: noise.lease, events: noise.event, status: noise.status, fields: noiseFields },
+      undo: undo.commands,
+      ...withoutZeros({ undo_is_wider: undo.isWider && undo.commands.length > 0 }),
+    }),
+};
+
+/** Returns what people should know besides the changes. @param hasEnd True if later changes may exist. */
+export function closingNotes({ report, undo }: Ending, hasEnd: boolean): string[] {
+  const { counts, noise, noiseFields, hasHidden } = report;
+  const notes = counts.created + counts.modified + counts.deleted === 0 ? ["No changes were found."] : [];
+  const leftOut = [
+    counted(noise.lease, "write", "of leases"),
+    counted(noise.event, "write", "of events"),
+    counted(noise.status, "write", "of only status or managedFields"),
+    counted(noiseFields, "field", "of status or bookkeeping in the changes shown"),
+  ].flat();
+  if (leftOut.length > 0) notes.push(`Left out: ${leftOut.join(", ")}. --show-noise shows them.`);
+  if (hasHidden) notes.push("The data of Secrets is hidden. --show-secrets shows it.");
+  if (undo.commands.length === 0)
+    return undo.isWider ? [...notes, "For a command that undoes them, give a namespace or a prefix."] : notes;
+  const undoNotes = [
+    "The undo shows its plan, and writes only with --yes.",
+    ...(undo.isWider ? ["It also puts back the other objects of the namespace."] : []),
+    ...(hasEnd ? ["It also undoes the changes after --until."] : []),
+    ...(counts.created > 0 ? ["It doesn't delete what was created."] : []),
+  ];
+  return [...notes, undoNotes.join(" ")];
+}
+
+function counted(count: number, noun: string, rest: string): string[] {
+  return count === 0 ? [] : [`${count} ${noun}${count === 1 ? "" : "s"} ${rest}`];
+}

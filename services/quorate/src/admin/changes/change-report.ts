@@ -1,0 +1,100 @@
+/** Decides which writes are shown, and counts what is left out. */
+import { copyOf } from "@quorate/base";
+import type { RevisionTime } from "@quorate/inspection";
+import {
+  describeChange,
+  noiseOfKey,
+  parseRegistryKey,
+  type Change,
+  type CompareOptions,
+  type Noise,
+} from "@quorate/kubernetes";
+import type { ChangeSelection } from "./change-selection";
+import type { PastWrite } from "./past-item";
+import type { Period } from "./past-writes";
+
+export interface ShownChange extends Change, Pick<PastWrite, "key" | "revision" | "time"> {}
+
+export interface ReportOptions {
+  readonly selection: ChangeSelection;
+  readonly period: Period;
+  readonly compare: Pick<CompareOptions, "showNoise" | "showSecrets" | "spansWrites">;
+  /** Returns the times that the cluster knows. */
+  readonly timesOf: (revisions: readonly number[]) => Promise<ReadonlyMap<number, RevisionTime> | undefined>;
+}
+
+/** Up to so many keys get an undo command of their own. */
+export const SINGLE_KEYS_MAX = 5;
+
+/** Its memory doesn't grow with the number of writes. */
+export class ChangeReport {
+  readonly counts = { created: 0, modified: 0, deleted: 0 };
+  /** Whole changes that were left out. */
+  readonly noise: Record<Noise, number> = { lease: 0, event: 0, status: 0 };
+  /** Differences that were left out of shown changes. */
+  noiseFields = 0;
+  hasHidden = false;
+  /** The revision of the first change that was shown. */
+  firstRevision: number | undefined;
+  /** The first keys that were modified or deleted: one more than {@link SINGLE_KEYS_MAX} at most. */
+  readonly undoableKeys = new Map<string, Uint8Array>();
+
+  constructor(private readonly options: ReportOptions) {}
+
+  /** Returns the changes to show. */
+  async add(writes: readonly PastWrite[]): Promise<ShownChange[]> {
+    const { selection, compare, timesOf } = this.options;
+    const wanted = writes.filter((write) => !this.#countIfNoisyKey(write));
+    const revisions = [...new Set(wanted.flatMap(({ revision }) => revision ?? []))];
+    const times = revisions.length === 0 ? undefined : await timesOf(revisions);
+    const shown: ShownChange[] = [];
+    for (const write of wanted) {
+      const { key, revision } = write;
+      const time = narrower(write.time, times?.get(revision ?? 0));
+      if (time !== undefined && !this.#mayBeInPeriod(time)) continue;
+      const change = describeChange(write, {
+        ...compare,
+        prefix: selection.kubernetesPrefix,
+        earliest: time?.earliest,
+      });
+      if (selection.hasKind?.(key, change.kind) === false) continue;
+      if (change.noise !== undefined) {
+        this.noise[change.noise] += 1;
+        continue;
+      }
+      this.#count(write, change);
+      shown.push({ ...change, key, revision, time });
+    }
+    return shown;
+  }
+
+  /** Most writes of a cluster end here, without a look at their values or times. */
+  #countIfNoisyKey({ key }: PastWrite): boolean {
+    const { selection, compare } = this.options;
+    const parsed = compare.showNoise ? undefined : parseRegistryKey(key, selection.kubernetesPrefix);
+    const noise = parsed && noiseOfKey(parsed);
+    if (noise !== undefined) this.noise[noise] += 1;
+    return noise !== undefined;
+  }
+
+  #mayBeInPeriod({ earliest, latest }: RevisionTime): boolean {
+    const { since, until } = this.options.period;
+    const isBefore = since !== undefined && "time" in since && latest < since.time;
+    return !isBefore && !(until !== undefined && "time" in until && earliest > until.time);
+  }
+
+  #count({ key, keyBytes, revision }: PastWrite, { action, noiseCount, differences }: Change): void {
+    this.counts[action] += 1;
+    this.noiseFields += noiseCount;
+    this.hasHidden ||= differences.some(({ isHidden }) => isHidden);
+    this.firstRevision ??= revision;
+    if (action !== "created" && this.undoableKeys.size <= SINGLE_KEYS_MAX)
+      this.undoableKeys.set(key, copyOf(keyBytes));
+  }
+}
+
+/** The backups know each second, and the cluster knows old times only roughly. But only the cluster knows the times within a full backup. */
+function narrower(one: RevisionTime | undefined, other: RevisionTime | undefined): RevisionTime | undefined {
+  if (one === undefined || other === undefined) return one ?? other;
+  return one.latest - one.earliest < other.latest - other.earliest ? one : other;
+}

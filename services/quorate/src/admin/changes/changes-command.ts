@@ -1,0 +1,212 @@
+/** `quorate changes`: what has changed, when, and by whom. */
+import type { QuorateClient } from "@quorate/client";
+import type { Command } from "commander";
+import { clusterCommand, exactOption, keyOptions, type OutputFlags } from "../../connection/cluster-command";
+import { withClient } from "../../connection/connection";
+import { differenceOptions, type DifferenceFlags } from "../../output/differences";
+import { inParts, textLines, wantsJson } from "../../output/output-format";
+import { printParts } from "../../output/print-parts";
+import { CommandError, usageError } from "../../terminal/command-error";
+import { ProgressBar } from "../../terminal/progress-line";
+import { wordBytes } from "../../terminal/word-bytes";
+import type { BackupChoice } from "../restore/restore-flags";
+import { momentOf } from "../undelete/as-of";
+import { backupsOf } from "../undelete/find-backups";
+import { isReadable, timesOf } from "../undelete/past-keys";
+import { isSnapshotFile, Snapshot } from "../undelete/snapshot";
+import { requireOwnSnapshot } from "../undelete/snapshot-origin";
+import { closingNotes, JSON_OUTPUT, TextOutput, type ChangeOutput, type TimedGap } from "./change-output";
+import { ChangeReport } from "./change-report";
+import { selectionOf, type ChangeSelection, type SelectionFlags } from "./change-selection";
+import type { Gap, PastItem } from "./past-item";
+import { hasTime, NO_TIMES, pastWrites, spanOf, type Period } from "./past-writes";
+import { snapshotWrites } from "./snapshot-writes";
+import { undoAdvice } from "./undo-commands";
+
+interface ChangesFlags extends OutputFlags, SelectionFlags, DifferenceFlags, Partial<BackupChoice> {
+  readonly since?: string;
+  readonly until?: string;
+}
+
+/** What one call of the command works with. */
+interface Call {
+  readonly flags: ChangesFlags;
+  readonly selection: ChangeSelection;
+  readonly period: Period;
+  readonly client: QuorateClient;
+  readonly bar: ProgressBar;
+}
+
+export function changesCommand(): Command {
+  return differenceOptions(
+    keyOptions(clusterCommand("changes"))
+      .description("show what has changed, when and by whom, with the differences of each change")
+      .argument(
+        "[key]",
+        "(all keys); with a flag for Kubernetes, the API server's prefix (/registry)",
+        wordBytes,
+      )
+      .addOption(exactOption())
+      .option("--kubernetes-namespace <name>", "the objects of this namespace")
+      .option(
+        "--kind <kind>",
+        "the Kubernetes objects of this kind, such as Deployment, cm or certificates.cert-manager.io",
+      )
+      .option("--name <name>", "the Kubernetes objects with this name")
+      .option(
+        "--since <time|revision>",
+        "from then on, such as 30m (ago) or 2026-01-31T12:00:00Z; reads the backups if the history is compacted (all of the history)",
+      )
+      .option("--until <time|revision>", "up to then (now)")
+      .option(
+        "--from <url|file>",
+        "store of backups (the running agent's), or a snapshot of etcd to compare with the cluster",
+      )
+      .option(
+        "--cluster-of <name>",
+        "with --from: the cluster that was backed up (the only one in the store)",
+      )
+      .option(
+        "--history <id>",
+        "with --from: the history to read, if several clusters had that name (this cluster's)",
+      )
+      .option("--encryption-key-file <file>", "with --from: file with the key of the backups"),
+  ).action(showChanges);
+}
+
+async function showChanges(
+  key: Uint8Array | undefined,
+  flags: ChangesFlags,
+  command: Command,
+): Promise<void> {
+  const output = wantsJson(flags) ? JSON_OUTPUT : new TextOutput();
+  const selection = selectionOf(key, flags);
+  const period = periodOf(flags);
+  const isSnapshot = isSnapshotFile(flags.from);
+  await withClient(flags, async (client, { cluster }) => {
+    const call = { flags, selection, period, client, bar: new ProgressBar(process.stderr) };
+    // A user who asks for these kinds wants to see them.
+    const showNoise = flags.showNoise === true || ["Lease", "Event"].includes(selection.builtInKind ?? "");
+    const report = new ChangeReport({
+      selection,
+      period,
+      compare: { showNoise, showSecrets: flags.showSecrets, spansWrites: isSnapshot },
+      timesOf: (revisions) => (isSnapshot ? Promise.resolve(undefined) : timesOf(revisions, client)),
+    });
+    try {
+      await print(isSnapshot ? fromSnapshot(call) : fromHistory(call, cluster), report, output, call);
+    } finally {
+      call.bar.clear();
+    }
+    const first = isSnapshot
+      ? period.since && "revision" in period.since && period.since.revision
+      : report.firstRevision;
+    const undo = undoAdvice(command, selection, report, first ? first - 1 : undefined);
+    const ending = { report, undo, isSnapshot };
+    await printParts([output.end(ending)]);
+    if (output !== JSON_OUTPUT) tell(call, ...closingNotes(ending, period.until !== undefined));
+  });
+}
+
+/** @throws {CommandError} */
+function periodOf(flags: ChangesFlags): Period {
+  const since = flags.since === undefined ? undefined : momentOf(flags.since, undefined, "--since");
+  const until = flags.until === undefined ? undefined : momentOf(flags.until, undefined, "--until");
+  if (since === undefined || until === undefined) return { since, until };
+  const isReversed =
+    "time" in since
+      ? "time" in until && since.time > until.time
+      : "revision" in until && since.revision > until.revision;
+  if (isReversed) throw usageError(`--since ${flags.since} is later than --until ${flags.until}.`);
+  return { since, until };
+}
+
+async function* fromHistory(call: Call, cluster: string | undefined): AsyncGenerator<PastItem, void> {
+  const { flags, selection, period, client, bar } = call;
+  const span = await spanOf(period, selection, client);
+  if ((await timesOf([span.until], client)) === undefined)
+    tell(call, "etcd doesn't record when a revision was written, so these changes have no times.");
+  const beginsAfter = (revision: number): void =>
+    tell(
+      call,
+      `The history up to revision ${revision} is compacted. For earlier changes, give --since or --from.`,
+    );
+  let backups: Promise<BackupChoice> | undefined;
+  yield* pastWrites(
+    {
+      span,
+      selection,
+      since: period.since,
+      beginsAfter: (flags.since ?? flags.from) === undefined ? beginsAfter : undefined,
+      findBackups: (why) => {
+        bar.clear();
+        return (backups ??= backupsOf(flags, cluster, why));
+      },
+      reached: (revision) =>
+        bar.show(
+          `revision ${revision} of ${span.until}`,
+          (revision - span.after) / (span.until - span.after),
+        ),
+    },
+    client,
+  );
+}
+
+async function* fromSnapshot(call: Call): AsyncGenerator<PastItem, void> {
+  const { flags, selection, period, client, bar } = call;
+  if (hasTime(period)) throw usageError(NO_TIMES);
+  if ((flags.clusterOf ?? flags.history ?? flags.encryptionKeyFile) !== undefined)
+    throw usageError(
+      "--cluster-of, --history and --encryption-key-file are for backups, and --from names a snapshot.",
+    );
+  using snapshot = await Snapshot.open(flags.from!);
+  await requireOwnSnapshot(snapshot, selection, client, selection.kubernetesPrefix);
+  const asked = await spanOf(period, selection, client);
+  const span = period.since === undefined ? { ...asked, after: snapshot.revision } : asked;
+  if (span.until < span.after)
+    throw usageError(
+      `--until ${span.until} is before the snapshot, which has revision ${snapshot.revision}.`,
+    );
+  if (!(await isReadable(span.until, selection, client)))
+    throw new CommandError(`Revision ${span.until} is compacted. Give a later --until, or leave it out.`);
+  tell(
+    call,
+    `Comparing revision ${span.after} of the snapshot with revision ${span.until} of the cluster, key by key. etcd records no times.`,
+  );
+  let keys = 0;
+  yield* snapshotWrites(snapshot, span, selection, client, (count) =>
+    bar.show(`${(keys += count)} keys compared`, 0),
+  );
+}
+
+/** Prints no faster than the reader takes it, and so reads no faster. */
+async function print(
+  items: AsyncIterable<PastItem>,
+  report: ChangeReport,
+  output: ChangeOutput,
+  call: Call,
+): Promise<void> {
+  for await (const item of items) {
+    if (item.kind === "gap") {
+      const gap = await withTime(item.gap, call.client);
+      call.bar.clear();
+      await printParts([output.gap(gap)]);
+      continue;
+    }
+    const changes = await report.add(item.writes);
+    if (changes.length > 0) call.bar.clear();
+    await printParts(inParts(changes, (change) => output.change(change)));
+  }
+}
+
+async function withTime(gap: Gap, client: QuorateClient): Promise<TimedGap> {
+  const times = await timesOf([gap.after + 1, gap.until], client);
+  const first = times?.get(gap.after + 1);
+  const last = times?.get(gap.until);
+  return { ...gap, time: first && last && { ...last, earliest: first.earliest } };
+}
+
+function tell({ bar }: Call, ...lines: readonly string[]): void {
+  bar.clear();
+  process.stderr.write(textLines(lines));
+}

@@ -1,0 +1,73 @@
+/** Makes the commands that take the shown changes back. */
+import type { Command } from "commander";
+import { repeatedCommand } from "../../terminal/repeated-command";
+import { wordOf } from "../../terminal/word-bytes";
+import { SINGLE_KEYS_MAX, type ChangeReport } from "./change-report";
+import type { ChangeSelection, SelectionFlags } from "./change-selection";
+
+export interface UndoAdvice {
+  readonly commands: readonly string[];
+  /** True if they put back more keys than the user has selected. */
+  readonly isWider: boolean;
+}
+
+/** The options of `changes` that `undelete` lacks, or that mean something else there. */
+const OWN_OPTIONS: ReadonlySet<string> = new Set([
+  ...["since", "until", "kind", "name", "showSecrets", "showNoise", "writeOut"],
+  ...["kubernetesNamespace", "prefix", "fromKey", "rangeEnd", "exact"],
+]);
+
+/**
+ * Returns no command if nothing can be undone: an undo never deletes a key.
+ *
+ * @param asOf The revision to go back to. `undefined`: that of the snapshot in `--from`.
+ */
+export function undoAdvice(
+  command: Command,
+  selection: ChangeSelection,
+  { undoableKeys }: Pick<ChangeReport, "undoableKeys">,
+  asOf: number | undefined,
+): UndoAdvice {
+  const flags = command.opts<SelectionFlags>();
+  const [key] = command.processedArgs as [Uint8Array | undefined];
+  const rest = [...(asOf === undefined ? [] : ["--as-of", `${asOf}`]), ...sharedWords(command)];
+  const commandFor = (keyFlags: readonly string[], start: Uint8Array | undefined): string => {
+    const word = start === undefined ? [] : [wordOf(Buffer.from(start))];
+    const words = word[0]?.startsWith("-")
+      ? [...keyFlags, ...rest, "--", ...word]
+      : [...keyFlags, ...word, ...rest];
+    return repeatedCommand(["undelete", ...words], [], []);
+  };
+  const exact = (commands: readonly string[]): UndoAdvice => ({ commands, isWider: false });
+  if (undoableKeys.size === 0) return exact([]);
+  const isFiltered = (flags.kind ?? flags.name) !== undefined;
+  const isWholeStore = key === undefined && flags.kubernetesNamespace === undefined;
+  if ((isFiltered || isWholeStore) && undoableKeys.size <= SINGLE_KEYS_MAX)
+    return exact([...undoableKeys.values()].map((one) => commandFor([], one)));
+  if (selection.builtInKind !== undefined && flags.name === undefined)
+    return exact([commandFor(["--prefix"], selection.parts[0]!.start)]);
+  if (flags.kubernetesNamespace !== undefined)
+    return {
+      commands: [commandFor(["--kubernetes-namespace", flags.kubernetesNamespace], key)],
+      isWider: isFiltered,
+    };
+  // To rewind a whole cluster is too much to suggest.
+  if (isFiltered || key === undefined) return { commands: [], isWider: true };
+  const rangeFlags = [
+    ...(flags.prefix === true ? ["--prefix"] : []),
+    ...(flags.fromKey === true ? ["--from-key"] : []),
+    ...(flags.rangeEnd === undefined ? [] : ["--range-end", wordOf(Buffer.from(flags.rangeEnd))]),
+  ];
+  return exact([commandFor(rangeFlags, key)]);
+}
+
+/** The flags for the connection and the backups, as the user gave them. */
+function sharedWords(command: Command): string[] {
+  return command.options.flatMap((option) => {
+    const name = option.attributeName();
+    const value = command.getOptionValue(name) as string | number | boolean;
+    if (OWN_OPTIONS.has(name) || command.getOptionValueSource(name) !== "cli") return [];
+    if (option.required) return [option.long!, `${value}`];
+    return option.optional ? [`${option.long!}=${value}`] : [option.long!];
+  });
+}

@@ -1,0 +1,23 @@
+/** What the commands that show differences between values have in common. */
+import type { Comparison } from "@quorate/kubernetes";
+import type { Command } from "commander";
+import { withoutZeros, type JsonObject } from "./output-format";
+
+export interface DifferenceFlags {
+  readonly showSecrets?: boolean;
+  readonly showNoise?: boolean;
+}
+
+export function differenceOptions(command: Command): Command {
+  return command
+    .option("--show-secrets", "show the data of Kubernetes Secrets, and the annotations that repeat it")
+    .option("--show-noise", "also show Kubernetes' leases, events, status and managedFields");
+}
+
+/** Unlike the text, it has the whole values. */
+export function differencesJson({ differences, note, noiseCount }: Comparison): JsonObject {
+  return {
+    differences: differences.map(({ isHidden, ...difference }) => ({ ...difference, hidden: isHidden })),
+    ...withoutZeros({ note, left_out: noiseCount }),
+  };
+}
