@@ -40,21 +40,32 @@ function* traffic(nodes: number, seconds: number): Generator<Write> {
   let update = 0;
   for (let second = 0; second < seconds; second += 1) {
     for (let at = 0; at < nodes / 10; at += 1)
-      yield objectWrite("leases", "Lease", Math.floor((second * nodes) / 10 + at) % nodes, BYTES.lease, second);
-    for (let at = 0; at < nodes / 50; at += 1) yield objectWrite("pods", "Pod", (update++ * 7919) % pods, BYTES.pod, second + 1);
-    for (let at = 0; at < nodes / 100; at += 1) yield objectWrite("events", "Event", second * Math.ceil(nodes / 100) + at, BYTES.event, 0);
+      yield objectWrite(
+        "leases",
+        "Lease",
+        Math.floor((second * nodes) / 10 + at) % nodes,
+        BYTES.lease,
+        second,
+      );
+    for (let at = 0; at < nodes / 50; at += 1)
+      yield objectWrite("pods", "Pod", (update++ * 7919) % pods, BYTES.pod, second + 1);
+    for (let at = 0; at < nodes / 100; at += 1)
+      yield objectWrite("events", "Event", second * Math.ceil(nodes / 100) + at, BYTES.event, 0);
   }
 }
 
 function* firstObjects(nodes: number): Generator<Write> {
-  for (let number = 0; number < 10 * nodes; number += 1) yield objectWrite("pods", "Pod", number, BYTES.pod, 0);
+  for (let number = 0; number < 10 * nodes; number += 1)
+    yield objectWrite("pods", "Pod", number, BYTES.pod, 0);
   for (const [resource, count] of Object.entries(QUIET_OBJECTS))
-    for (let number = 0; number < count * nodes; number += 1) yield objectWrite(resource, "Quiet", number, BYTES.quiet, 0);
+    for (let number = 0; number < count * nodes; number += 1)
+      yield objectWrite(resource, "Quiet", number, BYTES.quiet, 0);
 }
 
 async function writeAll(client: QuorateClient, writes: Iterator<Write>): Promise<void> {
   const write = async (): Promise<void> => {
-    for (let next = writes.next(); next.done !== true; next = writes.next()) await client.put(...next.value, { timeoutMs: 60_000 });
+    for (let next = writes.next(); next.done !== true; next = writes.next())
+      await client.put(...next.value, { timeoutMs: 60_000 });
   };
   await Promise.all(Array.from({ length: WRITES_AT_ONCE }, write));
 }
@@ -65,7 +76,8 @@ async function main(): Promise<void> {
   });
   const nodes = Number(values.nodes);
   const minutes = Number(values.minutes);
-  if (!(nodes >= NAMESPACES && minutes >= 1)) throw new TypeError(`It needs ${NAMESPACES} nodes and one minute at least`);
+  if (!(nodes >= NAMESPACES && minutes >= 1))
+    throw new TypeError(`It needs ${NAMESPACES} nodes and one minute at least`);
   await using members = await MemberCluster.plan({
     members: 1,
     flags: [...SMALL_BALLAST, "--quota-backend-bytes", `${8 * 1024 ** 3}`],
@@ -84,15 +96,27 @@ async function main(): Promise<void> {
     ["--endpoints", address],
   ]) {
     const words = ["changes", "--kubernetes-namespace", WANTED, "--since", `${start}`, ...connection];
-    const before = { time: performance.now(), cpu: processUsage([members.pidOf(name)]).cpuSeconds };
-    const { stdout, stderr } = await run(nodeExecutable, [serviceMain("quorate"), ...words], { timeoutMs: 600_000 });
+    const before = { time: performance.now(), cpu: processUsage([members.pidOf(name)!]).cpuSeconds };
+    const { stdout, stderr } = await run(nodeExecutable, [serviceMain("quorate"), ...words], {
+      timeoutMs: 600_000,
+    });
     const seconds = (performance.now() - before.time) / 1000;
     if (!stdout.includes(`rev ${end} `)) throw new Error(`The last change is missing:\n${stdout}${stderr}`);
-    const cpuSeconds = processUsage([members.pidOf(name)]).cpuSeconds - before.cpu;
-    rows.push([connection[0]!, seconds.toFixed(1), cpuSeconds.toFixed(1), /Left out: (.*?)\. /.exec(stderr)![1]!]);
+    const cpuSeconds = processUsage([members.pidOf(name)!]).cpuSeconds - before.cpu;
+    rows.push([
+      connection[0]!,
+      seconds.toFixed(1),
+      cpuSeconds.toFixed(1),
+      /Left out: (.*?)\. /.exec(stderr)![1]!,
+    ]);
   }
   console.log(`${end - start} writes in ${minutes} minutes of ${nodes} nodes\n`);
-  console.log(textTable(["connection", "seconds", "CPU seconds of the member", "left out"], rows, ["connection", "left out"]));
+  console.log(
+    textTable(["connection", "seconds", "CPU seconds of the member", "left out"], rows, [
+      "connection",
+      "left out",
+    ]),
+  );
 }
 
 main().catch((error: unknown) => {

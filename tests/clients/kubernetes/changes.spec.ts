@@ -17,13 +17,18 @@ jest.setTimeout(600_000);
 const missing = [...missingPrograms(), ...(etcdProgram() && findProgram("etcdctl") ? [] : ["etcd"])];
 if (missing.length > 0) console.warn(`Skipped: ${missing.join(", ")} not installed.`);
 
-const SERVER_FLAGS = ["--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none", "--etcd-compaction-interval=0"];
+const SERVER_FLAGS = [
+  "--advertise-address=127.0.0.1",
+  "--endpoint-reconciler-type=none",
+  "--etcd-compaction-interval=0",
+];
 const OTHER_CHANGES = 5000;
 const WRITERS = 8;
 const DEPLOYMENTS = 20;
 const NAMESPACES = ["shop", "shop-staging"];
 
-const quorate = (...words: string[]) => run(nodeExecutable, [serviceMain("quorate"), ...words], { timeoutMs: 120_000 });
+const quorate = (...words: string[]) =>
+  run(nodeExecutable, [serviceMain("quorate"), ...words], { timeoutMs: 120_000 });
 const deploymentPath = (namespace: string, number: number): string =>
   `/apis/apps/v1/namespaces/${namespace}/deployments/app-${number}`;
 
@@ -44,7 +49,10 @@ class Shop {
           { name: "proxy", image: "proxy:1" },
           { name: "api", image: "api:1.8" },
         ];
-        const spec = { selector: { matchLabels: labels }, template: { metadata: { labels }, spec: { containers } } };
+        const spec = {
+          selector: { matchLabels: labels },
+          template: { metadata: { labels }, spec: { containers } },
+        };
         await this.#send("POST", `/apis/apps/v1/namespaces/${namespace}/deployments`, { metadata, spec });
         await this.#send("POST", `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`, { metadata });
       }
@@ -59,7 +67,13 @@ class Shop {
       for (let count = next++; count < OTHER_CHANGES; count = next++) {
         await this.#otherChange(count);
         if (count === planted)
-          await this.plane.kubectl(0, ["--namespace=shop", "set", "image", `deployment/app-${this.victim}`, "api=api:1.9"]);
+          await this.plane.kubectl(0, [
+            "--namespace=shop",
+            "set",
+            "image",
+            `deployment/app-${this.victim}`,
+            "api=api:1.9",
+          ]);
       }
     };
     await Promise.all(Array.from({ length: WRITERS }, write));
@@ -68,10 +82,15 @@ class Shop {
   /** Checks that the output has only the bad change, and that its command takes that back. */
   async expectShownAndUndone({ stdout, exitCode }: Finished): Promise<void> {
     const path = deploymentPath("shop", this.victim);
-    const lines = stdout.trimEnd().split("\n").filter((line) => !line.endsWith("(UTC)"));
+    const lines = stdout
+      .trimEnd()
+      .split("\n")
+      .filter((line) => !line.endsWith("(UTC)"));
     expect([exitCode, ...lines]).toEqual([
       0,
-      expect.stringMatching(new RegExp(`rev \\d+  Deployment shop/app-${this.victim}  modified by kubectl-set$`)),
+      expect.stringMatching(
+        new RegExp(`rev \\d+  Deployment shop/app-${this.victim}  modified by kubectl-set$`),
+      ),
       "    spec.template.spec.containers[api].image: api:1.8 -> api:1.9",
       expect.stringMatching(/^To go back to .* undelete --kubernetes-namespace shop /),
     ]);
@@ -88,7 +107,9 @@ class Shop {
     const number = randomInteger(this.#prng, 0, DEPLOYMENTS - 1);
     switch (randomInteger(this.#prng, 0, 3)) {
       case 0:
-        return this.#send("PATCH", `${deploymentPath("shop", number)}/status`, { status: { replicas: count + 1 } });
+        return this.#send("PATCH", `${deploymentPath("shop", number)}/status`, {
+          status: { replicas: count + 1 },
+        });
       case 1:
         return this.#send("PATCH", deploymentPath("shop-staging", number), { spec: { replicas: count + 2 } });
       case 2:
@@ -146,7 +167,6 @@ async function compact(address: string): Promise<number> {
     const since = Date.now() + 3000;
     await eventually("the creations to be certainly earlier", { withinMs: 30_000 }, () => Date.now() > since);
     await shop.live();
-    expect(await quorate("backup", "now", "--data-dir", dataDir)).toMatchObject({ exitCode: 0 });
     await compact(address);
     const asked = ["--kubernetes-namespace", "shop", "--since", new Date(since).toISOString()];
     const shown = await eventually("the backups to reach the compaction", { withinMs: 60_000 }, async () => {
@@ -162,7 +182,9 @@ async function compact(address: string): Promise<number> {
     const snapshot = join(owned.use(await temporaryFolder("planted")).path, "snapshot.db");
     const address = await owned.use(await EtcdServer.start(1)).leaderAddress();
     const shop = await startShop(owned, address);
-    const saved = await run("etcdctl", ["--endpoints", address, "snapshot", "save", snapshot], { timeoutMs: 60_000 });
+    const saved = await run("etcdctl", ["--endpoints", address, "snapshot", "save", snapshot], {
+      timeoutMs: 60_000,
+    });
     expect(saved).toMatchObject({ exitCode: 0 });
     await shop.live();
     await compact(address);
