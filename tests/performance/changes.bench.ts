@@ -1,3 +1,4 @@
+import { randomBytes } from "node:crypto";
 import { parseArgs } from "node:util";
 
 import { QuorateClient } from "@quorate/client";
@@ -21,17 +22,17 @@ const WRITES_AT_ONCE = 200;
 const QUIET_OBJECTS = { configmaps: 5, limitranges: 1, networkpolicies: 5, replicasets: 10 };
 /** The sizes and rates are those of `ClusterTraffic`, whose values aren't objects that could be compared. */
 const BYTES = { lease: 500, pod: 8000, event: 700, quiet: 2000 };
+const TEXT = Buffer.from(randomBytes(1 << 20).toString("hex"));
 
 type Write = readonly [key: string, value: Uint8Array];
 
-/** Returns the write of an object. Its size is made up of annotations, and its status has `version`. */
+/** Returns the write of an object. An annotation makes up its size, and its status has `version`. */
 function objectWrite(resource: string, kind: string, number: number, bytes: number, version: number): Write {
   const namespace = kind === "Lease" ? "kube-node-lease" : `team-${number % NAMESPACES}`;
   const name = `${resource}-${number}`;
+  const from = (number * 7919) % (TEXT.length - bytes);
   // prettier-ignore
-  const annotations = Array.from({ length: bytes / 100 }, (_, at): Field => [12, [[1, `note-${at}`], [2, `${number * at}`.padEnd(85, "x")]]]);
-  // prettier-ignore
-  const fields: Field[] = [[1, [[1, name], [3, namespace], ...annotations]], [3, [[3, `version ${version}`]]]];
+  const fields: Field[] = [[1, [[1, name], [3, namespace], [12, [[1, "note"], [2, TEXT.subarray(from, from + bytes)]]]]], [3, [[3, `version ${version}`]]]];
   return [`/registry/${resource}/${namespace}/${name}`, protobufValue("v1", kind, fields)];
 }
 

@@ -18,6 +18,7 @@ export const CALLS: Readonly<Record<string, Call>> = {
   get: { words: "tried/key" },
   txn: { words: "< /dev/null" },
   history: { words: "tried/key" },
+  changes: { words: "tried/key" },
   watch: { words: "tried/key --rev $revision", isEndless: true },
   export: { words: "tried/ --prefix --output $scratch/keys" },
   import: { words: "$scratch/keys --into-non-empty" },

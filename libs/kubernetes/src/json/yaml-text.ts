@@ -3,8 +3,9 @@ import { printable } from "@quorate/base";
 import { isList, isObject, jsonText, type Json } from "./json";
 
 /** Text that no version of YAML reads as anything else. */
-const PLAIN = /^(?:[A-Za-z_/]|\d+[A-DF-NP-WYZac-df-np-wyz])(?:[\w./@=+,()-]|[: ](?=[\w/(]))*$/;
-const KEYWORD = /^(?:y|n|yes|no|true|false|on|off|null)$/i;
+const PLAIN = /^(?:[A-Za-z_/]|\d+[ACDF-NP-WYZac-df-np-wyz])(?:[\w./@=+,()-]|[: ](?=[\w/(]))*$/;
+/** YAML 1.1 reads these as booleans, null or numbers. */
+const KEYWORD = /^(?:y|n|yes|no|true|false|on|off|null|e[+-]?\d+)$/i;
 
 export function yamlText(json: Json): string {
   const lines: string[] = [];
