@@ -2,6 +2,8 @@ import { randomBytes } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
+import { saveSnapshot } from "../../../harness/etcd-snapshot";
+import { EtcdServer } from "../../../harness/etcd-server";
 import { MemberCluster } from "../../../harness/member-cluster";
 import { temporaryFolder } from "../../../harness/temporary-folder";
 import { ControlPlane } from "../control-plane";
@@ -21,24 +23,25 @@ const SERVER_FLAGS = [
 /** Quick controllers shorten the test, and overtake an undo more easily. */
 const CONTROLLER_FLAGS = ["--kube-api-qps=1000", "--kube-api-burst=2000", "--pvclaimbinder-sync-period=2s"];
 
-/** One member with a control plane of Kubernetes. Several seeds share it, each with a namespace of its own. */
+/** One member, or an unmodified etcd, with a control plane of Kubernetes. Several seeds share it, each with a namespace of its own. */
 export class Cluster implements AsyncDisposable {
   readonly probes: ControllerProbes;
 
   private constructor(
     private readonly owned: AsyncDisposableStack,
     private readonly plane: ControlPlane,
-    /** The `host:port` of the member. */
+    /** The `host:port` of the store. */
     readonly address: string,
+    /** Where the snapshots of etcd are saved. `undefined` for Quorate. */
+    private readonly snapshots: string | undefined,
   ) {
     this.probes = new ControllerProbes(this.namespace("probes"));
   }
 
-  static async start(encryption: Encryption): Promise<Cluster> {
+  static async start(encryption: Encryption, store: "Quorate" | "etcd" = "Quorate"): Promise<Cluster> {
     await using owned = new AsyncDisposableStack();
-    const members = owned.use(await MemberCluster.plan({ members: 1 }));
-    members.startFounders();
-    const { address } = members.planOf(await members.leader());
+    const address =
+      store === "etcd" ? owned.use(await EtcdServer.start(1)).address : await startMember(owned);
     const folder = owned.use(await temporaryFolder("encryption"));
     const flags = [...SERVER_FLAGS, ...(await encryptionFlags(encryption, folder.path))];
     const plane = owned.use(
@@ -49,7 +52,18 @@ export class Cluster implements AsyncDisposable {
     await plane.kubectl(0, ["wait", "--for=condition=Established", "--timeout=50s", "crd", "--all"]);
     plane.startControllers(CONTROLLER_FLAGS);
     await ControllerProbes.install(new NamespaceApi(plane, "probes"));
-    return new Cluster(owned.move(), plane, address);
+    return new Cluster(owned.move(), plane, address, store === "etcd" ? folder.path : undefined);
+  }
+
+  /** Returns the flags by which an undo will find a revision that has just been current. At etcd it saves a snapshot for that. */
+  async flagsOfPast(revision: number): Promise<string[]> {
+    const asOf = ["--as-of", `${revision}`];
+    if (this.snapshots === undefined) return asOf;
+    return [
+      ...asOf,
+      "--from",
+      await saveSnapshot(["--endpoints", this.address], join(this.snapshots, `${revision}.zip`)),
+    ];
   }
 
   namespace(name: string): NamespaceApi {
@@ -68,6 +82,12 @@ export class Cluster implements AsyncDisposable {
   [Symbol.asyncDispose](): Promise<void> {
     return this.owned.disposeAsync();
   }
+}
+
+async function startMember(owned: AsyncDisposableStack): Promise<string> {
+  const members = owned.use(await MemberCluster.plan({ members: 1 }));
+  members.startFounders();
+  return members.planOf(await members.leader()).address;
 }
 
 async function encryptionFlags(encryption: Encryption, directory: string): Promise<string[]> {

@@ -16,6 +16,7 @@ const RESOURCES = {
   ControllerRevision: { apiVersion: "apps/v1", plural: "controllerrevisions" },
   Deployment: { apiVersion: "apps/v1", plural: "deployments" },
   ReplicaSet: { apiVersion: "apps/v1", plural: "replicasets" },
+  Job: { apiVersion: "batch/v1", plural: "jobs" },
   Widget: { apiVersion: "example.com/v1", plural: "widgets", stored: "example.com/widgets" },
 } as const;
 
@@ -57,6 +58,7 @@ export interface ApiObject {
   };
   readonly status?: {
     readonly phase?: string;
+    readonly completionTime?: string;
     readonly observedGeneration?: number;
     readonly replicas?: number;
     readonly readyReplicas?: number;

@@ -2,24 +2,24 @@
 import type { Finished } from "../../../harness/child-process";
 import type { Cluster } from "./cluster";
 import { History } from "./history";
-import { hiddenOrphanKeys, racedKeys } from "./known-losses";
 import { SETTINGS } from "./manifests";
 import type { NamespaceApi } from "./namespace-api";
 import type { Objects } from "./objects";
 import type { Scenario } from "./scenario";
-import { letControllersAct, settle, type Snapshot } from "./settle";
+import { letControllersAct, settle } from "./settle";
 import { takeBack, UndoCommand, type Plan } from "./undo-command";
-import { lossesOf, restorableKeys, type Loss } from "./verdict";
+import { existenceTest, lossesOf, restorableKeys, type Loss } from "./verdict";
 
 export async function play(scenario: Scenario, cluster: Cluster): Promise<void> {
   const api = cluster.namespace(`seed${scenario.seed}`);
   const history = new History(scenario, api, cluster.probes);
   const past = await history.build();
+  const command = new UndoCommand(cluster.address, api.name, await cluster.flagsOfPast(past.revision));
   const live = await history.damage();
-  await new Recovery(scenario, cluster, api, past, live.objects).run();
+  await new Recovery(scenario, cluster, api, command, past.objects, live.objects).run();
 }
 
-/** The operator's part: the dry run, the undo, and whatever the command advises. */
+/** The operator's part: the dry run, whatever it demands, and the undo. */
 class Recovery {
   /** The error output of all commands, for the message of a failure. */
   #transcript = "";
@@ -28,70 +28,61 @@ class Recovery {
     private readonly scenario: Scenario,
     private readonly cluster: Cluster,
     private readonly api: NamespaceApi,
-    private readonly past: Snapshot,
+    private readonly command: UndoCommand,
+    private readonly past: Objects,
     /** What exists just before the undo. */
     private readonly live: Objects,
   ) {}
 
   async run(): Promise<void> {
     const { scenario, cluster, past, live } = this;
-    const plan = await this.#command().plan();
-    this.#checkScope(plan);
-    const isStopped = plan.hasWarning && scenario.heedsWarning;
-    const excused = new Set([
-      ...hiddenOrphanKeys(past.objects, live, scenario.encryption),
-      ...(isStopped ? [] : racedKeys(past.objects, live, plan.warnsOfChains)),
-    ]);
-    const promised = new Map(plan.promised.map((key) => [key, past.objects.get(key)!]));
-
-    const done = await (isStopped
-      ? cluster.withoutControllers(() => this.#carryOut(this.#command(), plan))
-      : this.#undo(plan));
-    const losses = await this.#settledLosses(promised);
-    const unexcused = losses.filter(({ key }) => !excused.has(key));
-    if (!plan.hasWarning || isStopped)
-      this.#demandNone("The undo hasn't kept its promise", unexcused.map(lossText));
-    if (losses.length === 0) this.#demandSuccess(done);
-    // While the controllers are stopped, the command's own check has nothing to find.
-    else if (!isStopped) this.#demandReport(done, losses);
-    if (unexcused.length > 0)
-      await this.#followAdvice(new Map([...promised].filter(([key]) => !excused.has(key))));
-    if (scenario.deleted === "part" && promised.has(this.#settingsKey)) await this.#takeBack(done);
+    const plan = await this.command.plan();
+    const promised = this.#promisesOf(plan);
+    if (plan.confirm.length > 0) await this.#demandRefusal(plan);
+    const done = await (plan.confirm.includes("controllers-stopped")
+      ? cluster.withoutControllers(() => this.#undo(plan, false))
+      : this.#undo(plan, true));
+    const { objects } = await settle(this.api, cluster.probes, [live, promised]);
+    this.#demandNone("The undo has harmed live objects", lossesOf(live, objects).map(lossText));
+    this.#demandNone("The undo hasn't kept its promise", lossesOf(promised, objects).map(lossText));
+    this.#checkExitCode(done);
+    const settings = `/registry/configmaps/${this.api.name}/${SETTINGS}`;
+    if (scenario.deleted === "part" && promised.has(settings)) await this.#takeBack(done);
+    const isSimple = scenario.encryption !== "everything" && past.keys().every(existenceTest(past, live));
+    if (isSimple) expect(done.exitCode).toBe(0);
   }
 
-  #checkScope({ promised }: Plan): void {
-    const { objects } = this.past;
-    const forgotten = restorableKeys(objects, this.live).filter((key) => !promised.includes(key));
+  /** The plan promises each key that it writes, unless it says that the owner may be gone, and that is so. */
+  #promisesOf({ written, mayBeOrphans }: Plan): Objects {
+    const { past, live, scenario } = this;
+    const forgotten = restorableKeys(past, live, scenario.encryption).filter((key) => !written.includes(key));
     this.#demandNone("The plan leaves out objects that can come back", forgotten);
     this.#demandNone(
       "The plan has keys that the namespace didn't have",
-      promised.filter((key) => !objects.has(key)),
+      written.filter((key) => !past.has(key)),
     );
+    const canExist = existenceTest(past, live);
+    const promised = written.filter((key) => canExist(key) || !mayBeOrphans.includes(key));
+    return new Map(promised.map((key) => [key, past.get(key)!]));
   }
 
-  async #undo(plan: Plan): Promise<Finished> {
+  async #demandRefusal(plan: Plan): Promise<void> {
+    if (this.scenario.encryption === "nothing") expect(plan.confirm).toEqual(["controllers-stopped"]);
+    expect(await this.command.carryOut({ ...plan, confirm: [] })).toMatchObject({ exitCode: 1 });
+    expect((await this.command.plan()).written).toEqual(plan.written);
+  }
+
+  async #undo(plan: Plan, hasControllers: boolean): Promise<Finished> {
     const { interruptedAt } = this.scenario;
     if (interruptedAt !== undefined) {
-      const { signal, stderr } = await this.#command().interrupt(plan, interruptedAt);
+      const { signal, stderr } = await this.command.interrupt(plan, interruptedAt);
       this.#transcript += `${stderr}(killed)\n`;
       expect(signal).toBe("SIGKILL");
-      await letControllersAct(this.api, this.cluster.probes);
+      if (hasControllers) await letControllersAct(this.api, this.cluster.probes);
     }
-    return await this.#carryOut(this.#command(), plan);
-  }
-
-  /**
-   * The error advises to plan again, with `--replace` for the replacements that controllers have made. The warning advises to stop the
-   * controllers. Both are needed, because the namespace exists by now, and the garbage collector remembers the late owners as deleted.
-   */
-  async #followAdvice(promised: Objects): Promise<void> {
-    await this.cluster.withoutControllers(async () => {
-      const { createdAnew } = await this.#command().plan();
-      const command = this.#command(createdAnew.filter((key) => promised.has(key)));
-      this.#demandSuccess(await this.#carryOut(command, await command.plan()));
-    });
-    const losses = await this.#settledLosses(promised);
-    this.#demandNone("The undo's advice hasn't helped", losses.map(lossText));
+    const done = await this.command.carryOut(plan);
+    this.#transcript += done.stderr;
+    return done;
   }
 
   async #takeBack(undo: Finished): Promise<void> {
@@ -99,38 +90,13 @@ class Recovery {
     expect(await settings()).toEqual({ text: "original" });
     const done = await takeBack(undo);
     this.#transcript += done.stderr;
-    this.#demandSuccess(done);
+    this.#checkExitCode(done);
     expect(await settings()).toEqual({ text: "edited" });
   }
 
-  /** @returns The promised objects that are lost. The loss of a live object is never allowed, so it fails here. */
-  async #settledLosses(promised: Objects): Promise<Loss[]> {
-    const { objects } = await settle(this.api, this.cluster.probes, [this.live, promised]);
-    this.#demandNone("The undo has harmed live objects", lossesOf(this.live, objects).map(lossText));
-    return lossesOf(promised, objects);
-  }
-
-  async #carryOut(command: UndoCommand, plan: Plan): Promise<Finished> {
-    const done = await command.carryOut(plan);
-    this.#transcript += done.stderr;
-    return done;
-  }
-
-  #command(replaced: readonly string[] = []): UndoCommand {
-    return new UndoCommand(this.cluster.address, this.api.name, this.past.revision, replaced);
-  }
-
-  get #settingsKey(): string {
-    return `/registry/configmaps/${this.api.name}/${SETTINGS}`;
-  }
-
-  #demandReport(done: Finished, losses: readonly Loss[]): void {
-    const unreported = losses.filter(({ key }) => done.exitCode !== 1 || !names(done, key));
-    this.#demandNone("The undo hasn't reported these losses", unreported.map(lossText));
-  }
-
-  #demandSuccess({ exitCode }: Finished): void {
-    this.#demandNone("The command has failed", exitCode === 0 ? [] : [`exit code ${exitCode}`]);
+  #checkExitCode({ exitCode, stdout }: Finished): void {
+    const isWhole = !/^skip-(?!managed|\S+ \/registry\/events\/)/m.test(stdout);
+    this.#demandNone("The exit code is wrong", exitCode === (isWhole ? 0 : 1) ? [] : [`${exitCode}`]);
   }
 
   #demandNone(failure: string, findings: readonly string[]): void {
@@ -138,14 +104,6 @@ class Recovery {
     const scenario = `QUORATE_SEED=${this.scenario.seed}: ${JSON.stringify(this.scenario)}`;
     throw new Error([`${failure}:`, ...findings.slice(0, 30), "", scenario, this.#transcript].join("\n"));
   }
-}
-
-/** The final check names a loss in the error output. After an interruption, the plan shows an earlier loss as skipped. */
-function names({ stdout, stderr }: Finished, key: string): boolean {
-  return (
-    stderr.split("\n").some((line) => line.startsWith(`${key} `)) ||
-    stdout.split("\n").some((line) => line.startsWith("skip-") && line.endsWith(` ${key}`))
-  );
 }
 
 function lossText({ key, problem }: Loss): string {

@@ -51,8 +51,6 @@ export interface Scenario {
   readonly isAppliedAgain: boolean;
   /** The share of the plan's bytes after which the undo is killed. */
   readonly interruptedAt: number | undefined;
-  /** Whether the controllers are stopped during the undo if the plan warns that it knows no safe order. */
-  readonly heedsWarning: boolean;
 }
 
 /** With the other objects, a large namespace has about 5,000. */
@@ -90,7 +88,6 @@ export function drawScenario(seed: number): Scenario {
     deleted: randomChance(prng, 0.6) ? "namespace" : "part",
     isAppliedAgain: randomChance(prng, 0.35),
     interruptedAt: randomChance(prng, 0.4) ? randomInteger(prng, 55, 95) / 100 : undefined,
-    heedsWarning: randomChance(prng, 0.2),
   };
 }
 

@@ -13,20 +13,18 @@ const VALUE_STARTS = ["k8s\0", '{"apiVersion"', "k8s:enc:"];
 
 export interface Plan {
   readonly name: string;
-  /** True if the command knows no safe order for the writes. */
-  readonly hasWarning: boolean;
-  /** True if it warns that the garbage collector may delete a chain of owners. */
-  readonly warnsOfChains: boolean;
-  /** The keys that it leaves alone because their objects were created anew. */
-  readonly createdAnew: readonly string[];
-  /** The keys that the plan creates or overwrites. */
-  readonly promised: readonly string[];
+  /** The values of `--confirm` that it demands. */
+  readonly confirm: readonly string[];
+  /** The keys that it creates or overwrites. */
+  readonly written: readonly string[];
+  /** Those of them that are encrypted, and may belong to an object that doesn't come back. */
+  readonly mayBeOrphans: readonly string[];
   /** The size of their values. */
   readonly bytes: number;
 }
 
 /** The harness's `run` keeps only the end of the output, and a plan has megabytes. */
-async function quorate(args: readonly string[], signal?: AbortSignal): Promise<Finished> {
+export async function quorate(args: readonly string[], signal?: AbortSignal): Promise<Finished> {
   const program = serviceMain("quorate", process.env["QUORATE_PROGRAM"]);
   const child = spawn(nodeExecutable, [program, ...args], {
     stdio: ["ignore", "pipe", "pipe"],
@@ -49,21 +47,14 @@ export function takeBack({ stderr }: Finished): Promise<Finished> {
 export class UndoCommand {
   readonly #args: readonly string[];
 
-  /** @param address The `host:port` of the member. */
+  /** @param address The `host:port` of the store. @param flagsOfPast They choose the state to go back to. */
   constructor(
     private readonly address: string,
     namespace: string,
-    revision: number,
-    replaced: readonly string[] = [],
+    flagsOfPast: readonly string[],
   ) {
-    this.#args = [
-      "undelete",
-      "--kubernetes-namespace",
-      namespace,
-      "--as-of",
-      `${revision}`,
-      ...replaced.map((key) => `--replace=${key}`),
-    ];
+    // The size of the plan must include the Secrets.
+    this.#args = ["undelete", "--kubernetes-namespace", namespace, "--show-secrets", ...flagsOfPast];
   }
 
   async plan(): Promise<Plan> {
@@ -75,24 +66,29 @@ export class UndoCommand {
       "json",
     ]);
     if (exitCode !== 0) throw new Error(`The dry run failed (${exitCode})\n${stderr}`);
-    const { plan, keys } = JSON.parse(stdout) as {
+    const {
+      plan,
+      confirm = [],
+      keys,
+    } = JSON.parse(stdout) as {
       readonly plan: string;
-      readonly keys: readonly { action: string; kv: { key: string; value: string } }[];
+      readonly confirm?: readonly string[];
+      readonly keys: readonly { action: string; kv: { key: string; value: string }; may_be_orphan?: true }[];
     };
     const keyText = (key: string): string => Buffer.from(key, "base64").toString();
     const writes = keys.filter(({ action }) => action === "create" || action === "overwrite");
     return {
       name: plan,
-      hasWarning: stderr.includes("no safe order"),
-      warnsOfChains: stderr.includes("The garbage collector may delete"),
-      createdAnew: keys.filter(({ action }) => action === "skip-anew").map(({ kv }) => keyText(kv.key)),
-      promised: writes.map(({ kv }) => keyText(kv.key)),
+      confirm,
+      written: writes.map(({ kv }) => keyText(kv.key)),
+      mayBeOrphans: writes.filter((write) => write.may_be_orphan).map(({ kv }) => keyText(kv.key)),
       bytes: writes.reduce((sum, { kv }) => sum + Buffer.byteLength(kv.value, "base64"), 0),
     };
   }
 
-  carryOut({ name }: Plan, address = this.address, signal?: AbortSignal): Promise<Finished> {
-    return quorate([...this.#args, "--endpoints", address, "--yes", "--plan", name], signal);
+  carryOut({ name, confirm }: Plan, address = this.address, signal?: AbortSignal): Promise<Finished> {
+    const flags = ["--yes", "--plan", name, ...confirm.map((word) => `--confirm=${word}`)];
+    return quorate([...this.#args, "--endpoints", address, ...flags], signal);
   }
 
   /** Kills the command when it has sent this share of the plan's bytes. A proxy counts them, so the point doesn't depend on timing. */

@@ -1,5 +1,6 @@
 /** Compares what an undo has promised with what Kubernetes has made of it. */
 import { ownersOf, type ApiObject, type Objects } from "./objects";
+import type { Encryption } from "./scenario";
 
 export interface Loss {
   readonly key: string;
@@ -37,12 +38,22 @@ function volumeProblemOf(expected: ApiObject, found: ApiObject, now: Objects): s
 
 /**
  * The keys that a plan must promise, so that an undo can't pass by doing nothing: the object is missing, and each of its owners is live or
- * can come back too. Events are left out, because they come back only while their lease lasts.
+ * can come back too. Events are left out, because they come back only while their lease lasts. So is what the manual leaves to controllers.
  */
-export function restorableKeys(past: Objects, live: Objects): string[] {
+export function restorableKeys(past: Objects, live: Objects, encryption: Encryption): string[] {
   const canExist = existenceTest(past, live);
+  const hasNamespace = live.values().some(({ kind }) => kind === "Namespace");
+  const liveUids = new Set(live.values().map(({ metadata }) => metadata.uid));
+  const isLeftOut = (object: ApiObject): boolean => {
+    const { kind } = object;
+    if (kind === "Pod") return hasNamespace || encryption === "everything";
+    if (kind === "EndpointSlice") return hasNamespace;
+    if (kind === "ReplicaSet" || kind === "ControllerRevision")
+      return ownersOf(object).some(({ uid }) => liveUids.has(uid));
+    return kind === "Event";
+  };
   return [...past]
-    .filter(([key, { kind }]) => kind !== "Event" && !live.has(key) && canExist(key))
+    .filter(([key, object]) => !live.has(key) && canExist(key) && !isLeftOut(object))
     .map(([key]) => key);
 }
 
