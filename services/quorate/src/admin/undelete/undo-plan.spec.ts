@@ -161,6 +161,14 @@ describe("an undo rewinds no work:", () => {
     },
   );
 
+  it("a CronJob that replaces a new one needs that choice too", () => {
+    const past = [stored("cronjobs/shop/x", hourly("2026-01-31T10:00:00Z"))];
+    const actions = [[], ["/"]].flatMap((rerun) =>
+      actionsOf(past, [stored("cronjobs/shop/x", ANEW)], { replaced: ["/"], rerun }),
+    );
+    expect(actions).toEqual(["rerun", "overwrite"]);
+  });
+
   it("the unfinished Pod of a Job stays away, also if the Job comes back", () => {
     const pod = stored("pods/shop/j-a", { owner: "Job/j", spec: { restartPolicy: "Never" } });
     expect(actionsOf([NAMESPACE, stored("jobs/shop/j"), pod], [], { rerun: ["/"] })).toEqual([

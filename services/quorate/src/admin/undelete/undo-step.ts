@@ -121,6 +121,7 @@ export function stepFor(facts: KeyFacts, request: UndoRequest): UndoStep | undef
   const restored = restoredVersion(step("overwrite"));
   if (object && !isChosen && (restored === undefined || isHarmful(object, liveObject!)))
     return step("harmful");
+  if ((isAnew || restored === undefined) && wouldRerun(past, object, request)) return step("rerun");
   const isUncertain = doubtUntil !== undefined && !isUnchangedUntil(doubtUntil, past, live);
   return { ...step("overwrite"), past: restored ?? past, isUncertain };
 }
@@ -128,12 +129,22 @@ export function stepFor(facts: KeyFacts, request: UndoRequest): UndoStep | undef
 function actionForMissing(
   { past, wasDeletedLater }: KeyFacts,
   object: KubernetesObject | undefined,
-  { rerun, time }: UndoRequest,
+  request: UndoRequest,
 ): UndoAction {
   if (wasDeletedLater === true) return "changed";
   if (isPlaceInLock(past)) return "leased";
-  const wouldRun = object !== undefined && object.runsAt <= time;
-  return wouldRun && !rerun.some((start) => past.keyText.startsWith(start)) ? "rerun" : "create";
+  return wouldRerun(past, object, request) ? "rerun" : "create";
+}
+
+/** True if Kubernetes would run an object that gets its old status back, and the user hasn't allowed that. */
+function wouldRerun(
+  past: KeyValue,
+  object: KubernetesObject | undefined,
+  { rerun, time }: UndoRequest,
+): boolean {
+  return (
+    object !== undefined && object.runsAt <= time && !rerun.some((start) => past.keyText.startsWith(start))
+  );
 }
 
 /** Returns what overwrites the live key; `undefined` if its status can't be kept. */

@@ -84,18 +84,17 @@ export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
   const [first = [], ...later] = Array.from(staged, (groups = []) => packed(groups, NESTED));
   const final = packed([[...last]], NESTED);
 
-  const isAlone = (step: UndoStep): boolean =>
-    !objects.some((other) => other !== step && other.action === "create");
+  const created = objects.filter(({ action }) => action === "create");
+  const mayNeedOwner = (step: UndoStep): boolean => created.some((other) => other !== step);
   const owning = new Set([...owners.values()].flat());
   const isFlat = first.length <= 1 && !depths.values().some((depth) => depth > 0);
   const isSafeSecret = (step: UndoStep): boolean =>
     step.object!.path === "secrets" && !owning.has(step) && (isClosed(step) ? final.length === 1 : isFlat);
-  const hasCreates = objects.some(({ action }) => action === "create");
   return {
     stages: [[...packed(plain, PLAIN), ...first], ...later, final].filter((stage) => stage.length > 0),
     owners,
     unsafe: {
-      encrypted: hasCreates ? encrypted.filter((step) => !isSafeSecret(step) && !isAlone(step)) : [],
+      encrypted: encrypted.filter((step) => mayNeedOwner(step) && !isSafeSecret(step)),
       tooLarge: families
         .filter((members) => !members.every(isClosed) && packed([members], NESTED).length > 1)
         .flat(),
