@@ -1,6 +1,8 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
+import { TestAuthority } from "../harness/test-authority";
+
 import { clientFlags, clientTls } from "../harness/certificate-folder";
 import { run } from "../harness/child-process";
 import { EtcdClient } from "../harness/etcd-client";
@@ -78,7 +80,7 @@ class Store {
 
     beforeAll(async () => {
       folder = owned.use(await temporaryFolder("undo")).path;
-      writeCertificates(folder);
+      writeCertificates(folder, new TestAuthority("etcd-ca"));
       own = await started({ certificates: folder });
       await own.put("/registry/namespaces/kube-system", objectText("Namespace", "own"));
     });

@@ -95,14 +95,19 @@ describe("an undo", () => {
     });
   });
 
-  it("brings an encrypted object back whose owner an earlier undo has brought back", async () => {
-    const [owner, pod] = ["/registry/statefulsets/half/db", "/registry/pods/half/db-0"];
+  it("gives a live object back to an encrypted owner that an earlier undo has brought back", async () => {
+    const owner = "/registry/statefulsets/half/db";
+    const dependant = "/registry/configmaps/half/c";
+    const reference = { apiVersion: "apps/v1", kind: "StatefulSet", name: "db", uid: "u" };
+    const ownedBy = (...ownerReferences: object[]): string =>
+      JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata: { ownerReferences } });
     await put(owner, "k8s:enc:owner");
-    const revision = await put(pod, "k8s:enc:pod");
-    for (const key of [owner, pod]) await remove(key);
+    const revision = await put(dependant, ownedBy(reference));
+    await put(dependant, ownedBy());
+    await remove(owner);
     await put(owner, "k8s:enc:owner");
     expect((await undelete("--kubernetes-namespace", "half", "--as-of", `${revision}`)).stdout).toBe(
-      `create ${pod}\n`,
+      `overwrite ${dependant}\n`,
     );
   });
 

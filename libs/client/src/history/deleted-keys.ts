@@ -3,13 +3,15 @@ import type { RevisionTime } from "@quorate/inspection";
 import { between, exactly, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import { HISTORY_OPTIONS, type HistorySource } from "./key-history";
-import { BOOLEAN, type OptionsOf } from "../calls/options";
+import { BOOLEAN, REVISION, type OptionsOf } from "../calls/options";
 import { withJson } from "../json";
 
 export const DELETED_KEYS_OPTIONS = {
   ...HISTORY_OPTIONS,
   /** True leaves out `previous`, so that no values are read. A `get` at the revision before a deletion returns one. Default: false. */
   keysOnly: BOOLEAN,
+  /** Only the deletions after this revision count. The older history is not read, which is faster. Default: 0. */
+  after: REVISION,
 };
 export type DeletedKeysOptions = OptionsOf<typeof DELETED_KEYS_OPTIONS>;
 
@@ -42,7 +44,7 @@ const LOOKUPS = 1000;
 /** See `QuorateClient.deletedKeys`. */
 export async function deletedKeysOf(
   wanted: KeyRange,
-  { limit = LIMIT, keysOnly = false, ...options }: DeletedKeysOptions,
+  { limit = LIMIT, keysOnly = false, after = 0, ...options }: DeletedKeysOptions,
   { read, range }: HistorySource,
 ): Promise<DeletedKeys> {
   /** In the order of the last deletions. */
@@ -52,8 +54,15 @@ export async function deletedKeysOf(
   let lastRevision = 0;
   let compactRevision = 0;
   let more = false;
+  const last = after > 0 && (await range(wanted, { signal: options.signal, countOnly: true })).revision;
   const past = read(
-    { range: wanted, previous: !keysOnly, without: "puts", ...options },
+    {
+      range: wanted,
+      ...(last && { revisions: { first: after + 1, last } }),
+      previous: !keysOnly,
+      without: "puts",
+      ...options,
+    },
     {
       event: ({ revision, keyValue: { key }, previous }) => {
         const name = binaryString(key);

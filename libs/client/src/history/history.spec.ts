@@ -85,6 +85,9 @@ describe("deletedKeys", () => {
     expect(names.keys).toEqual(deleted.keys.map((one) => ({ ...one, previous: undefined })));
     const last = await bench.settled(client.deletedKeys(prefix("j/"), { limit: 1 }));
     expect(last).toMatchObject({ keys: [{ revision: 10 }], more: true });
+    const later = (after: number) => bench.settled(client.deletedKeys(prefix("j/"), { after }));
+    expect((await later(9)).keys).toEqual(deleted.keys.slice(0, 1));
+    expect(await later(10)).toMatchObject({ keys: [], lastRevision: 0 });
   });
 
   it("names the last deletion even if its keys exist again, and looks up a deleted range at once", async () => {

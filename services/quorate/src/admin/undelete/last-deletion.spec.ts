@@ -28,8 +28,9 @@ const DELETED: DeletedKeys = {
 
 async function read(deleted: Partial<DeletedKeys>, after?: number, client: object = { get }) {
   const past = await lastDeletion(prefix(""), after, {
-    ...client,
+    range: async () => ({ header: { revision: 40 } }),
     deletedKeys: () => ({ ...DELETED, ...deleted }),
+    ...client,
   } as never);
   const keyValues: KeyValue[] = [];
   for await (const page of past.pages) keyValues.push(...page.keyValues);
@@ -58,6 +59,23 @@ describe("the last deletion", () => {
     );
   });
 
+  it("is searched for from the newest revisions back, and not before a given one", async () => {
+    const searchesFor = async (lastRevision: number, given?: number): Promise<number[]> => {
+      const searches: number[] = [];
+      const deletedKeys = (_: unknown, { after }: { readonly after: number }): DeletedKeys => {
+        searches.push(after);
+        return { ...DELETED, keys: [], lastRevision: lastRevision > after ? lastRevision : 0 };
+      };
+      await read({}, given, { deletedKeys, range: async () => ({ header: { revision: 100_000 } }) });
+      return searches;
+    };
+    expect([await searchesFor(99_500), await searchesFor(40), await searchesFor(40, 30)]).toEqual([
+      [99_000],
+      [99_000, 84_000, 0],
+      [30],
+    ]);
+  });
+
   it.each([
     ["as a list if they lay together", 301, 0],
     ["one by one if they were scattered", 601, 300],
@@ -65,7 +83,7 @@ describe("the last deletion", () => {
     const names = Array.from({ length: 301 }, (_, at) => `k${100 + at}`);
     const client = {
       get: jest.fn(async (key: Buffer) => keyValue(key.toString())),
-      range: async () => ({ count }),
+      range: async () => ({ count, header: { revision: 40 } }),
       pages: jest.fn(() => [{ keyValues: names.map(keyValue) }]),
     };
     const gone = names.filter((name) => name !== "k200");

@@ -1,11 +1,17 @@
 /** Selects the keys of the last deletion, and reads the values that they had. */
 import { binaryString, pushAll, successorOf } from "@quorate/base";
-import { between, type DeletedKey, type KeyRange, type QuorateClient } from "@quorate/client";
+import {
+  between,
+  type DeletedKey,
+  type DeletedKeys,
+  type KeyRange,
+  type QuorateClient,
+} from "@quorate/client";
 import { CALL_TIMEOUT_MS, withRetries } from "../../connection/retries";
 import { periodText } from "../../output/revision-times";
 import { CommandError } from "../../terminal/command-error";
 import type { KeyPage } from "./backup-pages";
-import { isReadable, versionAt, type PastKeys } from "./past-keys";
+import { currentHeader, isReadable, versionAt, type PastKeys } from "./past-keys";
 import { DELETIONS_READ } from "./read-plan";
 import { keysText } from "./undo-step";
 
@@ -13,6 +19,8 @@ type Client = Pick<QuorateClient, "get" | "range" | "pages" | "deletedKeys">;
 
 /** The client library sends concurrent reads in one message. */
 const READS_AT_ONCE = 200;
+/** The search for the last deletion begins with so many revisions, and widens by this factor. */
+const SEARCH = { revisions: 1000, factor: 16 };
 
 /**
  * @param given All deletions after this revision count. Default: only the last one. If its keys are back, a repeated call must not take an earlier one.
@@ -23,10 +31,11 @@ export async function lastDeletion(
   given: number | undefined,
   client: Client,
 ): Promise<PastKeys> {
-  const { keys, lastRevision, compactRevision, more } = await client.deletedKeys(range, {
-    ...DELETIONS_READ,
-    times: true,
-  });
+  const { keys, lastRevision, compactRevision, more, searchedAfter } = await findDeletions(
+    range,
+    given,
+    client,
+  );
   const after = given ?? Math.max(lastRevision - 1, 0);
   const notes: string[] = [];
   if (compactRevision > 0)
@@ -49,6 +58,10 @@ export async function lastDeletion(
   if (earlier !== undefined)
     notes.unshift(
       `Others were deleted earlier, the last one at revision ${earlier}. --rev ${earlier - 1} adds it.`,
+    );
+  else if (given === undefined && searchedAfter > 0 && compactRevision === 0)
+    notes.unshift(
+      `Deletions up to revision ${searchedAfter} were not looked for. An earlier --rev adds them.`,
     );
   const period = periodText(chosen);
   if (period !== undefined) notes.unshift(`Deleted ${period}.`);
@@ -73,6 +86,21 @@ export async function lastDeletion(
   }
   const deletions = new Map(chosen.map((one) => [binaryString(one.key), one]));
   return { source: "history", pages: pages(), notes, gaps, deletions };
+}
+
+/** Reads no more of the history than it must, because the store reads the changes of all keys for that. */
+async function findDeletions(
+  range: KeyRange,
+  given: number | undefined,
+  client: Client,
+): Promise<DeletedKeys & { readonly searchedAfter: number }> {
+  const { revision } = await currentHeader({ range }, client);
+  for (let span = SEARCH.revisions; ; span *= SEARCH.factor) {
+    const after = given ?? (2 * span > revision ? 0 : revision - span);
+    const found = await client.deletedKeys(range, { ...DELETIONS_READ, times: true, after });
+    const isLast = given !== undefined || after === 0 || found.compactRevision > 0;
+    if (isLast || found.lastRevision > 0) return { ...found, searchedAfter: after };
+  }
 }
 
 /** Leaves out the values that are compacted. */

@@ -237,10 +237,11 @@ async function deletedAfter(
   client: Client,
 ): Promise<ReadonlySet<string> | undefined> {
   if (!(await isReadable(revision, selection, client))) return undefined;
-  const { keys, more, compactRevision } = await client.deletedKeys(selection.range, DELETIONS_READ);
-  const later = keys.filter((key) => key.revision > revision);
-  const isIncomplete = compactRevision > revision || (more && later.length === keys.length);
-  return isIncomplete ? undefined : new Set(later.map(({ key }) => binaryString(key)));
+  const { keys, more, compactRevision } = await client.deletedKeys(selection.range, {
+    ...DELETIONS_READ,
+    after: revision,
+  });
+  return more || compactRevision > revision ? undefined : new Set(keys.map(({ key }) => binaryString(key)));
 }
 
 async function countKeys({ range, has }: KeySelection, revision: number, client: Client): Promise<number> {
