@@ -1,5 +1,6 @@
 /** Reads what an undo must know of a stored Kubernetes object. It is little, so that a plan need not keep or decode the object again. */
 import { cronSchedule } from "@quorate/backup-agent";
+import { minOf } from "@quorate/base";
 import type { KeyValue } from "@quorate/client";
 import {
   decodeValue,
@@ -167,7 +168,7 @@ function nextRunOf(cronJob: Json | undefined): number {
   const zones = zone === undefined ? ["UTC", new Intl.DateTimeFormat().resolvedOptions().timeZone] : [zone];
   try {
     const schedules = zones.map((one) => cronSchedule(textAt(cronJob, "spec", "schedule") ?? "", one));
-    return Math.min(...schedules.map((schedule) => schedule.after(Date.parse(last ?? "")) ?? AT_ONCE));
+    return minOf(schedules.map((schedule) => schedule.after(Date.parse(last ?? "")) ?? AT_ONCE));
   } catch {
     return AT_ONCE; // a schedule that only Kubernetes understands
   }

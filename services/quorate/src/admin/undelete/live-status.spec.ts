@@ -54,11 +54,11 @@ describe("the live status", () => {
     );
   });
 
-  it("replaces the old one in any JSON, and nothing else", () => {
+  it("replaces the old one in any JSON, and nothing else", async () => {
     const parts = fc.record({ spec: fc.jsonValue(), status: fc.jsonValue() }, { requiredKeys: [] });
     const encoded = (members: object): Uint8Array =>
       utf8(JSON.stringify({ ...members, apiVersion: "a/v1", kind: "K" }, null, 1));
-    fc.assert(
+    await fc.assert(
       fc.property(parts, parts, (past, live) => {
         const spliced = withLiveStatus(encoded(past), encoded(live))!;
         expect(objectOf(spliced)).toEqual(objectOf(encoded({ spec: past.spec, status: live.status })));

@@ -68,7 +68,11 @@ function planOf(past: readonly KeyValue[], live: readonly KeyValue[] = [], optio
     (one) =>
       stepFor({ plannedAt: PLANNED_AT, ...options, past: one, live: liveAt(one.keyText) }, request) ?? [],
   );
-  const objects = live.map((one) => ({ ...one, object: kubernetesObjectOf(one)! }));
+  const objects = live.map((one) => ({
+    keyText: one.keyText,
+    modRevision: one.modRevision,
+    object: kubernetesObjectOf(one)!,
+  }));
   const surroundings = {
     ...{ pastRevision: PAST_REVISION, restored: new Set<string>(), proven: new Set<UndoStep>() },
     endedLeases: new Set([0x2an]),
@@ -103,13 +107,13 @@ const DATABASE = [
 const OTHER_SECRET = stored("secrets/other/s", SEALED);
 
 describe("an undo rewinds no work:", () => {
-  it("it writes no live Job, Pod or Lease, and no old status, whatever has changed and is replaced", () => {
+  it("it writes no live Job, Pod or Lease, and no old status, whatever has changed and is replaced", async () => {
     const state = fc.record({
       spec: fc.record({ a: fc.nat(2) }),
       status: fc.option(fc.record({ b: fc.nat(2) }), { nil: undefined }),
     });
     const resource = fc.constantFrom("jobs", "pods", "leases", "deployments", "cronjobs", "example.com/jobs");
-    fc.assert(
+    await fc.assert(
       fc.property(resource, state, state, fc.boolean(), (path, then, now, isReplaced) => {
         const live = stored(`${path}/shop/x`, { ...now, modRevision: 20 });
         const { steps } = planOf([stored(`${path}/shop/x`, then)], [live], {
@@ -309,11 +313,11 @@ describe("--yes alone is not enough", () => {
 });
 
 describe("the order of an undo", () => {
-  it("has each owner first, and each link below the second a stage later, for any tree in a missing namespace", () => {
+  it("has each owner first, and each link below the second a stage later, for any tree in a missing namespace", async () => {
     const tree = fc.array(fc.record({ parent: fc.nat(), createRevision: fc.integer({ min: 2, max: 9 }) }), {
       maxLength: 8,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(tree, (nodes) => {
         const parents = nodes.map(({ parent }, at) => (parent % (at + 1)) - 1);
         const objects = nodes.map(({ createRevision }, at) =>

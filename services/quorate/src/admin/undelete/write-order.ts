@@ -12,7 +12,7 @@
  * An encrypted object doesn't tell its owners, and nothing here guesses them. Encrypted Secrets are safe in the last transaction, after all
  * that may own them. For other encrypted objects no order is known.
  */
-import { pushAll } from "@quorate/base";
+import { maxOf, pushAll } from "@quorate/base";
 import { missingNamespaces, ownerFinder } from "./ownership";
 import { isWrite, type UndoStep } from "./undo-step";
 
@@ -66,7 +66,7 @@ export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
   const depths = new Map<UndoStep, number>();
   for (const step of families.flat()) {
     const above = owners.get(step)!.filter(({ action }) => action === "create");
-    depths.set(step, Math.max(0, ...above.map((owner) => (depths.get(owner) ?? 0) + 1)));
+    depths.set(step, maxOf([0, ...above.map((owner) => (depths.get(owner) ?? 0) + 1)]));
   }
   const opensNamespace = ({ action, object }: UndoStep): boolean =>
     action === "create" && object!.path === "namespaces";
