@@ -34,13 +34,14 @@ const dataObject = (kind: string, name: string, entry: string): Uint8Array =>
 // Goal: each write is shown once with its previous value, or lies in a gap that is shown.
 describe("quorate changes", () => {
   const owned = new AsyncDisposableStack();
+  let members: MemberCluster;
   let client: QuorateClient;
   let folder: string;
   let atBroker: string[];
   let atAddress: string[];
 
   beforeAll(async () => {
-    const members = owned.use(await MemberCluster.plan({ members: 1, flags: SMALL_BALLAST }));
+    members = owned.use(await MemberCluster.plan({ members: 1, flags: SMALL_BALLAST }));
     members.startFounders();
     const { natsUrl, dataDir, address } = members.planOf(await members.leader());
     client = owned.use(await QuorateClient.connect({ servers: natsUrl, cluster: members.name }));
@@ -239,5 +240,37 @@ describe("quorate changes", () => {
     ]);
     await rm(target, { recursive: true });
     expect(await quorate("changes", ...asked, "--from", target)).toMatchObject({ exitCode: 1, stdout: "" });
+  });
+
+  it("shows after a restore the past before it, but not the writes that it has given up", async () => {
+    const target = join(folder, "source");
+    const backUp = () => quorate("backup", "now", ...atBroker, "--target", target);
+    await backUp();
+    const created = await put("restored", "first");
+    const kept = await put("restored", "kept");
+    await put("restored", "given up");
+    await backUp();
+    await members.stop("m1");
+    await members.wipe("m1");
+    const flags = [
+      "--same-members",
+      "--name=m1",
+      `--initial-cluster-token=${members.name}`,
+      `--to-revision=${kept}`,
+    ];
+    expect(await quorate("restore", "--from", target, ...atBroker, ...flags)).toMatchObject({ exitCode: 0 });
+    members.start("m1");
+    await members.leader();
+    expect(await quorate("put", "restored", "later", ...atAddress)).toMatchObject({ exitCode: 0 });
+    const asked = ["restored", "--since", `${created}`, "--from", target, ...atAddress];
+    const expected = [
+      { type: "created", revision: created },
+      { revision: kept, differences: [{ before: "first", after: "kept" }] },
+      { type: "gap", first_revision: kept + 1 },
+      { differences: [{ before: "kept", after: "later" }] },
+    ];
+    expect(await listed(...asked)).toMatchObject(expected);
+    expect(await backUp()).toMatchObject({ exitCode: 0 });
+    expect(await listed(...asked)).toMatchObject(expected);
   });
 });

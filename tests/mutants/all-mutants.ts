@@ -1,4 +1,5 @@
 import { BACKUP_MUTANTS } from "./backup.mutants";
+import { CHANGES_MUTANTS } from "./changes.mutants";
 import { CLIENT_MUTANTS } from "./client.mutants";
 import { GATEWAY_MUTANTS } from "./gateway.mutants";
 import { HEALING_MUTANTS } from "./healing.mutants";
@@ -30,4 +31,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...REVISION_JUMP_MUTANTS,
   ...CLIENT_MUTANTS,
   ...UNDO_MUTANTS,
+  ...CHANGES_MUTANTS,
 ];

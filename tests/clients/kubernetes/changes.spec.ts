@@ -1,5 +1,6 @@
 import { join } from "node:path";
 
+import { BackupRepository, chainTo, openBlobStore } from "@quorate/backup";
 import { randomInteger, seededPrng } from "@quorate/base";
 
 import { run, type Finished } from "../../harness/child-process";
@@ -137,13 +138,17 @@ async function startShop(owned: AsyncDisposableStack, address: string): Promise<
   return shop;
 }
 
-/** Compacts the whole history, and returns the revision. */
-async function compact(address: string): Promise<number> {
+/** Compacts the whole history, once `isSaved` is true for its last revision. */
+async function compact(address: string, isSaved?: (revision: number) => Promise<boolean>): Promise<void> {
   using stack = new DisposableStack();
   const client = stack.adopt(new EtcdClient({ address }), (one) => one.close());
   const revision = Number((await client.range({ key: Buffer.from("any") })).header!.revision);
+  await eventually(
+    `a backup of ${revision}`,
+    { withinMs: 60_000, everyMs: 500 },
+    () => isSaved?.(revision) ?? true,
+  );
   await client.compact({ revision });
-  return revision;
 }
 
 // Goal: one command finds the change that caused an outage, although the history is gone, and the printed command takes it back.
@@ -167,12 +172,14 @@ async function compact(address: string): Promise<number> {
     const since = Date.now() + 3000;
     await eventually("the creations to be certainly earlier", { withinMs: 30_000 }, () => Date.now() > since);
     await shop.live();
-    await compact(address);
+    await using store = await openBlobStore(join(folder, "backups"));
+    const repository = new BackupRepository({ cluster: members.name, key: undefined }, { store });
+    await compact(
+      address,
+      async (revision) => chainTo((await repository.list()).manifests, "newest").revision >= revision,
+    );
     const asked = ["--kubernetes-namespace", "shop", "--since", new Date(since).toISOString()];
-    const shown = await eventually("the backups to reach the compaction", { withinMs: 60_000 }, async () => {
-      const result = await quorate("changes", ...asked, "--data-dir", dataDir);
-      return result.stdout.includes("GAP") ? undefined : result;
-    });
+    const shown = await quorate("changes", ...asked, "--data-dir", dataDir);
     expect(shown.stderr).toContain("Reading the backups");
     await shop.expectShownAndUndone(shown);
   });

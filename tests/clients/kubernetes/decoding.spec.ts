@@ -131,7 +131,8 @@ interface Resource {
       for (const { name, kind, namespaced } of resources.filter(({ verbs }) => verbs.includes("watch"))) {
         const object = filled.find(({ json }) => json["apiVersion"] === apiVersion && json["kind"] === kind);
         if (object === undefined) {
-          lacking.add(kind);
+          // The table has no alpha versions that Kubernetes has removed since. Those are shown by number.
+          if (!apiVersion.includes("alpha")) lacking.add(kind);
           continue;
         }
         const namespace = namespaced ? "filled" : undefined;

@@ -23,7 +23,8 @@ import { CommandError } from "../../terminal/command-error";
 import type { BackupChoice } from "../restore/restore-flags";
 import { NoReadableBackupError, type OpenRestorePoint } from "../restore/restore-point";
 import { RowProgress } from "../restore/row-progress";
-import { explainedBackupError, openOwnBackup } from "../undelete/backup-pages";
+import { explainedBackupError, openOwnBackup, type OwnBackup } from "../undelete/backup-pages";
+import type { OwnPast } from "../undelete/own-past";
 import { isSelected } from "../undelete/snapshot";
 import type { ChangeSelection } from "./change-selection";
 import type { PastItem, PastWrite, RevisionSpan } from "./past-item";
@@ -45,6 +46,8 @@ interface Split {
   readonly gapReason?: string;
 }
 
+const RESTORED = "The cluster was restored or recovered here, and has given up or skipped revisions";
+
 /** @throws {CommandError} The backups can't be opened, or are not this cluster's. */
 export async function* backupWrites(
   span: RevisionSpan,
@@ -53,10 +56,14 @@ export async function* backupWrites(
   const { until } = span;
   if (span.after >= until) return;
   let split: Split | undefined;
+  let past: readonly OwnPast[] = [];
   try {
-    split = yield* readChainOf(span, reading);
+    const { choice, selection, client } = reading;
+    const wanted = { ...choice, toRevision: `${until}` };
+    await using own = await openOwnBackup(wanted, selection.range, client, (found) => (past = found));
+    split = yield* readChainOf(own, span, reading);
   } catch (error) {
-    split = splitOfRefusal(error, span);
+    split = splitOfRefusal(error, span, past);
   }
   if (split === undefined) return;
   const at = Math.max(split.after, split.at);
@@ -67,23 +74,18 @@ export async function* backupWrites(
 
 /** Yields the whole span if one chain of backups has it, and otherwise nothing. */
 async function* readChainOf(
+  own: OwnBackup,
   span: RevisionSpan,
   reading: BackupReading,
 ): AsyncGenerator<PastItem, Split | undefined> {
-  const { choice, selection, since, client } = reading;
+  const { choice, selection, since } = reading;
   const { until } = span;
-  await using own = await openOwnBackup({ ...choice, toRevision: `${until}` }, selection.range, client);
   const { opened } = own;
   const timed = since === undefined ? undefined : timelineOf(opened.history.backups).at(since);
   const after = Math.max(span.after, timed?.revision ?? 0);
   if (after >= until) return undefined;
   const fork = own.past.find(({ history }) => history === opened.history)?.revision ?? Infinity;
-  if (fork < until && choice.history === undefined)
-    return {
-      after,
-      at: fork,
-      gapReason: "The cluster was restored or recovered, and has skipped or given up these revisions",
-    };
+  if (fork < until && choice.history === undefined) return { after, at: fork, gapReason: RESTORED };
   const chain = startOf(opened.point) < until ? opened.point : earlierChain(opened, until);
   if (chain === undefined)
     return { after, at: until - 1, gapReason: "No backup has the state before this revision" };
@@ -164,15 +166,16 @@ async function exactTimeline(
 }
 
 /** @throws The error itself, unless it says that the backups lack the span's last revision. */
-function splitOfRefusal(error: unknown, { after, until }: RevisionSpan): Split {
+function splitOfRefusal(error: unknown, { after, until }: RevisionSpan, past: readonly OwnPast[]): Split {
   const refusal = error instanceof CommandError ? error.cause : error;
   const needsUser = refusal instanceof HistoryChoiceError || refusal instanceof NoReadableBackupError;
   if (!(refusal instanceof NoSuchBackupError) || needsUser) throw explainedBackupError(error);
   const offered =
     refusal instanceof PointUnavailableError ? refusal.offers.map(({ point }) => point.revision) : [];
-  return {
-    after,
-    at: maxOf([0, ...offered.filter((revision) => revision < until)]),
-    gapReason: refusal.message,
-  };
+  const lastBefore = (revisions: readonly number[]): number =>
+    maxOf([0, ...revisions.filter((one) => one < until)]);
+  // The judge offers only the ends of backups, but the cluster may have been restored to a revision within one.
+  const fork = lastBefore(past.map(({ revision }) => revision));
+  const at = Math.max(fork, lastBefore(offered));
+  return { after, at, gapReason: at > 0 && at === fork ? RESTORED : refusal.message };
 }

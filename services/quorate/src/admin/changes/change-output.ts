@@ -54,8 +54,9 @@ export class TextOutput implements ChangeOutput {
     return textLines([`GAP: the changes of ${revisions}${period} are unknown. ${why.replace(/\.?$/, ".")}`]);
   }
 
-  end({ undo: { commands }, isSnapshot }: Ending): Uint8Array {
-    const lead = isSnapshot ? "To go back to the snapshot:" : "To go back to before the first of these:";
+  end({ report, undo: { commands }, isSnapshot }: Ending): Uint8Array {
+    const first = report.beginsWithCreation ? "the first of these that is no creation" : "the first of these";
+    const lead = isSnapshot ? "To go back to the snapshot:" : `To go back to before ${first}:`;
     if (commands.length <= 1) return textLines(commands.map((command) => `${lead} ${command}`));
     return textLines([lead, ...commands.map((command) => `  ${command}`)]);
   }
@@ -83,10 +84,11 @@ export const JSON_OUTPUT: ChangeOutput = {
       ...timeJson(time),
       reason: why,
     }),
-  end: ({ report: { counts, noise, noiseFields }, undo }) =>
+  end: ({ report: { counts, noise, noiseFields, gaps }, undo }) =>
     jsonLine({
       type: "summary",
       ...counts,
+      gaps,
       left_out: { leases: noise.lease, events: noise.event, status: noise.status, fields: noiseFields },
       undo: undo.commands,
       ...withoutZeros({ undo_is_wider: undo.isWider && undo.commands.length > 0 }),
@@ -95,8 +97,9 @@ export const JSON_OUTPUT: ChangeOutput = {
 
 /** Returns what people should know besides the changes. @param hasEnd True if later changes may exist. */
 export function closingNotes({ report, undo }: Ending, hasEnd: boolean): string[] {
-  const { counts, noise, noiseFields, hasHidden } = report;
-  const notes = counts.created + counts.modified + counts.deleted === 0 ? ["No changes were found."] : [];
+  const { counts, noise, noiseFields, hasHidden, gaps } = report;
+  const none = gaps === 0 ? "No changes were found." : "No changes were found outside the gaps.";
+  const notes = counts.created + counts.modified + counts.deleted === 0 ? [none] : [];
   const leftOut = [
     counted(noise.lease, "write", "of leases"),
     counted(noise.event, "write", "of events"),
@@ -111,6 +114,7 @@ export function closingNotes({ report, undo }: Ending, hasEnd: boolean): string[
     "The undo shows its plan, and writes only with --yes.",
     ...(undo.isWider ? ["It also puts back the other objects of the namespace."] : []),
     ...(hasEnd ? ["It also undoes the changes after --until."] : []),
+    ...(gaps > 0 ? ["It also undoes the changes in later gaps."] : []),
     ...(counts.created > 0 ? ["It doesn't delete what was created."] : []),
   ];
   return [...notes, undoNotes.join(" ")];

@@ -23,6 +23,12 @@ export interface ReportOptions {
   readonly timesOf: (revisions: readonly number[]) => Promise<ReadonlyMap<number, RevisionTime> | undefined>;
 }
 
+export interface UndoableKey {
+  readonly key: Uint8Array;
+  /** Of its first change. */
+  readonly revision: number | undefined;
+}
+
 /** Up to so many keys get an undo command of their own. */
 export const SINGLE_KEYS_MAX = 5;
 
@@ -34,10 +40,11 @@ export class ChangeReport {
   /** Differences that were left out of shown changes. */
   noiseFields = 0;
   hasHidden = false;
-  /** The revision of the first change that was shown. */
-  firstRevision: number | undefined;
-  /** The first keys that were modified or deleted: one more than {@link SINGLE_KEYS_MAX} at most. */
-  readonly undoableKeys = new Map<string, Uint8Array>();
+  gaps = 0;
+  /** True if the first change that was shown is a creation. An undo never deletes, so it begins with a later change. */
+  beginsWithCreation = false;
+  /** The first keys that were modified or deleted, in that order: one more than {@link SINGLE_KEYS_MAX} at most. */
+  readonly undoableKeys = new Map<string, UndoableKey>();
 
   constructor(private readonly options: ReportOptions) {}
 
@@ -87,9 +94,9 @@ export class ChangeReport {
     this.counts[action] += 1;
     this.noiseFields += noiseCount;
     this.hasHidden ||= differences.some(({ isHidden }) => isHidden);
-    this.firstRevision ??= revision;
-    if (action !== "created" && this.undoableKeys.size <= SINGLE_KEYS_MAX)
-      this.undoableKeys.set(key, copyOf(keyBytes));
+    if (action === "created") this.beginsWithCreation ||= this.undoableKeys.size === 0;
+    else if (this.undoableKeys.size <= SINGLE_KEYS_MAX && !this.undoableKeys.has(key))
+      this.undoableKeys.set(key, { key: copyOf(keyBytes), revision });
   }
 }
 

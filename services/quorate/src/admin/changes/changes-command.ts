@@ -18,7 +18,7 @@ import { requireOwnSnapshot } from "../undelete/snapshot-origin";
 import { closingNotes, JSON_OUTPUT, TextOutput, type ChangeOutput, type TimedGap } from "./change-output";
 import { ChangeReport } from "./change-report";
 import { selectionOf, type ChangeSelection, type SelectionFlags } from "./change-selection";
-import type { Gap, PastItem } from "./past-item";
+import { withJoinedGaps, type Gap, type PastItem } from "./past-item";
 import { hasTime, NO_TIMES, pastWrites, spanOf, type Period } from "./past-writes";
 import { snapshotWrites } from "./snapshot-writes";
 import { undoAdvice } from "./undo-commands";
@@ -94,14 +94,21 @@ async function showChanges(
       timesOf: (revisions) => (isSnapshot ? Promise.resolve(undefined) : timesOf(revisions, client)),
     });
     try {
-      await print(isSnapshot ? fromSnapshot(call) : fromHistory(call, cluster), report, output, call);
+      await print(
+        isSnapshot ? fromSnapshot(call) : withJoinedGaps(fromHistory(call, cluster)),
+        report,
+        output,
+        call,
+      );
     } finally {
       call.bar.clear();
     }
-    const first = isSnapshot
-      ? period.since && "revision" in period.since && period.since.revision
-      : report.firstRevision;
-    const undo = undoAdvice(command, selection, report, first ? first - 1 : undefined);
+    const since =
+      period.since !== undefined && "revision" in period.since ? period.since.revision : undefined;
+    const undo = undoAdvice(command, selection, report, ({ revision }) => {
+      const first = isSnapshot ? since : revision;
+      return first === undefined ? undefined : first - 1;
+    });
     const ending = { report, undo, isSnapshot };
     await printParts([output.end(ending)]);
     if (output !== JSON_OUTPUT) tell(call, ...closingNotes(ending, period.until !== undefined));
@@ -188,6 +195,7 @@ async function print(
 ): Promise<void> {
   for await (const item of items) {
     if (item.kind === "gap") {
+      report.gaps += 1;
       const gap = await withTime(item.gap, call.client);
       call.bar.clear();
       await printParts([output.gap(gap)]);

@@ -37,5 +37,6 @@ it("the history's parts give each write once and in order, up to the revision fr
         .toSorted((a, b) => a.revision - b.revision);
       expect(read).toEqual(expected.map(({ revision, at }) => `${revision} ${at}`));
     }),
+    { numRuns: 500 },
   );
 });

@@ -24,3 +24,18 @@ export interface Gap extends RevisionSpan {
 export type PastItem =
   | { readonly kind: "writes"; readonly writes: readonly PastWrite[] }
   | { readonly kind: "gap"; readonly gap: Gap };
+
+/** Joins gaps that follow each other without a revision between them. The reason of the first stands for all. */
+export async function* withJoinedGaps(items: AsyncIterable<PastItem>): AsyncGenerator<PastItem, void> {
+  let gap: Gap | undefined;
+  for await (const item of items) {
+    if (item.kind === "gap" && gap?.until === item.gap.after) {
+      gap = { ...gap, until: item.gap.until };
+      continue;
+    }
+    if (gap !== undefined) yield { kind: "gap", gap };
+    gap = item.kind === "gap" ? item.gap : undefined;
+    if (item.kind === "writes") yield item;
+  }
+  if (gap !== undefined) yield { kind: "gap", gap };
+}

@@ -13,8 +13,13 @@ function adviceFor(words: string, keys: readonly string[]): UndoAdvice {
     command.processedArgs[0] as Uint8Array | undefined,
     command.opts<SelectionFlags>(),
   );
-  const undoableKeys = new Map(keys.map((key) => [key, utf8(key)]));
-  const { commands, isWider } = undoAdvice(command, selection, { undoableKeys }, 7);
+  const undoableKeys = new Map(keys.map((key, at) => [key, { key: utf8(key), revision: 8 + at }]));
+  const { commands, isWider } = undoAdvice(
+    command,
+    selection,
+    { undoableKeys },
+    ({ revision }) => revision! - 1,
+  );
   return { commands: commands.map((line) => line.slice(line.indexOf("undelete "))), isWider };
 }
 
@@ -27,6 +32,13 @@ describe("the command that undoes the shown changes", () => {
     ["a --from backups --user ann:secret --password secret", ["a"], "a --as-of 7 --user ann --from backups"],
   ])("has the keys of %s, and no password", (words, keys, expected) => {
     expect(adviceFor(words, keys)).toEqual({ commands: [`undelete ${expected}`], isWider: false });
+  });
+
+  it("goes back to before each key's own first change, because the key may not have existed earlier", () => {
+    expect(adviceFor("--name api", ["a", "b"]).commands).toEqual([
+      "undelete a --as-of 7",
+      "undelete b --as-of 8",
+    ]);
   });
 
   it("is known to be wider if only the namespace covers the keys", () => {

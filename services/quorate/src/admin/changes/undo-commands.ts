@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { repeatedCommand } from "../../terminal/repeated-command";
 import { wordOf } from "../../terminal/word-bytes";
-import { SINGLE_KEYS_MAX, type ChangeReport } from "./change-report";
+import { SINGLE_KEYS_MAX, type ChangeReport, type UndoableKey } from "./change-report";
 import type { ChangeSelection, SelectionFlags } from "./change-selection";
 
 export interface UndoAdvice {
@@ -20,18 +20,24 @@ const OWN_OPTIONS: ReadonlySet<string> = new Set([
 /**
  * Returns no command if nothing can be undone: an undo never deletes a key.
  *
- * @param asOf The revision to go back to. `undefined`: that of the snapshot in `--from`.
+ * @param asOfBefore Returns the revision to go back to for a change. `undefined`: that of the snapshot in `--from`.
  */
 export function undoAdvice(
   command: Command,
   selection: ChangeSelection,
   { undoableKeys }: Pick<ChangeReport, "undoableKeys">,
-  asOf: number | undefined,
+  asOfBefore: (change: UndoableKey) => number | undefined,
 ): UndoAdvice {
   const flags = command.opts<SelectionFlags>();
   const [key] = command.processedArgs as [Uint8Array | undefined];
-  const rest = [...(asOf === undefined ? [] : ["--as-of", `${asOf}`]), ...sharedWords(command)];
-  const commandFor = (keyFlags: readonly string[], start: Uint8Array | undefined): string => {
+  const [first] = undoableKeys.values();
+  const commandFor = (
+    keyFlags: readonly string[],
+    start: Uint8Array | undefined,
+    change = first!,
+  ): string => {
+    const asOf = asOfBefore(change);
+    const rest = [...(asOf === undefined ? [] : ["--as-of", `${asOf}`]), ...sharedWords(command)];
     const word = start === undefined ? [] : [wordOf(Buffer.from(start))];
     const words = word[0]?.startsWith("-")
       ? [...keyFlags, ...rest, "--", ...word]
@@ -39,11 +45,11 @@ export function undoAdvice(
     return repeatedCommand(["undelete", ...words], [], []);
   };
   const exact = (commands: readonly string[]): UndoAdvice => ({ commands, isWider: false });
-  if (undoableKeys.size === 0) return exact([]);
+  if (first === undefined) return exact([]);
   const isFiltered = (flags.kind ?? flags.name) !== undefined;
   const isWholeStore = key === undefined && flags.kubernetesNamespace === undefined;
   if ((isFiltered || isWholeStore) && undoableKeys.size <= SINGLE_KEYS_MAX)
-    return exact([...undoableKeys.values()].map((one) => commandFor([], one)));
+    return exact([...undoableKeys.values()].map((one) => commandFor([], one.key, one)));
   if (selection.builtInKind !== undefined && flags.name === undefined)
     return exact([commandFor(["--prefix"], selection.parts[0]!.start)]);
   if (flags.kubernetesNamespace !== undefined)

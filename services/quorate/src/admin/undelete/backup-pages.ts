@@ -74,17 +74,27 @@ export function explainedBackupError(error: unknown): unknown {
   return new CommandError(error.message, 1, { cause: error });
 }
 
-/** Asks the judge of restores for a state of the cluster's own history. @throws As `openRestorePoint`. */
+/**
+ * Asks the judge of restores for a state of the cluster's own history.
+ *
+ * @param listed Is told which histories are the cluster's past, also if the judge then refuses.
+ * @throws As `openRestorePoint`.
+ */
 export async function openOwnBackup(
   choice: BackupChoice,
   range: KeyRange,
   client: Client,
+  listed?: (past: readonly OwnPast[]) => void,
 ): Promise<OwnBackup> {
   const { header } = await withRetries((options) =>
     client.range(range, { ...options, limit: 1, keysOnly: true }),
   );
   const facts = await lineageFacts(client);
-  const pastIn = (all: OpenRestorePoint["histories"]): OwnPast[] => ownPastIn(all, header.clusterId, facts);
+  const pastIn = (all: OpenRestorePoint["histories"]): OwnPast[] => {
+    const found = ownPastIn(all, header.clusterId, facts);
+    listed?.(found);
+    return found;
+  };
   // Where the source is unknown, live keys must show whether a backup is the cluster's past.
   const mayHaveSource = facts === undefined || facts.hasUnknownSource === true;
   await using stack = new AsyncDisposableStack();
