@@ -1,6 +1,7 @@
 // The tables that the page and `quorate top` share.
-import { RANKED_SECONDS, WAITS, type Activity, type Ranking, type Wait, type Waits } from "./activity";
+import { RANKED_SECONDS, ROWS_MAX, sortedLoads, totalOf, WAITS, type Activity, type LoadOrder, type NamedLoad, type Ranking, type Wait, type Waits } from "./activity";
 import { durationText, numberText, shareText, shortened, sizeText } from "./amounts";
+import { keyLabel } from "./key-text";
 import type { NamedWatchers } from "./watchers";
 
 export interface TextTable {
@@ -24,20 +25,29 @@ export function loadText({ total }: Activity): string {
   return `${requests} requests a second, ${writes} of them successful writes, in the last ${RANKED_SECONDS} seconds.`;
 }
 
-export function rankingTable({ rankings, total }: Activity, ranking: Ranking, rowsMax: number): TextTable {
+/** Returns the first rows of a ranking. If it has more, a last row adds them up. */
+export function rankingTable(
+  { rankings, total }: Activity,
+  ranking: Ranking,
+  rowsMax: number,
+  order: LoadOrder = "requests",
+): TextTable {
   const hasKeys = ranking === "connections";
+  const sorted = sortedLoads(rankings[ranking], order);
+  const rest = sorted.slice(rowsMax);
+  // A full ranking has dropped the quietest names.
+  const restName = `(${sorted.length >= ROWS_MAX ? "at least " : ""}${rest.length} more)`;
+  const shown: NamedLoad[] = [...sorted.slice(0, rowsMax), ...(rest.length === 0 ? [] : [{ name: restName, ...totalOf(rest) }])];
   return {
     head: [TITLES[ranking], "Share", "Requests/s", "Writes/s", "Bytes/s", ...(hasKeys ? ["Recent key"] : [])],
-    rows: rankings[ranking]
-      .slice(0, rowsMax)
-      .map(({ name, requests, writes, failedWrites, bytes, key = "" }) => [
-        shortened(name),
-        shareText(requests, total.requests),
-        numberText(requests / RANKED_SECONDS),
-        numberText((writes - failedWrites) / RANKED_SECONDS),
-        sizeText(bytes / RANKED_SECONDS),
-        ...(hasKeys ? [shortened(key, 60)] : []),
-      ]),
+    rows: shown.map((load) => [
+      ranking === "prefixes" ? keyLabel(load.name) : shortened(load.name),
+      shareText(load[order], total[order]),
+      numberText(load.requests / RANKED_SECONDS),
+      numberText((load.writes - load.failedWrites) / RANKED_SECONDS),
+      sizeText(load.bytes / RANKED_SECONDS),
+      ...(hasKeys ? [keyLabel(load.key ?? "", 60)] : []),
+    ]),
   };
 }
 
@@ -68,7 +78,7 @@ export function slowTable({ slow }: Activity, rowsMax: number): TextTable {
     rows: slow
       .slice(0, rowsMax)
       .map(({ operation, key, ms, waits, client, secondsAgo }) => [
-        shortened(`${operation} ${key}`, 60),
+        `${operation} ${keyLabel(key, 50)}`,
         `${numberText(ms)} ms`,
         longestWait(waits),
         client,

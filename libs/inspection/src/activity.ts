@@ -4,11 +4,15 @@ import { totalLatencies, type Latencies } from "./latencies";
 export const RANKED_SECONDS = 10;
 /** Charts and slow requests reach back this many seconds. */
 export const KEPT_SECONDS = 300;
-/** Rows of a ranking, and of the list of slow requests. */
+/** Rows of a ranking in each of its orders, and of the list of slow requests. */
 export const ROWS_MAX = 20;
 
 export const RANKINGS = ["connections", "services", "hosts", "users", "prefixes", "operations"] as const;
 export type Ranking = (typeof RANKINGS)[number];
+
+/** The figures by which a ranking can be sorted. */
+export const LOAD_ORDERS = ["requests", "writes", "bytes"] as const;
+export type LoadOrder = (typeof LOAD_ORDERS)[number];
 
 /** The requests of the last ten seconds. */
 export interface Load {
@@ -91,7 +95,7 @@ export interface Slowed extends Setbacks {
 /** The recent requests for keys and leases. */
 export interface Activity {
   readonly total: Load;
-  /** The busiest come first. `services` are the NATS clients with a name. */
+  /** The 20 with the most requests, writes and bytes, sorted by requests. `services` are the NATS clients with a name. */
   readonly rankings: Readonly<Record<Ranking, readonly NamedLoad[]>>;
   /** Newest first. Seconds without requests are left out. */
   readonly seconds: readonly Second[];
@@ -129,12 +133,23 @@ export function byRanking<T>(make: (ranking: Ranking) => T): Record<Ranking, T> 
   return Object.fromEntries(RANKINGS.map((ranking) => [ranking, make(ranking)])) as Record<Ranking, T>;
 }
 
-/** Adds up loads with the same name, and returns those with the most requests. Each keeps its first key. */
+/** Adds up loads with the same name, and returns the {@link heaviest}. Each keeps its first key. */
 export function busiest(loads: readonly NamedLoad[]): NamedLoad[] {
-  return [...Map.groupBy(loads, ({ name }) => name)]
-    .map(([name, same]) => ({ ...same[0], name, ...totalOf(same) }))
-    .sort((a, b) => b.requests - a.requests)
-    .slice(0, ROWS_MAX);
+  const sums = [...Map.groupBy(loads, ({ name }) => name)].map(([name, same]) => ({ ...same[0], name, ...totalOf(same) }));
+  return heaviest(sums, ROWS_MAX);
+}
+
+/** Returns the first `countMax` loads in each order, sorted by requests. So many fast readers can't hide a slow writer. */
+export function heaviest(loads: readonly NamedLoad[], countMax: number): NamedLoad[] {
+  const byRequests = sortedLoads(loads, "requests");
+  if (loads.length <= countMax) return byRequests;
+  const kept = new Set(LOAD_ORDERS.flatMap((order) => sortedLoads(byRequests, order).slice(0, countMax)));
+  return byRequests.filter((load) => kept.has(load));
+}
+
+/** The greatest come first. Equal ones keep their order. */
+export function sortedLoads(loads: readonly NamedLoad[], order: LoadOrder): NamedLoad[] {
+  return loads.toSorted((a, b) => b[order] - a[order]);
 }
 
 /** Adds up the setbacks with the same kind and name, and returns the worst. */

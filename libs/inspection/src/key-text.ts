@@ -38,6 +38,20 @@ export function keyText(key: Uint8Array): string {
   return DECODER.decode(spelled.subarray(0, length));
 }
 
+/** Spaces that a reader would overlook: at an end, beside a slash, or beside another space. */
+const HIDDEN_SPACE = /(?<=^|[ /]) | (?=$|[ /])/g;
+
+/**
+ * Prepares a {@link keyText} for a list. Spaces that can't be seen become `%20`, which still spells the same key. A long key loses its
+ * middle, because the keys of a list mostly differ at their ends.
+ */
+export function keyLabel(text: string, lengthMax = 120): string {
+  const label = text.replace(HIDDEN_SPACE, "%20");
+  if (label.length <= lengthMax) return label;
+  const half = Math.floor(lengthMax / 2);
+  return `${label.slice(0, half)}…${label.slice(-half)}`;
+}
+
 /** Reads what {@link keyText} has written. A `%` without two hexadecimal digits stands for itself. */
 export function keyOfText(text: string): Uint8Array {
   const bytes = ENCODER.encode(text);

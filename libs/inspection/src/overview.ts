@@ -1,6 +1,7 @@
 import type { Ancestor, KeptWrites, LogEnd, OtherCluster } from "@quorate/lifecycle";
 import type { Activity } from "./activity";
 import type {
+  BrokerFacts,
   CredentialFacts,
   OwnedCredential,
   ProcessFacts,
@@ -24,6 +25,8 @@ export interface Overview {
   readonly healing?: string | undefined;
   /** Why watches get no events through this gateway. Missing while they work. */
   readonly watchFault?: string | undefined;
+  /** Set while this gateway has no connection to a broker. Members that don't answer it may then well be running. */
+  readonly isWithoutBroker?: boolean | undefined;
   readonly serviceCounts: ServiceCounts;
   /** Missing until the gateway has heard a leader. */
   readonly lineage?: LineageFacts | undefined;
@@ -68,6 +71,10 @@ export interface OverviewDetails {
   readonly growingPrefix?: string | undefined;
   /** Missing if no backup agent runs. */
   readonly backups?: BackupFacts | undefined;
+  /** The newest backup and verification that agents have reported, also agents that have ended within the last day. */
+  readonly reportedBackups?: BackupRecency | undefined;
+  /** Only with `isWithoutBroker`: the broker of the gateway's last connection. */
+  readonly lostBroker?: BrokerFacts | undefined;
   /** The limits of prefixes and users that are used most, fullest first. */
   readonly quotas: readonly QuotaGauge[];
   /** The work queues, by name. Missing if there are none. */
@@ -290,6 +297,12 @@ export interface BackupFacts {
   readonly unusable?: { readonly count: number; readonly newest: string } | undefined;
 }
 
+/** How recent the backups are. Times are milliseconds since 1970. */
+export interface BackupRecency {
+  readonly last?: { readonly revision: number; readonly createdAt: number } | undefined;
+  readonly lastVerification?: BackupFacts["lastVerification"];
+}
+
 /** What processes tell each other for overviews, by the kind of the note. A change that isn't an addition needs a new kind. */
 export interface NoteContents {
   readonly machine: MachineFacts &
@@ -328,6 +341,8 @@ export interface NoteContents {
     readonly uptimeMs: number;
     /** True in the last note of an orderly stop. */
     readonly hasStopped: boolean;
+    /** Only of a backup agent. */
+    readonly backups?: BackupRecency | undefined;
   };
   readonly backups: BackupFacts &
     Described & { readonly active?: AgentFacts; readonly standby?: readonly AgentFacts[] };

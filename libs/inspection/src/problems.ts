@@ -32,7 +32,7 @@ import type { OwnedCredential } from "./processes";
 import { queueProblems } from "./queue-problems";
 import { fullQuotaProblems } from "./quota-problems";
 import { linkProblem, reserveOf } from "./reserve";
-import { credentialProblem, serviceProblems } from "./service-problems";
+import { credentialProblem, lostBrokerProblem, serviceProblems } from "./service-problems";
 import { isShownAsVoter } from "./shown-role";
 import { standbySiteProblems } from "./sites";
 import { witnessOf, witnessProblem } from "./witness";
@@ -58,6 +58,8 @@ export function verdictOf(overview: Overview): Verdict {
   const { members, alarms, watchFault } = overview;
   const { voters, up, spare } = reserveOf(members);
   const count = `${up} of ${voters} voting members ${up === 1 ? "is" : "are"} up.`;
+  if (overview.isWithoutBroker === true && !situationOf(overview).hasLeader)
+    return { state: "error", text: "This gateway has no broker, so it can't reach the members." };
   if (voters === 0) return { state: "error", text: "No member answers." };
   if (spare < 0 && isMajority(up, voters))
     return { state: "error", text: `${count} No majority of them can reach each other, so writes wait.` };
@@ -86,6 +88,9 @@ export function verdictOf(overview: Overview): Verdict {
  */
 export function problemsOf(overview: BasicOverview, situation = situationOf(overview)): Problem[] {
   const { members, alarms, healing, details } = overview;
+  const broker = overview.isWithoutBroker ? lostBrokerProblem(details?.lostBroker, situation.hasLeader) : undefined;
+  // The missing broker explains all silence, and the advice to start members or to recover would be wrong.
+  if (broker?.state === "error") return [broker, ...machineProblems({ ...overview, watchFault: undefined })];
   const blocked = situation.hasLeader ? undefined : majorityProblem(overview);
   // If no member answers, the gateway knows nothing about their leader.
   const isLeaderless = !situation.hasLeader && members.some(({ state }) => state !== undefined);
@@ -97,6 +102,7 @@ export function problemsOf(overview: BasicOverview, situation = situationOf(over
     .flatMap(({ state }) => state?.machine?.otherCluster?.restorePoints?.slice(1) ?? [])
     .flatMap((side) => side.members);
   return [
+    broker,
     claim,
     blocked ??
       (isLeaderless && !isSplitBrain(twoClustersProblems(members)[0]) ? noLeaderProblem(members) : undefined),

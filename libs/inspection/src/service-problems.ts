@@ -1,6 +1,6 @@
 import type { Problem } from "./advice";
 import { durationText, minuteText } from "./amounts";
-import type { OwnedCredential, ServiceOverview } from "./processes";
+import type { BrokerFacts, OwnedCredential, ServiceOverview } from "./processes";
 
 /** Returns a warning for each separate service that has ended without an orderly stop. A member that is down has its own problem. */
 export function serviceProblems(services: readonly ServiceOverview[], time: number): Problem[] {
@@ -15,6 +15,16 @@ export function serviceProblems(services: readonly ServiceOverview[], time: numb
       remedy: `See its log, and start it again. If a new ${kind} replaces it, this warning ends within ten minutes, and otherwise after a day.`,
     };
   });
+}
+
+/** Returns the problem of a gateway without a broker. @param broker Missing for users who may not see the brokers. */
+export function lostBrokerProblem(broker: BrokerFacts | undefined, hasLeader: boolean): Problem {
+  return {
+    subject: "broker",
+    state: hasLeader ? "warning" : "error",
+    text: `this gateway has lost its connection to the broker${broker ? ` ${broker.name} at ${broker.address}` : ""}`,
+    remedy: `Start the broker, or repair the network to it.${hasLeader ? "" : " The members may well be running: the gateway can't tell until it has a broker."}`,
+  };
 }
 
 /** Says when a credential expires. */

@@ -23,6 +23,8 @@ export type EventKind =
   | "compaction"
   | "backup"
   | "backup-failed"
+  | "backup-verified"
+  | "backup-verification-failed"
   | "quota-refusals";
 
 /** An entry of the timeline. */

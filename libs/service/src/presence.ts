@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { EMPTY_BYTES, everyBeat, type Clock } from "@quorate/base";
-import { PRESENCE_MS, type NoteContents } from "@quorate/inspection";
+import { PRESENCE_MS, type BackupRecency, type NoteContents } from "@quorate/inspection";
 import { tryDecode } from "@quorate/protocol";
 import type { Transport } from "@quorate/transport";
 import {
@@ -18,6 +18,8 @@ export interface PresenceDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
+  /** Only for a backup agent. The members then know the age of its last backup after it has ended. */
+  readonly backups?: () => BackupRecency;
 }
 
 /** The members are asked to name themselves this often, because a notice may be lost. */
@@ -31,7 +33,7 @@ const FORGET_MS = 3 * ASK_MS;
  */
 export function reportPresence(
   service: Pick<NoteContents["presence"], "kind" | "name" | "clientUrls">,
-  { transport, subjects, clock }: PresenceDependencies,
+  { transport, subjects, clock, backups }: PresenceDependencies,
 ): Disposable {
   const sender = randomBytes(8).toString("hex");
   const startedAt = clock.now();
@@ -47,6 +49,7 @@ export function reportPresence(
         credentials: credentialExpiries(),
         uptimeMs: Math.round(clock.now() - startedAt),
         hasStopped,
+        backups: backups?.(),
       } satisfies NoteContents["presence"]);
       // The brokers' permissions don't let a fan-out use the subject for the status.
       const isFanout = service.kind === "fan-out";

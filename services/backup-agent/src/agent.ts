@@ -6,7 +6,7 @@ import {
   type RetentionPolicy,
 } from "@quorate/backup";
 import { utf8, type Clock, type Timer, everyBeat } from "@quorate/base";
-import type { NoteContents } from "@quorate/inspection";
+import type { BackupRecency, NoteContents } from "@quorate/inspection";
 import { contained, processFacts, type Logger, type MetricRegistry, type Tracer } from "@quorate/service";
 import type { Transport } from "@quorate/transport";
 import { encodeNodeQuestion, type NodeMember, type Subjects } from "@quorate/wire";
@@ -222,6 +222,15 @@ export class BackupAgent {
       (this.#merger.work && "merge") ??
       (this.#watch.work && "check")
     );
+  }
+
+  /** How recent the backups of this agent are. */
+  get recency(): BackupRecency {
+    const { last } = this.#scheduler;
+    return {
+      last: last && { revision: last.revision, createdAt: last.createdAt },
+      lastVerification: this.#health.verification,
+    };
   }
 
   /** Encrypts with this key from the next run on. */

@@ -1,5 +1,6 @@
 export type { AgentStatus, BackupNotice, BackupSummary } from "./agent-status";
 export { cronFault, cronSchedule } from "./cron-schedule";
 export { makeBackup } from "./one-backup";
+export { recordVerification } from "./manual-verification";
 export { parseAgentOptions, RETENTION_DEFAULT } from "./options";
 export { startAgent } from "./wiring";

@@ -231,6 +231,7 @@ export class Gateway {
     this.inspection = new InspectionApi({
       clusterName: options.cluster,
       lineage: () => tracker.lineage,
+      transport: dependencies.transport,
       queries,
       directory,
       maintenance,

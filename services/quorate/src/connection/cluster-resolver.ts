@@ -115,6 +115,12 @@ export async function clusterAddressOf(
   };
 }
 
+/** Returns true if the user has chosen a cluster's brokers in some way. Otherwise a command would try any broker on this machine. */
+export function choosesCluster(given: ConnectionFlags): boolean {
+  const { natsUrl, dataDir } = { ...brokerFlagsOf(process.env), ...given };
+  return (natsUrl ?? dataDir ?? installationOf(given)) !== undefined || runsDevelopmentCluster();
+}
+
 function runsDevelopmentCluster(): boolean {
   return readClusterFile(resolve(DATA_DIR_DEFAULT))?.supervisor !== undefined;
 }

@@ -10,6 +10,7 @@ import {
   type Usage,
 } from "@quorate/inspection";
 import { quorate } from "@quorate/protocol";
+import type { Transport } from "@quorate/transport";
 import {
   type LeaderNotice,
   decodeEventsRequest,
@@ -40,6 +41,7 @@ import { UsageGrowth } from "./usage-growth";
 export interface InspectionApiDependencies {
   readonly clusterName: string;
   readonly lineage: () => LeaderNotice["lineage"];
+  readonly transport: Pick<Transport, "status" | "broker">;
   readonly queries: NodeQueries;
   readonly directory: MemberDirectory;
   readonly maintenance: Pick<MaintenanceApi, "ask">;
@@ -184,7 +186,7 @@ export class InspectionApi {
   }
 
   async #survey(): Promise<Overview> {
-    const { directory, wallClock, quotas } = this.dependencies;
+    const { directory, wallClock, quotas, transport } = this.dependencies;
     const probed = new Promise<string | undefined>(this.dependencies.probeWatches);
     const known = new Set([...directory.all, ...this.#members.map(({ id }) => id)]);
     const statuses = await this.#ask([...known]);
@@ -198,9 +200,11 @@ export class InspectionApi {
     const services = this.#lastSeen.services(notes, members, overview.time);
     const activity = this.#lastSeen.activity(notes, overview.time);
     const queues = this.queues.length === 0 ? undefined : this.queues;
-    const details = { ...overview.details, quotas: quotas.fullest, queues, services, activity };
+    const isWithoutBroker = transport.status !== "connected" || undefined;
+    const lostBroker = isWithoutBroker && transport.broker?.();
+    const details = { ...overview.details, quotas: quotas.fullest, queues, services, activity, lostBroker };
     const lineage = lineageFactsOf(this.dependencies.lineage());
-    return { ...overview, cluster: this.dependencies.clusterName, lineage, members, watchFault, details };
+    return { ...overview, cluster: this.dependencies.clusterName, lineage, members, watchFault, isWithoutBroker, details };
   }
 
   async #ask(members: readonly MemberId[]): Promise<StatusWithNotes[]> {

@@ -20,7 +20,7 @@ export function overviewOf(
   statuses: readonly StatusWithNotes[],
   time: number,
 ): Omit<Overview, "cluster" | "details"> & {
-  readonly details: NotedDetails & Pick<OverviewDetails, "credentials">;
+  readonly details: NotedDetails & Pick<OverviewDetails, "credentials" | "reportedBackups">;
 } {
   const committed = maxOf([0, ...statuses.map(({ commitIndex }) => commitIndex)]);
   // A deposed leader may not know of its successor yet.
@@ -66,6 +66,7 @@ export function overviewOf(
     details: {
       ...detailsOf(separate.currentNotes),
       credentials: [...ofMembers, ...separate.credentials(time)],
+      reportedBackups: separate.backups,
     },
   };
 }

@@ -1,6 +1,6 @@
 // No list says which gateways, fan-outs and agents a cluster should have. So the members remember each process that has reported its
 // presence, and this file decides which of the silent ones an operator still misses. All times are ages, so no clocks are compared.
-import { PRESENCE_MS, type NoteContents, type OwnedCredential, type ProcessFacts } from "@quorate/inspection";
+import { PRESENCE_MS, type BackupRecency, type NoteContents, type OwnedCredential, type ProcessFacts } from "@quorate/inspection";
 import type { AgedNote } from "@quorate/wire";
 import { contentsOf, newestNotes } from "./note-contents";
 
@@ -45,6 +45,18 @@ export class SeparateServices {
       );
       return own === undefined || isRunning(own);
     });
+  }
+
+  /** The newest backup and verification of all agents, whether they run or not. */
+  get backups(): BackupRecency | undefined {
+    const reports = this.all.flatMap(({ backups }) => backups ?? []);
+    if (reports.length === 0) return undefined;
+    const made = reports.flatMap(({ last }) => last ?? []);
+    const verified = reports.flatMap(({ lastVerification }) => lastVerification ?? []);
+    return {
+      last: made.sort((a, b) => b.createdAt - a.createdAt)[0],
+      lastVerification: verified.sort((a, b) => b.at - a.at)[0],
+    };
   }
 
   /** A dead service counts only with a credential that had expired when it fell silent, because that is the likely cause. */

@@ -3,6 +3,7 @@ import {
   busiest,
   byRanking,
   DELAYED_MS,
+  heaviest,
   KEPT_SECONDS,
   keyText,
   latenciesOf,
@@ -190,7 +191,7 @@ export class ActivityMeter implements CallListener {
     this.#totals.prefixes.add(at, sorted.prefixes, total);
     this.#totals.users.add(at, sorted.users, total);
     this.#totals.services.add(at, sorted.services, total);
-    const rankings = byRanking((ranking) => sorted[ranking].slice(0, NAMES_MAX));
+    const rankings = byRanking((ranking) => heaviest(sorted[ranking], NAMES_MAX));
     const second = {
       at,
       requests,

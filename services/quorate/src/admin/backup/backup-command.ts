@@ -8,6 +8,7 @@ import { restoreCommand } from "../restore/restore-command";
 import { agentCommand } from "./agent-command";
 import { renderBackups } from "./backup-output";
 import { nowCommand } from "./now-command";
+import { recorded } from "./recorded-verification";
 import { statusCommand } from "./status-command";
 import { historyTable } from "../restore/history-table";
 import { pruneCommand } from "./prune-command";
@@ -69,7 +70,7 @@ function verifyCommand(): Command {
     .action((id: string | undefined, flags: StoreFlags & VerifyFlags) =>
       explained(async () => {
         if (id !== undefined && flags.all === true) throw usageError("Give either an id or --all.");
-        await withRepository(flags, (repository, knowledge) => verify(repository, knowledge, id, flags));
+        await withRepository(flags, (repository, knowledge) => recorded(flags, repository, verify(repository, knowledge, id, flags)));
       }),
     );
 }

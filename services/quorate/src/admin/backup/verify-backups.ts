@@ -25,7 +25,7 @@ export interface VerifyFlags {
   readonly scratchDirectory?: string;
 }
 
-/** Restores the newest state, or that of backup `id`, into a temporary directory. @throws {CommandError} That fails, or a backup is corrupt. */
+/** Restores the newest state, or that of backup `id`, into a temporary directory. @returns The last backup that it needed. @throws {CommandError} That fails, or a backup is corrupt. */
 export async function verify(
   repository: BackupRepository,
   knowledge: TargetKnowledge,
@@ -35,7 +35,7 @@ export async function verify(
     history = id === undefined ? knowledge.history : undefined,
     scratchDirectory = tmpdir(),
   }: VerifyFlags,
-): Promise<void> {
+): Promise<Manifest> {
   if (all) await readAll(repository);
   const choice = {
     remembered: knowledge.remembered,
@@ -55,6 +55,7 @@ export async function verify(
   // Backups of a former key are whole, and are meant to stay.
   const corrupt = found.problems().filter(({ error }) => error.code !== "backup-key");
   if (id === undefined && corrupt.length > 0) throw unusable(corrupt.length);
+  return point.chain.at(-1)!;
 }
 
 /** Checks each backup against its checksums. @throws {CommandError} One can't be used. */

@@ -116,6 +116,7 @@ function withoutLeader({ status: own, overview, answers }: Survey): Finding[] {
   });
   if (witnesses.length > 0)
     return [cutOffProblem(witnesses), ...(hasLeader ? problemsOf(overview) : machineProblems(overview))];
+  if (overview.isWithoutBroker === true) return problemsOf(overview);
   const copy = leaderlessCopyProblem(overview.members);
   const cause = noLeaderProblem(overview.members);
   const others = problemsOf(overview).filter(({ subject }) => subject !== cause.subject);

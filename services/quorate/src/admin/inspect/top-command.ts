@@ -2,6 +2,8 @@ import { pause, printable, maxOf } from "@quorate/base";
 import { QuorateError, type QuorateClient } from "@quorate/client";
 import {
   ROWS_MAX,
+  LOAD_ORDERS,
+  type LoadOrder,
   loadText,
   problemsOf,
   RANKINGS,
@@ -15,7 +17,7 @@ import {
   type OverviewDetails,
   type TextTable,
 } from "@quorate/inspection";
-import type { Command } from "commander";
+import { Option, type Command } from "commander";
 import { CommandError } from "../../terminal/command-error";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
@@ -26,6 +28,7 @@ import { wholeNumber } from "../../terminal/whole-number";
 interface TopFlags extends OutputFlags {
   readonly once?: boolean;
   readonly limit: string;
+  readonly sortBy: LoadOrder;
 }
 
 const EVERY_MS = 1000;
@@ -37,6 +40,7 @@ export function topCommand(): Command {
     .description("show the live load: requests by client, service, user and prefix, until Ctrl-C")
     .option("--once", "print once and exit; the default outside of a terminal, and with -w json")
     .option("--limit <count>", "largest number of lines in each table", "5")
+    .addOption(new Option("--sort-by <figure>", "order of the rankings").choices(LOAD_ORDERS).default("requests"))
     .action(async (flags: TopFlags) => {
       const isJson = wantsJson(flags);
       const rowsMax = wholeNumber("--limit", flags.limit, { min: 1, max: ROWS_MAX });
@@ -44,7 +48,7 @@ export function topCommand(): Command {
         const overview = await client.inspection.overview().catch(explainLack);
         if (overview.details === undefined)
           throw new CommandError("Only users with the role root may see the load. Give such a --user.");
-        return isJson ? [JSON.stringify(overview)] : topLines(overview, overview.details, rowsMax);
+        return isJson ? [JSON.stringify(overview)] : topLines(overview, overview.details, rowsMax, flags.sortBy);
       };
       const { stdout } = process;
       await withClient(flags, async (client) => {
@@ -69,14 +73,14 @@ function failureLines(error: unknown): string[] {
 }
 
 /** Returns one screen of `quorate top`. Its tables have no borders, so that they fit into a terminal together. */
-function topLines(overview: Overview, details: OverviewDetails, rowsMax: number): string[] {
+function topLines(overview: Overview, details: OverviewDetails, rowsMax: number, order: LoadOrder): string[] {
   const { activity } = details;
   const { head, rows } = watcherTable(details);
   return [
     verdictOf(overview).text,
     ...problemsOf(overview).map(({ subject, text }) => `${subject}: ${text}.`),
     loadText(activity),
-    ...aligned(RANKINGS.map((ranking) => rankingTable(activity, ranking, rowsMax))),
+    ...aligned(RANKINGS.map((ranking) => rankingTable(activity, ranking, rowsMax, order))),
     ...aligned([{ head, rows: rows.filter(([, watchers]) => watchers !== "0").slice(0, rowsMax) }]),
     ...aligned([slowedTable(activity, rowsMax), quotaTable(details.quotas, rowsMax)]),
     ...aligned([slowTable(activity, rowsMax)]),

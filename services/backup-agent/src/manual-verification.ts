@@ -1,0 +1,37 @@
+import { randomBytes } from "node:crypto";
+import type { Manifest } from "@quorate/backup";
+import { systemClock } from "@quorate/base";
+import type { Transport } from "@quorate/transport";
+import type { Subjects } from "@quorate/wire";
+import { MemberSource } from "./source/member-source";
+import { drawTransfer } from "./wiring";
+
+export interface ManualVerification {
+  readonly hasPassed: boolean;
+  /** The backups that it may concern, oldest first. */
+  readonly backups: readonly Pick<Manifest, "id" | "clusterId" | "revision">[];
+}
+
+/**
+ * Adds the outcome of `quorate backup verify` to the timeline, unless the backups are those of another cluster with the same name.
+ * The event names no target, because a gateway of 0.4.0 shows events of unknown kinds to all users.
+ *
+ * @throws {SourceError} No member answered.
+ */
+export async function recordVerification(
+  { hasPassed, backups }: ManualVerification,
+  { transport, subjects }: { readonly transport: Transport; readonly subjects: Subjects },
+): Promise<void> {
+  const source = new MemberSource(undefined, { transport, subjects, clock: systemClock, drawTransfer });
+  const { statuses } = await source.survey();
+  const own = backups.findLast(({ clusterId }) => statuses.some((status) => status.clusterId === clusterId));
+  if (own === undefined) return;
+  await source.tell({
+    id: `verification/${randomBytes(8).toString("hex")}`,
+    time: Date.now(),
+    kind: hasPassed ? "backup-verified" : "backup-verification-failed",
+    text: hasPassed
+      ? `backup ${own.id} of revision ${own.revision} was verified by hand`
+      : "a verification of the backups by hand failed",
+  });
+}
