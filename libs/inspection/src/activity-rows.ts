@@ -1,5 +1,17 @@
 // The tables that the page and `quorate top` share.
-import { RANKED_SECONDS, ROWS_MAX, sortedLoads, totalOf, WAITS, type Activity, type LoadOrder, type NamedLoad, type Ranking, type Wait, type Waits } from "./activity";
+import {
+  RANKED_SECONDS,
+  ROWS_MAX,
+  sortedLoads,
+  totalOf,
+  WAITS,
+  type Activity,
+  type LoadOrder,
+  type NamedLoad,
+  type Ranking,
+  type Wait,
+  type Waits,
+} from "./activity";
 import { durationText, numberText, shareText, shortened, sizeText } from "./amounts";
 import { keyLabel } from "./key-text";
 import type { NamedWatchers } from "./watchers";
@@ -37,7 +49,10 @@ export function rankingTable(
   const rest = sorted.slice(rowsMax);
   // A full ranking has dropped the quietest names.
   const restName = `(${sorted.length >= ROWS_MAX ? "at least " : ""}${rest.length} more)`;
-  const shown: NamedLoad[] = [...sorted.slice(0, rowsMax), ...(rest.length === 0 ? [] : [{ name: restName, ...totalOf(rest) }])];
+  const shown: NamedLoad[] = [
+    ...sorted.slice(0, rowsMax),
+    ...(rest.length === 0 ? [] : [{ name: restName, ...totalOf(rest) }]),
+  ];
   return {
     head: [TITLES[ranking], "Share", "Requests/s", "Writes/s", "Bytes/s", ...(hasKeys ? ["Recent key"] : [])],
     rows: shown.map((load) => [

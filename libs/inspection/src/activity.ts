@@ -135,7 +135,11 @@ export function byRanking<T>(make: (ranking: Ranking) => T): Record<Ranking, T> 
 
 /** Adds up loads with the same name, and returns the {@link heaviest}. Each keeps its first key. */
 export function busiest(loads: readonly NamedLoad[]): NamedLoad[] {
-  const sums = [...Map.groupBy(loads, ({ name }) => name)].map(([name, same]) => ({ ...same[0], name, ...totalOf(same) }));
+  const sums = [...Map.groupBy(loads, ({ name }) => name)].map(([name, same]) => ({
+    ...same[0],
+    name,
+    ...totalOf(same),
+  }));
   return heaviest(sums, ROWS_MAX);
 }
 

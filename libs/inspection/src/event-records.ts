@@ -56,7 +56,13 @@ const WARNINGS: ReadonlySet<EventKind> = new Set([
   "quota-refusals",
 ] as const);
 /** These name keys, users and the places of backups, like the details of an overview. */
-const ONLY_FOR_ROOT: ReadonlySet<EventKind> = new Set(["backup", "backup-failed", "backup-verified", "backup-verification-failed", "quota-refusals"] as const);
+const ONLY_FOR_ROOT: ReadonlySet<EventKind> = new Set([
+  "backup",
+  "backup-failed",
+  "backup-verified",
+  "backup-verification-failed",
+  "quota-refusals",
+] as const);
 
 /** Returns the id of the sum to which something at `time` belongs. */
 export function sumId(name: string, time: number): string {

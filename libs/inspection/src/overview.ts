@@ -278,6 +278,7 @@ export interface BackupFacts {
   readonly lagMs?: number | undefined;
   readonly last?:
     | {
+        readonly id?: string;
         readonly revision: number;
         readonly createdAt: number;
         readonly bytes: number;
@@ -299,7 +300,7 @@ export interface BackupFacts {
 
 /** How recent the backups are. Times are milliseconds since 1970. */
 export interface BackupRecency {
-  readonly last?: { readonly revision: number; readonly createdAt: number } | undefined;
+  readonly last?: { readonly id: string; readonly revision: number; readonly createdAt: number } | undefined;
   readonly lastVerification?: BackupFacts["lastVerification"];
 }
 

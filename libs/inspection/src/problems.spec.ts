@@ -47,6 +47,22 @@ function cluster(roles: string, ofFirst: Partial<MachineFacts> = {}): Overview {
   };
 }
 
+describe("a gateway without a broker", () => {
+  it("names the broker, and blames no member that it can't ask", () => {
+    const overview = { ...cluster("ddd"), isWithoutBroker: true };
+    expect(verdictOf(overview)).toEqual({ state: "error", text: expect.stringContaining("no broker") });
+    expect(problemsOf(overview)).toMatchObject([{ subject: "broker", state: "error" }]);
+  });
+
+  it("only warns while it still reaches a leader and its majority", () => {
+    const problems = problemsOf({ ...cluster("Lfd"), isWithoutBroker: true });
+    expect(problems.map(({ subject, state }) => `${subject} ${state}`)).toEqual([
+      "broker warning",
+      "m3 warning",
+    ]);
+  });
+});
+
 describe("verdictOf", () => {
   it.each([
     ["Lffff", "ok", "survives 2 more failures"],

@@ -88,7 +88,9 @@ export function verdictOf(overview: Overview): Verdict {
  */
 export function problemsOf(overview: BasicOverview, situation = situationOf(overview)): Problem[] {
   const { members, alarms, healing, details } = overview;
-  const broker = overview.isWithoutBroker ? lostBrokerProblem(details?.lostBroker, situation.hasLeader) : undefined;
+  const broker = overview.isWithoutBroker
+    ? lostBrokerProblem(details?.lostBroker, situation.hasLeader)
+    : undefined;
   // The missing broker explains all silence, and the advice to start members or to recover would be wrong.
   if (broker?.state === "error") return [broker, ...machineProblems({ ...overview, watchFault: undefined })];
   const blocked = situation.hasLeader ? undefined : majorityProblem(overview);

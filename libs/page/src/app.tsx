@@ -1,17 +1,19 @@
 import { problemsOf, verdictOf, type Overview } from "@quorate/inspection";
 import type { VNode } from "preact";
-import { useEffect, useState } from "preact/hooks";
-import { conditionOf, type Condition } from "./condition";
-import { readEvents, readOverview } from "./gateway/cluster";
-import { RefusedError, session } from "./gateway/requests";
-import { readRights } from "./gateway/rights";
-import { useLoaded, type Loaded } from "./loading";
-import { Failure } from "./parts/layout";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { conditionOf, outageOf, type Condition } from "./condition";
+import { readOverview } from "./gateway/cluster";
+import { session } from "./gateway/requests";
+import { OutageContext, polled, useLive, type Live } from "./loading";
+import { useObserved } from "./observed";
+import { RightsContext, useRightsSource } from "./parts/access";
 import { iconUrl, Sign } from "./parts/sign";
-import { Time } from "./parts/times";
-import { linkTo, usePlace } from "./place";
+import { Age } from "./parts/times";
+import { usePlace } from "./place";
+import { chosenOf, linkTo } from "./values/place-text";
 import { ClusterView } from "./views/cluster-view";
 import { KeysView } from "./views/keys-view";
+import { KubernetesView } from "./views/kubernetes-view";
 import { LoadView } from "./views/load-view";
 import { LocksView } from "./views/locks-view";
 import { LoginView } from "./views/login-view";
@@ -19,51 +21,59 @@ import { StorageView } from "./views/storage-view";
 import { TimelineView } from "./views/timeline-view";
 import { WatchView } from "./views/watch-view";
 
-const VIEWS = {
-  cluster: "Cluster",
-  timeline: "Timeline",
-  load: "Load",
-  keys: "Keys",
-  locks: "Locks",
-  watch: "Watch",
-  storage: "Storage",
+interface ViewProps {
+  readonly overview: Overview;
+  readonly isEditing: boolean;
+}
+
+const VIEWS: Readonly<Record<string, readonly [title: string, view: (props: ViewProps) => VNode]>> = {
+  cluster: ["Cluster", ClusterView],
+  timeline: ["Timeline", TimelineView],
+  load: ["Load", LoadView],
+  keys: ["Keys", KeysView],
+  watch: ["Watch", WatchView],
+  kubernetes: ["Kubernetes", KubernetesView],
+  locks: ["Locks", LocksView],
+  storage: ["Storage", StorageView],
 };
-const VIEWS_WITH_EVENTS = ["cluster", "timeline", "load"];
-const OVERVIEW_EVERY_MS = 500;
 /** The title and the icon of a hidden tab still tell the state. */
-const HIDDEN_EVERY_MS = 15_000;
-const EVENTS_EVERY_MS = 3000;
+const OVERVIEW = polled(readOverview, { everyMs: 500, hiddenEveryMs: 15_000, needs: "gateway" });
 
 export function App(): VNode {
-  const place = usePlace();
-  const view = Object.hasOwn(VIEWS, place.view) ? place.view : "cluster";
-  const [isEditing, setEditing] = useState(false);
-  const [needsLogin, setNeedsLogin] = useState(false);
-  const loaded = useLoaded(
-    // Asking on without a login would fill the audit log with refusals.
-    async (signal) => (needsLogin ? undefined : await readOverview(signal)),
-    [needsLogin],
-    OVERVIEW_EVERY_MS,
-    HIDDEN_EVERY_MS,
-  );
-  const overview = loaded.value;
-  const wantsEvents = overview !== undefined && VIEWS_WITH_EVENTS.includes(view);
-  const timeline = useLoaded(
-    async (signal) => (wantsEvents ? await readEvents(signal) : undefined),
-    [wantsEvents],
-    EVENTS_EVERY_MS,
-  );
-  const events = timeline.value ?? [];
-  // Reading the roles needs a leader, so it is repeated when one is back.
-  const hasLeader = overview?.members.some(({ role }) => role === "leader") === true;
-  const rights = useLoaded(readRights, [session.user !== undefined && hasLeader]);
-  const name = overview?.cluster ?? location.host;
-  const condition: Condition = needsLogin ? { tone: "unknown", title: "Log in" } : conditionOf(loaded);
+  const overview = useLive(OVERVIEW, []);
+  const needsLogin = useObserved(session.needsLogin);
+  const outage = outageOf(overview);
+  const healthyAt = useRef(0);
+  if (outage === undefined) healthyAt.current = overview.currentAt ?? 0;
+  const name = overview.value?.cluster ?? location.host;
+  const condition: Condition = needsLogin ? { tone: "unknown", title: "Log in" } : conditionOf(overview);
   useTab(name, condition);
-  if (loaded.error instanceof RefusedError && loaded.error.needsLogin) setNeedsLogin(true);
-  if (needsLogin) return <LoginView />;
   return (
-    <>
+    <OutageContext.Provider value={outage && { ...outage, since: healthyAt.current }}>
+      {needsLogin && <LoginView />}
+      {/* The views stay during a login, so that an open edit outlasts its token. */}
+      <div hidden={needsLogin}>
+        <Frame name={name} condition={condition} overview={overview} />
+      </div>
+    </OutageContext.Provider>
+  );
+}
+
+function Frame({
+  name,
+  condition,
+  overview,
+}: {
+  readonly name: string;
+  readonly condition: Condition;
+  readonly overview: Live<Overview>;
+}): VNode {
+  const view = chosenOf(Object.keys(VIEWS), usePlace().view);
+  const [, View] = VIEWS[view]!;
+  const [isEditing, setEditing] = useState(false);
+  const rights = useRightsSource();
+  return (
+    <RightsContext.Provider value={rights}>
       <header>
         <h1>
           <small>Quorate</small> {name}{" "}
@@ -72,7 +82,7 @@ export function App(): VNode {
           </span>
         </h1>
         <nav>
-          {Object.entries(VIEWS).map(([each, title]) => (
+          {Object.entries(VIEWS).map(([each, [title]]) => (
             <a href={linkTo({ view: each })} aria-current={each === view && "page"}>
               {title}
             </a>
@@ -88,26 +98,17 @@ export function App(): VNode {
           {session.user !== undefined && <button onClick={logOut}>Log out {session.user}</button>}
         </div>
       </header>
-      <main class={loaded.error && "stale"}>
-        <Verdict {...loaded} />
+      <main class={overview.error && "stale"}>
+        <Verdict {...overview} />
         {session.isOnlyForHealth && (
           <p>
-            You logged in without a leader, so you see only members and timeline. Log in again once there is
-            one.
+            You logged in without a leader, so you see only members and timeline. Once there is one,{" "}
+            <button onClick={() => session.needsLogin.set(true)}>log in again</button>
           </p>
         )}
-        {overview && view === "cluster" && <ClusterView overview={overview} events={events} />}
-        {overview && view === "timeline" && <TimelineView {...timeline} />}
-        {overview && view === "load" && <LoadView overview={overview} events={events} />}
-        {overview && view === "keys" && <KeysView place={place} isEditing={isEditing} />}
-        {overview && view === "locks" && rights.value && (
-          <LocksView prefix={place.prefix ?? ""} rights={rights.value} />
-        )}
-        {overview && view === "locks" && <Failure to="read your roles" error={rights.error} />}
-        {overview && view === "watch" && <WatchView prefix={place.prefix ?? ""} />}
-        {overview && view === "storage" && <StorageView overview={overview} />}
+        {overview.value && <View overview={overview.value} isEditing={isEditing} />}
       </main>
-    </>
+    </RightsContext.Provider>
   );
 }
 
@@ -118,7 +119,7 @@ function useTab(name: string, { tone, title }: Condition): void {
   }, [name, tone, title]);
 }
 
-function Verdict({ value, error }: Loaded<Overview | undefined>): VNode {
+function Verdict({ value, error, currentAt }: Live<Overview>): VNode {
   if (error === undefined) {
     const text = value ? verdictOf(value).text : "Asking the members…";
     const problems = value ? problemsOf(value).length : 0;
@@ -136,14 +137,14 @@ function Verdict({ value, error }: Loaded<Overview | undefined>): VNode {
   const others = (value?.members ?? []).flatMap(({ name, clientUrls }) =>
     clientUrls
       .filter((url) => /^https?:\/\//.test(url) && url !== location.origin)
-      .map((url) => <a href={url}>Ask {name}</a>),
+      .map((url) => <a href={url + location.hash}>Ask {name}</a>),
   );
   return (
     <p role="status" class="verdict error">
-      {location.host} doesn't answer ({error.message}).{" "}
+      Can't read the state of the cluster: {error.message}.{" "}
       {value && (
         <>
-          What you see is out of date: it is from <Time time={value.time} />.
+          What you see is out of date: it is from <Age time={currentAt!} />.
         </>
       )}{" "}
       {others}

@@ -1,5 +1,5 @@
-import { problemsOf, verdictOf, type Overview } from "@quorate/inspection";
-import type { Loaded } from "./loading";
+import { problemsOf, situationOf, verdictOf, type Overview } from "@quorate/inspection";
+import type { Live, Outage } from "./loading";
 
 export type Tone = "ok" | "warning" | "error" | "unknown";
 
@@ -9,7 +9,7 @@ export interface Condition {
   readonly title: string;
 }
 
-export function conditionOf({ value, error }: Loaded<Overview | undefined>): Condition {
+export function conditionOf({ value, error }: Live<Overview>): Condition {
   if (error !== undefined) return { tone: "error", title: "No answer" };
   if (value === undefined) return { tone: "unknown", title: "Asking…" };
   const { state } = verdictOf(value);
@@ -19,4 +19,17 @@ export function conditionOf({ value, error }: Loaded<Overview | undefined>): Con
     tone: worst?.state ?? state,
     title: state === "warning" ? "At risk" : worst ? "Needs attention" : "Healthy",
   };
+}
+
+/** Returns what the overview shows to be broken, if anything. */
+export function outageOf({ value, error }: Live<Overview>): Omit<Outage, "since"> | undefined {
+  if (error !== undefined) return { lacks: "gateway", error };
+  if (value === undefined) return undefined;
+  if (!situationOf(value).hasLeader) {
+    const lack = value.isWithoutBroker === true ? "has no broker" : "sees no leader";
+    return { lacks: "leader", error: new Error(`this gateway ${lack}`) };
+  }
+  return value.watchFault === undefined
+    ? undefined
+    : { lacks: "watches", error: new Error(value.watchFault) };
 }

@@ -1,26 +1,27 @@
-import { useEffect, useState } from "preact/hooks";
+// The address is the only store of what a view shows. Two things stay out of it on purpose, so that a link can't turn them on:
+// whether editing is allowed, and whether a Secret's data are shown.
+import { Observed, useObserved } from "./observed";
+import { linkTo, parsePlace, type Place } from "./values/place-text";
 
-/** What the page shows. It stands in the address, so links and the back button work. */
-export interface Place {
-  readonly view: string;
-  readonly prefix?: string | undefined;
-  readonly key?: string | undefined;
-}
-
-export function linkTo({ view, prefix, key }: Place): string {
-  const query = new URLSearchParams({ ...(prefix && { prefix }), ...(key && { key }) }).toString();
-  return query === "" ? `#${view}` : `#${view}?${query}`;
-}
+const current = new Observed(parsePlace(location.hash));
+addEventListener("hashchange", readAddress);
 
 export function usePlace(): Place {
-  const [hash, setHash] = useState(location.hash);
-  useEffect(() => {
-    const changed = (): void => setHash(location.hash);
-    addEventListener("hashchange", changed);
-    changed();
-    return () => removeEventListener("hashchange", changed);
-  }, []);
-  const [view = "", query] = hash.slice(1).split("?");
-  const values = new URLSearchParams(query);
-  return { view, prefix: values.get("prefix") ?? undefined, key: values.get("key") ?? undefined };
+  return useObserved(current);
+}
+
+/** Shows another place. The back button returns to the present one. */
+export function goTo(place: Place): void {
+  location.hash = linkTo(place);
+  readAddress();
+}
+
+/** Changes a detail of the present place, such as an open folder. The back button skips such steps. */
+export function adjustTo(place: Place): void {
+  history.replaceState(null, "", linkTo(place));
+  readAddress();
+}
+
+function readAddress(): void {
+  current.set(parsePlace(location.hash));
 }

@@ -228,7 +228,7 @@ export class BackupAgent {
   get recency(): BackupRecency {
     const { last } = this.#scheduler;
     return {
-      last: last && { revision: last.revision, createdAt: last.createdAt },
+      last: last && { id: last.id, revision: last.revision, createdAt: last.createdAt },
       lastVerification: this.#health.verification,
     };
   }

@@ -176,7 +176,10 @@ async function startBound(
   if (encryptionKeyFile !== undefined && key !== undefined)
     stack.use(followKeyFile(encryptionKeyFile, key, (next) => agent.useKey(next), logger));
   stack.use(
-    reportPresence({ kind: "backup agent", name: options.name }, { transport, subjects, clock: systemClock, backups: () => agent.recency }),
+    reportPresence(
+      { kind: "backup agent", name: options.name },
+      { transport, subjects, clock: systemClock, backups: () => agent.recency },
+    ),
   );
   const owned = stack.move();
   return {

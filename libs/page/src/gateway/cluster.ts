@@ -1,13 +1,14 @@
-import type {
-  ClusterEvent,
-  Overview,
-  RevisionTime,
-  RevisionTimes,
-  Timeline,
-  Usage,
+import {
+  TIMED_REVISIONS_MAX,
+  type ClusterEvent,
+  type Overview,
+  type RevisionTime,
+  type RevisionTimes,
+  type Timeline,
+  type Usage,
 } from "@quorate/inspection";
 import { decodedKey, encodedKey } from "./keys";
-import { call } from "./requests";
+import { call, type CallOptions } from "./requests";
 
 /** A gateway answers within about a second, even if members hang. */
 const OVERVIEW_MS = 5000;
@@ -22,29 +23,46 @@ export interface Lease {
 }
 
 export function readOverview(signal: AbortSignal): Promise<Overview> {
-  return report("overview", {}, AbortSignal.any([signal, AbortSignal.timeout(OVERVIEW_MS)]));
+  return report("overview", {}, { signal, timeoutMs: OVERVIEW_MS });
 }
 
 /** Oldest first. */
 export async function readEvents(signal: AbortSignal): Promise<readonly ClusterEvent[]> {
-  return (await report<Timeline>("events", {}, AbortSignal.any([signal, AbortSignal.timeout(OVERVIEW_MS)])))
-    .events;
+  return (await report<Timeline>("events", {}, { signal, timeoutMs: OVERVIEW_MS })).events;
 }
 
 export async function readRevisionTimes(
   revisions: readonly number[],
   signal: AbortSignal,
 ): Promise<readonly RevisionTime[]> {
-  return (await report<RevisionTimes>("revisiontimes", { revisions }, signal)).times;
+  return (await report<RevisionTimes>("revisiontimes", { revisions }, { signal })).times;
+}
+
+/** Returns a revision before which everything was written more than `agoMs` ago, by the gateway's clock. */
+export async function readRevisionAt(agoMs: number, current: number, signal: AbortSignal): Promise<number> {
+  const time = (await readOverview(signal)).time - agoMs;
+  let low = 1;
+  let high = current;
+  // Each request narrows the range to one step between its samples. Where the times are unknown, the range stays wide.
+  for (let step = Infinity; step > 1 && low <= high;) {
+    const finer = Math.ceil((high - low + 1) / TIMED_REVISIONS_MAX);
+    if (finer >= step) break;
+    step = finer;
+    const samples = Array.from({ length: Math.floor((high - low) / step) + 1 }, (_, at) => low + at * finer);
+    const times = await readRevisionTimes(samples, signal);
+    low = (times.findLast(({ latest }) => latest < time)?.revision ?? low - 1) + 1;
+    high = times.find(({ latest }) => latest >= time)?.revision ?? high;
+  }
+  return low;
 }
 
 export function readUsage(prefix: string, from: string, signal: AbortSignal): Promise<Usage> {
-  return report("usage", { prefix: encodedKey(prefix), from: encodedKey(from) }, signal);
+  return report("usage", { prefix: encodedKey(prefix), from: encodedKey(from) }, { signal });
 }
 
 /** Returns the ids in decimal. */
 export async function readLeaseIds(signal: AbortSignal): Promise<string[]> {
-  const { leases = [] } = await call<{ leases?: { ID: string }[] }>("lease/leases", {}, signal);
+  const { leases = [] } = await call<{ leases?: { ID: string }[] }>("lease/leases", {}, { signal });
   return leases.map(({ ID }) => ID);
 }
 
@@ -54,11 +72,11 @@ export async function readLease(ID: string, withKeys: boolean, signal: AbortSign
     TTL = 0,
     grantedTTL = 0,
     keys = [],
-  } = await call<Answer>("lease/timetolive", { ID, keys: withKeys }, signal);
+  } = await call<Answer>("lease/timetolive", { ID, keys: withKeys }, { signal });
   const id = BigInt.asUintN(64, BigInt(ID)).toString(16);
   return { id, leftSeconds: Number(TTL), grantedSeconds: Number(grantedTTL), keys: keys.map(decodedKey) };
 }
 
-async function report<T>(name: string, request: object, signal: AbortSignal): Promise<T> {
-  return JSON.parse((await call<{ json: string }>(`inspection/${name}`, request, signal)).json) as T;
+async function report<T>(name: string, request: object, options: CallOptions): Promise<T> {
+  return JSON.parse((await call<{ json: string }>(`inspection/${name}`, request, options)).json) as T;
 }

@@ -1,8 +1,7 @@
 // Keys are texts here, as `keyText` spells them. In etcd's JSON, bytes are base64, numbers are strings, and zeros are left out.
-import { afterPrefix } from "@quorate/base";
 import { keyOfText, keyText } from "@quorate/inspection";
 import { bytesOfLatin1, latin1Of } from "../values/latin1";
-import { call, OUT_OF_RANGE, RefusedError, stream } from "./requests";
+import { call, OUT_OF_RANGE, RefusedError } from "./requests";
 
 /** A version of a key, or its deletion. */
 export interface Version {
@@ -16,31 +15,7 @@ export interface Version {
   readonly lease: string | undefined;
 }
 
-export interface WatchRequest {
-  readonly key: string;
-  readonly isPrefix?: boolean;
-  /** 0: from now on. If this revision was compacted, the watch begins with the oldest one that is kept. */
-  readonly from: number;
-  readonly onlyDeletes?: boolean;
-}
-
-export interface WatchNews {
-  /** Oldest first. */
-  readonly versions: readonly Version[];
-  /** Set if earlier changes are missing. */
-  readonly compactRevision?: number;
-}
-
-type KeyValueJson = Partial<Record<"key" | "value" | "mod_revision" | "version" | "lease", string>>;
-
-interface WatchJson {
-  readonly events?: readonly { readonly type?: string; readonly kv: KeyValueJson }[];
-  readonly canceled?: boolean;
-  readonly cancel_reason?: string;
-  readonly compact_revision?: string;
-}
-
-const ZERO = Uint8Array.of(0);
+export type KeyValueJson = Partial<Record<"key" | "value" | "mod_revision" | "version" | "lease", string>>;
 
 export function encodedKey(key: string): string {
   return base64Of(keyOfText(key));
@@ -57,47 +32,45 @@ export async function readKey(
   signal: AbortSignal,
 ): Promise<{ readonly found: Version | undefined; readonly revision: number }> {
   type Answer = { header: { revision: string }; kvs?: [KeyValueJson] };
-  const { header, kvs } = await call<Answer>("kv/range", { key: encodedKey(key), revision: at }, signal);
+  const { header, kvs } = await call<Answer>("kv/range", { key: encodedKey(key), revision: at }, { signal });
   return { found: kvs && versionOf(kvs[0], false), revision: Number(header.revision) };
+}
+
+/** Returns the key at a past revision; "unknown" if the store doesn't have that revision. */
+export async function readVersion(
+  key: string,
+  at: number,
+  signal: AbortSignal,
+): Promise<Version | "absent" | "unknown"> {
+  try {
+    return (await readKey(key, at, signal)).found ?? "absent";
+  } catch (error) {
+    if (error instanceof RefusedError && error.code === OUT_OF_RANGE) return "unknown";
+    throw error;
+  }
+}
+
+/** Returns the store's current revision. @param prefix One that the user may read. */
+export async function readRevision(prefix: string, signal: AbortSignal): Promise<number> {
+  const request = { key: encodedKey(prefix || "%00"), count_only: true };
+  return Number(
+    (await call<{ header: { revision: string } }>("kv/range", request, { signal })).header.revision,
+  );
 }
 
 /** Yields the versions before `newest`, back to the key's creation or to the last compaction. */
 export async function* earlierVersions(newest: Version, signal: AbortSignal): AsyncGenerator<Version, void> {
-  try {
-    for (let last = newest; last.version > 1;) {
-      const { found } = await readKey(last.key, last.revision - 1, signal);
-      if (found === undefined) return;
-      yield (last = found);
-    }
-  } catch (error) {
-    if (!(error instanceof RefusedError && error.code === OUT_OF_RANGE)) throw error;
+  for (let last = newest; last.version > 1;) {
+    const found = await readVersion(last.key, last.revision - 1, signal);
+    if (typeof found === "string") return;
+    last = found;
+    yield found;
   }
-}
-
-/** Yields changes until it is aborted. @throws {Error} The watch has ended. */
-export async function* watch(request: WatchRequest, signal: AbortSignal): AsyncGenerator<WatchNews, void> {
-  const key = keyOfText(request.key);
-  const create_request = {
-    key: base64Of(key.length === 0 ? ZERO : key),
-    range_end: request.isPrefix === true ? base64Of(afterPrefix(key) ?? ZERO) : "",
-    start_revision: request.from,
-    filters: request.onlyDeletes === true ? ["NOPUT"] : [],
-    fragment: true,
-  };
-  let end: WatchJson = {};
-  for await (const answer of stream<WatchJson>("watch", { create_request }, signal)) {
-    end = answer;
-    if (answer.canceled === true) break;
-    yield { versions: (answer.events ?? []).map(({ type, kv }) => versionOf(kv, type === "DELETE")) };
-  }
-  if (end.compact_revision === undefined) throw new Error(end.cancel_reason ?? "the watch has ended");
-  const compactRevision = Number(end.compact_revision);
-  yield { versions: [], compactRevision };
-  yield* watch({ ...request, from: compactRevision }, signal);
 }
 
 /**
- * Puts or deletes a key, unless it has changed since the user saw it. The key keeps its lease.
+ * Puts or deletes a key, unless it has changed since the user saw it. The key keeps its lease. If it already is as wanted, that
+ * counts as success: an earlier attempt with an unknown outcome may have written it.
  *
  * @param value `undefined` deletes the key.
  */
@@ -113,12 +86,16 @@ export async function changeKey(
     value === undefined
       ? { request_delete_range: { key } }
       : { request_put: { key, value: base64Of(value), ignore_lease: exists } };
-  const { succeeded } = await call<{ succeeded?: true }>("kv/txn", { compare: [compare], success: [change] });
-  if (succeeded !== true)
-    throw new Error("somebody else has changed this key meanwhile, so nothing was written");
+  const request = { compare: [compare], success: [change], failure: [{ request_range: { key } }] };
+  type Answer = { succeeded?: true; responses: [{ response_range?: { kvs?: [KeyValueJson] } }] };
+  const { succeeded, responses } = await call<Answer>("kv/txn", request, { needsLeader: true });
+  if (succeeded === true) return;
+  const found = responses[0].response_range?.kvs?.[0];
+  if ((found && (found.value ?? "")) !== (value && base64Of(value)))
+    throw new Error("it has been changed since you saw it");
 }
 
-function versionOf(
+export function versionOf(
   { key = "", value = "", mod_revision, version, lease }: KeyValueJson,
   isDeletion: boolean,
 ): Version {
@@ -131,6 +108,6 @@ function versionOf(
   };
 }
 
-function base64Of(bytes: Uint8Array): string {
+export function base64Of(bytes: Uint8Array): string {
   return btoa(latin1Of(bytes));
 }

@@ -1,9 +1,7 @@
 // A lock or an election is only keys `NAME/LEASE`, with the lease in hexadecimal, and no member keeps a list of them.
-import { afterPrefix } from "@quorate/base";
-import { keyOfText } from "@quorate/inspection";
-import { bytesOfLatin1, latin1Of } from "../values/latin1";
+import { bytesOfLatin1 } from "../values/latin1";
 import { contenderName } from "../values/contenders";
-import { coveredParts, NO_END, type KeyRange } from "../values/key-ranges";
+import { coveredParts, isCovered, NO_END, prefixRange, type KeyRange } from "../values/key-ranges";
 import { readLease, readLeaseIds } from "./cluster";
 import { decodedKey } from "./keys";
 import type { Rights } from "./rights";
@@ -75,12 +73,12 @@ async function searchKeys(
   readable: readonly KeyRange[],
   signal: AbortSignal,
 ): Promise<Search> {
-  const ranges = coveredParts(rangeOf(prefix), readable);
+  const ranges = coveredParts(prefixRange(prefix), readable);
   let names: string[] = [];
   let limit = SCANNED_KEYS_MAX;
   for (const range of ranges.slice(0, RANGES_MAX)) {
     const request = { ...jsonOf(range), limit, keys_only: true, serializable: true };
-    const { kvs = [], more } = await call<RangeJson>("kv/range", request, signal);
+    const { kvs = [], more } = await call<RangeJson>("kv/range", request, { signal });
     names = names.concat(kvs.flatMap(({ key, lease = "0" }) => contenderName(decodedKey(key), lease) ?? []));
     limit -= kvs.length;
     if (more === true || limit === 0) return { names, isWhole: false };
@@ -112,10 +110,9 @@ export async function readQueues(
 ): Promise<Queue[]> {
   const queues: Queue[] = [];
   for (const name of names) {
-    const range = rangeOf(`${name}/`);
-    const [part] = coveredParts(range, readable);
+    const range = prefixRange(`${name}/`);
     // With a part of a queue, the page would name the wrong holder.
-    if (part?.start !== range.start || part.end !== range.end) continue;
+    if (!isCovered(range, readable)) continue;
     const request = {
       ...jsonOf(range),
       sort_target: "CREATE",
@@ -123,7 +120,7 @@ export async function readQueues(
       limit: CONTENDERS_MAX,
       serializable: true,
     };
-    const { kvs = [], count } = await call<RangeJson>("kv/range", request, signal);
+    const { kvs = [], count } = await call<RangeJson>("kv/range", request, { signal });
     const contenders = kvs.map(({ key, value = "", lease = "0", create_revision }) => ({
       key: decodedKey(key),
       lease: BigInt.asUintN(64, BigInt(lease)).toString(16),
@@ -133,12 +130,6 @@ export async function readQueues(
     if (kvs.length > 0) queues.push({ name, contenders, length: Number(count) });
   }
   return queues;
-}
-
-function rangeOf(prefix: string): KeyRange {
-  const start = keyOfText(prefix);
-  const end = afterPrefix(start);
-  return { start: latin1Of(start) || "\0", end: end === undefined ? NO_END : latin1Of(end) };
 }
 
 function jsonOf({ start, end }: KeyRange): object {

@@ -4,6 +4,8 @@ import { call, session } from "./requests";
 /** They only decide what the page offers and asks for: members check each request. */
 export interface Rights {
   readonly readable: readonly KeyRange[];
+  /** The ranges of the permissions to read, as the roles have them. */
+  readonly granted: readonly KeyRange[];
   readonly readsAll: boolean;
   readonly mayWrite: boolean;
 }
@@ -15,28 +17,32 @@ interface PermissionJson {
 }
 
 const ALL_KEYS: KeyRange = { start: "\0", end: NO_END };
-const ALL_RIGHTS: Rights = { readable: [ALL_KEYS], readsAll: true, mayWrite: true };
+const ALL_RIGHTS: Rights = { readable: [ALL_KEYS], granted: [ALL_KEYS], readsAll: true, mayWrite: true };
 
 export async function readRights(signal: AbortSignal): Promise<Rights> {
   if (session.user === undefined) return ALL_RIGHTS;
-  const { roles = [] } = await call<{ roles?: string[] }>("auth/user/get", { name: session.user }, signal);
+  const { roles = [] } = await call<{ roles?: string[] }>(
+    "auth/user/get",
+    { name: session.user },
+    { signal },
+  );
   if (roles.includes("root")) return ALL_RIGHTS;
   const read = await Promise.all(
-    roles.map((role) => call<{ perm?: PermissionJson[] }>("auth/role/get", { role }, signal)),
+    roles.map((role) => call<{ perm?: PermissionJson[] }>("auth/role/get", { role }, { signal })),
   );
   const permissions = read.flatMap(({ perm = [] }) => perm);
-  const readable = coveredParts(
-    ALL_KEYS,
-    permissions.filter(({ permType }) => permType !== "WRITE").map(rangeOf),
-  );
+  const granted = permissions.filter(({ permType }) => permType !== "WRITE").map(rangeOf);
+  const readable = coveredParts(ALL_KEYS, granted);
   return {
     readable,
+    granted,
     readsAll: readable[0]?.start === ALL_KEYS.start && readable[0].end === NO_END,
     mayWrite: permissions.some(({ permType = "READ" }) => permType !== "READ"),
   };
 }
 
 function rangeOf({ key = "", range_end = "" }: PermissionJson): KeyRange {
-  const [start, end] = [atob(key), atob(range_end)];
+  const start = atob(key);
+  const end = atob(range_end);
   return { start, end: end === "" ? `${start}\0` : end === "\0" ? NO_END : end };
 }

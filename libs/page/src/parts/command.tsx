@@ -1,29 +1,40 @@
 import type { ComponentChildren, VNode } from "preact";
-import { useRef, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { commandParts } from "../values/commands";
 
 const CONFIRMATION_MS = 1500;
 
-/** A command with a button that copies it. */
-export function Command({ text }: { readonly text: string }): VNode {
-  const code = useRef<HTMLElement>(null);
+/** Returns a function that puts a text into the clipboard, and whether it has just done so. */
+export function useCopy(): { readonly copy: (text: string) => void; readonly isCopied: boolean } {
   const [isCopied, setCopied] = useState(false);
-  const copy = (): void => {
-    getSelection()?.selectAllChildren(code.current!);
+  const copy = (text: string): void => {
+    const fill = (event: ClipboardEvent): void => {
+      event.preventDefault();
+      event.clipboardData?.setData("text/plain", text);
+    };
+    document.addEventListener("copy", fill);
+    // Safari sends the event only while something is selected.
+    getSelection()?.selectAllChildren(document.querySelector("header h1")!);
     // oxlint-disable-next-line typescript/no-deprecated -- `navigator.clipboard` needs TLS or localhost, and many clusters have neither.
-    if (!document.execCommand("copy")) return;
+    setCopied(document.execCommand("copy"));
     getSelection()?.removeAllRanges();
-    setCopied(true);
+    document.removeEventListener("copy", fill);
     window.setTimeout(() => setCopied(false), CONFIRMATION_MS);
   };
+  return { copy, isCopied };
+}
+
+/** A command with a button that copies it. */
+export function Command({ text }: { readonly text: string }): VNode {
+  const { copy, isCopied } = useCopy();
   return (
     <span class="command">
-      <code ref={code}>{text}</code>
+      <code>{text}</code>
       <button
         type="button"
         title="Copy"
         aria-label={`${isCopied ? "Copied" : "Copy"}: ${text}`}
-        onClick={copy}
+        onClick={() => copy(text)}
       >
         <svg viewBox="0 0 16 16" aria-hidden>
           <path d={isCopied ? "M2.5 8.5l4 4 7-8" : "M5.5 5.5h8v8h-8zM2.5 10.5v-8h8"} />

@@ -1,7 +1,16 @@
 import type { ClusterEvent } from "@quorate/inspection";
 import type { VNode } from "preact";
+import { readEvents } from "../gateway/cluster";
+import { polled, useLive, type Live } from "../loading";
 import { Sign } from "./sign";
 import { clockText, dayText } from "./times";
+
+const EVENTS = polled(readEvents, { everyMs: 3000, needs: "gateway" });
+
+/** Follows the timeline. The oldest event comes first. */
+export function useEvents(): Live<readonly ClusterEvent[]> {
+  return useLive(EVENTS, []);
+}
 
 /** @param props `events` has the newest first. */
 export function Events({ events }: { readonly events: readonly ClusterEvent[] }): VNode {

@@ -1,87 +1,138 @@
-import { durationText, shortened, sizeText, type RevisionTime } from "@quorate/inspection";
-import { structuredPatch } from "diff";
+import { durationText, keyLabel, sizeText, type RevisionTime } from "@quorate/inspection";
+import { compareValues, decodeValue, describeObject, type CompareOptions } from "@quorate/kubernetes";
 import type { VNode } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { readLease } from "../gateway/cluster";
-import type { Version } from "../gateway/keys";
-import { useLoaded } from "../loading";
+import { readVersion, type Version } from "../gateway/keys";
+import { keyHistory, VERSIONS_MAX, type KeyHistory } from "../gateway/watches";
+import { polled, useLive } from "../loading";
+import { adjustTo, goTo, usePlace } from "../place";
 import { shellWord } from "../values/commands";
-import { readableValue } from "../values/readable-value";
+import { comparisonLines } from "../values/comparison-lines";
+import { linkTo, toggled } from "../values/place-text";
 import { Command } from "./command";
+import { BackToList, OpenedHeading, Toggle } from "./controls";
 import { KeyEditor } from "./key-editor";
-import { useKeyHistory, VERSIONS_MAX } from "./key-history";
-import { Card, Failure } from "./layout";
+import { Card } from "./layout";
+import { Loaded } from "./loaded";
 import { useRevisionTimes } from "./revision-times";
 import { WrittenAt } from "./times";
+import { Differences, Value } from "./value";
 
 const LEASE_EVERY_MS = 2000;
-const SHOWN_CHARACTERS_MAX = 200_000;
-/** A difference of more lines takes long to find, and tells less than the value. */
-const CHANGED_LINES_MAX = 1000;
 
 /** A key's value, lease and history. All of them follow its changes. */
 export function KeyDetails({
   name,
   isEditing,
-  changed,
 }: {
   readonly name: string;
   readonly isEditing: boolean;
-  readonly changed: () => void;
 }): VNode {
-  const [wantsWhole, setWantsWhole] = useState(false);
-  const { value: history, error } = useKeyHistory(name, wantsWhole);
-  const { versions = [], current, compactRevision } = history ?? {};
-  const times = useRevisionTimes(versions.map(({ revision }) => revision));
+  const place = usePlace();
+  const { whole = false, revision } = place;
+  const [showSecrets, setShowSecrets] = useState(false);
+  const live = useLive(keyHistory(name, whole), [name, whole]);
   const word = shellWord(name);
+  const versions = live.value?.versions ?? [];
+  const newest = versions.find(({ value }) => value !== undefined)?.value;
+  const isSecret = useMemo(
+    () => newest !== undefined && describeObject(name, newest)?.hasHidden === true,
+    [name, newest],
+  );
   return (
-    <div class="stack">
-      <Card title="Value">
-        <h3>{shortened(name, 1000)}</h3>
-        <Failure to="follow this key" error={error} />
-        {current?.lease !== undefined && <LeaseLine id={current.lease} />}
-        {current?.value && <Value value={current.value} />}
-        {history && !current && <Absence versions={versions} />}
-        {history && isEditing && <KeyEditor name={name} history={history} changed={changed} />}
+    <div class="stack opened">
+      <Card title="Value" aside={<BackToList />}>
+        <OpenedHeading key={revision}>{keyLabel(name, 1000)}</OpenedHeading>
+        {isSecret && (
+          <Toggle isOn={showSecrets} set={setShowSecrets}>
+            Show the Secret's data
+          </Toggle>
+        )}
+        {revision === undefined ? (
+          <Loaded live={live} to="follow this key">
+            {(history) => (
+              <>
+                {history.current?.lease !== undefined && <LeaseLine id={history.current.lease} />}
+                {history.current ? (
+                  <WholeVersion version={history.current} showSecrets={showSecrets} />
+                ) : (
+                  <Absence {...history} />
+                )}
+                {isEditing && <KeyEditor name={name} history={history} isHidden={isSecret && !showSecrets} />}
+              </>
+            )}
+          </Loaded>
+        ) : (
+          <EarlierVersion name={name} revision={revision} showSecrets={showSecrets} />
+        )}
       </Card>
       <Card title="History">
-        {versions.map((version, at) => (
-          <Change
-            key={version.revision}
-            version={version}
-            time={times.get(version.revision)}
-            before={versions[at + 1]}
-            isNewest={at === 0}
-          />
-        ))}
-        {history && versions.length === 0 && <p class="quiet">No change of this key was found so far.</p>}
-        {compactRevision !== undefined && (
-          <p class="quiet">The history before revision {compactRevision} was compacted.</p>
-        )}
-        {versions.length === VERSIONS_MAX ? (
-          <p class="quiet">
-            <code>quorate history KEY</code> shows older versions.
-          </p>
-        ) : (
-          history?.isWhole === false && <button onClick={() => setWantsWhole(true)}>Look further back</button>
-        )}
+        <Loaded live={live} to="follow this key">
+          {(history) => <History history={history} showSecrets={showSecrets} />}
+        </Loaded>
       </Card>
-      {history && word !== undefined && (
+      {live.value && word !== undefined && (
         <Card title="In a terminal">
-          {[current ? `get ${word}` : `undelete ${word}`, `history ${word}`, `audit --key ${word}`].map(
-            (words) => (
-              <p>
-                <Command text={`quorate ${words}`} />
-              </p>
-            ),
-          )}
+          {[
+            live.value.current ? `get ${word}` : `undelete ${word}`,
+            `history ${word}`,
+            `audit --key ${word}`,
+          ].map((words) => (
+            <p>
+              <Command text={`quorate ${words}`} />
+            </p>
+          ))}
         </Card>
       )}
     </div>
   );
 }
 
-function Absence({ versions }: { readonly versions: readonly Version[] }): VNode {
+function WholeVersion({
+  version,
+  showSecrets,
+}: {
+  readonly version: Version;
+  readonly showSecrets: boolean;
+}): VNode {
+  const { key, revision, value } = version;
+  return <Value value={value!} context={{ key, revision, showSecrets }} fileName={`${key}.${revision}`} />;
+}
+
+function EarlierVersion({
+  name,
+  revision,
+  showSecrets,
+}: {
+  readonly name: string;
+  readonly revision: number;
+  readonly showSecrets: boolean;
+}): VNode {
+  const place = usePlace();
+  const live = useLive(
+    polled((signal) => readVersion(name, revision, signal), { needs: "gateway" }),
+    [name, revision],
+  );
+  return (
+    <>
+      <p class="notice">
+        This is the key at revision {revision}.{" "}
+        <a href={linkTo({ ...place, revision: undefined })}>Show the current value</a>
+      </p>
+      <Loaded live={live} to="read this version">
+        {(found) => {
+          if (found === "absent") return <p>The key didn't exist then.</p>;
+          if (found === "unknown")
+            return <p>The store doesn't have this revision: it was compacted, or is not written yet.</p>;
+          return <WholeVersion version={found} showSecrets={showSecrets} />;
+        }}
+      </Loaded>
+    </>
+  );
+}
+
+function Absence({ versions }: KeyHistory): VNode {
   const [newest] = versions;
   const deletion = newest?.value === undefined ? newest : undefined;
   const isKept = versions.some(({ value }) => value !== undefined);
@@ -102,92 +153,142 @@ function Absence({ versions }: { readonly versions: readonly Version[] }): VNode
   );
 }
 
-function Value({ value }: { readonly value: Uint8Array }): VNode {
-  const { title, text } = useMemo(() => readableValue(value), [value]);
+function LeaseLine({ id }: { readonly id: string }): VNode {
+  const live = useLive(
+    polled((signal) => readLease(id, false, signal), { everyMs: LEASE_EVERY_MS }),
+    [id],
+  );
+  return (
+    <Loaded live={live} to="read its lease">
+      {(lease) => (
+        <p>
+          Lease <code>{lease.id}</code> deletes this key in {durationText(Math.max(0, lease.leftSeconds))},
+          unless it is renewed.
+        </p>
+      )}
+    </Loaded>
+  );
+}
+
+function History({
+  history,
+  showSecrets,
+}: {
+  readonly history: KeyHistory;
+  readonly showSecrets: boolean;
+}): VNode {
+  const { versions, compactRevision, isWhole, isCaughtUp } = history;
+  const place = usePlace();
+  const times = useRevisionTimes(versions.map(({ revision }) => revision));
+  const expanded = place.expanded ?? versions.slice(0, 1).map(({ revision }) => `${revision}`);
+  const newest = versions.find(({ value }) => value !== undefined)?.value;
+  const isObject = useMemo(() => newest !== undefined && "object" in decodeValue(newest), [newest]);
   return (
     <>
-      <p class="quiet">
-        {shortened(title)}, {sizeText(value.length)}
-      </p>
-      <pre tabIndex={0}>{shortened(text, SHOWN_CHARACTERS_MAX)}</pre>
+      {isObject && (
+        <Toggle isOn={place.noise === true} set={(noise) => adjustTo({ ...place, noise })}>
+          Show noise: status and managedFields
+        </Toggle>
+      )}
+      {versions.map((version, at) => (
+        <div key={version.revision} class="change">
+          <button
+            aria-expanded={expanded.includes(`${version.revision}`)}
+            onClick={() => adjustTo({ ...place, expanded: toggled(expanded, `${version.revision}`) })}
+          >
+            <ChangeTitle version={version} time={times.get(version.revision)} />
+          </button>
+          {expanded.includes(`${version.revision}`) && (
+            <Change
+              version={version}
+              older={versions[at + 1]}
+              options={{
+                showSecrets,
+                showNoise: place.noise,
+                earliest: times.get(version.revision)?.earliest,
+              }}
+            />
+          )}
+        </div>
+      ))}
+      {versions.length === 0 && (
+        <p class="quiet">
+          {isCaughtUp ? "The history has no change of this key." : "Searching the history…"}
+        </p>
+      )}
+      {compactRevision !== undefined && (
+        <p class="quiet">The history before revision {compactRevision} was compacted.</p>
+      )}
+      {versions.length === VERSIONS_MAX ? (
+        <p class="quiet">
+          <code>quorate history KEY</code> shows older versions.
+        </p>
+      ) : (
+        !isWhole && <button onClick={() => goTo({ ...place, whole: true })}>Look further back</button>
+      )}
     </>
   );
 }
 
-function LeaseLine({ id }: { readonly id: string }): VNode {
-  const { value, error } = useLoaded((signal) => readLease(id, false, signal), [id], LEASE_EVERY_MS);
-  if (value === undefined) return <Failure to="read its lease" error={error} />;
-  return (
-    <p>
-      Lease <code>{value.id}</code> deletes this key in {durationText(Math.max(0, value.leftSeconds))}, unless
-      it is renewed.
-    </p>
-  );
-}
-
-function Change({
+function ChangeTitle({
   version,
   time,
-  before,
-  isNewest,
 }: {
   readonly version: Version;
   readonly time: RevisionTime | undefined;
-  readonly before: Version | undefined;
-  readonly isNewest: boolean;
 }): VNode {
-  const [isChosen, setChosen] = useState<boolean>();
-  const isOpen = isChosen ?? isNewest;
   const what = version.value === undefined ? "deleted" : version.version === 1 ? "created" : "changed";
   return (
-    <div class="change">
-      <button aria-expanded={isOpen} onClick={() => setChosen(!isOpen)}>
-        <span>
-          {time && (
-            <span class="when">
-              <WrittenAt {...time} />{" "}
-            </span>
-          )}
-          Revision {version.revision}: {what}
-        </span>{" "}
-        {version.value && (
-          <small>
-            version {version.version}, {sizeText(version.value.length)}
-          </small>
+    <>
+      <span>
+        {time && (
+          <span class="when">
+            <WrittenAt {...time} />{" "}
+          </span>
         )}
-      </button>
-      {isOpen && <Difference before={before?.value} after={version.value} />}
+        Revision {version.revision}: {what}
+      </span>{" "}
+      {version.value && (
+        <small>
+          version {version.version}, {sizeText(version.value.length)}
+        </small>
+      )}
+    </>
+  );
+}
+
+/** @param props `older` is the next version in the list. Compacted ones may lie between the two. */
+function Change({
+  version,
+  older,
+  options,
+}: {
+  readonly version: Version;
+  readonly older: Version | undefined;
+  readonly options: CompareOptions;
+}): VNode {
+  const place = usePlace();
+  const { key, value } = version;
+  const before = older?.version === version.version - 1 ? older.value : undefined;
+  const comparison = useMemo(() => {
+    const compared = before && value && compareValues(key, before, value, options);
+    return compared && { writer: compared.writer, lines: comparisonLines(compared) };
+  }, [before, value, options.showSecrets, options.showNoise, options.earliest]);
+  const shown = value ? version : older?.value && older;
+  return (
+    <div class="loaded">
+      {comparison?.writer !== undefined && <p class="quiet">Written by {keyLabel(comparison.writer)}</p>}
+      {comparison && <Differences lines={comparison.lines} />}
+      {value && version.version > 1 && !before && (
+        <p class="quiet">The version before this one is not known.</p>
+      )}
+      {shown && (
+        <p>
+          <a href={linkTo({ ...place, revision: shown.revision })}>
+            {value ? "Show this version whole" : "Show the deleted version"}
+          </a>
+        </p>
+      )}
     </div>
   );
-}
-
-function Difference({
-  before,
-  after,
-}: Readonly<Record<"before" | "after", Uint8Array | undefined>>): VNode | null {
-  const lines = useMemo(() => before && changedLines(before, after), [before, after]);
-  const whole = after ?? before;
-  if (lines === undefined) return whole ? <Value value={whole} /> : null;
-  if (lines.length === 0) return <p class="quiet">The shown text is the same as before.</p>;
-  return (
-    <pre tabIndex={0}>
-      {lines.map((line) =>
-        line.startsWith("+") ? (
-          <ins>{line}</ins>
-        ) : line.startsWith("-") ? (
-          <del>{line}</del>
-        ) : (
-          <span>{line}</span>
-        ),
-      )}
-    </pre>
-  );
-}
-
-/** Returns `undefined` if too many lines differ. */
-function changedLines(before: Uint8Array, after: Uint8Array | undefined): string[] | undefined {
-  const textOf = (value: Uint8Array | undefined): string => (value ? `${readableValue(value).text}\n` : "");
-  const options = { context: 3, maxEditLength: CHANGED_LINES_MAX };
-  const patch = structuredPatch("", "", textOf(before), textOf(after), undefined, undefined, options);
-  return patch?.hunks.flatMap(({ lines }, at) => (at === 0 ? lines : ["…", ...lines]));
 }

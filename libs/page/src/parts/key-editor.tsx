@@ -1,10 +1,12 @@
-import { shortened } from "@quorate/inspection";
+import { keyLabel } from "@quorate/inspection";
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { changeKey, type Version } from "../gateway/keys";
+import type { KeyHistory } from "../gateway/watches";
 import { plainTextOf } from "../values/plain-text";
-import type { KeyHistory } from "./key-history";
-import { Failure, submitted } from "./layout";
+import { useWrite } from "../writing";
+import { submitted } from "./controls";
+import { WriteButton, WriteFailure } from "./loaded";
 
 interface Draft {
   /** The version at which the user began to edit. */
@@ -14,35 +16,37 @@ interface Draft {
 
 export function KeyEditor({
   name,
-  history,
-  changed,
+  history: { current, versions },
+  isHidden,
 }: {
   readonly name: string;
   readonly history: KeyHistory;
-  readonly changed: () => void;
+  /** The value is a Secret that the user has not asked to see. */
+  readonly isHidden: boolean;
 }): VNode {
-  const { current, versions } = history;
   const [draft, setDraft] = useState<Draft>();
-  const [error, setError] = useState<Error>();
-  const write = (seen: Version | undefined, value: Uint8Array | undefined): void => {
-    setError(undefined);
-    changeKey(name, seen, value).then(
-      () => {
-        setDraft(undefined);
-        changed();
-      },
-      (failure: unknown) => setError(failure as Error),
-    );
+  const write = useWrite();
+  const box = useFocusAfterSwitch(draft !== undefined);
+  const change = (seen: Version | undefined, value: Uint8Array | undefined): void =>
+    write.submit(async () => {
+      await changeKey(name, seen, value);
+      setDraft(undefined);
+    });
+  const edit = (next: Draft | undefined): void => {
+    write.dismiss();
+    setDraft(next);
   };
   const remove = (): void => {
-    if (confirm(`Delete ${shortened(name)}?`)) write(current, undefined);
+    if (confirm(`Delete ${keyLabel(name)}?`)) change(current, undefined);
   };
   const text = current?.value ? plainTextOf(current.value) : "";
+  // A text field would silently drop carriage returns.
+  const isEditable = text !== undefined && !text.includes("\r") && !isHidden;
   const deleted = current ? undefined : versions.find(({ value }) => value !== undefined);
   return (
-    <>
+    <div ref={box} class="loaded">
       {draft ? (
-        <form onSubmit={submitted(() => write(draft.seen, new TextEncoder().encode(draft.text)))}>
+        <form onSubmit={submitted(() => change(draft.seen, new TextEncoder().encode(draft.text)))}>
           <textarea
             aria-label="New value"
             rows={8}
@@ -50,26 +54,42 @@ export function KeyEditor({
             value={draft.text}
             onInput={({ currentTarget }) => setDraft({ ...draft, text: currentTarget.value })}
           />
-          <button>Save</button>
-          <button type="button" onClick={() => setDraft(undefined)}>
+          <WriteButton write={write}>Save</WriteButton>
+          <WriteButton write={write} onPress={() => edit(undefined)}>
             Cancel
-          </button>
+          </WriteButton>
         </form>
       ) : (
         <p class="buttons">
-          {/* A text field would silently drop carriage returns. */}
-          {text !== undefined && !text.includes("\r") && (
-            <button onClick={() => setDraft({ seen: current, text })}>{current ? "Edit" : "Create"}</button>
+          {isEditable && (
+            <WriteButton write={write} onPress={() => edit({ seen: current, text })}>
+              {current ? "Edit" : "Create"}
+            </WriteButton>
           )}
-          {current && <button onClick={remove}>Delete</button>}
+          {current && (
+            <WriteButton write={write} onPress={remove}>
+              Delete
+            </WriteButton>
+          )}
           {deleted && (
-            <button onClick={() => write(undefined, deleted.value)}>
+            <WriteButton write={write} onPress={() => change(undefined, deleted.value)}>
               Bring back revision {deleted.revision}
-            </button>
+            </WriteButton>
           )}
         </p>
       )}
-      <Failure to="change this key" error={error} />
-    </>
+      <WriteFailure write={write} to="change this key" />
+    </div>
   );
+}
+
+/** The form and the buttons replace each other, and the focus would be lost with the one that goes. */
+function useFocusAfterSwitch(isOpen: boolean): { current: HTMLDivElement | null } {
+  const box = useRef<HTMLDivElement>(null);
+  const wasOpen = useRef(isOpen);
+  useLayoutEffect(() => {
+    if (wasOpen.current !== isOpen) box.current!.querySelector<HTMLElement>("textarea, button")?.focus();
+    wasOpen.current = isOpen;
+  }, [isOpen]);
+  return box;
 }

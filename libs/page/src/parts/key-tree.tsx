@@ -1,70 +1,92 @@
-import { numberText, shortened, sizeText, type UsageEntry } from "@quorate/inspection";
+import { keyLabel, numberText, sizeText, type Usage, type UsageEntry } from "@quorate/inspection";
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
 import { readUsage } from "../gateway/cluster";
-import { useLoaded } from "../loading";
-import { linkTo, type Place } from "../place";
-import { Failure } from "./layout";
+import { polled, useLive } from "../loading";
+import { adjustTo, usePlace } from "../place";
+import { keyRange } from "../values/key-ranges";
+import { linkTo, openFolders, pageStarts, placeOfKey, toggled, type Place } from "../values/place-text";
+import { Pager } from "./controls";
+import { Loaded } from "./loaded";
 
 const EVERY_MS = 15_000;
 
-interface KeyTreeProps {
-  readonly prefix: string;
-  readonly place: Place;
-  /** Rises when the page has changed a key. */
-  readonly changes: number;
-}
-
 /** One level of the tree, a page at a time. Deeper levels are read when they are opened. */
-export function KeyTree(props: KeyTreeProps): VNode {
-  const { prefix, changes } = props;
-  const [starts, setStarts] = useState<readonly string[]>([]);
-  const from = starts.at(-1) ?? "";
-  const { value, error } = useLoaded(
-    (signal) => readUsage(prefix, from, signal),
-    [prefix, from, changes],
-    EVERY_MS,
+export function KeyTree({ prefix }: { readonly prefix: string }): VNode {
+  const place = usePlace();
+  const from = pageStarts(place, prefix).at(-1) ?? "";
+  const usage = useLive(
+    polled((signal) => readUsage(prefix, from, signal), { everyMs: EVERY_MS }),
+    [prefix, from],
   );
-  const next = value?.next;
   return (
     <>
-      <Failure to="list these keys" error={error} ifDenied="Enter a prefix that your roles may read." />
-      {!value && !error && <p class="quiet">Counting…</p>}
-      {value?.entries.length === 0 && <p class="quiet">No keys.</p>}
-      <ul class="tree">
-        {value?.entries.map((entry) => (
-          <Branch key={entry.name} {...props} entry={entry} />
-        ))}
-      </ul>
-      {starts.length > 0 && <button onClick={() => setStarts(starts.slice(0, -1))}>Previous keys</button>}
-      {next !== undefined && <button onClick={() => setStarts([...starts, next])}>Next keys</button>}
+      <Pager list={prefix} things="keys" next={usage.value?.next} />
+      <Loaded live={usage} to="list these keys">
+        {(page) =>
+          page.entries.length === 0 ? (
+            <p class="quiet">No keys.</p>
+          ) : (
+            <ul class="tree">
+              {ownEntries(page).map((entry) => (
+                <Branch key={entry.name} prefix={prefix} place={place} entry={entry} />
+              ))}
+            </ul>
+          )
+        }
+      </Loaded>
     </>
   );
 }
 
-function Branch({ entry, ...tree }: KeyTreeProps & { readonly entry: UsageEntry }): VNode {
+/** The first page also brings the large entries of later pages, for rankings by size. */
+function ownEntries({ entries, next }: Usage): readonly UsageEntry[] {
+  if (next === undefined) return entries;
+  const end = keyRange(next).start;
+  // `next` may be the first key of a folder, whose own name comes before it.
+  const isLater = ({ name, isPrefix }: UsageEntry): boolean => {
+    const { start } = keyRange(name);
+    return start >= end || (isPrefix && end.startsWith(start));
+  };
+  return entries.filter((entry) => !isLater(entry));
+}
+
+function Branch({
+  prefix,
+  place,
+  entry,
+}: {
+  readonly prefix: string;
+  readonly place: Place;
+  readonly entry: UsageEntry;
+}): VNode {
   const { name, isPrefix, keys, bytes } = entry;
-  const { prefix, place } = tree;
-  const [isOpen, setOpen] = useState(place.key?.startsWith(name) === true);
   const parent = prefix.slice(0, prefix.lastIndexOf("/") + 1);
-  const label = shortened((name.startsWith(parent) && name.slice(parent.length)) || name);
+  const label = keyLabel((name.startsWith(parent) && name.slice(parent.length)) || name);
   if (!isPrefix)
     return (
       <li>
-        <a href={linkTo({ ...place, key: name })} aria-current={name === place.key}>
+        <a href={linkTo(placeOfKey(place, name))} aria-current={name === place.key}>
           <span>{label}</span> <small>{sizeText(bytes)}</small>
         </a>
       </li>
     );
+  const open = openFolders(place);
   return (
     <li>
-      <button aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+      <button
+        aria-expanded={open.includes(name)}
+        onClick={() => adjustTo({ ...place, open: toggled(open, name) })}
+      >
         <span>{label}</span>{" "}
         <small>
           {numberText(keys)} {keys === 1 ? "key" : "keys"}, {sizeText(bytes)}
         </small>
       </button>
-      {isOpen && <KeyTree {...tree} prefix={name} />}
+      {open.includes(name) && (
+        <div class="branch">
+          <KeyTree prefix={name} />
+        </div>
+      )}
     </li>
   );
 }

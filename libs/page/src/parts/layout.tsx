@@ -1,5 +1,4 @@
 import type { ComponentChildren, VNode } from "preact";
-import { PERMISSION_DENIED, RefusedError } from "../gateway/requests";
 
 export function Card({
   title,
@@ -69,32 +68,4 @@ export function Table({ head, rows, numeric, empty }: TableProps): VNode {
       </table>
     </div>
   );
-}
-
-/** @param props `to` completes "Can't …". `ifDenied` says what a user without the permission can do. */
-export function Failure({
-  to,
-  error,
-  ifDenied,
-}: {
-  readonly to: string;
-  readonly error: Error | undefined;
-  readonly ifDenied?: string;
-}): VNode | null {
-  if (error === undefined) return null;
-  const isDenied = error instanceof RefusedError && error.code === PERMISSION_DENIED;
-  return (
-    <p role="alert" class="failure">
-      Can't {to}: {error.message}. {isDenied && ifDenied}
-    </p>
-  );
-}
-
-/** Returns a handler that passes on the fields of a form, in place of sending them. */
-export function submitted(take: (field: (name: string) => string) => void): (event: SubmitEvent) => void {
-  return (event) => {
-    event.preventDefault();
-    const data = new FormData(event.target as HTMLFormElement, event.submitter);
-    take((name) => data.get(name) as string);
-  };
 }

@@ -1,34 +1,25 @@
-import type { RevisionTime } from "@quorate/inspection";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { TIMED_REVISIONS_MAX, type RevisionTime } from "@quorate/inspection";
+import { useRef } from "preact/hooks";
 import { readRevisionTimes } from "../gateway/cluster";
+import { polled, useLive } from "../loading";
 
 /** A key may change many times a second. */
 const GATHER_MS = 300;
 
-/** Returns the times that are known of these revisions. Without them the page only says less, so a failure isn't shown. */
+interface Times {
+  readonly asked: string;
+  readonly byRevision: ReadonlyMap<number, RevisionTime>;
+}
+
+/** Returns the times that are known of these revisions. They never go out of date, and without them the page only says less. */
 export function useRevisionTimes(revisions: readonly number[]): ReadonlyMap<number, RevisionTime> {
-  const [times, setTimes] = useState<readonly RevisionTime[]>([]);
-  const [asked, setAsked] = useState("");
-  const wanted = revisions.join();
-  const isDue = wanted !== asked && wanted !== "";
   const latest = useRef(revisions);
   latest.current = revisions;
-  useEffect(() => {
-    if (!isDue) return;
-    const abort = new AbortController();
-    const timer = window.setTimeout(
-      () => {
-        const now = latest.current;
-        void readRevisionTimes(now, abort.signal)
-          .then(setTimes, () => undefined)
-          .then(() => setAsked(now.join()));
-      },
-      asked === "" ? 0 : GATHER_MS,
-    );
-    return () => {
-      clearTimeout(timer);
-      abort.abort();
-    };
-  }, [isDue, asked]);
-  return new Map(times.map((time) => [time.revision, time]));
+  const load = async (signal: AbortSignal, last: Times | undefined): Promise<Times> => {
+    const wanted = latest.current.slice(0, TIMED_REVISIONS_MAX);
+    if (last?.asked === wanted.join()) return last;
+    const times = wanted.length === 0 ? [] : await readRevisionTimes(wanted, signal);
+    return { asked: wanted.join(), byRevision: new Map(times.map((time) => [time.revision, time])) };
+  };
+  return useLive(polled(load, { everyMs: GATHER_MS, needs: "gateway" }), []).value?.byRevision ?? new Map();
 }

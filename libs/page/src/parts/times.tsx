@@ -1,5 +1,6 @@
 import { durationText, type RevisionTime } from "@quorate/inspection";
 import type { VNode } from "preact";
+import { useEffect, useState } from "preact/hooks";
 
 const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
 const DAY = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium" });
@@ -30,6 +31,21 @@ export function Time({
       {dayText(time) !== dayText(Date.now()) && `${dayText(time)}, `}
       {clockText(time).slice(0, isVague ? 5 : 8)}
     </time>
+  );
+}
+
+/** A time by the browser's clock, and how long ago it is. */
+export function Age({ time }: { readonly time: number }): VNode {
+  const [, setTick] = useState(0);
+  useEffect(() => {
+    const timer = window.setInterval(() => setTick(Date.now()), 1000);
+    return () => clearInterval(timer);
+  }, []);
+  return (
+    <>
+      {/* A screen reader would otherwise speak every second. */}
+      <Time time={time} />, <span aria-live="off">{uptimeText(time, Date.now())} ago</span>
+    </>
   );
 }
 

@@ -1,4 +1,4 @@
-import type { BackupFacts } from "@quorate/inspection";
+import type { BackupFacts, ClusterEvent, EventKind } from "@quorate/inspection";
 import { backupLines } from "./backup-lines";
 
 const MINUTE = 60_000;
@@ -8,17 +8,18 @@ const sound: BackupFacts = {
   late: false,
   continuous: false,
   lagMs: 0,
-  last: { revision: 7, createdAt: NOW - 5 * MINUTE, bytes: 1 },
+  last: { id: "seven", revision: 7, createdAt: NOW - 5 * MINUTE, bytes: 1 },
 };
-const lines = (more: Partial<BackupFacts>) => backupLines({ ...sound, ...more }, NOW);
+const lines = (more: Partial<BackupFacts>) => backupLines({ backups: { ...sound, ...more } }, [], NOW);
 const failures = (more: Partial<BackupFacts>): string[] =>
   lines(more).flatMap(({ text, isFailure }) => (isFailure === true ? text : []));
 
 describe("the card for backups", () => {
   it("gives the age of the last backup, and says if no verification is known", () => {
     expect(lines({}).map(({ text }) => text)).toEqual([
-      "The last backup is 5 minutes old, and has revision 7. Every write is backed up. Backups go to /backups.",
-      "No verification is known since the agent started.",
+      "The last backup is 5 minutes old, and has revision 7.",
+      "Every write is backed up. Backups go to /backups.",
+      "No verification is known.",
     ]);
     expect(failures({})).toEqual([]);
   });
@@ -36,5 +37,57 @@ describe("the card for backups", () => {
     const facts = { unconfirmed: "no member answers", lastFailure: { reason: "no space" } };
     expect(failures(facts)).toEqual(["Backups are unconfirmed: no member answers."]);
     expect(JSON.stringify(lines(facts))).not.toMatch(/every write/i);
+  });
+
+  const event = (kind: EventKind, minutesAgo: number, id = "backup/other"): ClusterEvent => ({
+    id,
+    kind,
+    time: NOW - minutesAgo * MINUTE,
+    level: "info",
+    text: "it was made",
+  });
+  const ended = {
+    last: { id: "seven", revision: 7, createdAt: NOW - 5 * MINUTE },
+    lastVerification: { at: NOW - 4 * MINUTE, hasPassed: true },
+  };
+  const OF_AGENT = "The last backup is 5 minutes old, and has revision 7.";
+
+  it.each([
+    ["nothing", {}, [], "No backup is known."],
+    ["an ended agent", { reportedBackups: ended }, [event("backup", 60)], OF_AGENT],
+    [
+      "an ended agent, and its own event",
+      { reportedBackups: ended },
+      [event("backup", 4, "backup/seven")],
+      OF_AGENT,
+    ],
+    [
+      "a later backup by hand",
+      { reportedBackups: ended },
+      [event("backup", 3), event("backup-failed", 2)],
+      "The last backup is 3 minutes old: it was made.",
+    ],
+    [
+      "a running agent, and a later backup by hand",
+      { backups: sound },
+      [event("backup", 3)],
+      `${OF_AGENT} 3 minutes ago, it was made.`,
+    ],
+    [
+      "a running agent with an empty target",
+      { backups: { ...sound, last: undefined }, reportedBackups: ended },
+      [],
+      "The agent has no backup yet.",
+    ],
+  ])("names the last backup from %s", (_what, reports, events, text) => {
+    expect(backupLines(reports, events, NOW)[0]).toEqual({ text });
+  });
+
+  it.each([
+    [event("backup-verification-failed", 9), "The last verification passed 4 minutes ago."],
+    [event("backup-verification-failed", 3), "The last verification failed 3 minutes ago, by hand."],
+    [event("backup-verified", 3), "The last verification passed 3 minutes ago, by hand."],
+  ])("takes the newer of an agent's verification and %j", (manual, text) => {
+    expect(backupLines({ reportedBackups: ended }, [manual], NOW).at(-1)?.text).toBe(text);
   });
 });

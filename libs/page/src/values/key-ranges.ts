@@ -1,3 +1,7 @@
+import { afterPrefix } from "@quorate/base";
+import { keyOfText, keyText } from "@quorate/inspection";
+import { bytesOfLatin1, latin1Of } from "./latin1";
+
 /** Keys as strings with a character for each byte, which compare as the bytes do. */
 export interface KeyRange {
   readonly start: string;
@@ -19,4 +23,42 @@ export function coveredParts(wanted: KeyRange, allowed: readonly KeyRange[]): Ke
     else if (last.end < end) parts[parts.length - 1] = { start: last.start, end };
   }
   return parts;
+}
+
+/** Returns true if `allowed` covers all of `wanted`. */
+export function isCovered(wanted: KeyRange, allowed: readonly KeyRange[]): boolean {
+  const [part] = coveredParts(wanted, allowed);
+  return part?.start === wanted.start && part.end === wanted.end;
+}
+
+/** @param prefix As `keyText` spells it. */
+export function prefixRange(prefix: string): KeyRange {
+  const start = keyOfText(prefix);
+  const end = afterPrefix(start);
+  return { start: latin1Of(start) || "\0", end: end === undefined ? NO_END : latin1Of(end) };
+}
+
+/** @param key As `keyText` spells it. */
+export function keyRange(key: string): KeyRange {
+  const start = latin1Of(keyOfText(key));
+  return { start, end: `${start}\0` };
+}
+
+/** A range for people. Its keys are spelled by `keyText`. */
+export type NamedRange =
+  | { readonly kind: "prefix" | "key"; readonly name: string }
+  /** `end` is missing if the range has none. */
+  | { readonly kind: "range"; readonly name: string; readonly end: string | undefined };
+
+/** Names each range once, in key order. */
+export function namedRanges(ranges: readonly KeyRange[]): NamedRange[] {
+  const unique = new Map(ranges.map((range) => [JSON.stringify([range.start, range.end]), range]));
+  return [...unique.values()]
+    .sort((a, b) => (a.start < b.start ? -1 : 1))
+    .map(({ start, end }) => {
+      const name = keyText(bytesOfLatin1(start));
+      if (end === keyRange(name).end) return { kind: "key", name };
+      if (end === prefixRange(name).end) return { kind: "prefix", name };
+      return { kind: "range", name, end: end === NO_END ? undefined : keyText(bytesOfLatin1(end)) };
+    });
 }

@@ -1,5 +1,3 @@
-import { shortened, sizeText } from "@quorate/inspection";
-
 const DECODER = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Returns `undefined` unless the bytes are UTF-8 without control characters other than tabs and line ends. */
@@ -10,10 +8,4 @@ export function plainTextOf(bytes: Uint8Array): string | undefined {
   } catch {
     return undefined;
   }
-}
-
-/** Returns the beginning of a short text, else the size. */
-export function previewOf(value: Uint8Array): string {
-  const text = value.length > 1024 ? undefined : plainTextOf(value);
-  return text === undefined ? sizeText(value.length) : shortened(text, 60);
 }

@@ -1,12 +1,12 @@
 import * as fc from "fast-check";
-import { readableValue } from "./readable-value";
+import { previewOf, readableValue } from "./readable-value";
 
 /** A short protobuf field with a length. */
 const field = (number: number, content: string): string =>
   String.fromCharCode((number << 3) | 2, content.length) + content;
-const read = (latin1: string) => readableValue(Buffer.from(latin1, "latin1"));
-const podWith = (metadata: string) =>
-  read(`k8s\0${field(1, field(1, "v1") + field(2, "Pod"))}${field(2, field(1, metadata))}`);
+const read = (latin1: string) => readableValue(Buffer.from(latin1, "latin1"), { key: "a" });
+const stored = (kind: string, object: string): Uint8Array =>
+  Buffer.from(`k8s\0${field(1, field(1, "v1") + field(2, kind))}${field(2, object)}`, "latin1");
 
 describe("readableValue", () => {
   it.each([
@@ -14,47 +14,52 @@ describe("readableValue", () => {
     ["{not JSON\n", "Text", "{not JSON\n"],
     ['{"a": [ ],"b":"{,\\"}"}', "JSON", '{\n  "a": [ ],\n  "b": "{,\\"}"\n}'],
     ["\xff\0a", "Bytes", expect.stringMatching(/^0000 {2}ff 00 61 +\.\.a$/)],
-    ["k8s:enc:aescbc:v1:\xff", "Encrypted by Kubernetes", expect.stringContaining("6b 38 73")],
+    [
+      "k8s:enc:aescbc:v1:\xff",
+      expect.stringMatching(/^Encrypted by Kubernetes/),
+      expect.stringContaining("6b 38 73"),
+    ],
     ["k8s\0\x0a\x7f", "Bytes", expect.stringContaining("6b 38 73")],
     [
       '{"apiVersion":"a/v1","kind":"Cat","metadata":{"name":"tom"}}',
       "Cat tom (a/v1)",
-      expect.stringContaining('"tom"'),
+      expect.stringContaining("name: tom"),
     ],
   ])("reads %j", (value, title, text) => {
-    expect(read(value)).toEqual({ title, text });
+    expect(read(value)).toMatchObject({ title, text });
   });
 
-  it("reads an object of Kubernetes in protobuf", () => {
-    const object = field(1, `${field(1, "web")}${field(3, "shop")}\x38\x05`);
-    expect(read(`k8s\0${field(1, field(1, "v1") + field(2, "Pod"))}${field(2, object)}`)).toEqual({
+  it("shows an object of Kubernetes as YAML, with the key's revision", () => {
+    const pod = stored("Pod", field(1, field(1, "web") + field(3, "shop")));
+    expect(readableValue(pod, { key: "/registry/pods/shop/web", revision: 7 })).toMatchObject({
       title: "Pod shop/web (v1)",
-      text: '1:\n  1: "web"\n  3: "shop"\n  7: 5',
+      text: expect.stringMatching(/name: web\n {2}namespace: shop\n {2}resourceVersion: "7"/),
     });
   });
 
   it.each([
-    ["a number of two bytes", "\x08\xac\x02", "1:\n  1: 300"],
-    ["a field above 15", "\x80\x01\x05", "1:\n  16: 5"],
-    ["the largest int64", `\x08${"\xff".repeat(8)}\x7f`, "1:\n  1: 9223372036854775807"],
-    ["a negative number", `\x08${"\xff".repeat(9)}\x01`, "1:\n  1: -1"],
-  ])("reads %s in protobuf", (_what, content, text) => {
-    expect(podWith(content).text).toBe(text);
+    ["protobuf", stored("Secret", field(2, field(1, "password") + field(2, "hunter2")))],
+    ["JSON", Buffer.from('{"data":{"password":"aHVudGVyMg=="},"apiVersion":"v1","kind":"Secret"}')],
+    ["a broken form", Buffer.from("aHVudGVyMg==")],
+  ])("hides the data of a Secret in %s until they are asked for", (_format, value) => {
+    const key = "/registry/secrets/shop/db";
+    expect(JSON.stringify([readableValue(value, { key }), previewOf(key, value)])).not.toMatch(
+      /hunter2|aHVudGVyMg/,
+    );
+    expect(readableValue(value, { key, showSecrets: true }).text).toContain("aHVudGVyMg==");
   });
 
-  it.each([
-    ["a number that is cut off", "\x08\xac"],
-    ["a number of eleven bytes", `\x08${"\xff".repeat(10)}\x01`],
-    ["a field that is cut off", "\x12\x02\xff"],
-    ["another wire type", "\x0d\x00"],
-  ])("shows bytes with %s as a string, not as a message", (_what, content) => {
-    expect(podWith(content).text).toBe(`1: ${JSON.stringify(content)}`);
+  it("says how much of a long binary value it leaves out, and copies JSON as it is stored", () => {
+    expect(read("\xff".repeat(16 * 1024 + 5))).toMatchObject({ cutBytes: 5, copyText: undefined });
+    expect(read('{"a":1}')).toMatchObject({ cutBytes: 0, copyText: '{"a":1}' });
   });
 
   it("keeps the meaning of any JSON", async () => {
     await fc.assert(
       fc.property(fc.json(), (json) => {
-        expect(JSON.parse(readableValue(Buffer.from(`[${json}]`)).text)).toEqual([JSON.parse(json)]);
+        expect(JSON.parse(readableValue(Buffer.from(`[${json}]`), { key: "a" }).text)).toEqual([
+          JSON.parse(json),
+        ]);
       }),
     );
   });

@@ -1,46 +1,71 @@
-import { sizeText } from "@quorate/inspection";
+import { shortened, sizeText } from "@quorate/inspection";
+import { describeObject } from "@quorate/kubernetes";
 import { plainTextOf } from "./plain-text";
-import { kubernetesObjectOf, objectTitle } from "./kubernetes-object";
 
 export interface ReadableValue {
   /** What the value is, such as "JSON" or "Pod default/web (v1)". */
   readonly title: string;
   readonly text: string;
+  /** What "Copy" gives: text as it is stored, and an object of Kubernetes as it is shown. Missing for other bytes. */
+  readonly copyText: string | undefined;
+  /** The bytes at the end that `text` lacks. */
+  readonly cutBytes: number;
+  /** True if `text` hides a Secret's data. */
+  readonly hasHidden: boolean;
 }
 
+export interface ValueContext {
+  readonly key: string;
+  readonly revision?: number | undefined;
+  readonly showSecrets?: boolean | undefined;
+}
+
+const PREVIEW_BYTES_MAX = 1024;
 const DUMP_BYTES_MAX = 16 * 1024;
 const DUMP_LINE_BYTES = 16;
 /** Deeper levels aren't indented further. Otherwise a megabyte of brackets would become terabytes of spaces. */
 const INDENT_MAX = 20;
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g;
 
-export function readableValue(value: Uint8Array): ReadableValue {
-  if (value.length === 0) return { title: "Empty", text: "" };
-  const text = plainTextOf(value);
-  if (text !== undefined) return jsonOf(text) ?? { title: "Text", text };
-  const isEncrypted = plainTextOf(value.subarray(0, 8)) === "k8s:enc:";
-  return (
-    kubernetesObjectOf(value) ?? {
-      title: isEncrypted ? "Encrypted by Kubernetes" : "Bytes",
+export function readableValue(value: Uint8Array, { key, ...options }: ValueContext): ReadableValue {
+  const whole = { cutBytes: 0, hasHidden: false };
+  if (value.length === 0) return { ...whole, title: "Empty", text: "", copyText: undefined };
+  const described = describeObject(key, value, options);
+  if (described !== undefined && (described.object !== undefined || described.hasHidden)) {
+    const { title, text, hasHidden } = described;
+    return { ...whole, title, text, hasHidden, copyText: text || undefined };
+  }
+  const text = described ? undefined : plainTextOf(value);
+  if (text === undefined) {
+    const cutBytes = Math.max(0, value.length - DUMP_BYTES_MAX);
+    return {
+      ...whole,
+      title: described?.title ?? "Bytes",
       text: dumpOf(value),
-    }
-  );
+      copyText: undefined,
+      cutBytes,
+    };
+  }
+  return {
+    ...whole,
+    copyText: text,
+    ...(isJson(text) ? { title: "JSON", text: indented(text) } : { title: "Text", text }),
+  };
 }
 
-function jsonOf(text: string): ReadableValue | undefined {
-  if (!/^\s*[[{]/.test(text)) return undefined;
+/** Returns the name of an object of Kubernetes, the beginning of a short text, or else the size. */
+export function previewOf(key: string, value: Uint8Array): string {
+  if (value.length > PREVIEW_BYTES_MAX) return sizeText(value.length);
+  return shortened(describeObject(key, value)?.title ?? plainTextOf(value) ?? sizeText(value.length), 60);
+}
+
+function isJson(text: string): boolean {
+  if (!/^\s*[[{]/.test(text)) return false;
   try {
-    type Parsed = { kind?: unknown; apiVersion?: unknown; metadata?: Record<string, unknown> | null };
-    const { kind, apiVersion, metadata } = JSON.parse(text) as Parsed;
-    const title = objectTitle({
-      kind,
-      apiVersion,
-      name: metadata?.["name"],
-      namespace: metadata?.["namespace"],
-    });
-    return { title: title ?? "JSON", text: indented(text) };
+    JSON.parse(text);
+    return true;
   } catch {
-    return undefined;
+    return false;
   }
 }
 
@@ -66,6 +91,5 @@ function dumpOf(value: Uint8Array): string {
       .join("");
     lines.push(`${at.toString(16).padStart(4, "0")}  ${hex.padEnd(3 * DUMP_LINE_BYTES)} ${letters}`);
   }
-  if (value.length > DUMP_BYTES_MAX) lines.push(`… and ${sizeText(value.length - DUMP_BYTES_MAX)} more`);
   return lines.join("\n");
 }

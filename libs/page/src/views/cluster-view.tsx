@@ -16,11 +16,12 @@ import {
 import type { ComponentChildren, VNode } from "preact";
 import { Charts } from "../parts/charts";
 import { Advice } from "../parts/command";
-import { Events } from "../parts/events";
+import { Events, useEvents } from "../parts/events";
 import { Card, Table } from "../parts/layout";
+import { Loaded } from "../parts/loaded";
 import { Sign } from "../parts/sign";
 import { Time, uptimeText } from "../parts/times";
-import { linkTo } from "../place";
+import { linkTo } from "../values/place-text";
 
 const MEMBER_HEAD = [
   "Member",
@@ -37,13 +38,9 @@ const MEMBER_HEAD = [
 ];
 const RECENT_EVENTS = 10;
 
-export function ClusterView({
-  overview,
-  events,
-}: {
-  readonly overview: Overview;
-  readonly events: readonly ClusterEvent[];
-}): VNode {
+export function ClusterView({ overview }: { readonly overview: Overview }): VNode {
+  const timeline = useEvents();
+  const events = timeline.value ?? [];
   const { members, details, time } = overview;
   const problems = problemsOf(overview);
   const sites = sitesOf(members);
@@ -110,8 +107,15 @@ export function ClusterView({
           </Card>
         )}
         <Card title="Recent events" aside={<a href={linkTo({ view: "timeline" })}>All events</a>}>
-          <Events events={events.slice(-RECENT_EVENTS).reverse()} />
-          {events.length === 0 && <p class="quiet">No event is known.</p>}
+          <Loaded live={timeline} to="read the timeline">
+            {(all) =>
+              all.length === 0 ? (
+                <p class="quiet">No event is known.</p>
+              ) : (
+                <Events events={all.slice(-RECENT_EVENTS).reverse()} />
+              )
+            }
+          </Loaded>
         </Card>
       </div>
     </>

@@ -1,29 +1,24 @@
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
+import { IfReadable } from "../parts/access";
+import { Field, submitted } from "../parts/controls";
 import { KeyDetails } from "../parts/key-details";
 import { KeyTree } from "../parts/key-tree";
-import { Card, submitted } from "../parts/layout";
-import { linkTo, type Place } from "../place";
+import { Card } from "../parts/layout";
+import { goTo, usePlace } from "../place";
+import { keyRange, prefixRange } from "../values/key-ranges";
+import { linkTo, placeOfKey } from "../values/place-text";
 
-export function KeysView({
-  place,
-  isEditing,
-}: {
-  readonly place: Place;
-  readonly isEditing: boolean;
-}): VNode {
+export function KeysView({ isEditing }: { readonly isEditing: boolean }): VNode {
+  const place = usePlace();
   const { prefix = "", key } = place;
-  const [changes, setChanges] = useState(0);
-  const go = submitted((field) => {
-    location.hash = linkTo({ ...place, key: undefined, [field("as")]: field("name") });
-  });
+  const search = submitted((field) =>
+    goTo(field("as") === "key" ? placeOfKey(place, field("name")) : { view: "keys", prefix: field("name") }),
+  );
   return (
     <div class="browser">
       <Card title="Keys">
-        <form key={prefix} onSubmit={go}>
-          <label class="field">
-            Prefix or key <input name="name" defaultValue={prefix} autocapitalize="none" />
-          </label>
+        <form onSubmit={search}>
+          <Field label="Prefix or key" name="name" value={prefix} />
           <button name="as" value="prefix">
             List prefix
           </button>
@@ -31,8 +26,10 @@ export function KeysView({
             Open key
           </button>
         </form>
-        <div class="long">
-          <KeyTree key={prefix} prefix={prefix} place={place} changes={changes} />
+        <div class="long list">
+          <IfReadable range={prefixRange(prefix)}>
+            <KeyTree key={prefix} prefix={prefix} />
+          </IfReadable>
         </div>
       </Card>
       {key === undefined ? (
@@ -41,12 +38,9 @@ export function KeysView({
           <a href={linkTo({ view: "watch", prefix })}>look for deletions</a>.
         </p>
       ) : (
-        <KeyDetails
-          key={key}
-          name={key}
-          isEditing={isEditing}
-          changed={() => setChanges((count) => count + 1)}
-        />
+        <IfReadable range={keyRange(key)}>
+          <KeyDetails key={key} name={key} isEditing={isEditing} />
+        </IfReadable>
       )}
     </div>
   );

@@ -1,4 +1,5 @@
 import {
+  LOAD_ORDERS,
   loadText,
   RANKINGS,
   rankingTable,
@@ -6,29 +7,30 @@ import {
   slowedTable,
   slowTable,
   watcherTable,
-  type ClusterEvent,
   type Overview,
 } from "@quorate/inspection";
 import type { VNode } from "preact";
 import { Charts } from "../parts/charts";
+import { Choice, Toggle } from "../parts/controls";
+import { useEvents } from "../parts/events";
 import { Card, Table } from "../parts/layout";
+import { adjustTo, usePlace } from "../place";
+import { chosenOf } from "../values/place-text";
 
 const RANKING_ROWS = 8;
 
-export function LoadView({
-  overview: { details, time },
-  events,
-}: {
-  readonly overview: Overview;
-  readonly events: readonly ClusterEvent[];
-}): VNode {
+export function LoadView({ overview: { details, time } }: { readonly overview: Overview }): VNode {
+  const place = usePlace();
+  const order = chosenOf(LOAD_ORDERS, place.order);
+  const rows = Math.min(place.rows ?? RANKING_ROWS, ROWS_MAX);
+  const events = useEvents().value ?? [];
   if (details === undefined) return <p>Only users with the role root may see the load.</p>;
   const { activity } = details;
   // The table of connections has keys, so it needs the whole width.
   const [connections, ...others] = RANKINGS.map((ranking) => (
     <Card title={`Busiest ${ranking}`}>
       <Table
-        {...rankingTable(activity, ranking, RANKING_ROWS)}
+        {...rankingTable(activity, ranking, rows, order)}
         numeric={[1, 2, 3, 4]}
         empty={ranking === "services" ? "No requests of NATS clients with a name." : "No requests."}
       />
@@ -38,6 +40,20 @@ export function LoadView({
     <>
       <Charts seconds={activity.seconds} time={time} events={events} />
       <p>{loadText(activity)}</p>
+      <p class="buttons">
+        <Choice
+          label="Sort by"
+          choices={LOAD_ORDERS}
+          chosen={order}
+          choose={(chosen) => adjustTo({ ...place, order: chosen })}
+        />
+        <Toggle
+          isOn={rows === ROWS_MAX}
+          set={(isOn) => adjustTo({ ...place, rows: isOn ? ROWS_MAX : undefined })}
+        >
+          Show {ROWS_MAX} rows
+        </Toggle>
+      </p>
       {connections}
       <div class="columns">
         {others}

@@ -1,60 +1,57 @@
-import { numberText, shortened, type RevisionTime } from "@quorate/inspection";
+import { keyLabel, numberText, type RevisionTime } from "@quorate/inspection";
 import type { ComponentChildren, VNode } from "preact";
 import { useMemo } from "preact/hooks";
-import type { Rights } from "../gateway/rights";
 import { LockSearch, readQueues, type Contender, type Queue } from "../gateway/locks";
-import { useLoaded, type Loaded } from "../loading";
-import { Card, Failure, submitted, Table } from "../parts/layout";
+import type { Rights } from "../gateway/rights";
+import { polled, useLive } from "../loading";
+import { WithRights } from "../parts/access";
+import { Field, submitted } from "../parts/controls";
+import { Card, Table } from "../parts/layout";
+import { Loaded } from "../parts/loaded";
 import { useRevisionTimes } from "../parts/revision-times";
 import { WrittenAt } from "../parts/times";
-import { linkTo } from "../place";
-import { previewOf } from "../values/plain-text";
+import { goTo, usePlace } from "../place";
+import { linkTo } from "../values/place-text";
+import { previewOf } from "../values/readable-value";
 
 const EVERY_MS = 3000;
 
-export function LocksView({ prefix, rights }: { readonly prefix: string; readonly rights: Rights }): VNode {
-  const search = submitted((field) => (location.hash = linkTo({ view: "locks", prefix: field("prefix") })));
-  const { value, error } = useQueues(prefix, rights);
-  const times = useRevisionTimes(
-    value?.queues.flatMap(({ contenders }) => contenders.map((each) => each.createRevision)) ?? [],
-  );
+export function LocksView(): VNode {
+  const { prefix = "" } = usePlace();
   return (
     <Card title="Locks and elections">
-      <form key={prefix} onSubmit={search}>
-        <label class="field">
-          Prefix{" "}
-          <input
-            name="prefix"
-            defaultValue={prefix}
-            placeholder="all keys that you may read"
-            autocapitalize="none"
-          />
-        </label>
+      <form onSubmit={submitted((field) => goTo({ view: "locks", prefix: field("prefix") }))}>
+        <Field label="Prefix" name="prefix" value={prefix} placeholder="all keys that you may read" />
         <button>Search</button>
       </form>
-      <Failure to="read the locks" error={error} />
-      <Table
-        head={["Name", "Holder", "Requested at", "Waiting", "Queue"]}
-        numeric={[3]}
-        rows={value?.queues.map((queue) => cellsOf(queue, times)) ?? []}
-        empty={value ? "No lock or election was found." : error ? "" : "Searching…"}
-      />
-      {value?.isWhole === false && (
-        <p class="quiet">There may be more than a search looks at. A longer prefix finds them.</p>
-      )}
+      <WithRights>{(rights) => <Locks prefix={prefix} rights={rights} />}</WithRights>
     </Card>
   );
 }
 
-function useQueues(prefix: string, rights: Rights): Loaded<{ queues: Queue[]; isWhole: boolean }> {
-  const search = useMemo(() => new LockSearch(prefix, rights), [prefix]);
-  return useLoaded(
-    async (signal) => {
-      const { names, isWhole } = await search.run(signal);
-      return { queues: await readQueues(names, rights.readable, signal), isWhole };
-    },
-    [prefix],
-    EVERY_MS,
+function Locks({ prefix, rights }: { readonly prefix: string; readonly rights: Rights }): VNode {
+  const search = useMemo(() => new LockSearch(prefix, rights), [prefix, JSON.stringify(rights.readable)]);
+  const load = async (signal: AbortSignal): Promise<{ queues: Queue[]; isWhole: boolean }> => {
+    const { names, isWhole } = await search.run(signal);
+    return { queues: await readQueues(names, rights.readable, signal), isWhole };
+  };
+  // Without a leader one member's copy still answers, but may be behind.
+  const live = useLive(polled(load, { everyMs: EVERY_MS }), [search]);
+  const times = useRevisionTimes(live.value?.queues.map(({ contenders }) => contenders[0]!.createRevision) ?? []);
+  return (
+    <Loaded live={live} to="confirm the locks">
+      {({ queues, isWhole }) => (
+        <>
+          <Table
+            head={["Name", "Holder", "Requested at", "Waiting", "Queue"]}
+            numeric={[3]}
+            rows={queues.map((queue) => cellsOf(queue, times))}
+            empty="No lock or election was found."
+          />
+          {!isWhole && <p class="quiet">There may be more than a search looks at. A longer prefix finds them.</p>}
+        </>
+      )}
+    </Loaded>
   );
 }
 
@@ -66,7 +63,7 @@ function cellsOf(
   const time = times.get(holder.createRevision);
   return [
     <>
-      <b>{shortened(name)}</b> <small>{holder.value.length > 0 ? "election" : "lock"}</small>
+      <b>{keyLabel(name)}</b> <small>{holder.value.length > 0 ? "election" : "lock"}</small>
     </>,
     <Who contender={holder} />,
     time && <WrittenAt {...time} />,
@@ -91,7 +88,7 @@ function Who({ contender: { key, lease, value } }: { readonly contender: Contend
   return (
     <a href={linkTo({ view: "keys", key })}>
       {value.length > 0 ? (
-        previewOf(value)
+        previewOf(key, value)
       ) : (
         <>
           lease <code>{lease}</code>

@@ -1,30 +1,41 @@
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
 import { session } from "../gateway/requests";
-import { Card, Failure, submitted } from "../parts/layout";
+import { submitted } from "../parts/controls";
+import { Card } from "../parts/layout";
+import { WriteButton } from "../parts/loaded";
+import { useWrite } from "../writing";
 
 export function LoginView(): VNode {
-  const [error, setError] = useState<Error>();
-  const logIn = submitted((field) => {
-    session.logIn(field("name"), field("password")).then(
-      () => location.reload(),
-      (failure: unknown) => setError(failure as Error),
-    );
-  });
+  const write = useWrite();
+  const logIn = submitted((field) => write.submit(() => session.logIn(field("name"), field("password"))));
   return (
     <main class="login">
       <h1>Quorate</h1>
       <Card title="Log in to this cluster">
+        {session.user !== undefined && (
+          <p>Your login has ended. Log in as {session.user} again to go on where you were.</p>
+        )}
         <form onSubmit={logIn}>
           <label class="field">
-            User <input name="name" autocomplete="username" autocapitalize="none" required />
+            User{" "}
+            <input
+              name="name"
+              defaultValue={session.user ?? ""}
+              autocomplete="username"
+              autocapitalize="none"
+              required
+            />
           </label>
           <label class="field">
             Password <input name="password" type="password" autocomplete="current-password" />
           </label>
-          <button>Log in</button>
+          <WriteButton write={write}>Log in</WriteButton>
         </form>
-        <Failure to="log in" error={error} />
+        {write.error && (
+          <p role="alert" class="failure">
+            Can't log in: {write.error.message}.
+          </p>
+        )}
       </Card>
     </main>
   );

@@ -8,40 +8,55 @@ import {
   quotaTable,
   ROWS_MAX,
   shareText,
-  shortened,
+  keyLabel,
   sizeText,
   USAGE_ORDERS,
   usageTree,
   type Overview,
+  type OverviewDetails,
+  type UsageRow,
   type QuotaGauge,
   type UsageTreeOptions,
 } from "@quorate/inspection";
-import type { VNode } from "preact";
-import { useState } from "preact/hooks";
-import { readLease, readLeaseIds, readUsage } from "../gateway/cluster";
-import { useLoaded } from "../loading";
+import type { ComponentChildren, VNode } from "preact";
+import { readLease, readLeaseIds, readUsage, type Lease } from "../gateway/cluster";
+import { polled, useLive } from "../loading";
+import { IfReadable, WithRights } from "../parts/access";
 import { Advice, Command } from "../parts/command";
-import { Card, Failure, Table } from "../parts/layout";
-import { linkTo } from "../place";
-import { backupLines, type BackupLine } from "../values/backup-lines";
+import { Choice } from "../parts/controls";
+import { useEvents } from "../parts/events";
+import { Card, Table } from "../parts/layout";
+import { Loaded } from "../parts/loaded";
+import { adjustTo, usePlace } from "../place";
+import { backupLines } from "../values/backup-lines";
+import { prefixRange } from "../values/key-ranges";
+import { chosenOf, linkTo } from "../values/place-text";
 
 /** Measuring costs a member more than anything else on the page. */
 const PREFIXES_EVERY_MS = 60_000;
 const LEASES_MAX = 10;
+const LEASES_EVERY_MS = 2000;
+/** The list of all leases is read less often if it is longer than this. */
+const FEW_LEASES_MAX = 1000;
+const MANY_LEASES_EVERY_MS = 30_000;
 
 type Order = UsageTreeOptions["order"];
+const ORDERS = Object.keys(USAGE_ORDERS) as Order[];
 
 export function StorageView({ overview }: { readonly overview: Overview }): VNode {
+  const place = usePlace();
+  const { prefix = "" } = place;
+  const order = chosenOf(ORDERS, place.order);
   return (
     <>
       <div class="columns">
         <Space overview={overview} />
         <Card title="Backups">
-          {backupCard(overview).map(({ text, isFailure }) => (
-            <p class={isFailure === true ? "failure" : undefined}>
-              <Advice text={text} />
-            </p>
-          ))}
+          {overview.details ? (
+            <Backups details={overview.details} time={overview.time} />
+          ) : (
+            <p>Only users with the role root may see the backups.</p>
+          )}
         </Card>
       </div>
       {overview.details?.queues && (
@@ -50,8 +65,24 @@ export function StorageView({ overview }: { readonly overview: Overview }): VNod
         </Card>
       )}
       {overview.details && <Quotas gauges={overview.details.quotas} />}
-      <Prefixes />
-      <Leases />
+      <Card title="Largest prefixes">
+        <IfReadable range={prefixRange(prefix)} placeOf={(offered) => ({ view: "storage", prefix: offered })}>
+          <Choice
+            label="Sort by"
+            choices={ORDERS}
+            chosen={order}
+            choose={(chosen) => adjustTo({ ...place, order: chosen })}
+          />
+          <Prefixes prefix={prefix} order={order} />
+        </IfReadable>
+      </Card>
+      <Card title="Leases">
+        <WithRights>
+          {({ readsAll }) =>
+            readsAll ? <Leases /> : <p>Only users who may read all keys see the leases.</p>
+          }
+        </WithRights>
+      </Card>
     </>
   );
 }
@@ -101,89 +132,94 @@ function Quotas({ gauges }: { readonly gauges: readonly QuotaGauge[] }): VNode {
   );
 }
 
-function backupCard({ details, time }: Overview): BackupLine[] {
-  if (details === undefined) return [{ text: "Only users with the role root may see the backups." }];
-  if (details.backups === undefined)
-    return [{ text: "No backup agent runs. Start one: quorate backup agent --target DIRECTORY." }];
-  return backupLines(details.backups, time);
+function Backups({ details, time }: { readonly details: OverviewDetails; readonly time: number }): VNode {
+  return (
+    <Loaded live={useEvents()} to="read the timeline">
+      {(events) =>
+        backupLines(details, events, time).map(({ text, isFailure }) => (
+          <p class={isFailure === true ? "failure" : undefined}>
+            <Advice text={text} />
+          </p>
+        ))
+      }
+    </Loaded>
+  );
 }
 
-function Prefixes(): VNode {
-  const [order, setOrder] = useState<Order>("size");
-  const { value = [], error } = useLoaded(
-    (signal) =>
-      usageTree("", { depthMax: 3, entriesMax: 10, order }, (prefix) => readUsage(prefix, "", signal)),
-    [order],
-    PREFIXES_EVERY_MS,
+function Prefixes({ prefix, order }: { readonly prefix: string; readonly order: Order }): VNode {
+  const measure = (signal: AbortSignal): Promise<UsageRow[]> =>
+    usageTree(prefix, { depthMax: 3, entriesMax: 10, order }, (part) => readUsage(part, "", signal));
+  const live = useLive(polled(measure, { everyMs: PREFIXES_EVERY_MS }), [prefix, order]);
+  return (
+    <Loaded live={live} to="measure the keys">
+      {(rows) => (
+        <Table
+          head={["Prefix or key", "Size", "Share", "Keys", "Growth"]}
+          numeric={[1, 2, 3, 4]}
+          rows={rows.map((row) => prefixCells(row, rows[0]!.bytes))}
+          empty=""
+        />
+      )}
+    </Loaded>
   );
-  const total = value[0]?.bytes ?? 0;
-  const rows = value.map((row) => [
+}
+
+function prefixCells(row: UsageRow, totalBytes: number): ComponentChildren[] {
+  return [
     <a
       style={{ marginLeft: `${row.depth}em` }}
       href={linkTo({ view: "keys", [row.isPrefix ? "prefix" : "key"]: row.name })}
     >
-      {shortened(row.name) || "All keys"}
+      {keyLabel(row.name) || "All keys"}
     </a>,
     sizeText(row.bytes),
     <>
-      <progress aria-hidden value={row.bytes} max={total || 1} />{" "}
-      <span class="share">{shareText(row.bytes, total)}</span>
+      <progress aria-hidden value={row.bytes} max={totalBytes || 1} />{" "}
+      <span class="share">{shareText(row.bytes, totalBytes)}</span>
     </>,
     numberText(row.keys),
     growthText(row),
-  ]);
-  return (
-    <Card title="Largest prefixes">
-      <label>
-        Sort by{" "}
-        <select onChange={({ currentTarget }) => setOrder(currentTarget.value as Order)}>
-          {Object.keys(USAGE_ORDERS).map((name) => (
-            <option>{name}</option>
-          ))}
-        </select>
-      </label>
-      <Failure
-        to="measure all keys"
-        error={error}
-        ifDenied="Keys shows the sizes of a prefix that you may read."
-      />
-      <Table
-        head={["Prefix or key", "Size", "Share", "Keys", "Growth"]}
-        numeric={[1, 2, 3, 4]}
-        rows={rows}
-        empty={error ? "" : "Counting…"}
-      />
-    </Card>
-  );
+  ];
 }
 
-/** Read only once, because a store may have very many leases. */
-function Leases(): VNode {
-  const { value, error } = useLoaded(async (signal) => {
+interface OldestLeases {
+  readonly leases: readonly Lease[];
+  /** The last list of all leases. */
+  readonly listed: { readonly count: number; readonly oldest: readonly string[]; readonly at: number };
+}
+
+async function readOldestLeases(signal: AbortSignal, last: OldestLeases | undefined): Promise<OldestLeases> {
+  let listed = last?.listed;
+  if (!listed || listed.count <= FEW_LEASES_MAX || Date.now() - listed.at >= MANY_LEASES_EVERY_MS) {
     const ids = await readLeaseIds(signal);
-    const leases = await Promise.all(ids.slice(0, LEASES_MAX).map((id) => readLease(id, true, signal)));
-    return { count: ids.length, leases: leases.filter(({ leftSeconds }) => leftSeconds >= 0) };
-  }, []);
-  const rows = value?.leases.map(({ id, leftSeconds, grantedSeconds, keys }) => [
-    <code>{id}</code>,
-    `${durationText(leftSeconds)} of ${durationText(grantedSeconds)}`,
-    numberText(keys.length),
-    keys[0] && <a href={linkTo({ view: "keys", key: keys[0] })}>{shortened(keys[0])}</a>,
-  ]);
+    listed = { count: ids.length, oldest: ids.slice(0, LEASES_MAX), at: Date.now() };
+  }
+  const leases = await Promise.all(listed.oldest.map((id) => readLease(id, true, signal)));
+  return { listed, leases: leases.filter(({ leftSeconds }) => leftSeconds >= 0) };
+}
+
+function Leases(): VNode {
+  const live = useLive(polled(readOldestLeases, { everyMs: LEASES_EVERY_MS }), []);
   return (
-    <Card title="Leases">
-      <Failure to="list the leases" error={error} />
-      {rows && (
-        <Table
-          head={["Lease", "Time left", "Keys", "First key"]}
-          numeric={[1, 2]}
-          rows={rows}
-          empty="There are no leases."
-        />
+    <Loaded live={live} to="list the leases">
+      {({ leases, listed }) => (
+        <>
+          <Table
+            head={["Lease", "Time left", "Keys", "First key"]}
+            numeric={[1, 2]}
+            rows={leases.map(({ id, leftSeconds, grantedSeconds, keys }) => [
+              <code>{id}</code>,
+              `${durationText(leftSeconds)} of ${durationText(grantedSeconds)}`,
+              numberText(keys.length),
+              keys[0] && <a href={linkTo({ view: "keys", key: keys[0] })}>{keyLabel(keys[0])}</a>,
+            ])}
+            empty={listed.count > LEASES_MAX ? "" : "There are no leases."}
+          />
+          {listed.count > LEASES_MAX && (
+            <p class="quiet">These are the oldest of {numberText(listed.count)} leases.</p>
+          )}
+        </>
       )}
-      {value && value.count > LEASES_MAX && (
-        <p class="quiet">These are the oldest of {numberText(value.count)} leases.</p>
-      )}
-    </Card>
+    </Loaded>
   );
 }

@@ -1,10 +1,12 @@
 import type { ClusterEvent } from "@quorate/inspection";
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
-import type { Loaded } from "../loading";
 import { Command } from "../parts/command";
-import { Events } from "../parts/events";
-import { Card, Failure } from "../parts/layout";
+import { Choice } from "../parts/controls";
+import { Events, useEvents } from "../parts/events";
+import { Card } from "../parts/layout";
+import { Loaded } from "../parts/loaded";
+import { adjustTo, goTo, usePlace } from "../place";
+import { chosenOf } from "../values/place-text";
 
 const EVENTS_AT_ONCE = 100;
 
@@ -20,26 +22,34 @@ const FILTERS: Readonly<Record<string, (event: ClusterEvent) => boolean>> = {
   "refusals by quota": ({ kind }) => kind === "quota-refusals",
 };
 
-export function TimelineView({ value, error }: Loaded<readonly ClusterEvent[] | undefined>): VNode {
-  const [filter, setFilter] = useState("everything");
-  const [shown, setShown] = useState(EVENTS_AT_ONCE);
-  const events = (value ?? []).filter(FILTERS[filter]!).reverse();
+export function TimelineView(): VNode {
+  const place = usePlace();
+  const { rows = EVENTS_AT_ONCE } = place;
+  const filter = chosenOf(Object.keys(FILTERS), place.show);
   return (
     <Card title="Timeline">
-      <label>
-        Show{" "}
-        <select onChange={({ currentTarget }) => setFilter(currentTarget.value)}>
-          {Object.keys(FILTERS).map((name) => (
-            <option>{name}</option>
-          ))}
-        </select>
-      </label>
-      <Failure to="read the timeline" error={error} />
-      <Events events={events.slice(0, shown)} />
-      {value && events.length === 0 && <p class="quiet">The timeline has no such event.</p>}
-      {events.length > shown && (
-        <button onClick={() => setShown(shown + EVENTS_AT_ONCE)}>Show earlier events</button>
-      )}
+      <Choice
+        label="Show"
+        choices={Object.keys(FILTERS)}
+        chosen={filter}
+        choose={(show) => goTo({ view: "timeline", show })}
+      />
+      <Loaded live={useEvents()} to="read the timeline">
+        {(all) => {
+          const events = all.filter(FILTERS[filter]!).reverse();
+          return (
+            <>
+              <Events events={events.slice(0, rows)} />
+              {events.length === 0 && <p class="quiet">The timeline has no such event.</p>}
+              {events.length > rows && (
+                <button onClick={() => adjustTo({ ...place, rows: rows + EVENTS_AT_ONCE })}>
+                  Show earlier events
+                </button>
+              )}
+            </>
+          );
+        }}
+      </Loaded>
       <p class="quiet">
         Times are in your time zone, {Intl.DateTimeFormat().resolvedOptions().timeZone}. In a terminal:{" "}
         <Command text="quorate events" />

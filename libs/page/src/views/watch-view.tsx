@@ -1,70 +1,80 @@
-import { shortened } from "@quorate/inspection";
+import { keyLabel } from "@quorate/inspection";
 import type { VNode } from "preact";
-import { useState } from "preact/hooks";
-import { watch, type Version, type WatchRequest } from "../gateway/keys";
-import { useWork } from "../loading";
-import { Card, Failure, submitted, Table } from "../parts/layout";
-import { linkTo } from "../place";
-import { previewOf } from "../values/plain-text";
+import { changeList, type KeyEvent } from "../gateway/watches";
+import { useLive } from "../loading";
+import { IfReadable } from "../parts/access";
+import { FromRevision, ListNotes } from "../parts/change-list";
+import { Field, submitted } from "../parts/controls";
+import { Card, Table } from "../parts/layout";
+import { Loaded } from "../parts/loaded";
+import { goTo, usePlace } from "../place";
+import { prefixRange } from "../values/key-ranges";
+import { linkTo } from "../values/place-text";
+import { previewOf } from "../values/readable-value";
 
-const CHANGES_MAX = 100;
-
-export function WatchView({ prefix }: { readonly prefix: string }): VNode {
-  // Nothing is watched unasked, because all changes of a busy store are a lot of work for a gateway.
-  const [request, setRequest] = useState<WatchRequest>();
-  const start = submitted((field) => {
-    const onlyDeletes = field("what") === "deletions";
-    setRequest({ key: field("prefix"), isPrefix: true, from: onlyDeletes ? 1 : 0, onlyDeletes });
-  });
+export function WatchView(): VNode {
+  const { prefix = "", show } = usePlace();
+  const onlyDeletes = show === "deletions";
   return (
     <Card title="Changes">
-      <form onSubmit={start}>
-        <label class="field">
-          Prefix <input name="prefix" defaultValue={prefix} placeholder="all keys" autocapitalize="none" />
-        </label>
-        <button name="what" value="changes">
+      <form
+        onSubmit={submitted((field) => goTo({ view: "watch", prefix: field("prefix"), show: field("show") }))}
+      >
+        <Field label="Prefix" name="prefix" value={prefix} placeholder="all keys" />
+        <button name="show" value="changes">
           Watch from now on
         </button>
-        <button name="what" value="deletions">
+        <button name="show" value="deletions">
           Find deletions
         </button>
       </form>
-      {request && <Changes request={request} />}
+      <IfReadable
+        range={prefixRange(prefix)}
+        placeOf={(offered) => ({ view: "watch", prefix: offered, show: show ?? "changes" })}
+      >
+        {/* Nothing is watched unasked, because all changes of a busy store are a lot of work for a gateway. */}
+        {show !== undefined && (
+          <FromRevision prefix={prefix} agoMs={onlyDeletes ? Infinity : 0}>
+            {(from) => <Changes prefix={prefix} from={from} onlyDeletes={onlyDeletes} />}
+          </FromRevision>
+        )}
+      </IfReadable>
     </Card>
   );
 }
 
-function Changes({ request }: { readonly request: WatchRequest }): VNode {
-  const { value, error } = useWork<{ versions: Version[]; since: number | undefined }>(
-    async (signal, show) => {
-      let versions: Version[] = [];
-      let since: number | undefined;
-      for await (const news of watch(request, signal)) {
-        versions = [...news.versions.toReversed(), ...versions].slice(0, CHANGES_MAX);
-        since = news.compactRevision ?? since;
-        show({ value: { versions, since } });
-      }
-    },
-    [request],
+function Changes({
+  prefix,
+  from,
+  onlyDeletes,
+}: {
+  readonly prefix: string;
+  readonly from: number;
+  readonly onlyDeletes: boolean;
+}): VNode {
+  const live = useLive(
+    changeList({ key: prefix, from, onlyDeletes }, (event: KeyEvent) => event),
+    [prefix, from, onlyDeletes],
   );
-  const rows = value?.versions.map((version) => [
-    <a href={linkTo({ view: "keys", prefix: request.key, key: version.key })}>{shortened(version.key)}</a>,
-    version.revision,
-    version.value ? <code>{previewOf(version.value)}</code> : <span class="badge error">deleted</span>,
-  ]);
-  const keys = request.key === "" ? "any key" : `a key that begins with "${shortened(request.key)}"`;
-  const empty =
-    request.onlyDeletes === true
-      ? `The history is searched from its beginning. So far it has no deletion of ${keys}.`
-      : "Watching. Nothing so far.";
+  const keys = prefix === "" ? "any key" : `a key that begins with "${keyLabel(prefix)}"`;
+  const empty = onlyDeletes ? `The history has no deletion of ${keys}.` : "Watching. Nothing so far.";
   return (
-    <>
-      <Failure to="watch" error={error} />
-      {rows && <Table head={["Key", "Revision", "Value"]} numeric={[1]} rows={rows} empty={empty} />}
-      {rows?.length === CHANGES_MAX && <p class="quiet">These are the newest {CHANGES_MAX}.</p>}
-      {value?.since !== undefined && (
-        <p class="quiet">The history before revision {value.since} was compacted.</p>
+    <Loaded live={live} to="watch">
+      {(list) => (
+        <>
+          <Table
+            head={["Key", "Revision", "Value"]}
+            numeric={[1]}
+            rows={list.items.map(({ key, revision, value }) => [
+              <a href={linkTo({ view: "keys", prefix, key })}>{keyLabel(key)}</a>,
+              revision,
+              value ? <code>{previewOf(key, value)}</code> : <span class="badge error">deleted</span>,
+            ])}
+            empty={list.isCaughtUp ? empty : ""}
+          />
+          <ListNotes {...list} />
+        </>
       )}
-    </>
+    </Loaded>
   );
 }

@@ -204,7 +204,15 @@ export class InspectionApi {
     const lostBroker = isWithoutBroker && transport.broker?.();
     const details = { ...overview.details, quotas: quotas.fullest, queues, services, activity, lostBroker };
     const lineage = lineageFactsOf(this.dependencies.lineage());
-    return { ...overview, cluster: this.dependencies.clusterName, lineage, members, watchFault, isWithoutBroker, details };
+    return {
+      ...overview,
+      cluster: this.dependencies.clusterName,
+      lineage,
+      members,
+      watchFault,
+      isWithoutBroker,
+      details,
+    };
   }
 
   async #ask(members: readonly MemberId[]): Promise<StatusWithNotes[]> {

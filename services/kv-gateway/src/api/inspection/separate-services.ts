@@ -1,6 +1,12 @@
 // No list says which gateways, fan-outs and agents a cluster should have. So the members remember each process that has reported its
 // presence, and this file decides which of the silent ones an operator still misses. All times are ages, so no clocks are compared.
-import { PRESENCE_MS, type BackupRecency, type NoteContents, type OwnedCredential, type ProcessFacts } from "@quorate/inspection";
+import {
+  PRESENCE_MS,
+  type BackupRecency,
+  type NoteContents,
+  type OwnedCredential,
+  type ProcessFacts,
+} from "@quorate/inspection";
 import type { AgedNote } from "@quorate/wire";
 import { contentsOf, newestNotes } from "./note-contents";
 

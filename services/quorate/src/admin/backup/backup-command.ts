@@ -70,7 +70,9 @@ function verifyCommand(): Command {
     .action((id: string | undefined, flags: StoreFlags & VerifyFlags) =>
       explained(async () => {
         if (id !== undefined && flags.all === true) throw usageError("Give either an id or --all.");
-        await withRepository(flags, (repository, knowledge) => recorded(flags, repository, verify(repository, knowledge, id, flags)));
+        await withRepository(flags, (repository, knowledge) =>
+          recorded(flags, repository, verify(repository, knowledge, id, flags)),
+        );
       }),
     );
 }

@@ -6,7 +6,13 @@ import { BrokerConnection } from "./broker-connection";
 import { isExpected, type StoreFlags } from "./target-access";
 
 /** These errors come from the command line or from this machine, and say nothing about the backups. */
-const NO_VERDICT: readonly unknown[] = ["no-such-backup", "backup-key", "key-file", "blob-store", "backup-aborted"];
+const NO_VERDICT: readonly unknown[] = [
+  "no-such-backup",
+  "backup-key",
+  "key-file",
+  "blob-store",
+  "backup-aborted",
+];
 
 /** Waits for a verification, and tells its outcome to the cluster, where the web UI and `quorate events` show it. */
 export async function recorded(
@@ -18,7 +24,9 @@ export async function recorded(
     if (flags.from !== undefined && !choosesCluster(flags)) return;
     await using connection = await BrokerConnection.open(flags, "backup");
     const backups = verified ? [verified] : (await repository.list(() => false)).manifests;
-    await connection.denied.orResultOf(recordVerification({ hasPassed: verified !== undefined, backups }, connection));
+    await connection.denied.orResultOf(
+      recordVerification({ hasPassed: verified !== undefined, backups }, connection),
+    );
   };
   // Backups are often verified while no cluster runs, and the command's result must not depend on one.
   const tryToRecord = (verified?: Manifest): Promise<void> => record(verified).catch(() => undefined);

@@ -40,7 +40,9 @@ export function topCommand(): Command {
     .description("show the live load: requests by client, service, user and prefix, until Ctrl-C")
     .option("--once", "print once and exit; the default outside of a terminal, and with -w json")
     .option("--limit <count>", "largest number of lines in each table", "5")
-    .addOption(new Option("--sort-by <figure>", "order of the rankings").choices(LOAD_ORDERS).default("requests"))
+    .addOption(
+      new Option("--sort-by <figure>", "order of the rankings").choices(LOAD_ORDERS).default("requests"),
+    )
     .action(async (flags: TopFlags) => {
       const isJson = wantsJson(flags);
       const rowsMax = wholeNumber("--limit", flags.limit, { min: 1, max: ROWS_MAX });
@@ -48,7 +50,9 @@ export function topCommand(): Command {
         const overview = await client.inspection.overview().catch(explainLack);
         if (overview.details === undefined)
           throw new CommandError("Only users with the role root may see the load. Give such a --user.");
-        return isJson ? [JSON.stringify(overview)] : topLines(overview, overview.details, rowsMax, flags.sortBy);
+        return isJson
+          ? [JSON.stringify(overview)]
+          : topLines(overview, overview.details, rowsMax, flags.sortBy);
       };
       const { stdout } = process;
       await withClient(flags, async (client) => {

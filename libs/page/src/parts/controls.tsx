@@ -1,0 +1,143 @@
+// The controls by which a user changes what a view shows. Each keeps its element while the address changes, and so keeps the focus.
+import type { ComponentChildren, VNode } from "preact";
+import { useLayoutEffect, useRef } from "preact/hooks";
+import { goTo, usePlace } from "../place";
+import { pageStarts, withPageStarts } from "../values/place-text";
+
+/** Returns a handler that passes on the fields of a form, in place of sending them. */
+export function submitted(take: (field: (name: string) => string) => void): (event: SubmitEvent) => void {
+  return (event) => {
+    event.preventDefault();
+    const data = new FormData(event.target as HTMLFormElement, event.submitter);
+    take((name) => data.get(name) as string);
+  };
+}
+
+/** A field of a search form. What the user types stays until `value` changes. */
+export function Field({
+  label,
+  name,
+  value = "",
+  placeholder,
+}: {
+  readonly label: string;
+  readonly name: string;
+  readonly value: string | undefined;
+  readonly placeholder?: string;
+}): VNode {
+  const input = useRef<HTMLInputElement>(null);
+  useLayoutEffect(() => {
+    input.current!.value = value;
+  }, [value]);
+  return (
+    <label class="field">
+      {label}{" "}
+      <input ref={input} name={name} placeholder={placeholder} autocapitalize="none" spellcheck={false} />
+    </label>
+  );
+}
+
+export function Choice({
+  label,
+  choices,
+  chosen,
+  choose,
+}: {
+  readonly label: string;
+  readonly choices: readonly string[];
+  readonly chosen: string;
+  readonly choose: (choice: string) => void;
+}): VNode {
+  return (
+    <label>
+      {label}{" "}
+      <select value={chosen} onChange={({ currentTarget }) => choose(currentTarget.value)}>
+        {choices.map((choice) => (
+          <option value={choice}>{choice}</option>
+        ))}
+      </select>
+    </label>
+  );
+}
+
+export function Toggle({
+  isOn,
+  set,
+  children,
+}: {
+  readonly isOn: boolean;
+  readonly set: (isOn: boolean) => void;
+  readonly children: ComponentChildren;
+}): VNode {
+  return (
+    <label class="toggle">
+      <input type="checkbox" checked={isOn} onChange={() => set(!isOn)} /> {children}
+    </label>
+  );
+}
+
+/** Turns the pages of a list. It stands above the list, so that a keyboard reaches it at once. */
+export function Pager({
+  list,
+  things,
+  next,
+}: {
+  /** The name of the list in the address. */
+  readonly list: string;
+  /** What the list has, such as "keys". */
+  readonly things: string;
+  /** Where the next page begins, if there is one. */
+  readonly next: string | undefined;
+}): VNode | null {
+  const place = usePlace();
+  const starts = pageStarts(place, list);
+  const wasNeeded = useRef(false);
+  wasNeeded.current ||= starts.length > 0 || next !== undefined;
+  if (!wasNeeded.current) return null;
+  const button = (word: string, to: readonly string[] | undefined): VNode => (
+    <button
+      aria-label={`${word} ${things}`}
+      aria-disabled={!to}
+      onClick={() => to && goTo(withPageStarts(place, list, to))}
+    >
+      {word}
+    </button>
+  );
+  return (
+    <p class="pager">
+      {button("Previous", starts.length === 0 ? undefined : starts.slice(0, -1))}{" "}
+      <span>Page {starts.length + 1}</span>{" "}
+      {button("Next", next === undefined ? undefined : [...starts, next])}
+    </p>
+  );
+}
+
+/** The heading of what the user has just opened. It takes the focus, which also brings it onto a small screen. */
+export function OpenedHeading({ children }: { readonly children: ComponentChildren }): VNode {
+  const heading = useRef<HTMLHeadingElement>(null);
+  useLayoutEffect(() => {
+    heading.current!.focus({ preventScroll: true });
+    // Its card is still empty, so the browser's own scrolling would leave the content below the screen.
+    const { top } = heading.current!.getBoundingClientRect();
+    if (top < 0 || top > innerHeight / 2) heading.current!.closest("section")!.scrollIntoView();
+  }, []);
+  return (
+    <h3 ref={heading} tabIndex={-1}>
+      {children}
+    </h3>
+  );
+}
+
+/** Returns the focus to the entry of the list whose details are open. */
+export function BackToList(): VNode {
+  const back = (): void =>
+    (
+      document.querySelector<HTMLElement>(".list [aria-current=true]") ??
+      document.querySelector<HTMLElement>("main input")
+    )?.focus();
+  return (
+    <button class="link" onClick={back}>
+      Back to the list
+    </button>
+  );
+}

@@ -1,0 +1,81 @@
+// How every view shows loading, failures, data that are out of date, and the outcome of a write.
+import type { ComponentChildren, VNode } from "preact";
+import { NoAnswerError, RefusedError } from "../gateway/requests";
+import { isFinal, reloadAll, type Live } from "../loading";
+import type { Write } from "../writing";
+import { Age } from "./times";
+
+/** Shows the value of a source, and says if it is missing or out of date. @param props `to` completes "Can't …". */
+export function Loaded<T>({
+  live: { value, error, currentAt },
+  to,
+  children,
+}: {
+  readonly live: Live<T>;
+  readonly to: string;
+  readonly children: (value: T) => ComponentChildren;
+}): VNode {
+  return (
+    <div class="loaded">
+      {value === undefined && error === undefined && <p class="quiet">Loading…</p>}
+      {error && (
+        <p class="failure">
+          <span role="alert">
+            {value !== undefined && <b>Out of date. </b>}
+            Can't {to}: {error.message}.
+          </span>{" "}
+          {value !== undefined && (
+            <>
+              This is from <Age time={currentAt!} />.{" "}
+            </>
+          )}
+          {isFinal(error) ? <button onClick={reloadAll}>Try again</button> : "Trying again…"}
+        </p>
+      )}
+      {value !== undefined && <div class={error ? "loaded outdated" : "loaded"}>{children(value)}</div>}
+    </div>
+  );
+}
+
+/** Says why a write has failed, and whether it may have been applied. @param props `to` completes "Can't …". */
+export function WriteFailure({
+  write: { error },
+  to,
+}: {
+  readonly write: Write;
+  readonly to: string;
+}): VNode | null {
+  if (error === undefined) return null;
+  const isUnknown =
+    error instanceof NoAnswerError || (error instanceof RefusedError && error.isOutcomeUnknown);
+  return (
+    <p role="alert" class="failure">
+      {isUnknown
+        ? `The outcome is unknown: ${error.message}. The cluster may have applied the change, or may still do so. This view shows the result once the cluster answers.`
+        : `Can't ${to}: ${error.message}. This attempt has changed nothing.`}
+    </p>
+  );
+}
+
+/** A button that starts a write, or submits its form. */
+export function WriteButton({
+  write,
+  onPress,
+  children,
+}: {
+  readonly write: Write;
+  readonly onPress?: () => void;
+  readonly children: ComponentChildren;
+}): VNode {
+  const click = (event: MouseEvent): void => {
+    // After a fast write, the second half of a double click hits the button that has taken the first one's place.
+    if (event.detail > 1 || write.isRunning) event.preventDefault();
+    else onPress?.();
+  };
+  // A disabled button would lose the focus.
+  return (
+    <button type={onPress ? "button" : "submit"} aria-disabled={write.isRunning} onClick={click}>
+      {children}
+    </button>
+  );
+}

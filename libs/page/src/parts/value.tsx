@@ -1,0 +1,78 @@
+import { numberText, shortened, sizeText } from "@quorate/inspection";
+import type { VNode } from "preact";
+import { useMemo } from "preact/hooks";
+import { readableValue, type ValueContext } from "../values/readable-value";
+import { useCopy } from "./command";
+
+const SHOWN_CHARACTERS_MAX = 200_000;
+/** The browser reads a download's data some time after the click. */
+const DOWNLOAD_MS = 60_000;
+
+/** A whole value, with buttons to copy and to download it. */
+export function Value({
+  value,
+  context,
+  fileName,
+}: {
+  readonly value: Uint8Array;
+  readonly context: ValueContext;
+  readonly fileName: string;
+}): VNode {
+  const { key, revision, showSecrets } = context;
+  const { title, text, copyText, cutBytes, hasHidden } = useMemo(
+    () => readableValue(value, context),
+    [value, key, revision, showSecrets],
+  );
+  const { copy, isCopied } = useCopy();
+  const cutCharacters = text.length - SHOWN_CHARACTERS_MAX;
+  return (
+    <>
+      <p class="buttons">
+        <span class="quiet">
+          {shortened(title)}, {sizeText(value.length)}
+        </span>{" "}
+        {copyText !== undefined && (
+          <button onClick={() => copy(copyText)}>{isCopied ? "Copied" : "Copy"}</button>
+        )}{" "}
+        {!hasHidden && <button onClick={() => download(value, fileName)}>Download</button>}
+      </p>
+      {(cutCharacters > 0 || cutBytes > 0) && (
+        <p class="notice">
+          This value is cut: its last{" "}
+          {cutBytes > 0 ? sizeText(cutBytes) : `${numberText(cutCharacters)} characters`} are not shown.{" "}
+          {copyText === undefined ? "Download gives" : "Copy and Download give"} all of it.
+        </p>
+      )}
+      {text !== "" && <pre tabIndex={0}>{text.slice(0, SHOWN_CHARACTERS_MAX)}</pre>}
+    </>
+  );
+}
+
+/** The lines of `differenceLines`. */
+export function Differences({ lines }: { readonly lines: readonly string[] }): VNode {
+  return (
+    <pre tabIndex={0}>
+      {lines.map((line) =>
+        line.startsWith("  + ") ? (
+          <ins>{line}</ins>
+        ) : line.startsWith("  - ") ? (
+          <del>{line}</del>
+        ) : (
+          <span>{line}</span>
+        ),
+      )}
+    </pre>
+  );
+}
+
+/** Saves the stored bytes. */
+function download(value: Uint8Array, fileName: string): void {
+  const link = document.createElement("a");
+  link.href = URL.createObjectURL(new Blob([value.slice()], { type: "application/octet-stream" }));
+  link.download = fileName
+    .replace(/[^\w.-]+/g, "_")
+    .replace(/^[_.]+/, "")
+    .slice(-100);
+  link.click();
+  window.setTimeout(() => URL.revokeObjectURL(link.href), DOWNLOAD_MS);
+}

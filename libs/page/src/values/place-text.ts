@@ -1,0 +1,131 @@
+/** All that a view shows. It stands in the address, so links, reloading and the back button work. Keys are spelled by `keyText`. */
+export interface Place {
+  readonly view: string;
+  readonly prefix?: string | undefined;
+  readonly key?: string | undefined;
+  /** The open folders of the tree of keys. Default: those around `key`. */
+  readonly open?: readonly string[] | undefined;
+  /** Where the pages after the first begin, up to the shown one, for each list. See {@link pageStarts}. */
+  readonly page?: readonly string[] | undefined;
+  /** The version of `key` that is shown whole. Default: the current one. */
+  readonly revision?: number | undefined;
+  /** The revisions of `key` whose differences are open. Default: the newest. */
+  readonly expanded?: readonly string[] | undefined;
+  /** Searches the whole history for versions of `key`. */
+  readonly whole?: boolean | undefined;
+  /** Shows what Kubernetes' controllers write all the time. */
+  readonly noise?: boolean | undefined;
+  readonly namespace?: string | undefined;
+  /** What a list is narrowed to: a kind of events, or of changes. */
+  readonly show?: string | undefined;
+  /** How far back a list of changes begins, until `from` is known. */
+  readonly since?: string | undefined;
+  /** The revision at which a list of changes begins. */
+  readonly from?: number | undefined;
+  readonly order?: string | undefined;
+  /** How many rows are shown. */
+  readonly rows?: number | undefined;
+  readonly queue?: string | undefined;
+  readonly state?: string | undefined;
+  /** The unique id of a job. */
+  readonly job?: string | undefined;
+}
+
+/** Turns a field into the values of a query parameter, and back. */
+interface Codec<T> {
+  read(texts: readonly string[]): T | undefined;
+  write(value: T): readonly string[];
+}
+
+const TEXT: Codec<string> = {
+  read: ([text]) => text || undefined,
+  write: (text) => (text === "" ? [] : [text]),
+};
+const COUNT: Codec<number> = {
+  read: ([text = ""]) => (/^[1-9]\d{0,15}$/.test(text) ? Number(text) : undefined),
+  write: (count) => [`${count}`],
+};
+const FLAG: Codec<boolean> = {
+  read: ([text]) => text === "yes" || undefined,
+  write: (isSet) => (isSet ? ["yes"] : []),
+};
+/** An empty list differs from a missing one, so it is written as one empty value. */
+const LIST: Codec<readonly string[]> = {
+  read: (texts) => (texts.length === 0 ? undefined : texts.filter((text) => text !== "")),
+  write: (texts) => (texts.length === 0 ? [""] : texts),
+};
+
+type Field = Exclude<keyof Place, "view">;
+
+const CODECS: { readonly [Name in Field]: Codec<NonNullable<Place[Name]>> } = {
+  prefix: TEXT,
+  key: TEXT,
+  open: LIST,
+  page: LIST,
+  revision: COUNT,
+  expanded: LIST,
+  whole: FLAG,
+  noise: FLAG,
+  namespace: TEXT,
+  show: TEXT,
+  since: TEXT,
+  from: COUNT,
+  order: TEXT,
+  rows: COUNT,
+  queue: TEXT,
+  state: TEXT,
+  job: TEXT,
+};
+const FIELDS = Object.keys(CODECS) as Field[];
+
+export function linkTo(place: Place): string {
+  const textsOf = <Name extends Field>(name: Name): readonly string[] => {
+    const value = place[name];
+    return value === undefined ? [] : CODECS[name].write(value);
+  };
+  const query = new URLSearchParams(FIELDS.flatMap((name) => textsOf(name).map((text) => [name, text])));
+  // A slash needs no escape here, and keys are full of them.
+  return query.size === 0 ? `#${place.view}` : `#${place.view}?${query.toString().replaceAll("%2F", "/")}`;
+}
+
+/** Reads what {@link linkTo} has written. A malformed field counts as missing. */
+export function parsePlace(hash: string): Place {
+  const [, view = "", query] = /^#?([^?]*)\??(.*)$/s.exec(hash)!;
+  const values = new URLSearchParams(query);
+  return {
+    view,
+    ...Object.fromEntries(FIELDS.map((name) => [name, CODECS[name].read(values.getAll(name))])),
+  };
+}
+
+/** Returns the choice that an address names, or else the first one. */
+export function chosenOf<Choice extends string>(
+  choices: readonly Choice[],
+  text: string | undefined,
+): Choice {
+  return choices.find((choice) => choice === text) ?? choices[0]!;
+}
+
+/** Returns where the second and later pages of a list begin. @param list Its name, which has no line feed. */
+export function pageStarts({ page = [] }: Place, list: string): string[] {
+  return page.filter((each) => each.startsWith(`${list}\n`)).map((each) => each.slice(list.length + 1));
+}
+
+export function withPageStarts(place: Place, list: string, starts: readonly string[]): Place {
+  const others = (place.page ?? []).filter((each) => !each.startsWith(`${list}\n`));
+  const page = [...others, ...starts.map((start) => `${list}\n${start}`)];
+  return { ...place, page: page.length === 0 ? undefined : page };
+}
+
+export function openFolders({ open, key = "" }: Place): readonly string[] {
+  return open ?? [...key.matchAll(/(?!^)\//g)].map(({ index }) => key.slice(0, index + 1));
+}
+
+/** Returns the place of a key beside the list that `place` shows. */
+export function placeOfKey(place: Place, key: string | undefined): Place {
+  return { view: "keys", prefix: place.prefix, open: openFolders(place), page: place.page, key };
+}
+
+export function toggled(list: readonly string[], item: string): string[] {
+  return list.includes(item) ? list.filter((each) => each !== item) : [...list, item];
+}

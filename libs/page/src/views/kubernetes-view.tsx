@@ -1,0 +1,182 @@
+import { keyLabel, numberText, type RevisionTime } from "@quorate/inspection";
+import {
+  describeChange,
+  isInNamespace,
+  isNamespaceName,
+  parseRegistryKey,
+  REGISTRY_PREFIX,
+  type CompareOptions,
+} from "@quorate/kubernetes";
+import type { VNode } from "preact";
+import { useMemo } from "preact/hooks";
+import { changeList, type KeyEvent } from "../gateway/watches";
+import { useLive } from "../loading";
+import { IfReadable } from "../parts/access";
+import { FromRevision, ListNotes } from "../parts/change-list";
+import { Command } from "../parts/command";
+import { Choice, Field, submitted, Toggle } from "../parts/controls";
+import { Card } from "../parts/layout";
+import { Loaded } from "../parts/loaded";
+import { useRevisionTimes } from "../parts/revision-times";
+import { WrittenAt } from "../parts/times";
+import { Differences } from "../parts/value";
+import { adjustTo, goTo, usePlace } from "../place";
+import { comparisonLines } from "../values/comparison-lines";
+import { prefixRange } from "../values/key-ranges";
+import { chosenOf, linkTo } from "../values/place-text";
+
+const PERIODS_MS = { "10m": 600_000, "1h": 3_600_000, "24h": 86_400_000, all: Infinity };
+const PERIODS = Object.keys(PERIODS_MS) as (keyof typeof PERIODS_MS)[];
+
+/** What has changed in a namespace. A Secret's data stay hidden here: its key shows them on request. */
+export function KubernetesView(): VNode {
+  const place = usePlace();
+  const { namespace, prefix = REGISTRY_PREFIX, noise = false } = place;
+  const since = chosenOf(PERIODS, place.since);
+  const search = submitted((field) =>
+    goTo({ view: "kubernetes", namespace: field("namespace").trim(), prefix: field("prefix"), since, noise }),
+  );
+  return (
+    <Card title="Changes in a namespace">
+      <form onSubmit={search}>
+        <Field label="Namespace" name="namespace" value={namespace} />
+        <Field
+          label="Prefix of the API server"
+          name="prefix"
+          value={place.prefix}
+          placeholder={REGISTRY_PREFIX}
+        />
+        <button>Show changes</button>
+      </form>
+      <p class="buttons">
+        <Choice
+          label="Period"
+          choices={PERIODS}
+          chosen={since}
+          choose={(chosen) => goTo({ ...place, since: chosen, from: undefined })}
+        />
+        <Toggle isOn={noise} set={(isOn) => adjustTo({ ...place, noise: isOn })}>
+          Show noise: leases, events, status and managedFields
+        </Toggle>
+      </p>
+      {namespace !== undefined && !isNamespaceName(namespace) && (
+        <p class="failure">This can't be the name of a namespace.</p>
+      )}
+      {namespace !== undefined && isNamespaceName(namespace) && (
+        <IfReadable range={prefixRange(prefix)}>
+          <FromRevision prefix={prefix} agoMs={PERIODS_MS[since]}>
+            {(from) => (
+              <Changes
+                namespace={namespace}
+                prefix={prefix.replace(/\/?$/, "/")}
+                from={from}
+                showNoise={noise}
+              />
+            )}
+          </FromRevision>
+          <p class="quiet">
+            A terminal is faster in a large cluster, lists all changes, and also reads the backups:{" "}
+            <Command
+              text={`quorate changes --kubernetes-namespace ${namespace}${since === "all" ? "" : ` --since ${since}`}`}
+            />
+          </p>
+        </IfReadable>
+      )}
+    </Card>
+  );
+}
+
+function Changes({
+  namespace,
+  prefix,
+  from,
+  showNoise,
+}: {
+  readonly namespace: string;
+  readonly prefix: string;
+  readonly from: number;
+  readonly showNoise: boolean;
+}): VNode {
+  const options = { prefix, showNoise };
+  const itemOf = (event: KeyEvent): KeyEvent | "noise" | undefined => {
+    const parsed = parseRegistryKey(event.key, prefix);
+    if (parsed === undefined || !isInNamespace(parsed, namespace)) return undefined;
+    return changeOf(event, options).noise === undefined ? event : "noise";
+  };
+  const live = useLive(changeList({ key: prefix, from, withPrevious: true }, itemOf), [
+    namespace,
+    prefix,
+    from,
+    showNoise,
+  ]);
+  const times = useRevisionTimes(live.value?.items.map(({ revision }) => revision) ?? []);
+  return (
+    <Loaded live={live} to="follow this namespace">
+      {(list) => (
+        <>
+          <ListNotes {...list} />
+          {list.items.length === 0 && list.isCaughtUp && (
+            <p class="quiet">Nothing has changed in this period.</p>
+          )}
+          {list.items.map((event) => (
+            <ObjectChange
+              key={`${event.revision} ${event.key}`}
+              event={event}
+              time={times.get(event.revision)}
+              options={options}
+            />
+          ))}
+          {list.noiseCount > 0 && (
+            <p class="quiet">Changes left out as noise: {numberText(list.noiseCount)}.</p>
+          )}
+        </>
+      )}
+    </Loaded>
+  );
+}
+
+function changeOf(
+  { key, previous, value, version }: KeyEvent,
+  options: CompareOptions,
+): ReturnType<typeof describeChange> {
+  return describeChange({ key, before: previous, after: value, isCreation: version === 1 }, options);
+}
+
+function ObjectChange({
+  event,
+  time,
+  options,
+}: {
+  readonly event: KeyEvent;
+  readonly time: RevisionTime | undefined;
+  readonly options: CompareOptions;
+}): VNode {
+  const { key, revision, value } = event;
+  const { subject, action, writer, lines } = useMemo(() => {
+    const change = changeOf(event, { ...options, earliest: time?.earliest });
+    return { ...change, lines: comparisonLines(change) };
+  }, [event, time?.earliest]);
+  return (
+    <div class="loaded">
+      <p>
+        <span class="when">
+          {time && <WrittenAt {...time} />} revision {revision}
+        </span>{" "}
+        {/* A deleted object is shown as it was just before. */}
+        <a
+          href={linkTo({
+            view: "keys",
+            key,
+            revision: value ? revision : revision - 1,
+            expanded: [`${revision}`],
+          })}
+        >
+          {keyLabel(subject)}
+        </a>{" "}
+        {action}
+        {writer !== undefined && ` by ${keyLabel(writer)}`}
+      </p>
+      {lines.length > 0 && <Differences lines={lines} />}
+    </div>
+  );
+}
