@@ -90,21 +90,30 @@ describeWith(["chromium"], "a member with users, and with its page at another ad
 
   it("asks for a login, and offers editing only to users who may write", async () => {
     await using tab = await Tab.open();
-    const logIn = async (name: string, password: string): Promise<void> => {
-      await tab.page.getByLabel("User").fill(name);
-      await tab.page.getByLabel("Password").fill(password);
-      await tab.press("Log in");
-    };
     // With TLS the browser speaks HTTP/2.
     await tab.page.goto(`https://${page}/#keys`);
-    await logIn("guest", "wrong");
+    await tab.logIn("guest", "wrong");
     await tab.sees(tab.page.getByRole("alert"), "authentication failed");
-    await logIn("guest", "secret");
-    await tab.sees("Keys", "permission denied. Enter a prefix that your roles may read.");
-    await tab.openKey("hidden/a");
-    await tab.sees("Value", "permission denied");
+    await tab.logIn("guest", "secret");
+    await tab.sees("Keys", "Your roles may read only: open/");
+    const refused: string[] = [];
+    tab.page.on("response", (response) => response.ok() || refused.push(response.url()));
+    for (const [view, card, text] of [
+      ["Watch", "Changes", "Watching. Nothing so far."],
+      ["Storage", "Largest prefixes", "open/a"],
+      ["Keys", "Keys", "a 11 B"],
+    ] as const) {
+      await tab.go(view);
+      await tab.card(card).getByRole("link", { name: "open/", exact: true }).click();
+      await tab.sees(card, text);
+      expect(await tab.page.getByRole("alert").count()).toBe(0);
+    }
+    await tab.page.getByLabel("Prefix or key").fill("hidden/a");
+    await tab.press("Open key");
+    await tab.sees(tab.page.getByRole("main"), /a 11 B Your roles may read only: open\/$/);
     await tab.openKey("open/a");
-    await tab.sees("Value", "5 B value");
+    await tab.sees("Value", /5 B .* value/);
+    expect(refused).toEqual([]);
     expect(await tab.page.getByLabel("Allow editing").count()).toBe(0);
     const root = await as("root");
     await http.post("/v3/lease/grant", { ID: 0xab, TTL: 600 }, root);
@@ -124,12 +133,12 @@ describeWith(["chromium"], "a member with users, and with its page at another ad
     await tab.press("Log out guest");
     await tab.page.getByLabel("Password").waitFor();
     expect(await statusWithToken()).toBe(401);
-    await logIn("root", "secret");
+    await tab.logIn("root", "secret");
     await tab.page.getByLabel("Allow editing").check();
     await tab.press("Edit");
     await tab.page.getByLabel("New value").fill("édited");
     await tab.press("Save");
-    await tab.sees("History", "-value +édited");
+    await tab.sees("History", 'value -> "édited"');
     expect(tab.errors).toEqual([]);
   });
 

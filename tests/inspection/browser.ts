@@ -45,6 +45,12 @@ export class Tab implements AsyncDisposable {
     await this.page.getByRole("button", { name, exact: true }).click();
   }
 
+  async logIn(name: string, password: string): Promise<void> {
+    await this.page.getByLabel("User").fill(name);
+    await this.page.getByLabel("Password").fill(password);
+    await this.press("Log in");
+  }
+
   async openKey(key: string): Promise<void> {
     await this.go("Keys");
     await this.page.getByLabel("Prefix or key").fill(key);

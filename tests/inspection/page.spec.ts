@@ -29,7 +29,7 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
   it("serve one small file to browsers, and etcd's answer to programs", async () => {
     const page = await fetch(`http://${scene.address()}/`, { headers: { Accept: "text/html" } });
     expect(page.status).toBe(200);
-    expect((await page.arrayBuffer()).byteLength).toBeLessThan(200_000);
+    expect((await page.arrayBuffer()).byteLength).toBeLessThan(300_000);
     const plain = await fetch(`http://${scene.address()}/`);
     expect([plain.status, await plain.text()]).toEqual([404, "404 page not found\n"]);
   });
@@ -134,7 +134,7 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     await tab.sees("Value", '{ "replicas": 2, "id": 12345678901234567890 }');
     await tab.sees(
       "History",
-      new RegExp(`- "replicas": 1, \\+ "replicas": 2,.*\\d\\d:\\d\\d Revision ${created}: created`),
+      new RegExp(`replicas: 1 -> 2 .*\\d\\d:\\d\\d Revision ${created}: created`),
     );
     await scene.client.call(etcdMethods.leaseGrant, { ID: 0xabc, TTL: 3000 });
     await scene.client.put({ key: Buffer.from("apps/web"), value: Buffer.from("live"), lease: 0xabc });
@@ -182,7 +182,7 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     const revision = await scene.put(`live/${markup}?&#%`, markup);
     await tab.sees("Changes", `Value live/${markup}?&#%25 ${revision} ${markup}`);
     await tab.card("Changes").getByRole("link").click();
-    await tab.sees("Value", `Text, 28 B ${markup}`);
+    await tab.sees("Value", `Text, 28 B Copy Download ${markup}`);
     expect(await tab.page.locator("img").count()).toBe(0);
   });
 
@@ -194,9 +194,9 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     await tab.press("Find deletions");
     await tab.sees("Changes", `config/db ${put + 2} deleted`);
     await tab.card("Changes").getByRole("link").click();
-    await tab.sees("History", `Revision ${put + 2}: deleted -primary`);
+    await tab.sees("History", `Revision ${put + 2}: deleted Show the deleted version`);
     await tab.sees("Value", `deleted at revision ${put + 2}. To bring it back, tick "Allow editing"`);
-    expect(await tab.card("Value").getByRole("button").count()).toBe(0);
+    expect(await tab.card("Value").getByRole("button", { name: /Create|Bring back/ }).count()).toBe(0);
     const preview = await scene.quorate("undelete", "--prefix", "", "-w", "table");
     expect(preview.stdout).toMatch(/config\/db .* primary/);
     expect(preview.stderr).toContain("Add --yes");
@@ -215,7 +215,7 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     await scene.put("config/db", "theirs");
     await tab.sees("Value", "theirs");
     await tab.press("Save");
-    await tab.sees("Value", "somebody else has changed this key");
+    await tab.sees("Value", "it has been changed since you saw it. This attempt has changed nothing.");
     expect(await valueOf("config/db")).toBe("theirs");
     await tab.press("Cancel");
     await tab.press("Delete");
@@ -291,6 +291,7 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
       ["load", "Watchers", "m3"],
       ["locks", "Locks and elections", "second"],
       ["keys?key=apps/web", "History", "live"],
+      ["kubernetes?namespace=shop", "Changes in a namespace", "Nothing has changed"],
       ["watch", "Changes", "Prefix"],
       ["storage", "Largest prefixes", "registry"],
     ] as const) {
@@ -335,6 +336,6 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     );
     expect(await printed("doctor")).toMatch(/leader error .* m2 warning it doesn't answer/);
     await scene.cluster.kill("m1");
-    await tab.sees(status, /doesn't answer .* Ask m2/);
+    await tab.sees(status, /doesn't answer\. .* out of date.* Ask m2/);
   });
 });

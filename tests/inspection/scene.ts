@@ -7,7 +7,7 @@ import { run, type Finished } from "../harness/child-process";
 import { diskFaultsEnvironment } from "../harness/disk-faults";
 import { EtcdClient, etcdMethods } from "../harness/etcd-client";
 import { findProgram } from "../harness/etcd-server";
-import { KeptProcess } from "../harness/kept-process";
+import { KeptProcess, type ProcessPlan } from "../harness/kept-process";
 import { MemberCluster, type MemberClusterOptions } from "../harness/member-cluster";
 import { freePorts } from "../harness/ports";
 import { preloadingAvailable } from "../harness/preloaded-library";
@@ -102,20 +102,26 @@ export class Scene implements AsyncDisposable {
   }
 
   /** Starts a program that ends with the scene. */
-  launch(name: string, command: readonly string[]): void {
-    const kept = new KeptProcess({ command, logPath: join(this.folder, `${name}.log`) });
+  launch(name: string, command: readonly string[], environment: ProcessPlan["environment"] = {}): KeptProcess {
+    const kept = new KeptProcess({ command, environment, logPath: join(this.folder, `${name}.log`) });
     this.owned.defer(() => kept.kill());
     kept.start();
+    return kept;
   }
 
   /** Starts an agent that backs up into the folder `backups`. */
   launchAgent(...flags: readonly string[]): void {
+    this.launchAgentAt(join(this.folder, "backups"), flags);
+  }
+
+  launchAgentAt(target: string, flags: readonly string[], environment?: ProcessPlan["environment"]): KeptProcess {
     const { natsUrl } = this.cluster.planOf("m1");
-    this.launch("agent", [
+    const command = [
       ...[nodeExecutable, serviceMain("backup-agent"), "--nats-url", natsUrl, "--cluster", this.cluster.name],
       ...["--broker-credentials", brokerCredentialsPath(this.diskOf("m1"), "backup")],
-      ...["--target", join(this.folder, "backups"), ...flags],
-    ]);
+      ...["--target", target, ...flags],
+    ];
+    return this.launch("agent", command, environment);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
