@@ -28,8 +28,11 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
   const put = async (key: string, value = ""): Promise<number> =>
     Number((await client.put({ key: Buffer.from(key), value: Buffer.from(value) })).header?.revision);
   const quorate = (...words: string[]): Promise<Finished> =>
-    run(nodeExecutable, [serviceMain("quorate"), ...words, "--data-dir", cluster.dataDir], { timeoutMs: withinMs });
-  const untilHealthy = (): Promise<void> => tab.sees(tab.page.getByRole("status"), "3 of 3 voting members are up. One more");
+    run(nodeExecutable, [serviceMain("quorate"), ...words, "--data-dir", cluster.dataDir], {
+      timeoutMs: withinMs,
+    });
+  const untilHealthy = (): Promise<void> =>
+    tab.sees(tab.page.getByRole("status"), "3 of 3 voting members are up. One more");
 
   beforeAll(async () => {
     cluster = owned.use(await QuorateCluster.start({ members: 3, gateways: 2 }));
@@ -65,20 +68,31 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
     ["kill", "gateway1", "start", /127\.0\.0\.1:\d+ doesn't answer/],
     ["pause", "gateway1", "resume", /127\.0\.0\.1:\d+ doesn't answer/],
     ["kill", "fanout1", "start", /no fan-out serves watches/],
-  ] as const)("marks a value after a %s of %s, and then follows it again", async (fault, name, cure, cause) => {
-    const key = `${fault}/${name}`;
-    await put(key, "old");
-    await tab.openKey(key);
-    await tab.sees("Value", /^(?!.*Can't).*3 B .*old/);
-    await cluster.tell(fault, name);
-    await tab.sees("Value", new RegExp(`Out of date\\. Can't follow this key: ${cause.source}\\. This is from [\\d:]+, \\d+ s ago`));
-    const missed = await put(key, "missed");
-    await cluster.tell(cure, name);
-    await tab.sees("Value", IS_CURRENT);
-    const later = await put(key, "later");
-    await tab.sees("Value", /^(?!.*Can't).*later/);
-    await tab.sees("History", new RegExp(`Revision ${later}: changed.* missed -> later.* Revision ${missed}: changed`));
-  });
+  ] as const)(
+    "marks a value after a %s of %s, and then follows it again",
+    async (fault, name, cure, cause) => {
+      const key = `${fault}/${name}`;
+      await put(key, "old");
+      await tab.openKey(key);
+      await tab.sees("Value", /^(?!.*Can't).*3 B .*old/);
+      await cluster.tell(fault, name);
+      await tab.sees(
+        "Value",
+        new RegExp(
+          `Out of date\\. Can't follow this key: ${cause.source}\\. This is from [\\d:]+, \\d+ s ago`,
+        ),
+      );
+      const missed = await put(key, "missed");
+      await cluster.tell(cure, name);
+      await tab.sees("Value", IS_CURRENT);
+      const later = await put(key, "later");
+      await tab.sees("Value", /^(?!.*Can't).*later/);
+      await tab.sees(
+        "History",
+        new RegExp(`Revision ${later}: changed.* missed -> later.* Revision ${missed}: changed`),
+      );
+    },
+  );
 
   it.each(["gateway1", "fanout1"])("resumes a watch at its revision after a restart of %s", async (name) => {
     await tab.go("Watch");
@@ -93,7 +107,9 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
     await cluster.tell("start", name);
     await tab.sees("Changes", IS_CURRENT);
     const after = await put(`${name}/after`, "3");
-    const rows = new RegExp(`Value ${name}/after ${after} 3 ${name}/during ${during} 2 ${name}/before ${before} 1$`);
+    const rows = new RegExp(
+      `Value ${name}/after ${after} 3 ${name}/during ${during} 2 ${name}/before ${before} 1$`,
+    );
     await tab.sees("Changes", rows);
     await tab.card("Changes").getByRole("link", { name: "during" }).click();
     await tab.sees("Value", "during");
@@ -109,7 +125,10 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
     const revision = await put("elsewhere");
     await client.compact({ revision });
     await cluster.tell("start", "gateway1");
-    await tab.sees("Changes", `The history before revision ${revision} was compacted, so earlier changes may be missing.`);
+    await tab.sees(
+      "Changes",
+      `The history before revision ${revision} was compacted, so earlier changes may be missing.`,
+    );
   });
 
   it("names a lost broker first, and no member", async () => {
@@ -117,7 +136,10 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
     await untilHealthy();
     await cluster.tell("kill", "broker1");
     await tab.sees(tab.page.getByRole("status"), "This gateway has no broker");
-    await tab.sees("Needs attention", /^Needs attention broker: this gateway has lost its connection to the broker broker1 at \S+ Start the broker(?!.*\bn[123]\b)/);
+    await tab.sees(
+      "Needs attention",
+      /^Needs attention broker: this gateway has lost its connection to the broker broker1 at \S+ Start the broker(?!.*\bn[123]\b)/,
+    );
     await cluster.tell("start", "broker1");
     await untilHealthy();
     await cluster.untilWritable(withinMs);
@@ -141,7 +163,9 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
       while (!abort.signal.aborted) await Promise.all([work(own), pause(everyMs)]);
     };
     const loads = [
-      ...Array.from({ length: 9 }, (_, at) => repeat(100, (own) => own.range({ key: Buffer.from(`read${at}/a`) }))),
+      ...Array.from({ length: 9 }, (_, at) =>
+        repeat(100, (own) => own.range({ key: Buffer.from(`read${at}/a`) })),
+      ),
       ...[0, 1].map((at) => repeat(500, (own) => own.put({ key: Buffer.from(`write${at}/a`) }))),
     ];
     try {
@@ -150,7 +174,9 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
       await tab.page.getByLabel("Sort by").selectOption("writes");
       await tab.sees("Busiest prefixes", /Bytes\/s write[01]\/ [^/]+ write[01]\/ /);
       await tab.sees("Busiest connections", /Recent key [^/]+ write[01]\/a [^/]+ write[01]\/a /);
-      expect((await quorate("top", "--sort-by", "writes")).stdout).toMatch(/PREFIX.*\nwrite[01]\/.*\nwrite[01]\//);
+      expect((await quorate("top", "--sort-by", "writes")).stdout).toMatch(
+        /PREFIX.*\nwrite[01]\/.*\nwrite[01]\//,
+      );
     } finally {
       abort.abort();
       await Promise.all(loads);
@@ -163,12 +189,24 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
     await tab.sees("Backups", /No backup is known\. No backup agent runs.* No verification is known/);
     const first = await put("saved", "1");
     expect((await quorate("backup", "now", "--target", target)).exitCode).toBe(0);
-    await tab.sees("Backups", new RegExp(`The last backup is \\d+ s old: full backup \\S+ of revision ${first} was made in `));
+    await tab.sees(
+      "Backups",
+      new RegExp(`The last backup is \\d+ s old: full backup \\S+ of revision ${first} was made in `),
+    );
     expect((await quorate("backup", "verify", "--from", target)).exitCode).toBe(0);
     await tab.sees("Backups", /The last verification passed \d+ s ago, by hand/);
 
     const agent = new KeptProcess({
-      command: [nodeExecutable, serviceMain("backup-agent"), ...cluster.serviceFlags, "--cluster", cluster.name, "--target", target, "--continuous"],
+      command: [
+        nodeExecutable,
+        serviceMain("backup-agent"),
+        ...cluster.serviceFlags,
+        "--cluster",
+        cluster.name,
+        "--target",
+        target,
+        "--continuous",
+      ],
       logPath: `${target}.log`,
     });
     owned.defer(() => agent.kill());
@@ -177,14 +215,20 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
     // Only the agent knows of this piece. The timeline has no event for it.
     const last = await put("saved", "2");
     await eventually("the agent's report", { withinMs, everyMs: 200 }, async () => {
-      const response = await fetch(`http://${cluster.address()}/v3/inspection/overview`, { method: "POST", body: "{}" });
+      const response = await fetch(`http://${cluster.address()}/v3/inspection/overview`, {
+        method: "POST",
+        body: "{}",
+      });
       const { details } = JSON.parse(((await response.json()) as { json: string }).json) as Overview;
       return details?.reportedBackups?.last?.revision === last;
     });
     await agent.kill();
-    await tab.sees("Backups", new RegExp(`The last backup is \\d+ s old, and has revision ${last}\\. No backup agent runs`));
+    await tab.sees(
+      "Backups",
+      new RegExp(`The last backup is \\d+ s old, and has revision ${last}\\. No backup agent runs`),
+    );
 
-    for (const name of globSync("**/*.data", { cwd: target })) truncateSync(join(target, name), 10);
+    for (const name of globSync("**/*data", { cwd: target })) truncateSync(join(target, name), 10);
     expect((await quorate("backup", "verify", "--from", target)).exitCode).toBe(1);
     await tab.sees("Backups", /The last verification failed \d+ s ago, by hand/);
   });

@@ -7,7 +7,8 @@ import { describeWith, Scene } from "./scene";
 jest.setTimeout(180_000);
 
 /** A protobuf field with a length below 128. */
-const field = (number: number, content: string): string => String.fromCharCode((number << 3) | 2, content.length) + content;
+const field = (number: number, content: string): string =>
+  String.fromCharCode((number << 3) | 2, content.length) + content;
 
 /** An object in the namespace `shop`, as Kubernetes stores it. Field 2 of both kinds is their map `data`. */
 function stored(kind: "ConfigMap" | "Secret", name: string, value: string): Uint8Array {
@@ -19,10 +20,14 @@ describeWith(["chromium"], "the web UI of one member", () => {
   const scene = new Scene();
   let tab: Tab;
   const open = (place: string): Promise<unknown> => tab.page.goto(`http://${scene.address()}/#${place}`);
-  const focused = (): Promise<string> => tab.page.evaluate("document.activeElement.name || document.activeElement.innerText");
-  const versionOf = async (key: string): Promise<number> => Number((await scene.client.range({ key: Buffer.from(key) })).kvs[0]?.version);
+  const focused = (): Promise<string> =>
+    tab.page.evaluate("document.activeElement.name || document.activeElement.innerText");
+  const versionOf = async (key: string): Promise<number> =>
+    Number((await scene.client.range({ key: Buffer.from(key) })).kvs[0]?.version);
   const pasted = async (): Promise<string> => {
-    await tab.page.evaluate(`document.body.append(Object.assign(document.createElement("textarea"), { id: "paste" }))`);
+    await tab.page.evaluate(
+      `document.body.append(Object.assign(document.createElement("textarea"), { id: "paste" }))`,
+    );
     await tab.page.locator("#paste").press("Control+V");
     const text = await tab.page.locator("#paste").inputValue();
     await tab.page.evaluate(`document.getElementById("paste").remove()`);
@@ -32,7 +37,9 @@ describeWith(["chromium"], "the web UI of one member", () => {
   beforeAll(async () => {
     await scene.start({ members: 1 });
     for (let batch = 0; batch < 10; batch += 1) {
-      const keys = Array.from({ length: 100 }, (_, at) => Buffer.from(`many/keys/${batch}${`${at}`.padStart(2, "0")}`));
+      const keys = Array.from({ length: 100 }, (_, at) =>
+        Buffer.from(`many/keys/${batch}${`${at}`.padStart(2, "0")}`),
+      );
       await scene.client.txn({ success: keys.map((key) => ({ requestPut: { key, value: key } })) });
     }
     await scene.put("many/keys/950", "x".repeat(300_000));
@@ -96,7 +103,10 @@ describeWith(["chromium"], "the web UI of one member", () => {
     for (const name of ["a", "a ", " a", "a b", "a  b"]) await scene.put(`spaces/${name}`, `[${name}]`);
     await open("keys?prefix=spaces/");
     await tab.sees("Keys", /%20a \d+ B a \d+ B a%20 \d+ B a%20%20b \d+ B a b \d+ B$/);
-    await tab.card("Keys").getByRole("link", { name: /^a%20 / }).click();
+    await tab
+      .card("Keys")
+      .getByRole("link", { name: /^a%20 / })
+      .click();
     await tab.sees("Value", /spaces\/a%20 .*\[a \]/);
   });
 
@@ -134,7 +144,9 @@ describeWith(["chromium"], "the web UI of one member", () => {
   });
 
   it("calls the outcome of a write unknown if its answer is lost, and doesn't write it again", async () => {
-    await tab.page.route("**/kv/txn", async (route) => void (await route.fetch().then(() => route.abort())), { times: 1 });
+    await tab.page.route("**/kv/txn", async (route) => void (await route.fetch().then(() => route.abort())), {
+      times: 1,
+    });
     await tab.press("Edit");
     await tab.page.getByLabel("New value").fill("fourth");
     await tab.press("Save");
@@ -155,7 +167,11 @@ describeWith(["chromium"], "the web UI of one member", () => {
     await tab.page.getByRole("link", { name: "Show this version whole" }).last().click();
     await tab.sees("Value", new RegExp(`This is the key at revision ${first}.*entry: "off"`));
     await tab.press("Copy");
-    expect(await pasted()).toMatch(new RegExp(`^apiVersion: v1\ndata:\n {2}entry: "off"\nkind: ConfigMap\n[^]*resourceVersion: "${first}"`));
+    expect(await pasted()).toMatch(
+      new RegExp(
+        `^apiVersion: v1\ndata:\n {2}entry: "off"\nkind: ConfigMap\n[^]*resourceVersion: "${first}"`,
+      ),
+    );
   });
 
   it("hides a Secret's data until the user asks, and again for the next key", async () => {
@@ -182,7 +198,10 @@ describeWith(["chromium"], "the web UI of one member", () => {
     await tab.page.getByLabel("Namespace", { exact: true }).fill("shop");
     await tab.press("Show changes");
     const card = "Changes in a namespace";
-    await tab.sees(card, /^(?!.*(?:other|leader|Reading|cGFzc3dvcmQ)).*Secret shop\/db modified data.entry: changed \(hidden\).* ConfigMap shop\/flags modified data.entry: off -> .* left out as noise: 1\./);
+    await tab.sees(
+      card,
+      /^(?!.*(?:other|leader|read up to|cGFzc3dvcmQ)).*Secret shop\/db modified data.entry: changed \(hidden\).* ConfigMap shop\/flags modified data.entry: off -> .* left out as noise: 1\./,
+    );
     await scene.client.call(etcdMethods.deleteRange, { key: Buffer.from("/registry/configmaps/shop/flags") });
     await tab.sees(card, /ConfigMap shop\/flags deleted .*Secret shop\/db modified/);
     await tab.page.getByLabel("Show noise").check();

@@ -132,10 +132,7 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     await tab.sees("Keys", "web");
     for (const key of ["Tab", "Enter"]) await tab.page.keyboard.press(key);
     await tab.sees("Value", '{ "replicas": 2, "id": 12345678901234567890 }');
-    await tab.sees(
-      "History",
-      new RegExp(`replicas: 1 -> 2 .*\\d\\d:\\d\\d Revision ${created}: created`),
-    );
+    await tab.sees("History", new RegExp(`replicas: 1 -> 2 .*\\d\\d:\\d\\d Revision ${created}: created`));
     await scene.client.call(etcdMethods.leaseGrant, { ID: 0xabc, TTL: 3000 });
     await scene.client.put({ key: Buffer.from("apps/web"), value: Buffer.from("live"), lease: 0xabc });
     await tab.sees("Value", /Lease abc deletes this key in \d+ minutes.* live/);
@@ -196,7 +193,12 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     await tab.card("Changes").getByRole("link").click();
     await tab.sees("History", `Revision ${put + 2}: deleted Show the deleted version`);
     await tab.sees("Value", `deleted at revision ${put + 2}. To bring it back, tick "Allow editing"`);
-    expect(await tab.card("Value").getByRole("button", { name: /Create|Bring back/ }).count()).toBe(0);
+    expect(
+      await tab
+        .card("Value")
+        .getByRole("button", { name: /Create|Bring back/ })
+        .count(),
+    ).toBe(0);
     const preview = await scene.quorate("undelete", "--prefix", "", "-w", "table");
     expect(preview.stdout).toMatch(/config\/db .* primary/);
     expect(preview.stderr).toContain("Add --yes");
@@ -291,7 +293,7 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
       ["load", "Watchers", "m3"],
       ["locks", "Locks and elections", "second"],
       ["keys?key=apps/web", "History", "live"],
-      ["kubernetes?namespace=shop", "Changes in a namespace", "Nothing has changed"],
+      ["kubernetes?namespace=shop", "Changes in a namespace", "No change was found"],
       ["watch", "Changes", "Prefix"],
       ["storage", "Largest prefixes", "registry"],
     ] as const) {

@@ -15,7 +15,7 @@ import { nodeExecutable, serviceMain } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
 import { TestAuthority, writePair } from "../harness/test-authority";
 
-export const withinMs = 60_000;
+export const withinMs = Number(process.env["W"] ?? 60_000);
 
 /** Like `describe`, but skipped without these programs, or without disks that can fail. */
 export function describeWith(programs: readonly string[], title: string, suite: () => void): void {
@@ -102,7 +102,11 @@ export class Scene implements AsyncDisposable {
   }
 
   /** Starts a program that ends with the scene. */
-  launch(name: string, command: readonly string[], environment: ProcessPlan["environment"] = {}): KeptProcess {
+  launch(
+    name: string,
+    command: readonly string[],
+    environment: ProcessPlan["environment"] = {},
+  ): KeptProcess {
     const kept = new KeptProcess({ command, environment, logPath: join(this.folder, `${name}.log`) });
     this.owned.defer(() => kept.kill());
     kept.start();
@@ -114,7 +118,11 @@ export class Scene implements AsyncDisposable {
     this.launchAgentAt(join(this.folder, "backups"), flags);
   }
 
-  launchAgentAt(target: string, flags: readonly string[], environment?: ProcessPlan["environment"]): KeptProcess {
+  launchAgentAt(
+    target: string,
+    flags: readonly string[],
+    environment?: ProcessPlan["environment"],
+  ): KeptProcess {
     const { natsUrl } = this.cluster.planOf("m1");
     const command = [
       ...[nodeExecutable, serviceMain("backup-agent"), "--nats-url", natsUrl, "--cluster", this.cluster.name],

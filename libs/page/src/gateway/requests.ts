@@ -110,17 +110,17 @@ export async function call<Answer>(
 ): Promise<Answer> {
   const { signal, timeoutMs = ANSWER_MS } = options;
   const limited = AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]);
-  const response = await post(path, [request], { ...options, signal: limited });
+  const response = await post(path, request, { ...options, signal: limited });
   return (await answered(response.json())) as Answer;
 }
 
 /** Calls an operation that answers with a line for each response. @throws {RefusedError | NoAnswerError} */
 export async function* stream<Answer>(
   path: string,
-  requests: readonly object[],
+  request: object,
   options: CallOptions,
 ): AsyncGenerator<Answer, void> {
-  const reader = (await post(path, requests, options)).body!.pipeThrough(new TextDecoderStream()).getReader();
+  const reader = (await post(path, request, options)).body!.pipeThrough(new TextDecoderStream()).getReader();
   try {
     let begun = "";
     for (let chunk = await answered(reader.read()); !chunk.done; chunk = await answered(reader.read())) {
@@ -139,13 +139,13 @@ export async function* stream<Answer>(
   }
 }
 
-async function post(path: string, requests: readonly object[], options: CallOptions): Promise<Response> {
+async function post(path: string, request: object, options: CallOptions): Promise<Response> {
   const { signal = null, needsLeader, token = sessionStorage.getItem("token") } = options;
   // The path is relative, so the page also works below a prefix of a proxy.
   const response = await answered(
     fetch(`v3/${path}`, {
       method: "POST",
-      body: requests.map((request) => JSON.stringify(request)).join("\n"),
+      body: JSON.stringify(request),
       headers: {
         ...(token !== null && { Authorization: token }),
         ...(needsLeader === true && { "Grpc-Metadata-Hasleader": "true" }),

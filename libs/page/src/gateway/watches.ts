@@ -35,8 +35,6 @@ export interface KeyEvent extends Version {
 interface Position {
   /** The first revision whose events have not all arrived. */
   readonly next: number;
-  /** True once it has reached the present. */
-  readonly isCaughtUp: boolean;
   /** Set if earlier changes may be missing. */
   readonly compactRevision: number | undefined;
 }
@@ -55,6 +53,8 @@ export interface ChangeList<Item> extends Position {
   readonly items: readonly Item[];
   /** How many changes were left out as noise. */
   readonly noiseCount: number;
+  /** The store's revision when the list was first read. The watch has reached the present once `next` is beyond it. */
+  readonly firstRevision: number;
 }
 
 interface WatchJson {
@@ -118,7 +118,12 @@ export function changeList<Item extends { readonly revision: number }>(
       const revision = await readRevision(request.key, signal);
       let list: ChangeList<Item> = isResumable(last, revision)
         ? { ...last, items: last.items.filter((item) => item.revision < last.next) }
-        : { ...startAt(Math.min(request.from, revision + 1)), items: [], noiseCount: 0 };
+        : {
+            ...startAt(Math.min(request.from, revision + 1)),
+            items: [],
+            noiseCount: 0,
+            firstRevision: revision,
+          };
       for await (const { events, position } of watch(
         { ...request, isPrefix: true, from: list.next },
         list,
@@ -127,7 +132,12 @@ export function changeList<Item extends { readonly revision: number }>(
         const judged = events.map(itemOf);
         const added = judged.filter((item): item is Item => item !== undefined && item !== "noise");
         const noiseCount = list.noiseCount + judged.filter((item) => item === "noise").length;
-        list = { ...position, items: [...added.reverse(), ...list.items].slice(0, CHANGES_MAX), noiseCount };
+        list = {
+          ...list,
+          ...position,
+          items: [...added.reverse(), ...list.items].slice(0, CHANGES_MAX),
+          noiseCount,
+        };
         yield list;
       }
     },
@@ -135,7 +145,7 @@ export function changeList<Item extends { readonly revision: number }>(
 }
 
 function startAt(next: number): Position {
-  return { next, isCaughtUp: false, compactRevision: undefined };
+  return { next, compactRevision: undefined };
 }
 
 /** After a restore the store may be behind what the page has seen, and that past no longer holds. */
@@ -159,11 +169,14 @@ async function* watch(
     progress_notify: true,
     fragment: true,
   };
-  // The answer to the request for progress follows all events of the past.
-  const answers = stream<WatchJson>("watch", [{ create_request }, { progress_request: {} }], {
-    signal,
-    needsLeader: true,
-  });
+  const answers = stream<WatchJson>(
+    "watch",
+    { create_request },
+    {
+      signal,
+      needsLeader: true,
+    },
+  );
   let position: Position = { ...startAt(request.from), compactRevision };
   let end: WatchJson = {};
   for await (const answer of answers) {
@@ -180,7 +193,6 @@ async function* watch(
       position = {
         ...position,
         next: Math.max(position.next, Number(answer.header?.revision ?? 0) + 1),
-        isCaughtUp: true,
       };
     yield { events, position };
   }

@@ -42,10 +42,9 @@ function StartSearch({ prefix, agoMs }: { readonly prefix: string; readonly agoM
 }
 
 /** Says what a list of changes lacks. */
-export function ListNotes({ items, next, isCaughtUp, compactRevision }: ChangeList<unknown>): VNode {
+export function ListNotes({ items, compactRevision }: ChangeList<unknown>): VNode {
   return (
     <>
-      {!isCaughtUp && <p class="notice">Reading the history, at revision {next}…</p>}
       {items.length === CHANGES_MAX && <p class="quiet">These are the newest {CHANGES_MAX}.</p>}
       {compactRevision !== undefined && (
         <p class="notice">

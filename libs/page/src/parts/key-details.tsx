@@ -177,7 +177,7 @@ function History({
   readonly history: KeyHistory;
   readonly showSecrets: boolean;
 }): VNode {
-  const { versions, compactRevision, isWhole, isCaughtUp } = history;
+  const { versions, compactRevision, isWhole } = history;
   const place = usePlace();
   const times = useRevisionTimes(versions.map(({ revision }) => revision));
   const expanded = place.expanded ?? versions.slice(0, 1).map(({ revision }) => `${revision}`);
@@ -211,11 +211,7 @@ function History({
           )}
         </div>
       ))}
-      {versions.length === 0 && (
-        <p class="quiet">
-          {isCaughtUp ? "The history has no change of this key." : "Searching the history…"}
-        </p>
-      )}
+      {versions.length === 0 && <p class="quiet">No change of this key was found so far.</p>}
       {compactRevision !== undefined && (
         <p class="quiet">The history before revision {compactRevision} was compacted.</p>
       )}

@@ -115,9 +115,14 @@ function Changes({
       {(list) => (
         <>
           <ListNotes {...list} />
-          {list.items.length === 0 && list.isCaughtUp && (
-            <p class="quiet">Nothing has changed in this period.</p>
+          {/* Over HTTP, a watch can't say that it has found nothing more. Only a later change shows that. */}
+          {list.next <= list.firstRevision && (
+            <p class="notice">
+              The history is read up to revision {list.next - 1} of {list.firstRevision}. Further changes
+              appear as they are found.
+            </p>
           )}
+          {list.items.length === 0 && <p class="quiet">No change was found so far.</p>}
           {list.items.map((event) => (
             <ObjectChange
               key={`${event.revision} ${event.key}`}

@@ -37,7 +37,9 @@ function Locks({ prefix, rights }: { readonly prefix: string; readonly rights: R
   };
   // Without a leader one member's copy still answers, but may be behind.
   const live = useLive(polled(load, { everyMs: EVERY_MS }), [search]);
-  const times = useRevisionTimes(live.value?.queues.map(({ contenders }) => contenders[0]!.createRevision) ?? []);
+  const times = useRevisionTimes(
+    live.value?.queues.map(({ contenders }) => contenders[0]!.createRevision) ?? [],
+  );
   return (
     <Loaded live={live} to="confirm the locks">
       {({ queues, isWhole }) => (
@@ -48,7 +50,9 @@ function Locks({ prefix, rights }: { readonly prefix: string; readonly rights: R
             rows={queues.map((queue) => cellsOf(queue, times))}
             empty="No lock or election was found."
           />
-          {!isWhole && <p class="quiet">There may be more than a search looks at. A longer prefix finds them.</p>}
+          {!isWhole && (
+            <p class="quiet">There may be more than a search looks at. A longer prefix finds them.</p>
+          )}
         </>
       )}
     </Loaded>

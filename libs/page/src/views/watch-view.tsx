@@ -57,7 +57,9 @@ function Changes({
     [prefix, from, onlyDeletes],
   );
   const keys = prefix === "" ? "any key" : `a key that begins with "${keyLabel(prefix)}"`;
-  const empty = onlyDeletes ? `The history has no deletion of ${keys}.` : "Watching. Nothing so far.";
+  const empty = onlyDeletes
+    ? `The history is searched from its beginning. So far it has no deletion of ${keys}.`
+    : "Watching. Nothing so far.";
   return (
     <Loaded live={live} to="watch">
       {(list) => (
@@ -70,7 +72,7 @@ function Changes({
               revision,
               value ? <code>{previewOf(key, value)}</code> : <span class="badge error">deleted</span>,
             ])}
-            empty={list.isCaughtUp ? empty : ""}
+            empty={empty}
           />
           <ListNotes {...list} />
         </>
