@@ -13,7 +13,8 @@ const SHOWN_KEY = "/registry/deployments/shop/web";
 /** Half the width of a chart. */
 const LOAD_MS = 20_000;
 const MANUAL_HEIGHT_MAX = 1160;
-const VIEWS = ["cluster", "timeline", "load", `keys?key=${SHOWN_KEY}`, "locks", "storage"];
+const KUBERNETES = "kubernetes?namespace=shop";
+const VIEWS = ["cluster", "timeline", "load", `keys?key=${SHOWN_KEY}`, KUBERNETES, "locks", "storage"];
 
 async function main(allFolder: string | undefined): Promise<void> {
   await using scene = new Scene();
@@ -41,7 +42,7 @@ async function main(allFolder: string | undefined): Promise<void> {
     await tab.page.setViewportSize({ width, height: width > 400 ? 300 : 760 });
     await tab.page.goto(`http://${scene.address()}/#${place}`);
     await pause(1500);
-    await tab.page.getByText(/Searching…|Counting…/).waitFor({ state: "detached" });
+    await tab.page.getByText("Loading…").first().waitFor({ state: "detached" });
     if (place === "load") await tab.page.getByRole("slider").first().press("PageDown");
     const height = path.startsWith(FOLDER) ? MANUAL_HEIGHT_MAX : 10_000;
     await tab.page.screenshot({ path: `${path}.png`, fullPage: true, clip: { x: 0, y: 0, width, height } });
@@ -60,6 +61,7 @@ async function main(allFolder: string | undefined): Promise<void> {
   await take(join(FOLDER, "cluster"), "cluster", "light", 1200);
   await take(join(FOLDER, "load"), "load", "dark", 1200);
   await take(join(FOLDER, "keys"), `keys?key=${SHOWN_KEY}`, "light", 1200);
+  await take(join(FOLDER, "kubernetes"), KUBERNETES, "light", 1200);
   await take(join(FOLDER, "locks"), "locks", "light", 1200);
   await take(join(FOLDER, "storage"), "storage", "dark", 1200);
   await takeAll("well", VIEWS);
@@ -76,6 +78,10 @@ async function main(allFolder: string | undefined): Promise<void> {
 }
 
 async function fill(scene: Scene): Promise<void> {
+  const objects = ["pods/shop", "pods/kube-system", "configmaps/shop"].flatMap((prefix) =>
+    Array.from({ length: 40 }, (_, at) => scene.put(`/registry/${prefix}/${at}`, "x".repeat(8000))),
+  );
+  await Promise.all(objects);
   for (const [replicas, image] of [
     [2, "web:1.4"],
     [3, "web:1.4"],
@@ -87,10 +93,6 @@ async function fill(scene: Scene): Promise<void> {
       JSON.stringify({ apiVersion: "apps/v1", kind: "Deployment", metadata, spec: { replicas, image } }),
     );
   }
-  const objects = ["pods/shop", "pods/kube-system", "configmaps/shop"].flatMap((prefix) =>
-    Array.from({ length: 40 }, (_, at) => scene.put(`/registry/${prefix}/${at}`, "x".repeat(8000))),
-  );
-  await Promise.all(objects);
   for (const [name, value] of [
     ...["scheduler-1", "scheduler-2", "scheduler-3"].map((candidate) => ["elections/scheduler", candidate]),
     ...["migration", "invoices", "invoices"].map((lock) => [`locks/${lock}`, ""]),

@@ -1,6 +1,7 @@
 import { afterPrefix, copyOf, textOf, type Clock, messageOf } from "@quorate/base";
 import {
   TIMED_REVISIONS_MAX,
+  type BrokerFacts,
   type CountedQueue,
   type Overview,
   type QueueFacts,
@@ -73,7 +74,12 @@ export class InspectionApi {
   /** Callers that come while the members are asked share the answer. */
   #running: Promise<Overview> | undefined;
 
-  constructor(private readonly dependencies: InspectionApiDependencies) {}
+  /** The transport forgets its broker with the connection, which is when an overview must name it. */
+  #broker: BrokerFacts | undefined;
+
+  constructor(private readonly dependencies: InspectionApiDependencies) {
+    this.#broker = dependencies.transport.broker?.();
+  }
 
   /** Works without a majority, when it is needed most. The last known users and roles count then. */
   readonly overview: ApiMethod = (request, { caller }, done) => {
@@ -201,7 +207,8 @@ export class InspectionApi {
     const activity = this.#lastSeen.activity(notes, overview.time);
     const queues = this.queues.length === 0 ? undefined : this.queues;
     const isWithoutBroker = transport.status !== "connected" || undefined;
-    const lostBroker = isWithoutBroker && transport.broker?.();
+    this.#broker = transport.broker?.() ?? this.#broker;
+    const lostBroker = isWithoutBroker && this.#broker;
     const details = { ...overview.details, quotas: quotas.fullest, queues, services, activity, lostBroker };
     const lineage = lineageFactsOf(this.dependencies.lineage());
     return {
