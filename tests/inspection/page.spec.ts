@@ -292,7 +292,7 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
       ["timeline", "Timeline", "Today"],
       ["load", "Watchers", "m3"],
       ["locks", "Locks and elections", "second"],
-      ["keys?key=apps/web", "History", "live"],
+      ["keys?key=apps/web", "History", "changed"],
       ["kubernetes?namespace=shop", "Changes in a namespace", "No change was found"],
       ["watch", "Changes", "Prefix"],
       ["storage", "Largest prefixes", "registry"],

@@ -35,7 +35,7 @@ import { newestOf, overviewOf } from "./overview";
 import { withAge } from "./queue-sampler";
 import type { QuotaSampler } from "./quota-sampler";
 import { eventsIn, timesIn } from "./timeline";
-import { LastSeenServices } from "./last-seen-services";
+import { LastSeenServices, shownBrokerName } from "./last-seen-services";
 import { lineageFactsOf } from "./lineage-facts";
 import { UsageGrowth } from "./usage-growth";
 
@@ -208,7 +208,8 @@ export class InspectionApi {
     const queues = this.queues.length === 0 ? undefined : this.queues;
     const isWithoutBroker = transport.status !== "connected" || undefined;
     this.#broker = transport.broker?.() ?? this.#broker;
-    const lostBroker = isWithoutBroker && this.#broker;
+    const lostBroker = isWithoutBroker &&
+      this.#broker && { ...this.#broker, name: shownBrokerName(this.#broker.name) };
     const details = { ...overview.details, quotas: quotas.fullest, queues, services, activity, lostBroker };
     const lineage = lineageFactsOf(this.dependencies.lineage());
     return {

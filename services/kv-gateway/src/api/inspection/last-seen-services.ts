@@ -120,6 +120,11 @@ export class LastSeenServices {
   }
 }
 
+/** Returns a broker's name for people. The broker of a member has the member's name, with an ending. */
+export function shownBrokerName(name: string): string {
+  return name.replace(/-private$/, "");
+}
+
 function rowOf({
   kind,
   name,
@@ -186,10 +191,9 @@ function heardIn(notes: readonly AgedNote[], running: readonly Presence[], time:
       const address = applicationAddressOf(same[0]!, gateways);
       const users = same.filter((each) => 1000 * each.ageSeconds <= SILENT_AFTER_MS.broker).length;
       const work = `used by ${counted(users, "service")}`;
-      // The broker of a member has the member's name, with this ending.
       const service = {
         kind: "broker",
-        name: name.replace(/-private$/, ""),
+        name: shownBrokerName(name),
         address,
         version,
         work,
