@@ -117,6 +117,11 @@ export class BackupRepository {
     this.#folders = new PieceFolders(options.cluster, dependencies.store);
   }
 
+  /** The name of the cluster whose backups these are. */
+  get cluster(): string {
+    return this.options.cluster;
+  }
+
   /**
    * Makes a backup. It exists only after its data was stored, read back and checked.
    *

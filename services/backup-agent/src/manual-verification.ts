@@ -8,7 +8,7 @@ import { drawTransfer } from "./wiring";
 
 export interface ManualVerification {
   readonly hasPassed: boolean;
-  /** The backups that it may concern, oldest first. */
+  /** The backups that it may concern, oldest first. Empty if all are too corrupt to tell their cluster. */
   readonly backups: readonly Pick<Manifest, "id" | "clusterId" | "revision">[];
 }
 
@@ -25,12 +25,12 @@ export async function recordVerification(
   const source = new MemberSource(undefined, { transport, subjects, clock: systemClock, drawTransfer });
   const { statuses } = await source.survey();
   const own = backups.findLast(({ clusterId }) => statuses.some((status) => status.clusterId === clusterId));
-  if (own === undefined) return;
+  if (own === undefined && backups.length > 0) return;
   await source.tell({
     id: `verification/${randomBytes(8).toString("hex")}`,
     time: Date.now(),
     kind: hasPassed ? "backup-verified" : "backup-verification-failed",
-    text: hasPassed
+    text: hasPassed && own
       ? `backup ${own.id} of revision ${own.revision} was verified by hand`
       : "a verification of the backups by hand failed",
   });

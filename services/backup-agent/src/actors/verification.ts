@@ -54,7 +54,7 @@ type Point = Pick<BackupChain<BackupRecord>, "chain" | "revision" | "index">;
 /** Backups don't record verifications. So an agent's first one goes back a day, with an hour to spare. */
 const FIRST_LOOK_BACK_MS = 25 * 60 * 60 * 1000;
 /** These errors say that the backups are wrong, and not that the store or the scratch directory has failed. */
-const DAMAGE = ["backup-damaged", "hash-mismatch", "replay-mismatch", "restore", "event-format"];
+export const DAMAGE_CODES = ["backup-damaged", "hash-mismatch", "replay-mismatch", "restore", "event-format"];
 
 export class Verification {
   /** Chains that ended before this time are not checked, in milliseconds since 1970. */
@@ -89,7 +89,7 @@ export class Verification {
       const named = catalog.backups.find(({ id }) => id === error.backup);
       if (named !== undefined) return catalog.distrust(named, error);
     }
-    if (!hasErrorCode(error, DAMAGE)) return;
+    if (!hasErrorCode(error, DAMAGE_CODES)) return;
     for (const end of new Set([...chain.slice(0, 1), ...chain.slice(-1)])) {
       // A piece may have been merged meanwhile.
       const found =
@@ -128,7 +128,7 @@ export class Verification {
       try {
         if (await this.#checkChainBefore(full, progress)) count += 1;
       } catch (error) {
-        if (hasErrorCode(error, DAMAGE)) this.#checked.add(full.id);
+        if (hasErrorCode(error, DAMAGE_CODES)) this.#checked.add(full.id);
         this.#distrust([], error);
         throw error;
       }

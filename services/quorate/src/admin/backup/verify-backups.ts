@@ -19,6 +19,9 @@ import { findPoint } from "../restore/restore-point";
 import { RowProgress } from "../restore/row-progress";
 import { isExpected, type TargetKnowledge } from "./target-access";
 
+/** Some backups are corrupt or unreadable. */
+export class UnusableBackupsError extends CommandError {}
+
 export interface VerifyFlags {
   readonly all?: boolean;
   readonly history?: string;
@@ -105,5 +108,5 @@ function wholeLine({ id, data }: Manifest): Uint8Array {
 }
 
 function unusable(count: number): CommandError {
-  return new CommandError(`${count} of the backups can't be used.`);
+  return new UnusableBackupsError(`${count} of the backups can't be used.`);
 }
