@@ -15,7 +15,7 @@ import { nodeExecutable, serviceMain } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
 import { TestAuthority, writePair } from "../harness/test-authority";
 
-export const withinMs = Number(process.env["W"] ?? 60_000);
+export const withinMs = 60_000;
 
 /** Like `describe`, but skipped without these programs, or without disks that can fail. */
 export function describeWith(programs: readonly string[], title: string, suite: () => void): void {

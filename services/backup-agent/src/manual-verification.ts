@@ -30,8 +30,9 @@ export async function recordVerification(
     id: `verification/${randomBytes(8).toString("hex")}`,
     time: Date.now(),
     kind: hasPassed ? "backup-verified" : "backup-verification-failed",
-    text: hasPassed && own
-      ? `backup ${own.id} of revision ${own.revision} was verified by hand`
-      : "a verification of the backups by hand failed",
+    text:
+      hasPassed && own
+        ? `backup ${own.id} of revision ${own.revision} was verified by hand`
+        : "a verification of the backups by hand failed",
   });
 }

@@ -7,7 +7,11 @@ import type { StoreFlags } from "./target-access";
 import { UnusableBackupsError } from "./verify-backups";
 
 /** Waits for a verification, and tells its outcome to the cluster, where the web UI and `quorate events` show it. */
-export async function recorded(flags: StoreFlags, repository: BackupRepository, verification: Promise<Manifest>): Promise<void> {
+export async function recorded(
+  flags: StoreFlags,
+  repository: BackupRepository,
+  verification: Promise<Manifest>,
+): Promise<void> {
   const record = async (hasPassed: boolean, backups: readonly Manifest[]): Promise<void> => {
     await using connection = await BrokerConnection.open(flags, "backup");
     if (connection.cluster !== repository.cluster) return;
@@ -17,7 +21,11 @@ export async function recorded(flags: StoreFlags, repository: BackupRepository, 
     const { manifests, problems } = await repository.list(() => false);
     // A missing key, a mistyped id or a full disk says nothing about the backups.
     const causes = [error, (error as Error).cause, ...problems.map((problem) => problem.error)];
-    if (error instanceof UnusableBackupsError || causes.some((cause) => cause instanceof PointUnavailableError || hasErrorCode(cause, DAMAGE_CODES))) await record(false, manifests);
+    if (
+      error instanceof UnusableBackupsError ||
+      causes.some((cause) => cause instanceof PointUnavailableError || hasErrorCode(cause, DAMAGE_CODES))
+    )
+      await record(false, manifests);
   };
   if (flags.from !== undefined && !choosesCluster(flags)) return void (await verification);
   // Backups are often verified while no cluster runs, and the command's result must not depend on one.
