@@ -55,7 +55,7 @@ describeWith(
       const status = tab.page.getByRole("status");
       await tab.go("Cluster");
       await tab.sees(status, "2 of 2 voting members are up. One more failure stops the cluster.");
-      expect(await scene.quorate("witness", "set", witness)).toMatchObject({ exitCode: 0 });
+      expect(await scene.quorate("witness", "set", `file://${witness}`)).toMatchObject({ exitCode: 0 });
       await tab.sees(status, "2 of 2 voting members are up. The cluster survives 1 more failure.");
       await tab.sees("Witness", witness);
       await scene.cluster.kill("m2");
