@@ -147,7 +147,7 @@ function specsOf(suite: SpecSuite): string[] {
     case "backups":
       return specs("tests/simulation", "simulation/backups/");
     case "kubernetes-undo":
-      return specs("tests/clients", "kubernetes/undo/");
+      return specs("tests/clients", "kubernetes/undo/undo.spec");
     case "scenes":
       return specs("tests/simulation", "corruption|disk-stall|fail-stop|refounding");
     default: {

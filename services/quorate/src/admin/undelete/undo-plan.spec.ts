@@ -483,15 +483,24 @@ describe("any key", () => {
   });
 
   it.each([
-    "locks/a/7",
-    "locks/a/7-3",
+    "locks/a/ID",
+    "locks/a/ID-3",
     "work/taken/0000000000000007-x",
     "quorate/transactions/x",
     "quorate/users/ann/x",
-  ])("like %s would block others, and stays away even if its lease lives", (key) =>
-    expect(actionsOf([stored(`plain/${key}`, { value: "", lease: 7n })], [], { onlyMissing: true })).toEqual([
-      "leased",
-    ]),
+  ])(
+    "like %s could block others, so it comes back only with a deletion, and while its lease lives",
+    (key) => {
+      const actions = (lease: bigint, onlyMissing: boolean): string[] =>
+        actionsOf([stored(`plain/${key.replace("ID", lease.toString(16))}`, { value: "", lease })], [], {
+          onlyMissing,
+        });
+      expect([actions(7n, true), actions(7n, false), actions(0x2an, true)].flat()).toEqual([
+        "create",
+        "leased",
+        "leased",
+      ]);
+    },
   );
 
   it("that is live is no part of the undo of a deletion", () => {

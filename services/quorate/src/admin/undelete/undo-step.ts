@@ -97,7 +97,8 @@ export function stepFor(facts: KeyFacts, request: UndoRequest): UndoStep | undef
   const object = kubernetesObjectOf(past, request.kubernetesPrefix);
   const known = { past, live, object };
   if (live === undefined) {
-    const leaseNeed = request.onlyMissing && object === undefined ? "optional" : undefined;
+    const leaseNeed =
+      request.onlyMissing && object === undefined && !isPlaceInLock(past) ? "optional" : undefined;
     return { ...known, action: actionForMissing(facts, object, request), leaseNeed };
   }
   const isLater = live.modRevision > plannedAt && !(object && planned && isAsBefore(live, planned, object));
@@ -132,7 +133,8 @@ function actionForMissing(
   request: UndoRequest,
 ): UndoAction {
   if (wasDeletedLater === true) return "changed";
-  if (isPlaceInLock(past)) return "leased";
+  // A holder whose key was deleted by mistake still has its lease, and its place.
+  if (isPlaceInLock(past) && !request.onlyMissing) return "leased";
   return wouldRerun(past, object, request) ? "rerun" : "create";
 }
 
@@ -196,8 +198,8 @@ function isUnchangedUntil(revision: number, past: KeyValue, live: KeyValue): boo
 }
 
 /**
- * Whether the key is a place in a lock or election, a worker's claim on a job, or a marker of `transact`. Its owner has given it up, so it
- * would only block others.
+ * Whether the key is a place in a lock or election, a worker's claim on a job, or a marker of `transact`. Once its owner has given it up, or
+ * without its lease, it would only block others.
  */
 function isPlaceInLock({ keyText, lease }: KeyValue): boolean {
   if (lease === 0n) return false;
