@@ -1,17 +1,17 @@
-import { spawn, type ChildProcess } from "node:child_process";
-import { once } from "node:events";
+import { spawn } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { prefix, QuorateClient } from "@quorate/client";
 
 import { etcdctl } from "../compatibility/etcdctl-script";
-import { CapturedOutput, killAndWait, run } from "../harness/child-process";
+import { run } from "../harness/child-process";
 import { findProgram } from "../harness/etcd-server";
 import { eventually } from "../harness/eventually";
 import { freePorts } from "../harness/ports";
 import { QuorateCluster } from "../harness/quorate-cluster";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../harness/repository";
+import { inTerminal, Running } from "../harness/running-command";
 import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
 
 const WITHIN_MS = 20_000;
@@ -19,32 +19,6 @@ const WITHIN_MS = 20_000;
 interface Printed {
   readonly stdout: string;
   readonly exitCode: number | null;
-}
-
-/** A command that runs until it gets a signal, with its output. */
-class Running implements AsyncDisposable {
-  readonly output: CapturedOutput;
-
-  constructor(readonly child: ChildProcess) {
-    this.output = new CapturedOutput(child);
-  }
-
-  async untilPrinted(text: string): Promise<void> {
-    const printed = (): boolean => this.output.stdout.includes(text);
-    await eventually(`"${text}" to be printed`, { withinMs: WITHIN_MS }, printed);
-  }
-
-  /** The exit code, once all output was read. */
-  async end(signal?: NodeJS.Signals): Promise<number | null> {
-    const closed = once(this.child, "close");
-    if (signal !== undefined) this.child.kill(signal);
-    const [exitCode] = (await closed) as [number | null];
-    return exitCode;
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await killAndWait(this.child);
-  }
 }
 
 function isRunning(pid: string): boolean {
@@ -251,8 +225,7 @@ describe("the command line on a cluster", () => {
   it("leaves the terminal and Ctrl-C to the command", async () => {
     const script = 'trap "echo caught" INT; echo ready; read a </dev/tty || read a </dev/tty; echo "got $a"';
     const words = [nodeExecutable, ...argumentsOf(["lock", "terminal", "--", "sh", "-c", script])];
-    const line = `exec ${words.map((word) => `'${word}'`).join(" ")}`;
-    await using terminal = new Running(spawn("script", ["-qec", line, "/dev/null"]));
+    await using terminal = inTerminal(words);
     await terminal.untilPrinted("ready");
     terminal.child.stdin!.write("\x03");
     await terminal.untilPrinted("caught");

@@ -12,6 +12,7 @@ import { KeptProcess } from "../harness/kept-process";
 import { MemberCluster } from "../harness/member-cluster";
 import { freePorts } from "../harness/ports";
 import { nodeExecutable, serviceMain } from "../harness/repository";
+import { inTerminal } from "../harness/running-command";
 
 const BUMP = 1_000_000_000;
 const WITHIN = { withinMs: 60_000 };
@@ -317,6 +318,50 @@ describe("quorate recover", () => {
       await once(peer.listen(Number(new URL(peerUrl).port), "127.0.0.1"), "listening");
       const { stderr } = await quorate("recover", "--data-dir", cluster.planOf("m1").dataDir, "--yes");
       expect(stderr).toContain("runs, and may have a fuller copy");
+    },
+    240_000,
+  );
+
+  it.concurrent(
+    "asks in a terminal, and looks again after the answer",
+    async () => {
+      await using cluster = await MemberCluster.plan({ members: 3 });
+      const words = [
+        nodeExecutable,
+        serviceMain("quorate"),
+        "recover",
+        "--data-dir",
+        cluster.planOf("m1").dataDir,
+      ];
+      const answer = async (text: string, meanwhile?: () => Promise<unknown>) => {
+        await using terminal = inTerminal(words);
+        await terminal.untilPrinted("Recover the cluster? Type yes: ");
+        await meanwhile?.();
+        terminal.child.stdin!.write(`${text}\n`);
+        return { exitCode: await terminal.end(), last: terminal.output.stdout.split("Type yes: ")[1] };
+      };
+      const clusterId = () =>
+        eventually(
+          "a read",
+          WITHIN,
+          async () => (await ask(cluster, "m1", "kv/range", KEY)).header?.cluster_id,
+        );
+      cluster.startFounders();
+      await cluster.leader();
+      const formerId = await clusterId();
+      await Promise.all([cluster.kill("m2"), cluster.kill("m3")]);
+
+      expect(await answer("no")).toEqual({
+        exitCode: 1,
+        last: expect.stringContaining("Nothing was changed."),
+      });
+      const late = await answer("yes", () => (cluster.start("m2"), clusterId()));
+      expect(late).toEqual({ exitCode: 1, last: expect.stringContaining("The cluster lives") });
+      expect(await clusterId()).toBe(formerId);
+
+      await cluster.kill("m2");
+      expect(await answer("yes")).toEqual({ exitCode: 0, last: expect.stringContaining("Recovered: m1") });
+      expect(await clusterId()).not.toBe(formerId);
     },
     240_000,
   );

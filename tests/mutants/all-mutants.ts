@@ -8,6 +8,7 @@ import type { Mutant } from "./mutant";
 import { LIFECYCLE_MUTANTS } from "./lifecycle.mutants";
 import { MVCC_MUTANTS } from "./mvcc.mutants";
 import { RAFT_MUTANTS } from "./raft.mutants";
+import { RECOVERY_PLAN_MUTANTS } from "./recovery-plan.mutants";
 import { RECOVERY_MUTANTS } from "./recovery.mutants";
 import { REVISION_JUMP_MUTANTS } from "./revision-jump.mutants";
 import { STORAGE_MUTANTS } from "./storage.mutants";
@@ -28,6 +29,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...HEALING_MUTANTS,
   ...LIFECYCLE_MUTANTS,
   ...RECOVERY_MUTANTS,
+  ...RECOVERY_PLAN_MUTANTS,
   ...REVISION_JUMP_MUTANTS,
   ...CLIENT_MUTANTS,
   ...UNDO_MUTANTS,

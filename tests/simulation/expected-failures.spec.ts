@@ -52,13 +52,6 @@ const LIFECYCLE: readonly ExpectedFailure[] = [
     message: "m3 votes again without its data, although m2 knows better",
   },
   {
-    seed: 920010625,
-    topology: "sites",
-    cause:
-      "a cluster, its failover and its cancelled recovery rank in a cycle, and recover suggests the first",
-    message: "recover prefers m1 to its successor in backup",
-  },
-  {
     seed: 910012026,
     topology: "plain",
     cause: "the operator needs ten commands after three corrupt members, one of which was forced",

@@ -14,6 +14,7 @@ export {
 } from "./observations";
 export * from "./record";
 export * from "./recovery";
+export * from "./recovery-plan";
 export * from "./running";
 export { knowsNoWrite } from "./split-brain";
 export { decide } from "./start";

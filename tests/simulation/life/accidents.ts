@@ -14,12 +14,15 @@ import {
 } from "./flags";
 import { checkLosses } from "./loss-check";
 import type { Machine } from "./machine";
-import { keepSide, recover } from "./recover";
+import { keepSide, recover, useAnyCopy } from "./recover";
+import { SlowRecoveries } from "./slow-recoveries";
 import { Staging } from "./staging";
 import type { World } from "./world";
 
 const MACHINES_MAX = 7;
 const TERMS_BACK = 40;
+const ALWAYS = ["start", "start", "kill", "repair"] as const;
+const ALWAYS_WITH_SLOW_RECOVERY = [...ALWAYS, "kill", "recover", "recover", "recoverAndStartOthers"] as const;
 /** These pairs of accidents are harmful, and would be rare by chance alone. */
 const SEQUELS = {
   cutOffLeader: "panic",
@@ -36,13 +39,16 @@ export class Accidents {
   readonly #snapshots = new Map<Machine, Disk>();
   readonly #unmounted = new Map<Machine, Disk>();
   readonly #clones = new Set<Machine>();
+  readonly #recoveries: SlowRecoveries;
   #staging: Staging | undefined;
   #sequel: keyof Accidents["all"] | undefined;
 
   constructor(private readonly world: World) {
     const { prng } = world;
     const kinds = Object.keys(this.all) as (keyof Accidents["all"])[];
-    this.#kinds = ["start", "start", "kill", "repair", ...kinds.filter(() => randomChance(prng, 0.35))];
+    const always = world.hasSlowRecovery ? ALWAYS_WITH_SLOW_RECOVERY : ALWAYS;
+    this.#kinds = [...always, ...kinds.filter(() => randomChance(prng, 0.35))];
+    this.#recoveries = new SlowRecoveries(world);
     // Such a cluster was taken over from etcd, and a restore brings its id back.
     if (randomChance(prng, 0.3)) this.#restore(world.machines);
   }
@@ -74,11 +80,13 @@ export class Accidents {
   async tick(): Promise<void> {
     await this.world.tick();
     this.#staging?.tick();
+    this.#recoveries.tick();
   }
 
   /** The network, the stores and the volumes come back, hanging disks go on, and clones are thrown away. */
   end(): void {
     const { world } = this;
+    this.#recoveries.end();
     world.network.repair();
     world.interruptsUntil = 0;
     world.objects.faults.clear();
@@ -205,7 +213,9 @@ export class Accidents {
     },
     recover: (machine: Machine) => {
       const { world } = this;
-      recover(machine, randomChance(world.prng, 0.3));
+      const options = randomChance(world.prng, 0.3) ? useAnyCopy(machine) : {};
+      if (world.hasSlowRecovery) this.#recoveries.start(machine, options);
+      else recover(machine, options);
       if (randomChance(world.prng, 0.3)) world.interruptsUntil = world.now + 10_000;
     },
     keep: (machine: Machine) => void keepSide(machine),

@@ -11,6 +11,9 @@ export type Topology = (typeof TOPOLOGIES)[number];
 /** Below it, all raft-nodes have ids in their flags. Tests name such seeds for what happens in them. */
 export const FIRST_SEED_WITHOUT_IDS = 100_000;
 
+/** In two of three seeds from this one on, `quorate recover` takes time, and accidents happen while its prompt is open. */
+export const FIRST_SEED_WITH_SLOW_RECOVERY = 1_000_000_000;
+
 /** The time, the random values and the past of one seed. */
 export class Chronicle {
   readonly prng;
@@ -18,6 +21,7 @@ export class Chronicle {
   readonly isSeparateNode: boolean;
   /** True: the flags of the raft-nodes have their ids. */
   readonly givesIds: boolean;
+  readonly hasSlowRecovery: boolean;
   readonly hasSites: boolean;
   readonly hasWitness: boolean;
   readonly objects: WitnessObjects;
@@ -51,6 +55,7 @@ export class Chronicle {
     this.prng = seededPrng(seed);
     this.isSeparateNode = randomChance(this.prng, 0.25);
     this.givesIds = this.isSeparateNode && (seed < FIRST_SEED_WITHOUT_IDS || seed % 3 === 0);
+    this.hasSlowRecovery = seed >= FIRST_SEED_WITH_SLOW_RECOVERY && seed % 3 !== 1;
     this.hasSites = topology === "sites" || topology === "both";
     this.hasWitness = topology === "witness" || topology === "both";
     this.objects = new WitnessObjects(this.prng);

@@ -200,7 +200,7 @@ function restoreMajority(machine: Machine, standbySite: string | undefined, worl
   const source = standbySite === undefined ? undefined : failOver(world, standbySite, machine.node);
   if (source !== undefined) return { member: source.name, commands: 1 };
   const first = randomPick(world.prng, left);
-  if (recover(first) === "split brain") return undefined;
+  if (recover(first) === "split-brain") return undefined;
   const tryEach = (): Machine | undefined => [first, ...left].find((other) => recover(other) === undefined);
   let chosen = tryEach();
   // Voters whose disks have gone back to before a change of the voters hang too, because `recover` counts them by the newest list.

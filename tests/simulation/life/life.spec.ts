@@ -1,4 +1,4 @@
-import { FIRST_SEED_WITHOUT_IDS } from "./chronicle";
+import { FIRST_SEED_WITH_SLOW_RECOVERY, FIRST_SEED_WITHOUT_IDS } from "./chronicle";
 import { runLife } from "./run-life";
 
 const SEEDS_PER_TEST = 250;
@@ -11,6 +11,7 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [1, "witness"] as const,
     [1, "both"] as const,
     [FIRST_SEED_WITHOUT_IDS, "sites"] as const,
+    [FIRST_SEED_WITH_SLOW_RECOVERY, "witness"] as const,
   ])(
     "keep all rules and reach full health, from seed %i on (%s)",
     async (first, topology) => {

@@ -1,10 +1,9 @@
-import { lossOf, reportLosses, type FoundData, type Survey } from "@quorate/lifecycle";
-import { judgeWitness } from "../../../services/quorate/src/admin/recover/witness-finding";
-import { findingText } from "../../../services/quorate/src/admin/recover/witness-lines";
+import { lossOf, reportLosses, type FoundData, type NewClusterPlan, type Survey } from "@quorate/lifecycle";
 import { foundIn, putsOf, SIGHTS, type Sight } from "./copies";
 import { includes, lastOf, type Holder, type Origin } from "./data";
+import type { Machine } from "./machine";
+import { localCopies, surveyFrom } from "./survey";
 import { check } from "./violation";
-import type { WitnessObjects } from "./witness-objects";
 
 /** Whichever of these copies an operator chooses, `quorate recover` tells the truth about what each other one has beyond it. */
 export function checkLosses(holders: readonly Holder[]): void {
@@ -56,17 +55,10 @@ export function checkChoice(
   const report = reportLosses(chosen, survey);
   const isCancelled = ({ lineage }: FoundData): boolean =>
     chosen.lineage.outlived?.some(({ clusterId }) => clusterId === lineage.clusterId) === true;
-  // If the chosen cluster has outlived a failover that had replaced an earlier one, the three rank in a cycle.
-  const inCycle = [...holders].flatMap(([found, { disk }]) =>
-    isCancelled(found) ? disk.data!.origin!.replaces : [],
-  );
   for (const [found, { name, kind, disk }] of holders) {
     const origin = disk.data!.origin!;
     const isSuccessor = origin.replaces[0] === data.origin && !isCancelled(found);
-    check(
-      !isDefault || !isSuccessor || inCycle.includes(origin),
-      () => `recover prefers ${chosen.name} to its successor in ${name}`,
-    );
+    check(!isDefault || !isSuccessor, () => `recover prefers ${chosen.name} to its successor in ${name}`);
     const lacking = lastOf(disk.data!).writes & origin.acknowledged & ~lastOf(data).writes;
     if (lacking === 0n) continue;
     const loses = (): string => `recover from ${chosen.name} loses a write that ${name} has`;
@@ -83,29 +75,44 @@ export function checkChoice(
   }
 }
 
-/** If the chosen copy lacks an acknowledged write, the lines about the witness must not calm the operator. */
-export function checkWitnessLines(
-  chosen: FoundData,
-  { disk, kind }: Holder,
-  { witnessObjects = [], members }: Survey,
-  objects: WitnessObjects,
-): void {
+/** If the chosen copy lacks an acknowledged write, what the plan says about the witness must not calm the operator. */
+export function checkWitnessFinding({ chosen, finding }: NewClusterPlan, { disk, kind }: Holder): void {
   const origin = disk.data!.origin!;
   if (kind !== undefined || !origin.isSound || includes(lastOf(disk.data!).writes, origin.acknowledged))
     return;
-  if (witnessObjects.length === 0) return;
-  const finding = judgeWitness(
-    {
-      objects: witnessObjects.map((object) => objects.read(object)),
-      notes: witnessObjects.flatMap((object) => objects.notesOf(object)),
-    },
-    chosen,
-    members,
-  )!;
-  const text = findingText(finding, chosen);
+  if (finding === undefined) return;
   const isCalming =
     "areOthersMajority" in finding ? !finding.areOthersMajority : finding.kind === "stopped-without-writes";
-  check(!isCalming, () => `recover from ${chosen.name} loses writes, and says: ${text}`);
+  check(
+    !isCalming,
+    () => `recover from ${chosen.name} loses writes, and says that the witness is ${finding.kind}`,
+  );
+}
+
+/**
+ * Checks an order that the operator has left to the command, by what is true at that moment. No leader may serve that the command can see,
+ * and no copy within its reach may have a write that the chosen one lacks.
+ */
+export function checkOrder(machine: Machine, plan: NewClusterPlan, chosen: Holder, startedAt: number): void {
+  const { world } = machine;
+  const { origin, log } = chosen.disk.data ?? {};
+  // After a disk has gone back in time, nothing tells which copy has more.
+  if (origin?.isSound !== true || log?.length === 0) return;
+  const { survey, holders } = surveyFrom(machine, localCopies(machine));
+  const ordered = (): string => `${machine.name} is recovered from ${plan.chosen.name}`;
+  check(survey.led === undefined, () => `${ordered()}, although ${survey.led} has a leader`);
+  for (const { name, disk } of holders.values()) {
+    if (disk.data!.origin !== origin) continue;
+    const lacking = lastOf(disk.data!).writes & origin.acknowledged & ~lastOf(chosen.disk.data!).writes;
+    check(lacking === 0n, () => `${ordered()}, although ${name} has more`);
+  }
+  const notes = (plan.survey.witnessObjects ?? []).flatMap((object) => world.objects.notesOf(object));
+  const isSeen = ({ writtenAt }: { readonly writtenAt: number }): boolean => writtenAt > startedAt;
+  const mayRead = world.objects.faults.get(machine) !== "down";
+  check(
+    plan.clone !== undefined || !mayRead || !notes.some(isSeen),
+    () => `${ordered()}, although a voter has written to the witness meanwhile`,
+  );
 }
 
 export function hasGivenUp({ replaces, forcedFrom }: Origin, earlier: Origin): boolean {

@@ -1,85 +1,203 @@
+// Hosts `planRecovery` as `quorate recover` does, and notes the truth beside each order.
 import { randomPick } from "@quorate/base";
 import {
   admittedIdOf,
   ancestorsOf,
-  compareLogEnds,
-  findSignOfLife,
+  BACKUP,
+  inPlaceOrderFor,
   KEEP_GRACE_MS,
+  keepOrderFor,
   lineageOf,
-  mayBeClone,
-  mostUpToDateFirst,
   NO_RECORD,
-  orderFor,
-  retirementIn,
-  signOfLifeText,
-  splitBrainIn,
-  urlsAfterRecovery,
-  withLossConfirmed,
+  planRecovery,
+  urlsOf,
   type Ancestor,
-  type FoundData,
+  type NewClusterPlan,
+  type Plan,
+  type RecoveryDirectory,
+  type RecoveryFacts,
+  type RecoveryOptions,
+  type RecoveryQuestion,
+  type RecoveryRefusal,
+  type RecoveryStep,
   type Survey,
+  type WitnessReading,
 } from "@quorate/lifecycle";
-import { objectsOf, roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
-import { foundIn, hasCopy, quarantinedAt, quarantining } from "./copies";
-import { appliedOf, endOf, firstEntry, lastOf, type Holder } from "./data";
-import { checkChoice, checkWitnessLines } from "./loss-check";
-import { Machine } from "./machine";
+import { quarantining } from "./copies";
+import { appliedOf, endOf, firstEntry, lastOf } from "./data";
+import { checkChoice, checkOrder, checkWitnessFinding } from "./loss-check";
+import type { Machine } from "./machine";
+import { clusterOf, localCopies, surveyFrom, type SurveyWithHolders } from "./survey";
 
-type Holders = ReadonlyMap<FoundData, Holder>;
+type Holders = SurveyWithHolders["holders"];
+
+/** Why the command waits: for the operator, or before it looks again. */
+export type Pause = "prompt" | "laterSurvey" | "laterWitness";
+
+const UNREAD_BACKUP = { name: BACKUP, why: "its store is down", need: "Make the store readable." };
+
+/** One run of `quorate recover`. It pauses where the command waits, so that accidents can happen meanwhile. */
+export class RecoverCommand {
+  #known: Pick<RecoveryFacts, "answers" | "confirmed"> = { answers: {} };
+  readonly #holders = new Map<Survey, Holders>();
+  /** The question that is answered after the pause. */
+  #delayed: RecoveryQuestion | undefined;
+  readonly #startedAt: number;
+
+  constructor(
+    readonly machine: Machine,
+    private readonly options: RecoveryOptions,
+    private readonly canReadBackup = true,
+  ) {
+    this.#startedAt = machine.world.now;
+  }
+
+  /** Runs until the next pause. @returns `undefined` if the machine has an order now. */
+  run(): RecoveryRefusal | Pause | undefined {
+    const { machine } = this;
+    if (this.#delayed !== undefined) this.#answer(this.#delayed);
+    this.#delayed = undefined;
+    const options = { ...this.options, name: machine.name };
+    for (;;) {
+      const directories = [directoryOf(machine)];
+      const step: RecoveryStep = planRecovery({
+        ...this.#known,
+        options,
+        directories,
+        revisionAfter: (newest) => newest + 1,
+      });
+      switch (step.kind) {
+        case "ask":
+          if (step.question.about === "laterSurvey" || step.question.about === "laterWitness") {
+            this.#delayed = step.question;
+            return step.question.about;
+          }
+          this.#answer(step.question);
+          break;
+        case "confirm":
+          this.#check(step.plan);
+          this.#known = { answers: {}, confirmed: step.plan };
+          return "prompt";
+        case "order":
+          return void this.#order(step.plan);
+        case "refuse":
+          machine.world.note(`recover refuses at ${machine.name}: ${step.refusal.kind}`);
+          return step.refusal;
+        case "finish":
+        case "end-dry-run":
+          return undefined;
+      }
+    }
+  }
+
+  #answer(question: RecoveryQuestion): void {
+    const answer = "survey" in question ? readWitness(this.machine, question.survey) : this.#survey();
+    this.#known = { ...this.#known, answers: { ...this.#known.answers, [question.about]: answer } };
+  }
+
+  #survey(): Survey {
+    const local = localCopies(this.machine);
+    const readable = local.filter(({ kind }) => this.canReadBackup || kind !== "backup");
+    const { survey: found, holders } = surveyFrom(this.machine, readable);
+    const unread = readable.length < local.length ? [UNREAD_BACKUP] : [];
+    const survey = { ...found, gaps: [...found.gaps, ...unread] };
+    this.#holders.set(survey, holders);
+    return survey;
+  }
+
+  get #isDefault(): boolean {
+    return this.options.use === undefined && this.options.keep !== true;
+  }
+
+  #check(plan: Plan): void {
+    // After a wait the disks are no longer those of the survey. `checkOrder` judges such a plan.
+    if (plan.kind === "keep-side" || this.machine.world.now > this.#startedAt) return;
+    const holders = this.#holders.get(plan.survey)!;
+    checkChoice(plan.chosen, plan.survey, holders, this.#isDefault);
+    checkWitnessFinding(plan, holders.get(plan.chosen)!);
+  }
+
+  #order(plan: Plan): void {
+    const { machine } = this;
+    const { world, disk } = machine;
+    if (plan.otherSide !== undefined) giveUp(machine, plan.otherSide);
+    if (plan.kind === "keep-side") {
+      world.note(`${machine.name} keeps its side`);
+      disk.inPlaceOrder = keepOrderFor(plan, world.now);
+      return;
+    }
+    const holders = this.#holders.get(plan.survey)!;
+    if (this.#isDefault) checkOrder(machine, plan, holders.get(plan.chosen)!, this.#startedAt);
+    if (plan.isInPlace) orderInPlace(machine, plan, holders);
+    else stage(machine, plan, holders);
+    if (plan.clone === undefined) world.objects.delete(machine, plan.survey.witnessObjects ?? []);
+  }
+}
 
 /**
- * `quorate recover` on a machine. If a fuller copy is elsewhere, the operator goes there, unless `insists` gives `--use`.
+ * An operator who says yes at once, and does what a refusal names: goes to the machine with the fuller copy, or chooses a copy.
  *
  * @returns Why nothing was done.
  */
-export function recover(machine: Machine, insists = false, otherSide?: Ancestor): string | undefined {
-  const { disk, world } = machine;
-  if ((disk.restoreOrder ?? disk.inPlaceOrder) !== undefined) return undefined;
-  if (otherSide === undefined && splitAt(machine) !== undefined) return "split brain";
-  if (disk.etcd !== undefined) return "the folder has the data of etcd";
-  const backup = world.backup?.disk.record.identity?.cluster === clusterOf(machine) ? [world.backup!] : [];
-  const local = [
-    ...(hasCopy(machine) ? [machine] : []),
-    ...(otherSide ? [] : [...backup, ...quarantinedAt(machine)]),
-  ];
-  if (local.length === 0) return "there is no copy";
-  const { survey, holders } = surveyFrom(machine, local);
-  const reason = otherSide && survey.led === undefined ? undefined : findSignOfLife(survey);
-  if (reason !== undefined) return signOfLifeText(reason);
-  const chosen = insists
-    ? randomPick(world.prng, survey.copies.slice(0, local.length))
-    : mostUpToDateFirst(survey.copies)[0]!;
-  const holder = holders.get(chosen)!;
-  if (holder instanceof Machine && holder !== machine) return recover(holder, false, otherSide);
-  checkChoice(chosen, survey, holders, !insists);
-  checkWitnessLines(chosen, holder, survey, world.objects);
-  const isInPlace = holder === machine && disk.corruption === undefined;
-  if (isInPlace) orderInPlace(machine, chosen, survey, holders, otherSide);
-  else if (otherSide !== undefined) return "--keep needs whole data";
-  else stage(machine, chosen, survey, holders);
-  if (!mayBeClone(disk.record.addresses)) world.objects.delete(machine, survey.witnessObjects ?? []);
-  return undefined;
+export function recover(
+  machine: Machine,
+  options: RecoveryOptions = {},
+): RecoveryRefusal["kind"] | undefined {
+  const command = new RecoverCommand(machine, options);
+  let refusal = command.run();
+  while (typeof refusal === "string") refusal = command.run();
+  switch (refusal?.kind) {
+    case "copy-elsewhere":
+      return recover(
+        machine.world.machines.find(({ name }) => name === refusal.member)!,
+        options,
+      );
+    case "no-newest-cluster":
+      return recover(machine, { ...options, use: refusal.copies[0] });
+    case "unreadable-witness":
+    case "unreadable-copies":
+      return recover(machine, { ...options, use: refusal.chosen });
+    case "restore-while-running":
+      machine.end();
+      return recover(machine, { ...options, use: refusal.chosen });
+    default:
+      return refusal?.kind;
+  }
 }
 
-/** `quorate recover --keep`. @returns Why nothing was done. */
+/** The options of an operator who insists on any copy that is here. */
+export function useAnyCopy(machine: Machine): RecoveryOptions {
+  const local = localCopies(machine);
+  return { use: local.length === 0 ? undefined : randomPick(machine.world.prng, local).name };
+}
+
+/** `quorate recover --keep`, by an operator who knows of a split brain. @returns Why nothing was done. */
 export function keepSide(machine: Machine): string | undefined {
-  const { disk, world, name } = machine;
-  const split = splitAt(machine);
-  if (split === undefined) return "no split brain";
-  const otherSide = { clusterId: split.otherSide.clusterId, replacedAt: split.otherSide.orderedAt };
-  if (split.state === "fenced") return recover(machine, false, otherSide);
-  world.note(`${name} keeps its side`);
-  giveUp(machine, otherSide);
-  const lineage = withLossConfirmed(lineageOf(disk.record, split.clusterId), otherSide, world.now);
-  disk.inPlaceOrder ??= { lineage, isSource: false };
-  return undefined;
+  const refusal = new RecoverCommand(machine, { dryRun: true }).run();
+  const isSplit = typeof refusal === "object" && refusal.kind === "split-brain";
+  return isSplit ? recover(machine, { keep: true }) : "no split brain";
 }
 
-function splitAt({ disk: { record, data } }: Machine): ReturnType<typeof splitBrainIn> {
-  return data && retirementIn(record, data.clusterId) === undefined
-    ? splitBrainIn(record, data.clusterId)
-    : undefined;
+function directoryOf({ name, disk, node, world, flags }: Machine): RecoveryDirectory {
+  return {
+    path: name,
+    record: disk.record,
+    ids: disk.data ?? flags.givenIds,
+    isSeparateNode: world.isSeparateNode,
+    isRunning: node !== undefined,
+    hasUnfinishedRecovery: (disk.restoreOrder ?? disk.inPlaceOrder) !== undefined,
+    hasEtcdData: disk.etcd !== undefined,
+  };
+}
+
+function readWitness(machine: Machine, { witnessObjects = [] }: Survey): WitnessReading {
+  const { objects } = machine.world;
+  if (objects.faults.get(machine) === "down") return { objects: witnessObjects.map(() => "down"), notes: [] };
+  return {
+    objects: witnessObjects.map((object) => objects.read(object)),
+    notes: witnessObjects.flatMap((object) => objects.notesOf(object)),
+  };
 }
 
 function giveUp({ world }: Machine, { clusterId }: Ancestor): void {
@@ -89,93 +207,20 @@ function giveUp({ world }: Machine, { clusterId }: Ancestor): void {
   );
 }
 
-function orderInPlace(
-  machine: Machine,
-  chosen: FoundData,
-  { members }: Survey,
-  holders: Holders,
-  otherSide: Ancestor | undefined,
-): void {
-  const { world, disk, name, url } = machine;
-  const inUse = [...holders].filter(([, { kind }]) => kind !== "quarantined");
-  const { revision } = appliedOf(disk.data!);
-  const order = orderFor({
-    ...{
-      clusterId: 2n * world.nextId() + 1n,
-      source: chosen.lineage,
-      at: world.now,
-      revision: revision + 1,
-      isFailover: false,
-    },
-    fork: { ...chosen.last, revision },
-    others: inUse.map(([{ lineage }]) => ({ ...lineage, ancestors: [] })),
-    ...urlsAfterRecovery(
-      disk.record.addresses,
-      [url],
-      members.flatMap(({ peerUrls }) => peerUrls),
-    ),
-  });
-  world.confirmLoss(inUse.map(([, holder]) => holder.disk.data!.origin!));
-  if (otherSide !== undefined) giveUp(machine, otherSide);
+function orderInPlace(machine: Machine, plan: NewClusterPlan, holders: Holders): void {
+  const { world, disk, name } = machine;
+  const inUse = [...holders.values()].filter(({ kind }) => kind !== "quarantined");
+  world.confirmLoss(inUse.map((holder) => holder.disk.data!.origin!));
   world.note(`${name} is recovered in place`);
-  disk.inPlaceOrder = {
-    ...order,
-    lineage: otherSide ? withLossConfirmed(order.lineage, otherSide, world.now) : order.lineage,
-  };
+  disk.inPlaceOrder = inPlaceOrderFor(plan, 2n * world.nextId() + 1n, world.now);
 }
 
-function clusterOf({ disk, flags }: Machine): string {
-  return disk.record.identity?.cluster ?? flags.cluster;
-}
-
-/** @param local The copies that this machine can read. The first one names the members. */
-function surveyFrom(machine: Machine, local: readonly Holder[]): { survey: Survey; holders: Holders } {
-  const own = local[0]!.disk.data!;
-  const node = local[0] === machine ? machine.node : undefined;
-  const listed = node?.membership ?? lastOf(own).membership;
-  // A member that runs asks the others through its broker, and the list of the fullest copy counts.
-  const heard =
-    node?.peers().filter(({ id, data }) => data.commit > 0 && listed.members.some((one) => one.id === id)) ??
-    [];
-  const [fullest] = [...(node ? [node] : []), ...heard].sort((a, b) =>
-    compareLogEnds(endOf(b.data), endOf(a.data)),
-  );
-  const { members: all, configuration } = fullest?.membership ?? listed;
-  const members = all.map((member) => ({ ...member, role: roleIn(configuration, member.id) }));
-  const joint = configuration.outgoing.length > 0 ? configuration : undefined;
-  const others = [...listed.members, ...members]
-    .flatMap(({ peerUrls }) => machine.world.network.reach(machine, peerUrls[0]!) ?? [])
-    .filter((other) => other !== machine && other.node?.data.origin === own.origin);
-  const holders = new Map(
-    [...local, ...new Set(others)].map((one) => [copyIn(one, local.includes(one)), one]),
-  );
-  const nodes = [...(node ? [node] : []), ...others.map((other) => other.node!)];
-  const copies = [...holders.keys()];
-  const gaps = members
-    .filter(({ id }) => !copies.some(({ memberId }) => memberId === id))
-    .map(({ id, name }) => ({ name, memberId: id, why: "no answer" }));
-  const led = nodes.find(({ leader }) => leader !== undefined)?.machine.name;
-  const witnessObjects = Object.values(objectsOf(configuration));
-  return {
-    holders,
-    survey: { members, joint, witnessObjects, copies, gaps, led, running: nodes.map(({ id }) => id) },
-  };
-}
-
-function copyIn(holder: Holder, isHere: boolean): FoundData {
-  const stored = holder.disk.data!.compacted === undefined ? "whole" : "compacted";
-  const found = foundIn(holder, holder instanceof Machine && holder.node ? "running" : stored);
-  return isHere && holder.kind !== "backup" ? { ...found, folder: holder.name } : found;
-}
-
-function stage(machine: Machine, chosen: FoundData, { members }: Survey, holders: Holders): void {
-  const { world, disk, name, url } = machine;
+function stage(machine: Machine, plan: NewClusterPlan, holders: Holders): void {
+  const { chosen, member } = plan;
+  const { world, disk, name } = machine;
   const { record } = disk;
   const data = holders.get(chosen)!.disk.data!;
-  const memberId = (disk.data?.memberId ??
-    machine.flags.givenIds?.memberId ??
-    record.identity?.memberId ??
-    world.nextId()) as MemberId;
+  const memberId = (member.id ?? world.nextId()) as MemberId;
   const clusterId = 2n * world.nextId() + 1n;
   const own = record.identity ? [lineageOf(record, record.identity.clusterId)] : [];
   const inUse = [...holders].filter(([, { kind }]) => kind !== "quarantined");
@@ -187,10 +232,8 @@ function stage(machine: Machine, chosen: FoundData, { members }: Survey, holders
   const origin = world.newOrigin("recovered", [...replaced, ...replaced.flatMap(({ replaces }) => replaces)]);
   const others = [...own, ...inUse.map(([{ lineage }]) => ({ ...lineage, ancestors: [] }))];
   const fork = { ...endOf(data), revision: appliedOf(data).revision };
-  const listed = members.flatMap(({ peerUrls }) => peerUrls);
-  const log = [
-    firstEntry(clusterId, [{ id: memberId, name, peerUrls: [url], clientUrls: [] }], lastOf(data)),
-  ];
+  const { peerUrls, formerPeers } = urlsOf(plan);
+  const log = [firstEntry(clusterId, [{ id: memberId, name, peerUrls, clientUrls: [] }], lastOf(data))];
   const ids = { memberId, clusterId };
   world.recoveries.push({ origin, writes: lastOf(data).writes });
   world.confirmLoss(origin.replaces);
@@ -210,7 +253,7 @@ function stage(machine: Machine, chosen: FoundData, { members }: Survey, holders
         ancestors: ancestorsOf(chosen.lineage, fork, others, world.now),
         restoredIndex: fork.index,
       },
-      addresses: { formerPeers: urlsAfterRecovery(record.addresses, [url], listed).formerPeers },
+      addresses: { formerPeers },
     },
   };
 }

@@ -2,7 +2,7 @@
 import { inspect } from "node:util";
 import { Command, Option } from "commander";
 import { failsRun, SeedRange, withSeedFlags, type SeedFlags } from "../seed-range";
-import { TOPOLOGIES, type Topology } from "./chronicle";
+import { FIRST_SEED_WITH_SLOW_RECOVERY, TOPOLOGIES, type Topology } from "./chronicle";
 import { runLife } from "./run-life";
 
 /** Of each kind of failure. */
@@ -21,7 +21,7 @@ async function main(): Promise<void> {
     .parse()
     .opts<SeedFlags & { readonly topology?: Topology }>();
   const isSingle = options.seeds === 1;
-  const range = new SeedRange(options);
+  const range = new SeedRange(options, FIRST_SEED_WITH_SLOW_RECOVERY);
   const failures = new Map<string, number>();
   let played = 0;
   console.log(`from seed ${range.first} on`);

@@ -12,6 +12,9 @@ import { ProcessClock } from "../process-clock";
 const BEGINNING = Date.UTC(2026, 5, 1);
 const STEP_MS = 20;
 
+/** Tests name lower seeds for what happens in them. */
+const FIRST_SEED_WITH_SLOW_OPERATOR = 100;
+
 /** Unwinds a process that has crashed between two steps. */
 export class Crashed extends Error {}
 
@@ -23,6 +26,8 @@ export class Environment {
   readonly subjects = new Subjects(parseClusterName("sim"));
   readonly hasSites: boolean;
   readonly logKeepEntries: number;
+  /** True if machines return while the prompt of `quorate recover` is open. */
+  readonly hasSlowOperator: boolean;
   /** All that has happened, for the report of a failure. */
   readonly story: string[] = [];
   #failure: Error | undefined;
@@ -33,6 +38,7 @@ export class Environment {
     const faults = { delayMs: { min: 0, max: 3 } };
     this.network = new MemoryNetwork({ faults }, { clock: time, scheduler: time, prng: this.prng });
     this.hasSites = seed % 3 !== 0;
+    this.hasSlowOperator = seed >= FIRST_SEED_WITH_SLOW_OPERATOR;
     this.logKeepEntries = seed % 2 === 0 ? 5 : 5000; // so a member that lags gets a snapshot, or the log
   }
 

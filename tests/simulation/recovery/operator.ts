@@ -1,33 +1,26 @@
 import {
   ancestorIn,
-  findSignOfLife,
+  inPlaceOrderFor,
+  joinAnswers,
   KEEP_GRACE_MS,
-  signOfLifeText,
-  withLossConfirmed,
+  keepOrderFor,
+  lossLines,
+  planRecovery,
   type Ancestor,
-  type Lineage,
   type InPlaceOrder,
+  type Lineage,
+  type Plan,
+  type RecoveryFacts,
+  type RecoveryDirectory,
+  type RecoveryRefusal,
+  type RecoveryStep,
+  type SurveyAnswer,
 } from "@quorate/lifecycle";
-import type { DataPlace } from "@quorate/member-folder";
+import { answerOfCopy, answerOfStatus } from "@quorate/raft-node";
+import { revisionAfterFailover } from "@quorate/restore";
 import { quorate } from "@quorate/protocol";
 import { ClusterBinding } from "@quorate/service";
 import { withinCluster } from "../../../libs/service/src/one-cluster/cluster-link";
-import {
-  isInPlace,
-  revisionOf,
-  inPlaceOrderFor,
-} from "../../../services/quorate/src/admin/recover/plan-recovery";
-import {
-  choose,
-  CopyElsewhereError,
-  otherSideAmong,
-  planLines,
-  sideIn,
-} from "../../../services/quorate/src/admin/recover/recover-command";
-import { answerOfCopy } from "../../../services/quorate/src/admin/recover/stopped-copies";
-import { answerOfStatus, survey } from "../../../services/quorate/src/admin/recover/survey";
-import type { SurveyAnswer } from "../../../services/quorate/src/admin/recover/survey-answer";
-import { CommandError } from "../../../services/quorate/src/terminal/command-error";
 import { HistoryViolation } from "../../checkers/violation";
 import { SimulatedGateway } from "../simulated-gateway";
 import type { AcknowledgedWrite } from "./clients";
@@ -36,6 +29,17 @@ import type { Machine } from "./machine";
 import type { World } from "./world";
 
 const { SiteRequest, SiteResponse } = quorate.api.v1;
+
+const LEADER_LOSS_MS = 3000;
+const NO_WITNESS = { objects: [], notes: [] };
+
+/** The moments of `quorate recover` at which accidents strike. */
+interface CommandEvents {
+  /** Runs while the prompt is open. */
+  readonly prompted?: () => Promise<void>;
+  /** Called right before the order is stored. */
+  readonly ordering?: () => void;
+}
 
 type Position = Pick<AcknowledgedWrite, "clusterId" | "revision">;
 
@@ -106,65 +110,88 @@ export class Operator {
     network.crash(name);
   }
 
-  /** `quorate recover` on this machine, and then on the one that it names. @param asked Called while the question is open. */
-  async recover(at: Machine, keep: boolean, asked?: () => void): Promise<void> {
+  /** `quorate recover` on this machine, and then on the one that it names. */
+  async recover(at: Machine, keep: boolean, events: CommandEvents = {}): Promise<void> {
     const { world } = this;
     world.note(`operator at ${at.name}: recover${keep ? " --keep" : ""}`);
     try {
-      if (at.volume.order === undefined) {
-        const order = await this.#plan(at, keep);
-        asked?.();
-        at.volume.order = order;
-        this.#stepped("stores the order");
+      const refusal = await this.#hostPlanner(at, keep, events);
+      if (refusal !== undefined) {
+        world.note(`operator is refused: ${refusal.kind}`);
+        const named = world.live.find(
+          ({ name }) => refusal.kind === "copy-elsewhere" && refusal.member === name,
+        );
+        if (named !== undefined) await this.recover(named, keep, events);
+        return;
       }
       // A running member stops for the order, and carries it out itself.
       await world.until(() => at.process === undefined || at.volume.order === undefined, 20_000);
       if (at.process === undefined) await at.continueLog((what) => this.#stepped(what));
     } catch (error) {
-      if (error instanceof Crashed) return;
-      if (!(error instanceof CommandError)) throw error;
-      world.note(`operator: ${error.message}`);
-      const named = world.live.find(
-        ({ name }) => error instanceof CopyElsewhereError && error.member === name,
-      );
-      if (named !== undefined) await this.recover(named, keep, asked);
+      if (!(error instanceof Crashed)) throw error;
     }
   }
 
-  /** Goes the way of `recover` in `recover-command.ts`, without its files and its terminal. */
-  async #plan(at: Machine, keep: boolean): Promise<InPlaceOrder> {
+  /** @returns `undefined` once the machine has an order. */
+  async #hostPlanner(
+    at: Machine,
+    keep: boolean,
+    events: CommandEvents,
+  ): Promise<RecoveryRefusal | undefined> {
     const { world } = this;
-    const { folder, volume } = at;
-    const read = (): ReturnType<DataPlace["read"]> => volume.record;
-    const place = { folder, nodeDir: folder, isSeparateNode: true, read, write: () => Promise.resolve() };
-    const side = sideIn(place, volume.anchor?.clusterId);
-    if (side !== undefined && !keep) throw new CommandError("This cluster is one side of a split brain.");
-    if (side?.isFenced === false) {
-      this.#confirm([], [], this.#sideOf(side.otherSide, side.lineage));
-      return { lineage: withLossConfirmed(side.lineage, side.otherSide, world.now), isSource: false };
+    const options = { keep, bumpRevision: Math.floor(world.now) % 2 === 0 ? 1e9 : undefined };
+    const revisionAfter = (newest: number): number => revisionAfterFailover(newest, world.now);
+    let known: Pick<RecoveryFacts, "answers" | "confirmed"> = { answers: {} };
+    for (;;) {
+      const step: RecoveryStep = planRecovery({
+        ...known,
+        options,
+        revisionAfter,
+        directories: [directoryOf(at)],
+      });
+      switch (step.kind) {
+        case "refuse":
+          return step.refusal;
+        case "finish":
+        case "end-dry-run":
+          return undefined;
+        case "ask": {
+          const { about } = step.question;
+          if (about === "laterSurvey") await world.pass(LEADER_LOSS_MS);
+          const isSurvey = about === "survey" || about === "laterSurvey";
+          const answer = isSurvey
+            ? joinAnswers({ inUse: this.#ask(at), backups: [], quarantined: [] }, keep)
+            : NO_WITNESS;
+          known = { ...known, answers: { ...known.answers, [about]: answer } };
+          break;
+        }
+        case "confirm":
+          await events.prompted?.();
+          known = { answers: {}, confirmed: step.plan };
+          break;
+        case "order": {
+          const order = this.#orderFor(step.plan, at);
+          events.ordering?.();
+          at.volume.order = order;
+          this.#stepped("stores the order");
+          return undefined;
+        }
+      }
     }
-    const reader = {
-      askFolder: () => Promise.resolve(this.#ask(at)),
-      readQuarantined: () => Promise.resolve([]),
-    };
-    const found = await survey([folder], [], {}, keep, reader);
-    const reason = side !== undefined && found.led === undefined ? undefined : findSignOfLife(found);
-    if (reason !== undefined) throw new CommandError(`The cluster lives (${signOfLifeText(reason)}).`);
-    const chosen = choose(found, { keep }, side !== undefined);
-    const otherSide = keep ? (side?.otherSide ?? otherSideAmong(found, chosen)) : undefined;
-    const bump = Math.floor(world.now) % 2 === 0 ? 1e9 : undefined;
-    const choice = { place, chosen, found, otherSide, name: undefined, bump, cluster: undefined };
-    if (!isInPlace(choice.chosen))
-      throw new HistoryViolation(`the whole data of ${at.name} can't go on in place`);
-    const revision = revisionOf(choice, world.now);
+  }
+
+  #orderFor(plan: Plan, at: Machine): InPlaceOrder {
+    const { world } = this;
+    if (plan.kind === "keep-side") {
+      this.#confirm([], [], this.#sideOf(plan.otherSide, plan.lineage));
+      return keepOrderFor(plan, world.now);
+    }
+    const { chosen, otherSide } = plan;
+    if (!plan.isInPlace) throw new HistoryViolation(`the whole data of ${at.name} can't go on in place`);
     const reached = this.#copiesNear(at).filter(({ clusterId }) => clusterId === chosen.lineage.clusterId);
-    this.#confirm(
-      planLines(choice, revision, false),
-      reached,
-      otherSide && this.#sideOf(otherSide, chosen.lineage),
-    );
+    this.#confirm(lossLines(plan.losses), reached, otherSide && this.#sideOf(otherSide, chosen.lineage));
     this.source = at;
-    return inPlaceOrderFor(choice, revision, world.now, world.drawId());
+    return inPlaceOrderFor(plan, world.drawId(), world.now);
   }
 
   /** A running raft-node tells only of its own cluster. For a stopped one the command asks the brokers about each listed member. */
@@ -212,4 +239,16 @@ export class Operator {
     this.world.note(`the command ${what}`);
     if ((this.stepsLeft -= 1) === 0) throw new Crashed();
   }
+}
+
+function directoryOf({ folder, volume, process }: Machine): RecoveryDirectory {
+  return {
+    path: folder,
+    record: volume.record,
+    ids: volume.anchor,
+    isSeparateNode: true,
+    isRunning: process !== undefined,
+    hasUnfinishedRecovery: volume.order !== undefined,
+    hasEtcdData: false,
+  };
 }

@@ -4,7 +4,7 @@ import { runRecovery } from "./run-recovery";
 
 const { QUORATE_SEED: first, QUORATE_SEEDS: count } = process.env;
 /** Together they catch all of `recovery.mutants.ts`. After a change to the draws, hunt those again. */
-const FIXED = [1, 2, 6, 9, 10, 11, 19, 31];
+const FIXED = [1, 2, 6, 9, 10, 11, 19, 31, 102];
 const SEEDS =
   (first ?? count) === undefined
     ? FIXED

@@ -123,7 +123,18 @@ class Story {
 
   #command(asked: () => void): Promise<void> {
     const at = this.#anySurvivor();
-    return this.#failsOver ? this.#operator.failOver(at, asked) : this.#operator.recover(at, false, asked);
+    return this.#failsOver
+      ? this.#operator.failOver(at, asked)
+      : this.#operator.recover(at, false, { prompted: () => this.#whilePromptIsOpen(), ordering: asked });
+  }
+
+  /** Survivors that had crashed return, and perhaps with more than the chosen copy. Or another operator recovers the cluster. */
+  async #whilePromptIsOpen(): Promise<void> {
+    const { world } = this;
+    if (!world.hasSlowOperator) return;
+    if (randomChance(world.prng, 0.7)) for (const machine of this.#survivors) machine.start();
+    else await this.#operator.recover(this.#anySurvivor(), false);
+    await world.pass(randomInteger(world.prng, 0, 6000));
   }
 
   /** The lost machines return, and may serve on before they meet the survivors. */

@@ -2,7 +2,8 @@ import { ancestorIn, isSameCluster, orderedAt, type Ancestor, type Lineage } fro
 
 /**
  * Whether `one` is the cluster that counts, and `other` one that it has replaced or outlived. This is the ranking of clusters for members,
- * gateways, `quorate recover` and backups. It is a partial order: unrelated clusters supersede each other in neither direction.
+ * gateways, `quorate recover` and backups. It compares two clusters, and is no order: unrelated clusters supersede each other in neither
+ * direction, and three clusters can supersede each other in a cycle if a recovery was cancelled. `quorate recover` refuses to choose then.
  */
 export function supersedes(one: Lineage, other: Lineage): boolean {
   if (hasOutlived(other, one)) return false;
@@ -42,7 +43,7 @@ export function hasOutlived({ outlived = [] }: Pick<Lineage, "outlived">, succes
   );
 }
 
-/** Sorts by a partial order such as {@link supersedes}, which `sort` can't use. Where it gives no order, that of `items` stays. */
+/** Sorts by a relation such as {@link supersedes}, which `sort` can't use. Where it gives no order or has a cycle, the order of `items` stays. */
 export function rankedBy<T>(items: readonly T[], precedes: (one: T, other: T) => boolean): T[] {
   const left = [...items];
   return items.map(() => {

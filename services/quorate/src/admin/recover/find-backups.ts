@@ -11,7 +11,7 @@ import {
   type Manifest,
 } from "@quorate/backup";
 import { hideQuotedCredentials, messageOf, parseHexId, pushAll } from "@quorate/base";
-import { BACKUP, type ClusterIdentity } from "@quorate/lifecycle";
+import { BACKUP, withName, type ClusterIdentity, type SurveyAnswer } from "@quorate/lifecycle";
 import { anchorOf, dataPlaceAt } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
 import { CommandError } from "../../terminal/command-error";
@@ -22,7 +22,6 @@ import { withPointFlags } from "../restore/refusal";
 import type { BackupChoice } from "../restore/restore-flags";
 import { NoReadableBackupError, openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
 import { knownTargets, type KnownTarget } from "./known-backups";
-import { named, type SurveyAnswer } from "./survey-answer";
 
 export type BackupFlags = Partial<
   Pick<BackupChoice, "from" | "clusterOf" | "history" | "backup" | "encryptionKeyFile">
@@ -173,7 +172,7 @@ async function openBackup(
       : await termIn(readEnd(point.repository, point.point));
   const row = await membershipIn(readEnd(point.repository, point.point));
   const members = row?.members.map((member) =>
-    named({ ...member, id: parseHexId(member.id), role: roleIn(row, member.id) }),
+    withName({ ...member, id: parseHexId(member.id), role: roleIn(row, member.id) }),
   );
   const copy = {
     name,

@@ -1,21 +1,13 @@
-import { hasVote, isStandby } from "@quorate/quorum";
 import { anchorOf, type DataPlace } from "@quorate/member-folder";
 import { readExpectedVoters, writeExpectedVoters } from "@quorate/raft-node";
 import { CommandError } from "../../terminal/command-error";
-import { memberOf, type Choice } from "./plan-recovery";
 
 /** Notes the number of voters that the recovered cluster should get back. */
-export function noteFormerVoters(choice: Choice, clusterId: bigint): void {
-  const { place, found } = choice;
-  const voters = found.members.filter(hasVote).length;
-  // The site of a standby votes afterwards, and it may be smaller.
-  const listed = isStandby(memberOf(choice))
-    ? Math.min(voters, found.members.filter(isStandby).length)
-    : voters;
+export function noteFormerVoters(place: DataPlace, clusterId: bigint, voters: number): void {
   // An earlier recovery may not have got its voters back yet. Its cluster must go on missing them if this one fails.
   const earlier = expectedIn(place);
   const clusterIds = earlier === undefined ? [clusterId] : [clusterId, anchorOf(place.nodeDir)!.clusterId];
-  writeExpectedVoters(place.folder, clusterIds, Math.max(listed, earlier ?? 0));
+  writeExpectedVoters(place.folder, clusterIds, Math.max(voters, earlier ?? 0));
 }
 
 /** `quorate recover --voters`: changes the number that a recovered member waits for. @returns The text to print. */

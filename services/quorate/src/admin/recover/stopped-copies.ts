@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { basename, join, relative } from "node:path";
 import { messageOf } from "@quorate/base";
-import { recordedFacts, type FoundData, type MemberRecord } from "@quorate/lifecycle";
+import type { MemberRecord, SurveyAnswer } from "@quorate/lifecycle";
 import {
   dataPlaceAt,
   formerNodeDirectories,
@@ -10,15 +10,7 @@ import {
   replacedNodeDirectories,
   quarantinedIn,
 } from "@quorate/member-folder";
-import { isStandby, objectsOf, roleIn } from "@quorate/quorum";
-import { openMemberCopy, writtenAtIn, type CopyContents } from "@quorate/raft-node";
-import { named, type SurveyAnswer } from "./survey-answer";
-
-type StoppedAnswer = SurveyAnswer & {
-  readonly copy: FoundData;
-  readonly cluster: string;
-  readonly memberId: bigint;
-};
+import { answerOfCopy, openMemberCopy, writtenAtIn, type StoppedAnswer } from "@quorate/raft-node";
 
 /** Reads data that no process uses, without changing them. @throws They are damaged, or of a newer build. */
 export async function readStopped(
@@ -28,29 +20,6 @@ export async function readStopped(
 ): Promise<StoppedAnswer> {
   await using copy = await openMemberCopy(nodeDir, join(folder, "recovery.look"));
   return answerOfCopy(copy, record, { where: nodeDir, folder, writtenAt: writtenAtIn(nodeDir, copy) });
-}
-
-export function answerOfCopy(
-  copy: CopyContents,
-  record: MemberRecord,
-  place: Pick<FoundData, "where" | "folder" | "writtenAt">,
-): StoppedAnswer {
-  const { identity, last, committed, position, membership } = copy;
-  const { configuration } = membership;
-  return {
-    copy: {
-      ...{ name: identity.memberName, ...place, last, committed, revision: position.revision },
-      ...recordedFacts(record, identity.clusterId),
-      ...{ changes: copy.recentChanges(), isLogShort: copy.isLogShort },
-    },
-    memberId: identity.memberId,
-    cluster: identity.clusterName,
-    members: membership.members.map((member) =>
-      named({ ...member, role: roleIn(configuration, member.id), isStandby: isStandby(member) }),
-    ),
-    ...(configuration.outgoing.length > 0 && { joint: configuration }),
-    witnessObjects: Object.values(objectsOf(configuration)),
-  };
 }
 
 /** Reads the data that members have given up in this folder. They are all that is left if their replacement is lost too early. */

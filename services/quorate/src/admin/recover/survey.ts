@@ -5,31 +5,29 @@ import { EMPTY_BYTES, hexId, hideCredentials, maxOf, messageOf, pushAll } from "
 import {
   ageText,
   mostUpToDateFirst,
-  isSameCluster,
-  lineageOf,
+  joinAnswers,
+  membersToAsk,
   recordedFacts,
   type FoundData,
   type Gap,
   type KnownMember,
   type MemberRecord,
   type Survey,
+  type SurveyAnswer,
 } from "@quorate/lifecycle";
 import { decodeRetiredCopy, RETIRED_COPY, lockHolder, memberLogin } from "@quorate/member";
 import { anchorOf, dataPlaceAt, hasBegun, LOG_DIRECTORY } from "@quorate/member-folder";
-import { hasVote } from "@quorate/quorum";
-import { askForSurvey } from "@quorate/raft-node";
+import { answerOfStatus, askForSurvey } from "@quorate/raft-node";
 import { parseListenUrl, socketPathOf } from "@quorate/service";
 import { StorageFormatError, StorageFullError } from "@quorate/storage";
 import { answerTo } from "@quorate/transport";
 import { decodeNodeStatus, type NodeStatus } from "@quorate/wire";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { withClient } from "../../connection/connection";
-import { CommandError } from "../../terminal/command-error";
 import { BrokerConnection } from "../backup/broker-connection";
 import { timeText } from "../restore/point-notes";
 import { runningCopy } from "../running-copy";
 import { readQuarantined, readStopped } from "./stopped-copies";
-import { named, type SurveyAnswer } from "./survey-answer";
 
 const ANSWER_MS = 2000;
 /** A running member looks for the question between its other checks, and then waits for the members that are down. */
@@ -38,103 +36,38 @@ const SURVEY_MS = 8000;
 /**
  * Asks the folders, the members that their brokers reach, and then all others at their addresses. Nothing is changed.
  *
- * @param ignoresOthers Members of another cluster than the folders' don't count as a sign of life.
- * @param reader The simulation has its folders in memory.
+ * @param ignoresOthers See {@link joinAnswers}.
  */
 export async function survey(
   folders: readonly string[],
   backups: readonly SurveyAnswer[],
   flags: ConnectionFlags,
-  ignoresOthers = false,
-  reader = { askFolder, readQuarantined },
+  ignoresOthers: boolean,
 ): Promise<Survey> {
-  const found: SurveyAnswer[] = [];
+  const inUse: SurveyAnswer[] = [];
   const empty: Gap[] = [];
   for (const folder of folders) {
-    const answers = await reader.askFolder(folder, flags);
-    pushAll(found, answers.map(unlessBlank));
+    const answers = await askFolder(folder, flags);
+    pushAll(inUse, answers);
     if (answers.length === 0)
       empty.push({
         name: folder,
         why: existsSync(folder) ? "no member has data in use there" : "it doesn't exist",
       });
   }
-  const clusters = new Set(found.flatMap(({ copy }) => (copy?.folder ? hexId(copy.lineage.clusterId) : [])));
-  if (clusters.size > 1)
-    throw new CommandError(
-      `These directories belong to different clusters: ${[...clusters].join(", ")}. Give only those of one with --data-dir. If one was ` +
-        "recovered already, start the other members: they join it.",
-    );
   const quarantined: SurveyAnswer[] = [];
-  for (const folder of folders) pushAll(quarantined, await reader.readQuarantined(folder));
-  // The newest list of members is that of data in use.
-  const {
-    members = [],
-    joint,
-    witnessObjects,
-  } = newestWithMembers(found) ?? newestWithMembers(backups) ?? newestWithMembers(quarantined) ?? {};
-  // During a healing, a voter and its successor share their addresses. Whatever runs there is asked once.
-  const isFound = (member: KnownMember): boolean =>
-    found.some((finding) => idOf(finding) === member.id) ||
-    members.some((other) => !hasVote(other) && hasVote(member) && other.name === member.name);
-  const [own] = found.flatMap(({ copy }) => copy ?? []);
+  for (const folder of folders) pushAll(quarantined, await readQuarantined(folder));
+  const own = inUse.find(({ members }) => members?.length)?.copy;
   // On shared brokers no member listens at a peer URL. Those brokers have been asked already.
   const isShared = own?.folder !== undefined && memberLogin(own.folder) === undefined;
   const ask = async (one: KnownMember): Promise<SurveyAnswer> =>
     isShared
       ? { gap: { name: one.name, memberId: one.id, why: "it doesn't answer at the brokers" } }
       : ((await askRetired(one, folders)) ?? (await askAddresses(one, flags)));
-  pushAll(found, await Promise.all(members.filter((one) => !isFound(one)).map(ask)));
-  const isOther = ({ copy }: SurveyAnswer): boolean =>
-    own !== undefined && copy !== undefined && !isSameCluster(copy.lineage, own.lineage);
-  const alive = found.filter((answer) => !(ignoresOthers && isOther(answer)));
-  const answers = [...eachOnce(found), ...backups, ...quarantined];
-  const replaced = members
-    .filter(({ id }) => !found.some((finding) => idOf(finding) === id))
-    .map(({ id, name }) => ({ name, memberId: id, why: `its data as member ${hexId(id)} were not found` }));
-  return {
-    members,
-    joint,
-    witnessObjects,
-    copies: withOwnNames(answers.flatMap(({ copy }) => copy ?? [])),
-    gaps: [...answers.flatMap(({ gap }) => gap ?? []), ...replaced, ...empty],
-    running: alive.flatMap((finding) => (finding.isRunning === true ? (idOf(finding) ?? []) : [])),
-    led: alive.find(({ hasLeader }) => hasLeader)?.copy?.name,
-  };
-}
-
-/** A running member may have been heard through several brokers. But each stopped folder counts, since a member may have left several. */
-function eachOnce(answers: readonly SurveyAnswer[]): SurveyAnswer[] {
-  const keyOf = (answer: SurveyAnswer): string | bigint | undefined =>
-    (answer.isRunning === undefined ? answer.copy?.folder : undefined) ?? idOf(answer);
-  return answers
-    .toSorted((a, b) => Number(b.copy?.folder !== undefined) - Number(a.copy?.folder !== undefined))
-    .filter((answer, at, all) => all.findIndex((other) => keyOf(other) === keyOf(answer)) === at);
-}
-
-/** Numbers the copies that share a name, so that `--use` can choose each. The most up-to-date one keeps the plain name. */
-function withOwnNames(copies: readonly FoundData[]): FoundData[] {
-  const ranked = mostUpToDateFirst(copies);
-  return copies.map((copy) => {
-    const rank = ranked.filter(({ name }) => name === copy.name).indexOf(copy);
-    return rank === 0 ? copy : { ...copy, name: `${copy.name}:${rank + 1}` };
-  });
-}
-
-/** A member that was admitted and has fetched nothing yet belongs to the newest cluster, but must not pass for its most up-to-date copy. */
-function unlessBlank(answer: SurveyAnswer): SurveyAnswer {
-  const { copy, members } = answer;
-  if (copy === undefined || members?.length !== 0) return answer;
-  return {
-    gap: { name: copy.name, memberId: copy.memberId, why: `it has received no data yet (${copy.where})` },
-  };
-}
-
-function newestWithMembers(answers: readonly SurveyAnswer[]): SurveyAnswer | undefined {
-  const [newest] = mostUpToDateFirst(
-    answers.flatMap(({ copy, members }) => (members?.length ? (copy ?? []) : [])),
-  );
-  return newest && answers.find(({ copy }) => copy === newest);
+  const answers = { inUse, backups, quarantined };
+  pushAll(inUse, await Promise.all(membersToAsk(answers).map(ask)));
+  const joined = joinAnswers(answers, ignoresOthers);
+  return { ...joined, gaps: [...joined.gaps, ...empty] };
 }
 
 export function surveyLines({ copies, gaps }: Survey): string[] {
@@ -150,10 +83,6 @@ export function surveyLines({ copies, gaps }: Survey): string[] {
     ...(gaps.length > 0 ? ["Could not be asked:"] : []),
     ...gaps.map(({ name, why }) => line(name, why)),
   ];
-}
-
-function idOf({ copy, gap }: SurveyAnswer): bigint | undefined {
-  return (copy ?? gap)?.memberId;
 }
 
 async function askFolder(folder: string, flags: ConnectionFlags): Promise<SurveyAnswer[]> {
@@ -275,39 +204,6 @@ async function askRetired(
     return { copy: { ...copy, ...recordedFacts(record, clusterId), name, memberId: id, where } };
   }
   return undefined;
-}
-
-/** @param record That of the asked folder. Its broker reaches only members of its own cluster. */
-export function answerOfStatus(
-  status: NodeStatus,
-  record: MemberRecord,
-  folder: string | undefined,
-): SurveyAnswer & { readonly copy: FoundData } {
-  const { memberId, clusterId, revision, lastTerm: term = status.term, lastIndex: index } = status;
-  const members = status.members.map(named);
-  const name = members.find(({ id }) => id === memberId)?.name ?? hexId(memberId);
-  const where = folder === undefined ? "running on another machine or directory" : `running in ${folder}`;
-  const copy = {
-    name,
-    memberId,
-    where,
-    lineage: lineageOf(record, clusterId),
-    revision,
-    unappliedEntries: index - status.appliedIndex,
-    isLogShort: index < status.appliedIndex,
-    last: { term, index },
-    committed: { index: status.commitIndex, revision },
-    ...(folder !== undefined && { folder }),
-  };
-  // A member whose log has lost its end can't help to elect a leader.
-  return {
-    copy,
-    members,
-    joint: status.joint,
-    witnessObjects: status.witnessObjects,
-    isRunning: !status.repairing,
-    hasLeader: status.leader !== undefined,
-  };
 }
 
 /** Returns the process that has the member's log open. A member opens it after its broker has started. */

@@ -1,7 +1,5 @@
-import type { Survey } from "@quorate/lifecycle";
-import { judgeWitness, provesLoss } from "./witness-finding";
+import { judgeWitness, provesLoss, type Survey, type WitnessReading } from "@quorate/lifecycle";
 import { findingText } from "./witness-lines";
-import type { WitnessReading } from "./witness-reading";
 
 const votersOf = (...ids: bigint[]) =>
   ids.map((id) => ({ id, name: `m${id}`, role: "voter" })) as unknown as Survey["members"];
@@ -30,7 +28,7 @@ describe("what the witness says about a recovery from m2", () => {
       /^LOST: every write after revision 9\..* m1 served alone/,
     ],
     ["m2 has claimed it", { kind: "claimed", half: [2n] }, /the data of m2 have those writes/],
-    ["it is open", { kind: "open", version: "" }, /take over without a recovery/],
+    ["it is open", { kind: "open" }, /take over without a recovery/],
     ["it is missing", { kind: "missing" }, /^May be lost: every write after revision 9\./],
     ["it can't be read", "no credentials", /^May be lost: .*no credentials\.$/],
   ])("if %s", (_case, found, expected) => {

@@ -1,8 +1,9 @@
 import { messageOf, systemClock } from "@quorate/base";
-import type { Survey } from "@quorate/lifecycle";
+import type { FoundData, Survey, WitnessFinding } from "@quorate/lifecycle";
 import { openWitnessStore, WitnessStores } from "@quorate/witness";
 import { timeText } from "../restore/point-notes";
-import type { Chosen, WitnessFinding } from "./witness-finding";
+
+type Chosen = Pick<FoundData, "name" | "revision">;
 
 export function witnessLines(finding: WitnessFinding | undefined, chosen: Chosen): string[] {
   if (finding === undefined) return [];

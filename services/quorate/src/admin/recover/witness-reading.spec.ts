@@ -1,8 +1,8 @@
 import { VirtualTime } from "@quorate/base";
-import type { Survey } from "@quorate/lifecycle";
+import { mayBeAlive, newNote, type Survey } from "@quorate/lifecycle";
 import { NOTE_MS, writeNote } from "@quorate/witness";
 import { MemoryStore } from "../../../../../libs/witness/testing/memory-store";
-import { awaitNextNote, mayBeAlive, newNote, readWitness } from "./witness-reading";
+import { awaitNextNote, readWitness } from "./witness-reading";
 
 const SURVEY = {
   witnessObjects: ["file:///share#object"],

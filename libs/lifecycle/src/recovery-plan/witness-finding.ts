@@ -1,16 +1,10 @@
 import { hexId } from "@quorate/base";
-import {
-  awaitedRecovery,
-  compareLogEnds,
-  isSameCluster,
-  type FoundData,
-  type Survey,
-} from "@quorate/lifecycle";
 import { hasVote, includesMajority } from "@quorate/quorum";
-import type { ProgressNote } from "@quorate/witness";
-import type { WitnessReading } from "./witness-reading";
+import { awaitedRecovery, compareLogEnds, isSameCluster } from "../lineage";
+import type { FoundData, Survey } from "../recovery";
+import type { VoterNote, WitnessReading } from "./witness-reading";
 
-export type Chosen = Pick<FoundData, "name" | "memberId" | "revision" | "last" | "lineage">;
+type Chosen = Pick<FoundData, "name" | "memberId" | "revision" | "last" | "lineage">;
 
 /** The half of the voters that has claimed the witness, and so has served alone. */
 interface Claimed {
@@ -78,7 +72,7 @@ export function harmlessStops(
   { objects, notes }: WitnessReading,
   chosen: Chosen,
   members: Survey["members"],
-): ProgressNote[] {
+): VoterNote[] {
   const [object] = objects;
   // A half's notes say nothing of what a majority has committed, nor of the other object of a joint configuration.
   if (

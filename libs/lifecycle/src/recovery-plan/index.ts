@@ -1,0 +1,8 @@
+// What does `quorate recover` do next: ask, refuse, ask for a confirmation, or order a recovery?
+export type * from "./facts";
+export { inPlaceOrderFor, keepOrderFor, replacedCopies, urlsOf, votersToRegain } from "./orders";
+export { planRecovery } from "./plan-recovery";
+export type * from "./plans";
+export type * from "./steps";
+export { judgeWitness, provesLoss, type WitnessFinding } from "./witness-finding";
+export { isFullyRead, mayBeAlive, newNote, type WitnessReading } from "./witness-reading";

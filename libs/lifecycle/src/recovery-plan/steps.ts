@@ -1,0 +1,56 @@
+import type { SignOfLife, Survey } from "../recovery";
+import type { Plan, RecoveryDirectory } from "./plans";
+import type { WitnessReading } from "./witness-reading";
+
+/** What the command does next. It first shows the survey and the plan that the step has, unless it has shown them already. */
+export type RecoveryStep = { readonly survey?: Survey; readonly plan?: Plan } & (
+  | { readonly kind: "ask"; readonly question: RecoveryQuestion }
+  | { readonly kind: "refuse"; readonly refusal: RecoveryRefusal }
+  /** Carries out the recovery that was confirmed earlier in this directory. */
+  | { readonly kind: "finish"; readonly directory: RecoveryDirectory }
+  | { readonly kind: "end-dry-run"; readonly plan: Plan }
+  /** Prompts the operator, unless `--yes` is given, and goes on with the plan as `confirmed`. */
+  | { readonly kind: "confirm"; readonly plan: Plan }
+  | { readonly kind: "order"; readonly plan: Plan }
+);
+
+/** `about` names the field of `RecoveryAnswers` that takes the answer. */
+export type RecoveryQuestion =
+  | { readonly about: "survey" | "laterSurvey" }
+  | (WitnessQuestion & { readonly about: "witness" })
+  | (WitnessQuestion & { readonly about: "laterWitness"; readonly before: WitnessReading });
+
+interface WitnessQuestion {
+  /** Names the voters and their objects. */
+  readonly survey: Survey;
+  /** The directory whose member knows how to reach the witness. */
+  readonly directory: RecoveryDirectory;
+}
+
+/** Why nothing was changed. `chosen` is the name of the copy that `--use` would take nevertheless. */
+export type RecoveryRefusal =
+  | { readonly kind: "split-brain" | "use-on-serving-side" | "keep-needs-intact-data" | "no-copy" }
+  | { readonly kind: "different-clusters"; readonly clusterIds: readonly bigint[] }
+  | { readonly kind: "cluster-lives"; readonly sign: SignOfLife }
+  | { readonly kind: "no-such-copy"; readonly name: string }
+  | { readonly kind: "copy-elsewhere"; readonly member: string }
+  /** The clusters of these copies have replaced or outlived each other in a cycle. */
+  | { readonly kind: "no-newest-cluster"; readonly copies: readonly string[] }
+  | { readonly kind: "members-not-asked"; readonly members: readonly string[]; readonly chosen: string }
+  | { readonly kind: "unreadable-copies"; readonly needs: readonly string[]; readonly chosen: string }
+  | { readonly kind: "unreadable-witness" | "restore-while-running"; readonly chosen: string }
+  | { readonly kind: "etcd-data"; readonly path: string }
+  | { readonly kind: "unknown-member"; readonly path: string; readonly members: readonly string[] }
+  /** A voter has written to the witness while the command ran. `isAlive`: it surely runs. */
+  | { readonly kind: "witness-note"; readonly member: string; readonly isAlive: boolean }
+  /** These three have happened while the prompt was open. */
+  | { readonly kind: "fuller-copy" | "witness-claimed" }
+  | { readonly kind: "directory-changed"; readonly path: string };
+
+export function ask(question: RecoveryQuestion): RecoveryStep {
+  return { kind: "ask", question };
+}
+
+export function refuse(refusal: RecoveryRefusal): RecoveryStep {
+  return { kind: "refuse", refusal };
+}

@@ -1,0 +1,89 @@
+// What `quorate recover` shows before it asks.
+import { hexId, maxOf, printable } from "@quorate/base";
+import {
+  AFTERMATH,
+  KEEP_GRACE_MS,
+  lossLines,
+  remedyText,
+  type Ancestor,
+  type FoundData,
+  type KeepPlan,
+  type Lineage,
+  type NewClusterPlan,
+  type Plan,
+} from "@quorate/lifecycle";
+import { isStandby } from "@quorate/quorum";
+import { textLines } from "../../output/output-format";
+import { timeText } from "../restore/point-notes";
+import { witnessLines } from "./witness-lines";
+
+export const NEXT_STEPS =
+  "Start it if it doesn't run. Then start the other members with their usual command lines, with or without their data.";
+
+export function planLines(plan: Plan): string[] {
+  return plan.kind === "keep-side" ? keepLines(plan) : newClusterLines(plan);
+}
+
+function newClusterLines(plan: NewClusterPlan): string[] {
+  const { directory, chosen, member, survey, otherSide, isInPlace, finding, clone } = plan;
+  const hasStandbys = survey.members.some(isStandby);
+  const deletesWitness = finding !== undefined && clone === undefined;
+  return [
+    clone?.isOriginalAlive === true &&
+      "Warning: a voter has just written to the witness. So the cluster of these data lives.",
+    `The ${chosen.madeAt === undefined ? "copy of " : ""}${chosen.name} becomes the cluster, with ${member.name} in ${directory.path} as its only ${isInPlace && hasStandbys ? "voter" : "member"}.`,
+    `It goes on at revision ${plan.revision}. ${AFTERMATH}`,
+    `The other members ${isInPlace ? "join it, and quarantine their data if it lacks any of their writes" : "quarantine their data and join it"}. ` +
+      `Nothing is deleted${deletesWitness ? " but the object of the witness" : ""}.`,
+    otherSide !== undefined &&
+      otherSideLossText(otherSide, revisionsOfOtherSide(otherSide, chosen.lineage, survey.copies)),
+    ...lossLines(plan.losses),
+    hasStandbys &&
+      !isInPlace &&
+      "Warning: all members without --standby become voters, at whatever site. `quorate site switch` corrects that.",
+    ...witnessLines(finding, chosen),
+    clone !== undefined &&
+      "Warning: these data have run at other addresses. If they are a copy of a cluster that lives, don't recover them. " +
+        remedyText({ kind: "separate-copy" }),
+  ].filter((line) => line !== false);
+}
+
+function keepLines({ directory, lineage, otherSide }: KeepPlan): string[] {
+  const { fork, replacedAt } =
+    lineage.ancestors.find(({ clusterId }) => clusterId === otherSide.clusterId) ?? {};
+  return [
+    `This side stays the cluster, with its revisions and leases. The member in ${directory.path} starts again.`,
+    otherSideLossText(otherSide, revisionsOfOtherSide(otherSide, lineage)),
+    replacedAt !== undefined &&
+      `Those until ${timeText(replacedAt)} were given up already, if there were any.`,
+    fork === undefined &&
+      "Warning: the other side's revisions may be higher than these. Restart the clients that have used it.",
+  ].filter((line) => line !== false);
+}
+
+function otherSideLossText({ clusterId }: Ancestor, revisions: string): string {
+  return (
+    `LOST: all writes that the other side, cluster ${hexId(clusterId)}, has taken ${revisions}, and any that it takes within the next ` +
+    `${KEEP_GRACE_MS / 1000} s. Its members quarantine them, and join this side.`
+  );
+}
+
+/** Names the revisions that only the other side has: those after the fork if it is the older cluster, and else all since its recovery. */
+function revisionsOfOtherSide(otherSide: Ancestor, own: Lineage, copies: readonly FoundData[] = []): string {
+  const isOtherSide = ({ clusterId }: Pick<Ancestor, "clusterId">): boolean =>
+    clusterId === otherSide.clusterId;
+  const ofOtherSide = copies.filter(({ lineage }) => isOtherSide(lineage));
+  const after =
+    own.ancestors.find(isOtherSide)?.fork?.revision ??
+    otherSide.nextRevision ??
+    ofOtherSide[0]?.lineage.ancestors[0]?.nextRevision;
+  const last =
+    ofOtherSide.length === 0
+      ? ""
+      : `, up to revision ${maxOf(ofOtherSide.map(({ revision }) => revision))} at least`;
+  return `${after === undefined ? "since the two parted" : `after revision ${after}`}${last}`;
+}
+
+export function say(...lines: readonly string[]): void {
+  process.stdout.write(textLines(lines.map(printable)));
+}

@@ -1,0 +1,95 @@
+import { hexId } from "@quorate/base";
+import { signOfLifeText, type RecoveryRefusal, type SignOfLife } from "@quorate/lifecycle";
+import { CommandError, usageError } from "../../terminal/command-error";
+import { shellWord } from "../../terminal/command-name";
+
+const OTHER_SIDE = "To keep the other side, run --keep on one of its machines.";
+const RUN_AGAIN = "Nothing was changed. Run the command again.";
+
+/** Says why `quorate recover` changes nothing, and names the way on. @param keep True with `--keep`. */
+export function refusalError(refusal: RecoveryRefusal, keep: boolean): CommandError {
+  const isUsage = refusal.kind === "use-on-serving-side" || refusal.kind === "unknown-member";
+  const text = refusalText(refusal, keep);
+  return isUsage ? usageError(text) : new CommandError(text);
+}
+
+function refusalText(refusal: RecoveryRefusal, keep: boolean): string {
+  switch (refusal.kind) {
+    case "split-brain":
+      return "This cluster is one side of a split brain, so nothing was changed. Add --keep to keep this side, or run that command at the other side.";
+    case "use-on-serving-side":
+      return `This side serves, so --use can't choose a copy. ${OTHER_SIDE}`;
+    case "keep-needs-intact-data":
+      return "--keep needs the whole data of a member of this side. Run it on the machine of another member.";
+    case "different-clusters":
+      return (
+        `These directories belong to different clusters: ${refusal.clusterIds.map(hexId).join(", ")}. Give only those of one with --data-dir. If one was ` +
+        "recovered already, start the other members: they join it."
+      );
+    case "cluster-lives":
+      return clusterLivesText(refusal.sign, keep);
+    case "no-copy":
+      return (
+        "There is no copy. Give the --data-dir of a member that has run, or the backups with --from. " +
+        "A data directory of etcd needs --force-new-cluster: see docs/tasks/recovery.md."
+      );
+    case "no-such-copy":
+      return `There is no copy of "${refusal.name}"${keep ? ` at this side. ${OTHER_SIDE}` : "."}`;
+    case "copy-elsewhere":
+      return `The copy of ${refusal.member} is not here. Run this command on its machine, or add its --data-dir. --use NAME takes another copy.`;
+    case "no-newest-cluster":
+      return (
+        `Earlier recoveries have replaced and cancelled each other, so none of these copies is the newest: ${refusal.copies.join(", ")}. ` +
+        "Nothing was changed. Choose one with --use NAME. With --dry-run, that shows what would be lost."
+      );
+    case "members-not-asked":
+      return (
+        `${refusal.members.join(", ")} runs, and may have a fuller copy. Start the member here, which then asks it, or give --user, --cacert, --cert and ` +
+        `--key (for raft-nodes: --nats-url and --broker-credentials). To go on without it, give --use ${shellWord(refusal.chosen)}.`
+      );
+    case "unreadable-copies":
+      return unlessNamed(refusal.needs.join(" "), refusal.chosen);
+    case "unreadable-witness":
+      return unlessNamed(
+        "The witness can't be read, so another voter may have more, or still serve. Repair the access to it, or stop the other voters.",
+        refusal.chosen,
+      );
+    case "restore-while-running":
+      return `This copy must be restored, and the raft-node here runs. Nothing was changed. Stop it, and run the command again with --use ${shellWord(refusal.chosen)}.`;
+    case "etcd-data":
+      return `${refusal.path} has the data of etcd. Start its member with --force-new-cluster instead.`;
+    case "unknown-member":
+      return `Say with --name which member runs in ${refusal.path}: ${refusal.members.join(", ")}.`;
+    case "witness-note":
+      return refusal.isAlive
+        ? `The cluster lives (${refusal.member} has just written to the witness), so nothing was changed. A recovery would cause a split brain. ` +
+            `Repair the network between the members, or stop ${refusal.member} first.`
+        : `The witness has news of ${refusal.member}. ${RUN_AGAIN}`;
+    case "fuller-copy":
+      return `A fuller copy has appeared meanwhile. ${RUN_AGAIN}`;
+    case "witness-claimed":
+      return `The other half has claimed the witness meanwhile. ${RUN_AGAIN}`;
+    case "directory-changed":
+      return `Another recovery or a split brain has reached the member in ${refusal.path} meanwhile. ${RUN_AGAIN}`;
+  }
+}
+
+function clusterLivesText(sign: SignOfLife, keep: boolean): string {
+  const reason = signOfLifeText(sign);
+  if (keep)
+    return (
+      `This cluster lives (${reason}), and knows of no split brain, so nothing was changed. A failover that nobody has used is cancelled ` +
+      "by itself once this cluster has taken a write."
+    );
+  return (
+    `The cluster lives (${reason}), so nothing was changed. \`quorate doctor\` tells what it needs. Members that hang must be stopped first.` +
+    (sign.kind === "leader"
+      ? ""
+      : " This member's list may be out of date: if no leader appears, run the command on another member.")
+  );
+}
+
+/** What can't be read may have more than the chosen copy. So only the operator may choose that one. */
+function unlessNamed(need: string, chosen: string): string {
+  return `Nothing was changed. ${need} To go on with what was found, give --use ${shellWord(chosen)}.`;
+}

@@ -1,0 +1,75 @@
+// What `quorate recover` learns from the status of a running member, and from the data of a stopped one.
+import { hexId } from "@quorate/base";
+import {
+  lineageOf,
+  recordedFacts,
+  withName,
+  type FoundData,
+  type MemberRecord,
+  type SurveyAnswer,
+} from "@quorate/lifecycle";
+import { isStandby, objectsOf, roleIn } from "@quorate/quorum";
+import type { NodeStatus } from "@quorate/wire";
+import type { CopyContents } from "../startup/restore/member-copy";
+
+export type StoppedAnswer = SurveyAnswer & {
+  readonly copy: FoundData;
+  readonly cluster: string;
+  readonly memberId: bigint;
+};
+
+/** @param record That of the asked folder. Its broker reaches only members of its own cluster. */
+export function answerOfStatus(
+  status: NodeStatus,
+  record: MemberRecord,
+  folder: string | undefined,
+): SurveyAnswer & { readonly copy: FoundData } {
+  const { memberId, clusterId, revision, lastTerm: term = status.term, lastIndex: index } = status;
+  const members = status.members.map(withName);
+  const name = members.find(({ id }) => id === memberId)?.name ?? hexId(memberId);
+  const where = folder === undefined ? "running on another machine or directory" : `running in ${folder}`;
+  const copy = {
+    name,
+    memberId,
+    where,
+    lineage: lineageOf(record, clusterId),
+    revision,
+    unappliedEntries: index - status.appliedIndex,
+    isLogShort: index < status.appliedIndex,
+    last: { term, index },
+    committed: { index: status.commitIndex, revision },
+    ...(folder !== undefined && { folder }),
+  };
+  // A member whose log has lost its end can't help to elect a leader.
+  return {
+    copy,
+    members,
+    joint: status.joint,
+    witnessObjects: status.witnessObjects,
+    isRunning: !status.repairing,
+    hasLeader: status.leader !== undefined,
+  };
+}
+
+export function answerOfCopy(
+  copy: CopyContents,
+  record: MemberRecord,
+  place: Pick<FoundData, "where" | "folder" | "writtenAt">,
+): StoppedAnswer {
+  const { identity, last, committed, position, membership } = copy;
+  const { configuration } = membership;
+  return {
+    copy: {
+      ...{ name: identity.memberName, ...place, last, committed, revision: position.revision },
+      ...recordedFacts(record, identity.clusterId),
+      ...{ changes: copy.recentChanges(), isLogShort: copy.isLogShort },
+    },
+    memberId: identity.memberId,
+    cluster: identity.clusterName,
+    members: membership.members.map((member) =>
+      withName({ ...member, role: roleIn(configuration, member.id), isStandby: isStandby(member) }),
+    ),
+    ...(configuration.outgoing.length > 0 && { joint: configuration }),
+    witnessObjects: Object.values(objectsOf(configuration)),
+  };
+}

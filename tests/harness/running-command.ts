@@ -1,0 +1,38 @@
+import { spawn, type ChildProcess } from "node:child_process";
+import { once } from "node:events";
+import { CapturedOutput, killAndWait } from "./child-process";
+import { eventually } from "./eventually";
+
+const WITHIN_MS = 20_000;
+
+/** A command that runs until it gets a signal, with its output. */
+export class Running implements AsyncDisposable {
+  readonly output: CapturedOutput;
+
+  constructor(readonly child: ChildProcess) {
+    this.output = new CapturedOutput(child);
+  }
+
+  async untilPrinted(text: string): Promise<void> {
+    const printed = (): boolean => this.output.stdout.includes(text);
+    await eventually(`"${text}" to be printed`, { withinMs: WITHIN_MS }, printed);
+  }
+
+  /** The exit code, once all output was read. */
+  async end(signal?: NodeJS.Signals): Promise<number | null> {
+    const closed = once(this.child, "close");
+    if (signal !== undefined) this.child.kill(signal);
+    const [exitCode] = (await closed) as [number | null];
+    return exitCode;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await killAndWait(this.child);
+  }
+}
+
+/** Runs a program in a terminal of its own. All that it prints is in `stdout`. No word may have a single quote. */
+export function inTerminal(words: readonly string[]): Running {
+  const line = `exec ${words.map((word) => `'${word}'`).join(" ")}`;
+  return new Running(spawn("script", ["-qec", line, "/dev/null"]));
+}

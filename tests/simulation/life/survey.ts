@@ -1,0 +1,72 @@
+import { compareLogEnds, type FoundData, type Survey } from "@quorate/lifecycle";
+import { objectsOf, roleIn } from "@quorate/quorum";
+import { foundIn, hasCopy, quarantinedAt } from "./copies";
+import { endOf, lastOf, type Holder } from "./data";
+import { Machine } from "./machine";
+
+/** A survey, and the disk behind each of its copies. */
+export interface SurveyWithHolders {
+  readonly survey: Survey;
+  readonly holders: ReadonlyMap<FoundData, Holder>;
+}
+
+/** The copies that `quorate recover` can read on this machine. */
+export function localCopies(machine: Machine): Holder[] {
+  const { backup } = machine.world;
+  return [
+    ...(hasCopy(machine) ? [machine] : []),
+    ...(backup?.disk.record.identity?.cluster === clusterOf(machine) ? [backup] : []),
+    ...quarantinedAt(machine),
+  ];
+}
+
+export function clusterOf({ disk, flags }: Machine): string {
+  return disk.record.identity?.cluster ?? flags.cluster;
+}
+
+/** @param local The copies that this machine can read. The first one names the members. */
+export function surveyFrom(machine: Machine, local: readonly Holder[]): SurveyWithHolders {
+  if (local.length === 0)
+    return { holders: new Map(), survey: { members: [], copies: [], gaps: [], led: undefined, running: [] } };
+  const own = local[0]!.disk.data!;
+  const node = local[0] === machine ? machine.node : undefined;
+  const listed = node?.membership ?? lastOf(own).membership;
+  // A member that runs asks the others through its broker, and the list of the fullest copy counts.
+  const heard =
+    node?.peers().filter(({ id, data }) => data.commit > 0 && listed.members.some((one) => one.id === id)) ??
+    [];
+  const [fullest] = [...(node ? [node] : []), ...heard].sort((a, b) =>
+    compareLogEnds(endOf(b.data), endOf(a.data)),
+  );
+  const { members: all, configuration } = fullest?.membership ?? listed;
+  const members = all.map((member) => ({ ...member, role: roleIn(configuration, member.id) }));
+  const joint = configuration.outgoing.length > 0 ? configuration : undefined;
+  const others = [...listed.members, ...members]
+    .flatMap(({ peerUrls }) => machine.world.network.reach(machine, peerUrls[0]!) ?? [])
+    .filter((other) => other !== machine && other.node?.data.origin === own.origin);
+  const holders = new Map(
+    [...local, ...new Set(others)].map((one) => [
+      copyIn(one, local.includes(one) ? machine.name : undefined),
+      one,
+    ]),
+  );
+  const nodes = [...(node ? [node] : []), ...others.map((other) => other.node!)];
+  const copies = [...holders.keys()];
+  const gaps = members
+    .filter(({ id }) => !copies.some(({ memberId }) => memberId === id))
+    .map(({ id, name }) => ({ name, memberId: id, why: "no answer" }));
+  const led = nodes.find(({ leader }) => leader !== undefined)?.machine.name;
+  const witnessObjects = Object.values(objectsOf(configuration));
+  return {
+    holders,
+    survey: { members, joint, witnessObjects, copies, gaps, led, running: nodes.map(({ id }) => id) },
+  };
+}
+
+function copyIn(holder: Holder, folder: string | undefined): FoundData {
+  const stored = holder.disk.data!.compacted === undefined ? "whole" : "compacted";
+  const seen = foundIn(holder, holder instanceof Machine && holder.node ? "running" : stored);
+  // The model has no short logs. A corrupt state, too, keeps a log from going on in place.
+  const found = { ...seen, isLogShort: holder.disk.corruption !== undefined };
+  return folder !== undefined && holder.kind !== "backup" ? { ...found, folder } : found;
+}
