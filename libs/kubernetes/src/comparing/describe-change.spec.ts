@@ -217,20 +217,20 @@ describe("any bytes", () => {
     expect(printable(all) === all).toBe(true);
   }
 
-  it("give harmless text, with each beginning of a format", () => {
+  it("give harmless text, with each beginning of a format", async () => {
     const start = fc.constantFrom("", "k8s\0", "k8s:enc:", "\xd9\xd9\xf7", "{");
     const value = fc
       .tuple(start, fc.uint8Array())
       .map(([text, rest]) => Buffer.concat([Buffer.from(text, "latin1"), rest]));
-    fc.assert(
+    await fc.assert(
       fc.property(value, value, (before, after) => expectHarmless(KEY, before, after)),
       { numRuns: 300 },
     );
   });
 
-  it("give harmless text in the place of some bytes of a real object", () => {
+  it("give harmless text in the place of some bytes of a real object", async () => {
     const edits = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(...filledObjects().map(({ protobuf }) => protobuf)),
         edits,

@@ -14,7 +14,7 @@ describe("yamlText", () => {
     );
   });
 
-  it("is read back as the same value by both versions of YAML", () => {
+  it("is read back as the same value by both versions of YAML", async () => {
     const pieces = fc.constantFrom(
       "a",
       "No",
@@ -45,7 +45,7 @@ describe("yamlText", () => {
         fc.dictionary(text, tie("value"), { maxKeys: 3, noNullPrototype: true }),
       ),
     }));
-    fc.assert(
+    await fc.assert(
       fc.property(value, (json) => {
         for (const version of ["1.1", "1.2"] as const)
           expect(parse(yamlText({ json }), { version })).toEqual({ json });

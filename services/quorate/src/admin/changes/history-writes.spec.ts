@@ -1,4 +1,4 @@
-import { exactly, WatchCompactedError, type KeyRange, type WatchEvent } from "@quorate/client";
+import { exactly, KeyValue, WatchCompactedError, type KeyRange, type WatchEvent } from "@quorate/client";
 import * as fc from "fast-check";
 import { historyWrites } from "./history-writes";
 
@@ -13,14 +13,22 @@ const drawnPart = fc.record({
 
 it("the history's parts give each write once and in order, up to the revision from which the backups go on", async () => {
   await fc.assert(
-    fc.asyncProperty(fc.array(drawnPart, { minLength: 1, maxLength: 4 }), async (drawn) => {
+    fc.property(fc.array(drawnPart, { minLength: 1, maxLength: 4 }), async (drawn) => {
       const parts = drawn.map((_, at) => exactly(`${at}`));
       async function* pastEvents(range: KeyRange): AsyncGenerator<WatchEvent[], void> {
         const at = parts.indexOf(range);
         const { revisions, batchSize, compactedAfter } = drawn[at]!;
+        const keyValue = new KeyValue({
+          key: range.start,
+          value: range.start,
+          createRevision: 1,
+          modRevision: 1,
+          version: 1,
+          lease: 0n,
+        });
         const events = revisions
           .slice(0, compactedAfter ?? undefined)
-          .map((revision) => ({ type: "put", revision, keyValue: { keyText: `${at}` } }) as WatchEvent);
+          .map((revision) => ({ type: "put", revision, keyValue }) as WatchEvent);
         while (events.length > 0) yield await Promise.resolve(events.splice(0, batchSize));
         if (compactedAfter !== null) throw new WatchCompactedError(UNTIL);
       }
