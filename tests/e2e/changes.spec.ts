@@ -7,6 +7,8 @@ import { QuorateClient } from "@quorate/client";
 
 import { protobufValue } from "../../libs/kubernetes/testing/encoded-values";
 import { run } from "../harness/child-process";
+import { EtcdClient } from "../harness/etcd-client";
+import { etcdProgram, EtcdServer } from "../harness/etcd-server";
 import { eventually } from "../harness/eventually";
 import { MemberCluster, SMALL_BALLAST } from "../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../harness/repository";
@@ -162,6 +164,32 @@ describe("quorate changes", () => {
     }
     for (const key of keys) await client.delete(key);
   });
+
+  (etcdProgram() === undefined ? it.skip : it)(
+    "reads the history of an etcd, and says that it has no times",
+    async () => {
+      await using stack = new AsyncDisposableStack();
+      const address = await stack.use(await EtcdServer.start(1)).leaderAddress();
+      const etcd = stack.adopt(new EtcdClient({ address }), (one) => one.close());
+      for (const entry of ["compacted", "old", "new"])
+        await etcd.put({
+          key: Buffer.from("/registry/configmaps/shop/flags"),
+          value: dataObject("ConfigMap", "flags", entry),
+        });
+      await etcd.compact({ revision: 3 });
+      const { stdout, stderr } = await quorate(
+        "changes",
+        "--kubernetes-namespace",
+        "shop",
+        "--endpoints",
+        address,
+      );
+      expect(stdout).toMatch(
+        /^rev 4 {2}ConfigMap shop\/flags {2}modified\n {4}data.entry: old -> new\nTo go back .* --as-of 3 /,
+      );
+      expect(stderr).toMatch(/have no times[^]*up to revision 3 is compacted/);
+    },
+  );
 
   it("reads what is compacted from several chains of backups, and shows as a gap what they lack", async () => {
     const target = join(folder, "backups");
