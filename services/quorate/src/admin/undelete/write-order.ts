@@ -75,7 +75,7 @@ export function writeOrder(steps: readonly UndoStep[]): WriteOrder {
     ...encrypted.filter(isClosed),
     ...families.filter((members) => members.some(opensNamespace)).flat(),
   ]);
-  const staged: UndoStep[][][] = [];
+  const staged: (UndoStep[][] | undefined)[] = [];
   for (const members of families) {
     const others = members.filter((step) => !last.has(step));
     const byStage = Map.groupBy(others, (step) => (isClosed(step) ? Math.max(depths.get(step)! - 1, 0) : 0));
