@@ -23,12 +23,13 @@ export interface Lease {
 }
 
 export function readOverview(signal: AbortSignal): Promise<Overview> {
-  return report("overview", {}, { signal, timeoutMs: OVERVIEW_MS });
+  return report("overview", {}, { signal, deadline: AbortSignal.timeout(OVERVIEW_MS) });
 }
 
 /** Oldest first. */
 export async function readEvents(signal: AbortSignal): Promise<readonly ClusterEvent[]> {
-  return (await report<Timeline>("events", {}, { signal, timeoutMs: OVERVIEW_MS })).events;
+  return (await report<Timeline>("events", {}, { signal, deadline: AbortSignal.timeout(OVERVIEW_MS) }))
+    .events;
 }
 
 export async function readRevisionTimes(

@@ -57,7 +57,8 @@ export class NoAnswerError extends Error {
 
 export interface CallOptions {
   readonly signal?: AbortSignal;
-  readonly timeoutMs?: number;
+  /** Default: 30 s from now. */
+  readonly deadline?: AbortSignal;
   /** Without a leader, the request is refused at once, and a stream ends. */
   readonly needsLeader?: boolean;
   /** Default: that of the session. */
@@ -95,7 +96,7 @@ export const session = {
 
   /** Ends the token at the cluster, so that a copy of it is of no use. This tab forgets it even if that fails. */
   async logOut(): Promise<void> {
-    const ended = call("auth/logout", {}, { timeoutMs: LOG_OUT_MS });
+    const ended = call("auth/logout", {}, { deadline: AbortSignal.timeout(LOG_OUT_MS) });
     sessionStorage.removeItem("token");
     sessionStorage.removeItem("user");
     await ended;
@@ -108,8 +109,8 @@ export async function call<Answer>(
   request: object,
   options: CallOptions = {},
 ): Promise<Answer> {
-  const { signal, timeoutMs = ANSWER_MS } = options;
-  const limited = AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal ? [signal] : [])]);
+  const { signal, deadline = AbortSignal.timeout(ANSWER_MS) } = options;
+  const limited = AbortSignal.any([deadline, ...(signal ? [signal] : [])]);
   const response = await post(path, request, { ...options, signal: limited });
   return (await answered(response.json())) as Answer;
 }

@@ -68,7 +68,7 @@ export function Differences({ lines }: { readonly lines: readonly string[] }): V
 /** Saves the stored bytes. */
 function download(value: Uint8Array, fileName: string): void {
   const link = document.createElement("a");
-  link.href = URL.createObjectURL(new Blob([value.slice()], { type: "application/octet-stream" }));
+  link.href = URL.createObjectURL(new Blob([new Uint8Array(value)], { type: "application/octet-stream" }));
   link.download = fileName
     .replace(/[^\w.-]+/g, "_")
     .replace(/^[_.]+/, "")
