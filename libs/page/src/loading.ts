@@ -11,17 +11,8 @@ import { backOffMs } from "@quorate/base";
 import { createContext } from "preact";
 import { useContext, useEffect, useMemo, useState } from "preact/hooks";
 import { RefusedError, session } from "./gateway/requests";
+import { NEEDS, type Need, type Source } from "./gateway/source";
 import { Observed, useObserved } from "./observed";
-
-/** What a source needs to stay current. Each includes those before it. */
-const NEEDS = ["gateway", "leader", "watches"] as const;
-type Need = (typeof NEEDS)[number];
-
-export interface Source<T> {
-  readonly needs: Need;
-  /** Yields each new value. @param last The last value of an earlier run, from which this one resumes. */
-  run(signal: AbortSignal, last: T | undefined): AsyncIterable<T>;
-}
 
 export interface Live<T> {
   /** The last value. It stays after an error. */

@@ -1,7 +1,6 @@
 // Sources that follow changes. Each keeps in its value the revision at which it must go on, so it loses nothing over a failure.
 import { afterPrefix } from "@quorate/base";
 import { keyOfText } from "@quorate/inspection";
-import type { Source } from "../loading";
 import {
   base64Of,
   earlierVersions,
@@ -12,6 +11,7 @@ import {
   type Version,
 } from "./keys";
 import { NoAnswerError, RefusedError, stream } from "./requests";
+import type { Source } from "./source";
 
 export const VERSIONS_MAX = 50;
 export const CHANGES_MAX = 100;
