@@ -154,7 +154,8 @@ class Store {
       const stranger = await started();
       await stranger.put("/registry/namespaces/kube-system", objectText("Namespace", "other"));
       for (const file of [ofClone, await stranger.save(join(folder, "stranger.db"))])
-        expect(await own.undelete("--prefix", "", "--from", file, "--yes")).toMatchObject({
+        // The clones differ only in another key, which is not among the first of the store.
+        expect(await own.undelete("kept", "--from", file, "--yes")).toMatchObject({
           exitCode: 1,
           stdout: "",
           stderr: expect.stringContaining("is of another cluster"),

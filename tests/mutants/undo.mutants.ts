@@ -90,9 +90,10 @@ export const UNDO_MUTANTS: readonly Mutant[] = [
   {
     name: "undo-trusts-snapshot-of-clone",
     breaks: "a snapshot of another cluster is refused",
-    file: `${FOLDER}/snapshot-origin.ts`,
-    find: "!isSameVersion(live, saved)",
+    file: "services/quorate/src/admin/past/snapshot-origin.ts",
+    find: "!isSameVersion(pair.live, pair.saved)",
     replace: "false",
-    ...PLANNER,
+    suites: ["unit:quorate/snapshot-origin"],
+    unsimulated,
   },
 ];

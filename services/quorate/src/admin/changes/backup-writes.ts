@@ -23,9 +23,9 @@ import { CommandError } from "../../terminal/command-error";
 import type { BackupChoice } from "../restore/restore-flags";
 import { NoReadableBackupError, type OpenRestorePoint } from "../restore/restore-point";
 import { RowProgress } from "../restore/row-progress";
-import { explainedBackupError, openOwnBackup, type OwnBackup } from "../undelete/backup-pages";
-import type { OwnPast } from "../undelete/own-past";
-import { isSelected } from "../undelete/snapshot";
+import { explainedBackupError, openOwnBackup, type OwnBackup } from "../past/backup-pages";
+import type { OwnPast } from "../past/own-past";
+import { isSelected } from "../past/snapshot";
 import type { ChangeSelection } from "./change-selection";
 import type { PastItem, PastWrite, RevisionSpan } from "./past-item";
 

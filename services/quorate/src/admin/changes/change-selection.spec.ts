@@ -1,5 +1,5 @@
 import { utf8 } from "@quorate/base";
-import { isSelected } from "../undelete/snapshot";
+import { isSelected } from "../past/snapshot";
 import { selectionOf, type SelectionFlags } from "./change-selection";
 
 const PATHS = [

@@ -13,7 +13,7 @@ import {
 } from "@quorate/kubernetes";
 import { keyRange, refusePrefixAsKey, type KeyFlags } from "../../client/range-flags";
 import { usageError } from "../../terminal/command-error";
-import type { KeySelection } from "../undelete/past-keys";
+import type { KeySelection } from "../past/cluster-reads";
 
 export interface SelectionFlags extends KeyFlags {
   readonly kubernetesNamespace?: string;

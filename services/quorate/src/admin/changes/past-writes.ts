@@ -2,8 +2,9 @@
 import type { QuorateClient } from "@quorate/client";
 import { CommandError, usageError } from "../../terminal/command-error";
 import type { BackupChoice } from "../restore/restore-flags";
-import type { Moment } from "../undelete/as-of";
-import { currentHeader, inHistory, latestAt, timesOf } from "../undelete/past-keys";
+import type { Moment } from "../past/as-of";
+import { currentHeader } from "../past/cluster-reads";
+import { inHistory, latestAt, timesOf } from "../past/past-keys";
 import { backupWrites } from "./backup-writes";
 import type { ChangeSelection } from "./change-selection";
 import { historyWrites } from "./history-writes";

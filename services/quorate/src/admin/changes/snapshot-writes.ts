@@ -2,7 +2,7 @@
 import { compareBytes, equalBytes } from "@quorate/base";
 import type { KeyValue, QuorateClient } from "@quorate/client";
 import { CALL_TIMEOUT_MS } from "../../connection/retries";
-import type { Snapshot } from "../undelete/snapshot";
+import type { Snapshot } from "../past/snapshot";
 import type { ChangeSelection } from "./change-selection";
 import type { PastItem, PastWrite, RevisionSpan } from "./past-item";
 

@@ -10,8 +10,9 @@ import {
 import { CALL_TIMEOUT_MS, withRetries } from "../../connection/retries";
 import { periodText } from "../../output/revision-times";
 import { CommandError } from "../../terminal/command-error";
-import type { KeyPage } from "./backup-pages";
-import { currentHeader, isReadable, versionAt, type PastKeys } from "./past-keys";
+import type { KeyPage } from "../past/backup-pages";
+import { currentHeader, isReadable, versionAt } from "../past/cluster-reads";
+import type { PastKeys } from "../past/past-keys";
 import { DELETIONS_READ } from "./read-plan";
 import { keysText } from "./undo-step";
 

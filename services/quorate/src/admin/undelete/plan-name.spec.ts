@@ -1,5 +1,5 @@
 import { prefix } from "@quorate/client";
-import { momentOf } from "./as-of";
+import { momentOf } from "../past/as-of";
 import { pinnedMoment, planName, planNamed } from "./plan-name";
 
 const NOW = Date.UTC(2026, 0, 31, 13);

@@ -5,8 +5,8 @@
 import { crc32, utf8 } from "@quorate/base";
 import type { KeyRange } from "@quorate/client";
 import { usageError } from "../../terminal/command-error";
-import type { Moment } from "./as-of";
-import type { PastKeys } from "./past-keys";
+import type { Moment } from "../past/as-of";
+import type { PastKeys } from "../past/past-keys";
 
 export interface PlanFacts {
   readonly source: PastKeys["source"];

@@ -3,10 +3,10 @@ import { binaryString, compareBytes, minOf } from "@quorate/base";
 import { prefix, type KeyValue, type QuorateClient } from "@quorate/client";
 import { CALL_TIMEOUT_MS, forEachConcurrently, withRetries } from "../../connection/retries";
 import { CommandError } from "../../terminal/command-error";
-import { unlessDenied } from "./backup-pages";
 import { kubernetesObjectOf, type KubernetesObject } from "./kubernetes-objects";
 import { otherOwnerKeys } from "./ownership";
-import { currentHeader, isReadable, versionAt, type KeySelection, type PastKeys } from "./past-keys";
+import { currentHeader, isReadable, unless, versionAt, type KeySelection } from "../past/cluster-reads";
+import type { PastKeys } from "../past/past-keys";
 import { keyUseOf, planUndo, type LiveObject, type Surroundings, type UndoPlan } from "./undo-plan";
 import { isWrite, stepFor, type KeyFacts, type UndoRequest, type UndoStep } from "./undo-step";
 import type { ValueSpool } from "./value-spool";
@@ -160,7 +160,8 @@ async function surroundingsOf(
 ): Promise<Pick<Surroundings, "endedLeases" | "live" | "services" | "usedKeys">> {
   const live = new Map<string, KeyValue | undefined>();
   await forEachConcurrently(otherOwnerKeys(steps), async (key) => {
-    await unlessDenied(
+    await unless(
+      "PERMISSION_DENIED",
       withRetries((options) => client.get(key, options)).then((found) => live.set(key, found)),
     );
   });
@@ -168,11 +169,19 @@ async function surroundingsOf(
   const usedKeys = new Set<string>();
   for (const [use, [object]] of Map.groupBy(objects, keyUseOf)) {
     if (use === undefined) continue;
-    const users = await unlessDenied(liveObjects(object!, client, (other) => keyUseOf(other) === use, 1));
+    const users = await unless(
+      "PERMISSION_DENIED",
+      liveObjects(object!, client, (other) => keyUseOf(other) === use, 1),
+    );
     if (users?.length === 1) usedKeys.add(use);
   }
   const service = objects.find(({ path }) => path === "services/specs");
-  const services = service ? await unlessDenied(liveObjects(service, client, () => true)) : [];
+  const services = service
+    ? await unless(
+        "PERMISSION_DENIED",
+        liveObjects(service, client, () => true),
+      )
+    : [];
   return { live, usedKeys, services, endedLeases: await endedLeases(steps, client) };
 }
 

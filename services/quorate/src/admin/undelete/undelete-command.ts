@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { clusterCommand, keyOptions } from "../../connection/cluster-command";
 import { usageError } from "../../terminal/command-error";
 import { wordBytes } from "../../terminal/word-bytes";
-import { isSnapshotFile } from "./snapshot";
+import { isSnapshotFile } from "../past/snapshot";
 import { undo, type UndoFlags } from "./undo";
 import { CONFIRMATIONS } from "./undo-plan";
 

@@ -14,7 +14,7 @@ import {
   type OutputFormat,
 } from "../../output/output-format";
 import { timeCell, timeJson } from "../../output/revision-times";
-import type { PastKeys } from "./past-keys";
+import type { PastKeys } from "../past/past-keys";
 import type { ReadPlan } from "./read-plan";
 import { isWrite, keysText, namesOf, type UndoAction, type UndoStep } from "./undo-step";
 

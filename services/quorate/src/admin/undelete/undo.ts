@@ -17,18 +17,19 @@ import { wholeNumber } from "../../terminal/whole-number";
 import { givenWords } from "../../terminal/word-bytes";
 import { timeText } from "../restore/point-notes";
 import type { BackupChoice } from "../restore/restore-flags";
-import { momentOf, type Moment } from "./as-of";
-import { backupPages } from "./backup-pages";
-import { backupsOf } from "./find-backups";
+import { momentOf, type Moment } from "../past/as-of";
+import { backupPages } from "../past/backup-pages";
+import { backupsOf } from "../past/find-backups";
 import { lastDeletion } from "./last-deletion";
 import { requireWritableKeys } from "./long-keys";
 import { namespaceNotes, type Namespace } from "./namespace-notes";
-import { currentHeader, pastKeys, type KeySelection, type PastKeys } from "./past-keys";
+import { currentHeader, type KeySelection } from "../past/cluster-reads";
+import { pastKeys, type PastKeys } from "../past/past-keys";
 import { pinnedMoment, planName, planNamed, type PlanFacts } from "./plan-name";
 import { readPlan, type ReadPlan } from "./read-plan";
 import { checkResult } from "./result-check";
-import { isSnapshotFile, Snapshot } from "./snapshot";
-import { requireOwnSnapshot } from "./snapshot-origin";
+import { isSnapshotFile, Snapshot } from "../past/snapshot";
+import { requireOwnSnapshot } from "../past/snapshot-origin";
 import { takeBackCommand } from "./take-back";
 import { renderDifferences, renderPlan, summaryOf } from "./undo-output";
 import { isMissed, unconfirmed } from "./undo-plan";
@@ -112,7 +113,7 @@ async function pastOf(wanted: Wanted, client: QuorateClient, cluster: string | u
   if (moment === undefined) {
     const after = flags.rev === undefined ? undefined : wholeNumber("--rev", flags.rev);
     if (flags.from === undefined) return await lastDeletion(selection.range, after, client);
-    const pages = backupPages({ ...flags, ...(await findBackups("")) }, selection.range, client);
+    const pages = backupPages({ ...flags, ...(await findBackups("")) }, selection, client);
     return { source: "backups", pages, notes: [], gaps: [] };
   }
   if (snapshot !== undefined) {

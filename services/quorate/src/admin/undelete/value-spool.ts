@@ -6,7 +6,7 @@
  */
 import { textOf } from "@quorate/base";
 import { KeyValue } from "@quorate/client";
-import { ScratchFile } from "./scratch-file";
+import { ScratchFile } from "../past/scratch-file";
 
 export interface ValueSpoolOptions {
   /** So many bytes of values stay in memory. Default: 16 MiB, so that a usual undo needs no file. */

@@ -17,7 +17,8 @@ async function sourceOf(
   { compacted = 0, hasBackups = false, failsAt = 0 } = {},
 ): Promise<string> {
   const client = {
-    range: async (_range: unknown, { revision = 100 }) => {
+    range: async (_range: unknown, asked: { readonly revision: number }) => {
+      const revision = asked.revision || 100;
       if (revision < compacted) throw new QuorateError("OUT_OF_RANGE", "compacted", "definite");
       return { revision, header: { revision } };
     },

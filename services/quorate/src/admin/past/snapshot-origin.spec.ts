@@ -22,6 +22,10 @@ const SAME_UID = { snapshotUid: "a", liveUid: "a" };
 it.each<[string, Partial<OriginFacts>]>([
   ["the same kube-system, after all members were replaced", SAME_UID],
   ["an equal ciphertext", { sample: equal("k8s:enc:aescbc:v1:a:random") }],
+  [
+    "a key that has changed since",
+    { ...SAME_UID, sample: [{ live: version("w", 11), saved: version("v") }] },
+  ],
   ["an equal key and a shared member", { sharesMember: true }],
 ])("a snapshot is the cluster's past with %s", (_, facts) => {
   expect(objectionTo({ ...STRANGERS, ...facts })).toBeUndefined();
@@ -48,6 +52,11 @@ it.each<[string, Partial<OriginFacts>, string]>([
     "a clone with a later write",
     { ...SAME_UID, sample: [{ live: version("v"), saved: version("v", 6) }] },
     "it lacks k",
+  ],
+  [
+    "a clone that lacks a key which has changed since",
+    { ...SAME_UID, sample: [{ live: version("v", 11), saved: undefined }] },
+    "it lacks k as this cluster wrote it at revision 2",
   ],
   ["equal keys alone", {}, "share no member"],
   ["a shared member alone", { sample: [], sharesMember: true }, "share no unchanged key"],

@@ -15,7 +15,7 @@ import { openPromise } from "yauzl";
 import { CommandError } from "../../terminal/command-error";
 import { checkSnapshotDigest } from "../import/file-contents";
 import type { KeyPage } from "./backup-pages";
-import type { KeySelection } from "./past-keys";
+import type { KeySelection } from "./cluster-reads";
 import { ScratchFile } from "./scratch-file";
 
 /** The keys of a page are compared with the cluster at once. */

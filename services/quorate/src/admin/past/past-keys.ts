@@ -1,13 +1,6 @@
 /** Finds the keys of an earlier time or revision: in the cluster's history if that still has them, and otherwise in the backups. */
 import { pause } from "@quorate/base";
-import {
-  QuorateError,
-  type DeletedKey,
-  type KeyRange,
-  type KeyValue,
-  type QuorateClient,
-  type ResponseHeader,
-} from "@quorate/client";
+import type { DeletedKey, QuorateClient } from "@quorate/client";
 import type { RevisionTime } from "@quorate/inspection";
 import { CALL_TIMEOUT_MS, withRetries } from "../../connection/retries";
 import { CommandError } from "../../terminal/command-error";
@@ -15,12 +8,7 @@ import { timeText } from "../restore/point-notes";
 import type { BackupChoice } from "../restore/restore-flags";
 import type { Moment } from "./as-of";
 import { backupPages, type KeyPage } from "./backup-pages";
-
-export interface KeySelection {
-  readonly range: KeyRange;
-  /** Chooses among the keys of the range. Default: all. */
-  readonly has?: (key: Uint8Array) => boolean;
-}
+import { currentHeader, isReadable, unless, type KeySelection } from "./cluster-reads";
 
 /** The selected keys, from any source of the past. */
 export interface PastKeys {
@@ -76,7 +64,7 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
     if (!needsBackups && (await isReadable(revision, selection, client)))
       return historyPages(revision, selection, client);
     store ??= await findBackups(`Revision ${revision} is compacted`);
-    return chosenPages({ ...store, toRevision: `${revision}` }, selection, client);
+    return backupPages({ ...store, toRevision: `${revision}` }, selection, client);
   };
   if (
     found !== undefined &&
@@ -108,46 +96,8 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
     "time" in moment
       ? { toTime: timeText(moment.time), revisionAtTime }
       : { toRevision: `${moment.revision}` };
-  const pages = limited(chosenPages({ ...store, ...point }, selection, client));
+  const pages = limited(backupPages({ ...store, ...point }, selection, client));
   return { source: "backups", pages, notes: [], gaps: [], pagesAt };
-}
-
-export async function currentHeader(
-  { range }: KeySelection,
-  client: Pick<Client, "range">,
-): Promise<ResponseHeader> {
-  return (await withRetries((options) => client.range(range, { ...options, limit: 1, keysOnly: true })))
-    .header;
-}
-
-/** Returns a key as it was at a revision; `undefined` if it didn't exist, or that revision is compacted. */
-export function versionAt(
-  key: Uint8Array,
-  revision: number,
-  client: Pick<Client, "get">,
-): Promise<KeyValue | undefined> {
-  return unlessCompacted(withRetries((options) => client.get(key, { ...options, revision })));
-}
-
-/** False if the revision is compacted. */
-export async function isReadable(
-  revision: number,
-  { range }: KeySelection,
-  client: Pick<Client, "range">,
-): Promise<boolean> {
-  const read = withRetries((options) =>
-    client.range(range, { ...options, revision, limit: 1, keysOnly: true }),
-  );
-  return (await unlessCompacted(read)) !== undefined;
-}
-
-async function unlessCompacted<T>(read: Promise<T>): Promise<T | undefined> {
-  try {
-    return await read;
-  } catch (error) {
-    if (error instanceof QuorateError && error.code === "OUT_OF_RANGE") return undefined;
-    throw error;
-  }
 }
 
 /**
@@ -165,14 +115,7 @@ export async function inHistory(
     if (moment.revision <= newest) return moment;
     throw new CommandError(`There is no revision ${moment.revision} yet: the cluster is at ${newest}.`);
   }
-  // The oldest revisions may have no time, and the very newest may not have one yet.
-  let [before, after, isTimed] = [0, newest + 1, false];
-  while (after - before > 1) {
-    const middle = Math.floor((before + after) / 2);
-    const time = await periodOf(middle, client);
-    if (time === undefined ? isTimed : time.latest > moment.time) after = middle;
-    else [before, isTimed] = [middle, time !== undefined];
-  }
+  const { before, after, isTimed } = await bisect(newest, ({ latest }) => latest > moment.time, client);
   if (!isTimed) return undefined;
   const until = after > newest ? moment.time : ((await periodOf(after, client))?.earliest ?? moment.time);
   return moment.time - until > EXACT_MS ? { revision: before, knownUntil: until } : { revision: before };
@@ -186,19 +129,42 @@ export async function latestAt(
 ): Promise<number | undefined> {
   const { revision: newest } = await currentHeader(selection, client);
   for (let attempt = 1; ; attempt += 1) {
-    let [before, after, isTimed, isSure] = [0, newest + 1, false, false];
-    while (after - before > 1) {
-      const middle = Math.floor((before + after) / 2);
-      const period = await periodOf(middle, client);
-      if (period === undefined ? isTimed : period.earliest > time)
-        [after, isSure] = [middle, period !== undefined];
-      else [before, isTimed] = [middle, isTimed || period !== undefined];
-    }
+    const { before, after, isTimed, isSure } = await bisect(
+      newest,
+      ({ earliest }) => earliest > time,
+      client,
+    );
     if (isSure) return before;
     if (!isTimed) return undefined;
     if (after > newest || attempt === UNTIMED.attempts) return newest;
     await pause(UNTIMED.pauseMs);
   }
+}
+
+/** Two revisions that follow each other. */
+interface Boundary {
+  readonly before: number;
+  readonly after: number;
+  /** Whether the cluster knows the time of `before`, and that of `after`. */
+  readonly isTimed: boolean;
+  readonly isSure: boolean;
+}
+
+/** Finds the first revision that is later than some time. The oldest revisions may have no time, and the very newest may not have one yet. */
+async function bisect(
+  newest: number,
+  isLater: (period: RevisionTime) => boolean,
+  client: Client,
+): Promise<Boundary> {
+  let found = { before: 0, after: newest + 1, isTimed: false, isSure: false };
+  while (found.after - found.before > 1) {
+    const middle = Math.floor((found.before + found.after) / 2);
+    const period = await periodOf(middle, client);
+    const hasTime = period !== undefined;
+    if (hasTime ? isLater(period) : found.isTimed) found = { ...found, after: middle, isSure: hasTime };
+    else found = { ...found, before: middle, isTimed: hasTime };
+  }
+  return found;
 }
 
 async function periodOf(revision: number, client: Client): Promise<RevisionTime | undefined> {
@@ -210,12 +176,8 @@ export async function timesOf(
   revisions: readonly number[],
   client: Pick<Client, "inspection">,
 ): Promise<ReadonlyMap<number, RevisionTime> | undefined> {
-  return await withRetries((options) => client.inspection.revisionTimes(revisions, options)).catch(
-    (error: unknown) => {
-      if (error instanceof QuorateError && error.code === "UNIMPLEMENTED") return undefined;
-      throw error;
-    },
-  );
+  const read = withRetries((options) => client.inspection.revisionTimes(revisions, options));
+  return await unless("UNIMPLEMENTED", read);
 }
 
 async function* historyPages(
@@ -233,13 +195,4 @@ async function* historyPages(
       );
     yield { revision, keyValues: await Promise.all(reads) };
   }
-}
-
-async function* chosenPages(
-  choice: BackupChoice,
-  { range, has }: KeySelection,
-  client: Client,
-): AsyncGenerator<KeyPage> {
-  for await (const page of backupPages(choice, range, client))
-    yield { ...page, keyValues: page.keyValues.filter(({ key }) => has?.(key) ?? true) };
 }

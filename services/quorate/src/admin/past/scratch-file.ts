@@ -20,7 +20,7 @@ export class ScratchFile implements Disposable {
   /** @returns The position of the bytes. @throws The directory is read-only or full. Append nothing more then. */
   append(bytes: Uint8Array): number {
     if (this.#descriptor === undefined) {
-      const path = join(this.directory, `quorate-undelete-${randomUUID()}`);
+      const path = join(this.directory, `quorate-scratch-${randomUUID()}`);
       this.#descriptor = openSync(path, "wx+", 0o600);
       unlinkSync(path);
     }

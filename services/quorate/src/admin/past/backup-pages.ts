@@ -2,16 +2,7 @@
 import { tmpdir } from "node:os";
 import { NoSuchBackupError } from "@quorate/backup";
 import { equalBytes } from "@quorate/base";
-import {
-  everyKey,
-  exactly,
-  KeyValue,
-  QuorateError,
-  type Bytes,
-  type KeyRange,
-  type QuorateClient,
-} from "@quorate/client";
-import type { LineageFacts } from "@quorate/inspection";
+import { everyKey, exactly, KeyValue, type Bytes, type KeyRange, type QuorateClient } from "@quorate/client";
 import { scratchRange, type KeyLookup } from "@quorate/restore";
 import { withRetries } from "../../connection/retries";
 import { printWarning } from "../../output/print-warning";
@@ -20,6 +11,7 @@ import { selectionOf, type BackupChoice } from "../restore/restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "../restore/restore-point";
 import { expectBulkData } from "../bulk-data";
 import { RowProgress } from "../restore/row-progress";
+import { currentHeader, unless, type KeySelection } from "./cluster-reads";
 import { isInPast, ownPastIn, type OwnPast } from "./own-past";
 
 export interface KeyPage {
@@ -42,10 +34,10 @@ export interface OwnBackup extends AsyncDisposable {
   readonly check: (lookUp: KeyLookup) => void;
 }
 
-/** Restores a backup into a temporary directory, and reads a range of it. @throws {CommandError} The backup can't be read. */
+/** Restores a backup into a temporary directory, and reads the selected keys of it. @throws {CommandError} The backup can't be read. */
 export async function* backupPages(
   choice: BackupChoice,
-  range: KeyRange,
+  { range, has }: KeySelection,
   client: Client,
 ): AsyncGenerator<KeyPage, void> {
   try {
@@ -61,7 +53,7 @@ export async function* backupPages(
       yield {
         revision: point.revision,
         latestRevision: point.next?.revision,
-        keyValues: page.map((fields) => new KeyValue(fields)),
+        keyValues: page.filter(({ key }) => has?.(key) ?? true).map((fields) => new KeyValue(fields)),
       };
   } catch (error) {
     throw explainedBackupError(error);
@@ -86,12 +78,11 @@ export async function openOwnBackup(
   client: Client,
   listed?: (past: readonly OwnPast[]) => void,
 ): Promise<OwnBackup> {
-  const { header } = await withRetries((options) =>
-    client.range(range, { ...options, limit: 1, keysOnly: true }),
-  );
-  const facts = await lineageFacts(client);
+  const { clusterId } = await currentHeader({ range }, client);
+  const overview = withRetries((options) => client.inspection.overview(options));
+  const facts = (await unless("UNIMPLEMENTED", overview))?.lineage; // etcd has none
   const pastIn = (all: OpenRestorePoint["histories"]): OwnPast[] => {
-    const found = ownPastIn(all, header.clusterId, facts);
+    const found = ownPastIn(all, clusterId, facts);
     listed?.(found);
     return found;
   };
@@ -140,16 +131,6 @@ async function openOwn(
   return await open({ ...choice, toRevision: `${revision}` });
 }
 
-/** `undefined` at etcd. */
-async function lineageFacts(client: Client): Promise<LineageFacts | undefined> {
-  try {
-    return (await withRetries((options) => client.inspection.overview(options))).lineage;
-  } catch (error) {
-    if (error instanceof QuorateError && error.code === "UNIMPLEMENTED") return undefined;
-    throw error;
-  }
-}
-
 /**
  * Returns some live keys of the range and of the whole store, and the `named` ones, as far as the user may read them. A copy of the cluster's past
  * has each that hasn't changed since. That also finds a rollback which no agent has seen.
@@ -166,7 +147,7 @@ export async function liveSample(
     (await withRetries((options) => client.range(keys, { ...options, revision, limit: COMPARED_KEYS })))
       .keyValues;
   const others = [everyKey(), ...named.map(exactly)].map(
-    async (keys) => (await unlessDenied(read(keys))) ?? [],
+    async (keys) => (await unless("PERMISSION_DENIED", read(keys))) ?? [],
   );
   return (await Promise.all([...others, read(range)])).flat();
 }
@@ -177,14 +158,4 @@ export function isSameVersion(live: KeyValue, saved: ReturnType<KeyLookup> | Key
     saved.modRevision === live.modRevision &&
     equalBytes(saved.value, live.value)
   );
-}
-
-/** Returns `undefined` if the user may not read that. */
-export async function unlessDenied<T>(read: Promise<T>): Promise<T | undefined> {
-  try {
-    return await read;
-  } catch (error) {
-    if (error instanceof QuorateError && error.code === "PERMISSION_DENIED") return undefined;
-    throw error;
-  }
 }

@@ -3,16 +3,18 @@
  *
  * A snapshot has no cluster id, and a restore would change that id anyway. Its members may all have been replaced, and two clusters with the
  * same peer URLs have the same member ids. So the data must tell. Kubernetes is known by the UID of its namespace `kube-system`. But a clone
- * has that UID too, so a sample of the live keys must also be in the snapshot, with their values and revisions. Without a UID, equal keys
- * could come from the same script, so a shared member is needed as well.
+ * has that UID too, so a sample of the live keys must also be in the snapshot, with their values and revisions. Whatever is selected, the
+ * sample has the last writes before the snapshot that the cluster still shows, because two clones differ in all since they parted.
+ *
+ * Without a UID, equal keys could come from the same script, so a shared member is needed as well.
  */
 import { binaryString, equalBytes, hexId } from "@quorate/base";
-import { everyKey, type KeyValue, type QuorateClient } from "@quorate/client";
+import { everyKey, type KeyRange, type KeyValue, type QuorateClient } from "@quorate/client";
 import { decodeValue, objectOf, REGISTRY_PREFIX, textAt } from "@quorate/kubernetes";
 import { CALL_TIMEOUT_MS, withRetries } from "../../connection/retries";
 import { CommandError } from "../../terminal/command-error";
 import { isSameVersion, liveSample } from "./backup-pages";
-import { currentHeader, isReadable, type KeySelection } from "./past-keys";
+import { currentHeader, isReadable, unless, type KeySelection } from "./cluster-reads";
 import type { Snapshot } from "./snapshot";
 
 export interface OriginFacts {
@@ -21,14 +23,14 @@ export interface OriginFacts {
   /** Of `kube-system`. `undefined` if that is missing or encrypted. */
   readonly snapshotUid: string | undefined;
   readonly liveUid: string | undefined;
-  /** Keys that the cluster had at the snapshot's revision, each with what the snapshot has. */
+  /** Keys that the cluster had at the snapshot's revision and may have changed since, each with what the snapshot has. */
   readonly sample: readonly { readonly live: KeyValue; readonly saved: KeyValue | undefined }[];
   readonly sharesMember: boolean;
 }
 
 type Client = Pick<QuorateClient, "get" | "range" | "pages" | "members">;
 
-/** So many of the keys that were written last before the snapshot are compared. A clone differs there first. */
+/** So many of the keys that were written last before the snapshot are compared. */
 const NEWEST_KEYS = 50;
 
 /** Says why the snapshot must not be used; `undefined` if it is the cluster's past. */
@@ -40,13 +42,20 @@ export function objectionTo(facts: OriginFacts): string | undefined {
   const stranger = "is of another cluster, or of a state that a restore has given up";
   if (snapshotRevision > liveRevision)
     return `${stranger}: it has revision ${snapshotRevision}, and this cluster only ${liveRevision}`;
-  const other = sample.find(({ live, saved }) => !isSameVersion(live, saved));
+  const isUnchanged = ({ live }: OriginFacts["sample"][number]): boolean =>
+    live.modRevision <= snapshotRevision;
+  const other = sample.find((pair) =>
+    isUnchanged(pair)
+      ? !isSameVersion(pair.live, pair.saved)
+      : pair.live.createRevision !== pair.saved?.createRevision,
+  )?.live;
   if (other !== undefined)
-    return `${stranger}: it lacks ${other.live.keyText} as this cluster wrote it at revision ${other.live.modRevision}`;
+    return `${stranger}: it lacks ${other.keyText} as this cluster wrote it at revision ${lastKnownWrite(other, snapshotRevision)}`;
+  const unchanged = sample.filter(isUnchanged);
   // Encryption is randomized, so no other cluster has written the same bytes.
-  const sharesCiphertext = sample.some(({ live }) => decodeValue(live.value).format === "encrypted");
-  if (hasUids || sharesCiphertext || (facts.sharesMember && sample.length > 0)) return undefined;
-  const lacking = sample.length > 0 ? "member" : "unchanged key";
+  const sharesCiphertext = unchanged.some(({ live }) => decodeValue(live.value).format === "encrypted");
+  if (hasUids || sharesCiphertext || (facts.sharesMember && unchanged.length > 0)) return undefined;
+  const lacking = unchanged.length > 0 ? "member" : "unchanged key";
   return `may be of another cluster: the two share no ${lacking}, and no namespace kube-system`;
 }
 
@@ -62,10 +71,11 @@ export async function requireOwnSnapshot(
   const isInHistory = await isReadable(snapshot.revision, selection, client);
   const revision = isInHistory ? snapshot.revision : liveRevision;
   const systemKey = `${kubernetesPrefix}namespaces/kube-system`;
-  const live = await liveSample(selection.range, client, revision, [
-    systemKey,
-    ...(await newestKeys(snapshot.revision, revision, selection, client)),
-  ]);
+  const newestIn = (range: KeyRange): Promise<Uint8Array[]> =>
+    newestKeys(snapshot.revision, revision, range, client);
+  const newest =
+    (await unless("PERMISSION_DENIED", newestIn(everyKey()))) ?? (await newestIn(selection.range));
+  const live = await liveSample(selection.range, client, revision, [systemKey, ...newest]);
   const wanted = new Set(live.map(({ key }) => binaryString(key)));
   const has = (key: Uint8Array): boolean => wanted.has(binaryString(key));
   const saved = [...snapshot.keysAt(snapshot.revision, { range: everyKey(), has })];
@@ -80,7 +90,7 @@ export async function requireOwnSnapshot(
     snapshotUid: uidIn(saved),
     liveUid: uidIn(live),
     sample: live
-      .filter(({ modRevision }) => modRevision <= snapshot.revision)
+      .filter(({ createRevision }) => createRevision <= snapshot.revision)
       .map((one) => ({ live: one, saved: saved.find(({ key }) => equalBytes(key, one.key)) })),
     sharesMember: members.some(({ id }) => snapshot.memberIds.includes(hexId(id))),
   });
@@ -91,17 +101,22 @@ export async function requireOwnSnapshot(
     ]);
 }
 
-/** Returns the keys of the range at `revision` whose last changes are the newest up to `upTo`. */
+/** Returns the last revision up to `upTo` at which a key is known to have been written: its last change, or else its creation. */
+function lastKnownWrite({ createRevision, modRevision }: KeyValue, upTo: number): number {
+  return modRevision <= upTo ? modRevision : createRevision;
+}
+
+/** Returns the keys of the range at `revision` that show the newest writes up to `upTo`. */
 async function newestKeys(
   upTo: number,
   revision: number,
-  { range }: KeySelection,
+  range: KeyRange,
   client: Client,
 ): Promise<Uint8Array[]> {
   let newest: KeyValue[] = [];
   for await (const page of client.pages(range, { revision, keysOnly: true, timeoutMs: CALL_TIMEOUT_MS }))
-    newest = [...newest, ...page.keyValues.filter(({ modRevision }) => modRevision <= upTo)]
-      .sort((a, b) => b.modRevision - a.modRevision)
+    newest = [...newest, ...page.keyValues.filter(({ createRevision }) => createRevision <= upTo)]
+      .sort((a, b) => lastKnownWrite(b, upTo) - lastKnownWrite(a, upTo))
       .slice(0, NEWEST_KEYS);
   return newest.map(({ key }) => key);
 }

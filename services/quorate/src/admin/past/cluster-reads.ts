@@ -1,0 +1,58 @@
+/** Small reads of the running cluster, which all sources of the past need. */
+import {
+  QuorateError,
+  type KeyRange,
+  type KeyValue,
+  type QuorateClient,
+  type ResponseHeader,
+} from "@quorate/client";
+import { withRetries } from "../../connection/retries";
+
+export interface KeySelection {
+  readonly range: KeyRange;
+  /** Chooses among the keys of the range. Default: all. */
+  readonly has?: (key: Uint8Array) => boolean;
+}
+
+type Client = Pick<QuorateClient, "range">;
+
+/** @param revision The read fails if that is compacted. Default: the newest. */
+export async function currentHeader(
+  { range }: KeySelection,
+  client: Client,
+  revision = 0,
+): Promise<ResponseHeader> {
+  const read = withRetries((options) =>
+    client.range(range, { ...options, revision, limit: 1, keysOnly: true }),
+  );
+  return (await read).header;
+}
+
+/** False if the revision is compacted. */
+export async function isReadable(
+  revision: number,
+  selection: KeySelection,
+  client: Client,
+): Promise<boolean> {
+  return (await unless("OUT_OF_RANGE", currentHeader(selection, client, revision))) !== undefined;
+}
+
+/** Returns a key as it was at a revision; `undefined` if it didn't exist, or that revision is compacted. */
+export function versionAt(
+  key: Uint8Array,
+  revision: number,
+  client: Pick<QuorateClient, "get">,
+): Promise<KeyValue | undefined> {
+  const read = withRetries((options) => client.get(key, { ...options, revision }));
+  return unless("OUT_OF_RANGE", read);
+}
+
+/** Returns `undefined` if the read fails with this code. */
+export async function unless<T>(code: QuorateError["code"], read: Promise<T>): Promise<T | undefined> {
+  try {
+    return await read;
+  } catch (error) {
+    if (error instanceof QuorateError && error.code === code) return undefined;
+    throw error;
+  }
+}
