@@ -93,7 +93,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
     file: `${FOLDER}/plan-recovery.ts`,
     find: "noteRefusal !== undefined && !isClone",
     replace: "false",
-    ...LIVES,
+    ...PLANNER,
   },
   {
     name: "recover-ignores-unreadable-witness",
@@ -125,6 +125,7 @@ export const RECOVERY_PLAN_MUTANTS: readonly Mutant[] = [
     file: `${FOLDER}/plan-recovery.ts`,
     find: "checkAgain(facts, confirmed, side) ?? ",
     replace: "",
+    needsWitness: true,
     ...LIVES,
   },
   {
