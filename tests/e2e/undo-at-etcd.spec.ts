@@ -121,6 +121,38 @@ class Store {
       expect(await own.valueOf("/registry/secrets/shop/db")).toBe(secret("second password"));
     });
 
+    it("hides a Secret under any key, and one that can't be decoded, and says so in JSON", async () => {
+      const values = {
+        "/registry/secrets/odd/raw": "password",
+        "/registry/~manifest": objectText("Secret", "m", { data: { a: "password" } }),
+      };
+      for (const [key, value] of Object.entries(values)) {
+        await own.put(key, value);
+        await own.client.deleteRange({ key: Buffer.from(key) });
+        const { stdout } = await own.undelete(key, "-w", "json");
+        expect(JSON.parse(stdout)).toMatchObject({ deleted: [{ hidden: true }] });
+        expect(stdout).not.toContain(btoa(value));
+      }
+    });
+
+    it("brings a CronJob back, unless it may repeat a run from before its deletion", async () => {
+      const key = "/registry/cronjobs/shop/yearly";
+      const ranIn = (year: number): string =>
+        objectText("CronJob", "y", {
+          spec: { schedule: "0 0 1 1 *", timeZone: "UTC" },
+          status: { lastScheduleTime: `${year}-01-01T00:00:00Z` },
+        });
+      const year = new Date().getUTCFullYear();
+      const asOf = ["--as-of", `${await own.put(key, ranIn(year - 2))}`];
+      const plans: string[] = [];
+      for (const last of [year - 1, year]) {
+        await own.put(key, ranIn(last));
+        await own.client.deleteRange({ key: Buffer.from(key) });
+        plans.push((await own.undelete(key, ...asOf)).stdout);
+      }
+      expect(plans).toEqual([`create ${key}\n`, `skip-rerun ${key}\n`]);
+    });
+
     it("takes an earlier revision of the snapshot, and says that etcd has no times", async () => {
       const revision = await own.put("mode", "first");
       await own.put("mode", "second");

@@ -46,14 +46,16 @@ class Recovery {
     this.#demandNone("The undo has harmed live objects", lossesOf(live, objects).map(lossText));
     this.#demandNone("The undo hasn't kept its promise", lossesOf(promised, objects).map(lossText));
     this.#checkExitCode(done);
+    const orphans = plan.written.filter((key) => !promised.has(key));
+    if (orphans.length > 0) this.#demandFailure(orphans, done);
     const settings = `/registry/configmaps/${this.api.name}/${SETTINGS}`;
     if (scenario.deleted === "part" && promised.has(settings)) await this.#takeBack(done);
     const isSimple = scenario.encryption !== "everything" && past.keys().every(existenceTest(past, live));
     if (isSimple) expect(done.exitCode).toBe(0);
   }
 
-  /** The plan promises each key that it writes, unless it says that the owner may be gone, and that is so. */
-  #promisesOf({ written, mayBeOrphans }: Plan): Objects {
+  /** Returns the written objects that must stay: all but those that have no owner any more. */
+  #promisesOf({ written }: Plan): Objects {
     const { past, live, scenario } = this;
     const forgotten = restorableKeys(past, live, scenario.encryption).filter((key) => !written.includes(key));
     this.#demandNone("The plan leaves out objects that can come back", forgotten);
@@ -62,8 +64,20 @@ class Recovery {
       written.filter((key) => !past.has(key)),
     );
     const canExist = existenceTest(past, live);
-    const promised = written.filter((key) => canExist(key) || !mayBeOrphans.includes(key));
-    return new Map(promised.map((key) => [key, past.get(key)!]));
+    return new Map(written.filter(canExist).map((key) => [key, past.get(key)!]));
+  }
+
+  /** Only a missing object that is encrypted may be written without its owner. Kubernetes deletes it again, and the command must fail. */
+  #demandFailure(orphans: readonly string[], { exitCode }: Finished): void {
+    const { encryption } = this.scenario;
+    const isHidden = (key: string): boolean =>
+      !this.live.has(key) &&
+      (encryption === "everything" || (encryption === "secrets" && this.past.get(key)!.kind === "Secret"));
+    this.#demandNone(
+      "The plan has objects whose owner it knows to be gone",
+      orphans.filter((key) => !isHidden(key)),
+    );
+    expect(exitCode).toBe(1);
   }
 
   async #demandRefusal(plan: Plan): Promise<void> {

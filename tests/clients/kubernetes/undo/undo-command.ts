@@ -17,8 +17,6 @@ export interface Plan {
   readonly confirm: readonly string[];
   /** The keys that it creates or overwrites. */
   readonly written: readonly string[];
-  /** Those of them that are encrypted, and may belong to an object that doesn't come back. */
-  readonly mayBeOrphans: readonly string[];
   /** The size of their values. */
   readonly bytes: number;
 }
@@ -73,7 +71,7 @@ export class UndoCommand {
     } = JSON.parse(stdout) as {
       readonly plan: string;
       readonly confirm?: readonly string[];
-      readonly keys: readonly { action: string; kv: { key: string; value: string }; may_be_orphan?: true }[];
+      readonly keys: readonly { action: string; kv: { key: string; value: string } }[];
     };
     const keyText = (key: string): string => Buffer.from(key, "base64").toString();
     const writes = keys.filter(({ action }) => action === "create" || action === "overwrite");
@@ -81,7 +79,6 @@ export class UndoCommand {
       name: plan,
       confirm,
       written: writes.map(({ kv }) => keyText(kv.key)),
-      mayBeOrphans: writes.filter((write) => write.may_be_orphan).map(({ kv }) => keyText(kv.key)),
       bytes: writes.reduce((sum, { kv }) => sum + Buffer.byteLength(kv.value, "base64"), 0),
     };
   }

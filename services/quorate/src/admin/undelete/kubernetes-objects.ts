@@ -1,6 +1,4 @@
 /** Reads what an undo must know of a stored Kubernetes object. It is little, so that a plan need not keep or decode the object again. */
-import { cronSchedule } from "@quorate/backup-agent";
-import { minOf } from "@quorate/base";
 import type { KeyValue } from "@quorate/client";
 import {
   decodeValue,
@@ -42,14 +40,13 @@ export interface KubernetesObject extends RegistryKey {
   readonly binding: string | undefined;
   /** What only one Service may have, such as `cluster IP 10.0.0.7` and `node port 30080`. */
   readonly addresses: readonly string[];
-  /** When Kubernetes would run a Job, CronJob or Pod that does its work once, in milliseconds since 1970. Infinite if never. */
-  readonly runsAt: number;
+  /** True for a Job, or a Pod that does its work once, which is not known to have ended. */
+  readonly isUnfinished: boolean;
 }
 
 /** They find the end of an unknown prefix. Of the objects outside namespaces, only these two kinds matter to an undo. */
 const PATH_IN_NAMESPACE = /(?<=.\/)(?:(?:services|[^/]*\.[^/]*)\/)?[^/]+\/[^/]+\/[^/]+$/;
 const PATH_OUTSIDE = /(?<=\/)(?:namespaces|persistentvolumes)\/[^/]+$/;
-const AT_ONCE = 0;
 
 /**
  * Returns `undefined` for a key that is not of Kubernetes.
@@ -85,7 +82,7 @@ export function kubernetesObjectOf(
       path === "endpointslices" ? owners.length > 0 : path === "services/endpoints" && isFilled(json),
     binding: bindingOf(path, json),
     addresses: path === "services/specs" ? addressesOf(valueAt(json, "spec")) : [],
-    runsAt: isEncrypted && ["jobs", "cronjobs", "pods"].includes(path) ? AT_ONCE : runTimeOf(path, json),
+    isUnfinished: path === "jobs" ? !hasEnded(json) : path === "pods" && (isEncrypted || isStillToRun(json)),
   };
 }
 
@@ -139,37 +136,16 @@ function addressesOf(spec: Json | undefined): string[] {
   ];
 }
 
-function runTimeOf(path: string, json: Json | undefined): number {
-  const isEnd = (condition: Json): boolean =>
-    ["Complete", "Failed"].includes(textAt(condition, "type") ?? "") &&
-    textAt(condition, "status") === "True";
-  switch (path) {
-    case "jobs":
-      return listAt(json, "status", "conditions").some(isEnd) ? Infinity : AT_ONCE;
-    case "pods": {
-      const isService = (textAt(json, "spec", "restartPolicy") ?? "Always") === "Always";
-      return isService || ["Succeeded", "Failed"].includes(textAt(json, "status", "phase") ?? "")
-        ? Infinity
-        : AT_ONCE;
-    }
-    case "cronjobs":
-      return valueAt(json, "spec", "suspend") === true ? Infinity : nextRunOf(json);
-    default:
-      return Infinity;
-  }
+function hasEnded(job: Json | undefined): boolean {
+  return listAt(job, "status", "conditions").some(
+    (condition) =>
+      ["Complete", "Failed"].includes(textAt(condition, "type") ?? "") &&
+      textAt(condition, "status") === "True",
+  );
 }
 
-/** A CronJob makes up for the runs that it finds missed since its last one, although those may have happened before its deletion. */
-function nextRunOf(cronJob: Json | undefined): number {
-  const last =
-    textAt(cronJob, "status", "lastScheduleTime") ?? textAt(cronJob, "metadata", "creationTimestamp");
-  const zone = textAt(cronJob, "spec", "timeZone");
-  // Without a zone it has that of kube-controller-manager: UTC in a container, and else most likely this machine's.
-  const zones = zone === undefined ? ["UTC", new Intl.DateTimeFormat().resolvedOptions().timeZone] : [zone];
-  try {
-    const schedules = zones.map((one) => cronSchedule(textAt(cronJob, "spec", "schedule") ?? "", one));
-    return minOf(schedules.map((schedule) => schedule.after(Date.parse(last ?? "")) ?? AT_ONCE));
-  } catch {
-    return AT_ONCE; // a schedule that only Kubernetes understands
-  }
+/** False for a Pod that runs always, or has ended. */
+function isStillToRun(pod: Json | undefined): boolean {
+  const isService = (textAt(pod, "spec", "restartPolicy") ?? "Always") === "Always";
+  return !isService && !["Succeeded", "Failed"].includes(textAt(pod, "status", "phase") ?? "");
 }

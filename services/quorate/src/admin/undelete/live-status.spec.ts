@@ -43,6 +43,14 @@ describe("the live status", () => {
     },
   );
 
+  it("may be none, and the generation goes on all the same", () => {
+    const policy = (generation: number): Uint8Array => {
+      const type = message([1, "networking.k8s.io/v1"], [2, "NetworkPolicy"]);
+      return Buffer.concat([utf8("k8s\0"), message([1, type], [2, message([1, message([7, generation])])])]);
+    };
+    expect(Buffer.from(withLiveStatus(policy(1), policy(5))!)).toEqual(policy(6));
+  });
+
   it("is spliced into JSON, whose other members keep their text", () => {
     const json = (generation: number, spec: string, status: string): Uint8Array =>
       utf8(

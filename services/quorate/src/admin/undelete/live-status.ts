@@ -52,19 +52,25 @@ export function withLiveStatus(past: Uint8Array, live: Uint8Array): Uint8Array |
   const generation = Number(valueAt(current.object, "metadata", "generation") ?? 0);
   if (isAlike && old.format === "json") return spliceJson(textOf(past), textOf(live), generation);
   const status = fieldNumberOf(apiVersion, textAt(current.object, "kind")!, "status");
-  if (isAlike && old.format === "protobuf" && status !== undefined)
-    return spliceProtobuf(past, live, status, generation);
   // A kind that the table lacks shows its fields by number, and any of them may be the status.
   const isUnknown = Object.keys(current.object).some((name) => name.startsWith("#"));
+  if (isAlike && old.format === "protobuf" && (status !== undefined || !isUnknown))
+    return spliceProtobuf(past, live, status, generation);
   const isSame = equalJson(old.object["status"] ?? null, current.object["status"] ?? null);
   return isSame && !isUnknown ? past : undefined;
 }
 
-/** @param generation The live one; 0 if the kind has none. */
-function spliceProtobuf(past: Uint8Array, live: Uint8Array, status: number, generation: number): Uint8Array {
+/** @param status The field's number, if the kind has one. @param generation The live one; 0 if the kind has none. */
+function spliceProtobuf(
+  past: Uint8Array,
+  live: Uint8Array,
+  status: number | undefined,
+  generation: number,
+): Uint8Array {
   const envelope = past.subarray(MAGIC_BYTES);
   const liveObject = fieldOf(live.subarray(MAGIC_BYTES), FIELD.object)!;
-  let object = withField(fieldOf(envelope, FIELD.object)!, status, fieldOf(liveObject, status));
+  let object = fieldOf(envelope, FIELD.object)!;
+  if (status !== undefined) object = withField(object, status, fieldOf(liveObject, status));
   const metadata = fieldOf(object, FIELD.metadata);
   if (generation > 0 && metadata !== undefined)
     object = withField(object, FIELD.metadata, withField(metadata, FIELD.generation, generation + 1));

@@ -64,10 +64,10 @@ export function withOwnership(steps: readonly UndoStep[], others: OtherOwners): 
     return found.createRevision <= others.pastRevision || others.restored.has(found.keyText) || undefined;
   };
   const isManaged = ({ live, object }: UndoStep): boolean => {
-    const { path, owners, namespace, runsAt } = object!;
+    const { path, owners, namespace, isUnfinished } = object!;
     const controller = owners.find(({ isController }) => isController);
     if (live !== undefined || controller === undefined || !MADE_ON_DEMAND.includes(path)) return false;
-    if (SHORT_LIVED.includes(path) && (!missing.has(namespace) || runsAt !== Infinity)) return true;
+    if (SHORT_LIVED.includes(path) && (!missing.has(namespace) || isUnfinished)) return true;
     // After an interruption, the controller in a missing namespace may be back already.
     const step = stepOf(controller);
     if (missing.has(namespace)) return exists(controller, object!) === false;
@@ -82,12 +82,11 @@ export function withOwnership(steps: readonly UndoStep[], others: OtherOwners): 
     );
     return found.length > 0 && !found.includes(true) && !keepsOwner;
   };
-  // Any object that stays away may be the owner that an encrypted one hides.
+  // An encrypted value hides its owners, so it overwrites a live object only if no object stays away.
   const mayOwn = (step: UndoStep): boolean => ![...SHORT_LIVED, "events"].includes(step.object!.path);
-  let isOwnerGone = false;
   for (let count = -1; count < skipped.size;) {
     count = skipped.size;
-    isOwnerGone = objects.some((step) => isGone(step) && mayOwn(step));
+    const isOwnerGone = objects.some((step) => isGone(step) && mayOwn(step));
     for (const step of objects) {
       if (skipped.has(step) || !(isWrite(step) || step.action === "rerun")) continue;
       const risksLiveObject = isOwnerGone && step.object!.isEncrypted && step.live && step.isChosen !== true;
@@ -95,10 +94,5 @@ export function withOwnership(steps: readonly UndoStep[], others: OtherOwners): 
       else if (isWrite(step) && (risksLiveObject || isOrphan(step))) skipped.set(step, "orphan");
     }
   }
-  return steps.map((step) => {
-    if (skipped.has(step)) return { ...step, action: skipped.get(step)! };
-    return isOwnerGone && isWrite(step) && step.object?.isEncrypted === true
-      ? { ...step, mayBeOrphan: true }
-      : step;
-  });
+  return steps.map((step) => (skipped.has(step) ? { ...step, action: skipped.get(step)! } : step));
 }

@@ -1,6 +1,6 @@
 /** Reads the past and the live cluster, and gives the planner what it needs. It decides nothing itself. */
-import { binaryString, compareBytes, minOf } from "@quorate/base";
-import { prefix, type KeyValue, type QuorateClient } from "@quorate/client";
+import { binaryString, compareBytes, minOf, successorOf } from "@quorate/base";
+import { between, prefix, type KeyValue, type QuorateClient } from "@quorate/client";
 import { CALL_TIMEOUT_MS, forEachConcurrently, withRetries } from "../../connection/retries";
 import { CommandError } from "../../terminal/command-error";
 import { kubernetesObjectOf, type KubernetesObject } from "./kubernetes-objects";
@@ -114,9 +114,15 @@ export async function readPlan(
   }
   steps.sort((a, b) => compareBytes(a.past.key, b.past.key));
   const newer = onlyMissing ? 0 : (await countKeys(selection, now, client)) - counts.existing;
-  const proven = await provenSteps(steps, past, latest);
+  const around = {
+    ...(await surroundingsOf(steps, client)),
+    proven: await provenSteps(steps, past, latest),
+    deletedCronJobs: await deletedCronJobs(steps, pastRevision, client),
+    restored,
+    pastRevision,
+  };
   return {
-    ...planUndo(steps, { ...(await surroundingsOf(steps, client)), proven, restored, pastRevision }, request),
+    ...planUndo(steps, around, request),
     pastRevision,
     isInexact: latest > pastRevision,
     plannedAt: earlierPlanAt ?? now,
@@ -183,6 +189,24 @@ async function surroundingsOf(
       )
     : [];
   return { live, usedKeys, services, endedLeases: await endedLeases(steps, client) };
+}
+
+/** Reads the history only if a missing CronJob may repeat a run. */
+async function deletedCronJobs(
+  steps: readonly UndoStep[],
+  after: number,
+  client: Client,
+): Promise<Map<string, Uint8Array>> {
+  const doubtful = steps.filter(
+    ({ action, object, live }) => action === "rerun" && object!.path === "cronjobs" && live === undefined,
+  );
+  if (doubtful.length === 0) return new Map();
+  const range = between(doubtful[0]!.past.key, successorOf(doubtful.at(-1)!.past.key));
+  const read = client.deletedKeys(range, { ...DELETIONS_READ, keysOnly: false, after });
+  const keys = (await unless("PERMISSION_DENIED", read))?.keys ?? [];
+  return new Map(
+    keys.flatMap(({ previous }) => (previous ? [[previous.keyText, previous.value] as const] : [])),
+  );
 }
 
 /** Searches the live objects of a resource in all namespaces. */

@@ -1,7 +1,8 @@
 /** Shows the plan of an undo. */
 import { binaryString, EMPTY_BYTES } from "@quorate/base";
-import { KeyValue } from "@quorate/client";
+import type { KeyValue } from "@quorate/client";
 import { compareValues, describeObject, differenceLines, type Comparison } from "@quorate/kubernetes";
+import { differencesJson } from "../../output/differences";
 import { keyValueFields } from "../../output/kv-fields";
 import { keyValueJson } from "../../output/kv-json";
 import {
@@ -11,12 +12,15 @@ import {
   table,
   textLine,
   textLines,
+  withoutZeros,
+  type JsonObject,
   type OutputFormat,
 } from "../../output/output-format";
 import { timeCell, timeJson } from "../../output/revision-times";
 import type { PastKeys } from "../past/past-keys";
 import type { ReadPlan } from "./read-plan";
-import { isWrite, keysText, namesOf, type UndoAction, type UndoStep } from "./undo-step";
+import { confirmationsOf } from "./undo-plan";
+import { isWrite, keysText, namesOf, withValue, type UndoAction, type UndoStep } from "./undo-step";
 
 export interface PlanView {
   readonly format: OutputFormat;
@@ -56,8 +60,7 @@ export function renderPlan(
     deletions?.get(binaryString(past.key)) ?? { revision: pastRevision, time: undefined };
   const labelOf = (step: UndoStep): string =>
     isList ? `${deletionOf(step).revision}` : `${isWrite(step) ? "" : "skip-"}${step.action}`;
-  const confirm =
-    hazards.length > 0 ? [...new Set(hazards.map(({ confirmation }) => confirmation))] : undefined;
+  const confirm = hazards.length > 0 ? confirmationsOf(hazards) : undefined;
   switch (view.format) {
     case "simple":
       return inParts(rows, (step) => textLine(`${labelOf(step)} ${step.past.keyText}`));
@@ -66,6 +69,7 @@ export function renderPlan(
         ? jsonLineParts({ confirm }, "deleted", rows, (step) => ({
             revision: deletionOf(step).revision,
             prev_kv: keyValueJson(visible(step, view)),
+            ...hiddenJson(step, view),
             ...timeJson(deletionOf(step).time),
           }))
         : jsonLineParts({ plan: name, revision: pastRevision, confirm }, "keys", rows, (step) => ({
@@ -73,8 +77,8 @@ export function renderPlan(
             kv: keyValueJson(visible(step, view)),
             ...(step.isAnew === true && { created_anew: true }),
             ...(step.isUncertain === true && { uncertain: true }),
-            ...(step.mayBeOrphan === true && { may_be_orphan: true }),
-            differences: comparisonOf(step, view)?.differences.map((difference) => ({ ...difference })),
+            ...hiddenJson(step, view),
+            ...differencesJsonOf(step, view),
           }));
     case "fields":
       return inParts(rows, (step) =>
@@ -126,11 +130,30 @@ function valueText({ past, object }: UndoStep, { showSecrets }: PlanView): strin
   return described === undefined ? past.text : described.text.trimEnd() || described.title;
 }
 
-/** Returns the key-value for scripts. That of a readable Secret has no value. */
-function visible({ past, object }: UndoStep, { showSecrets }: PlanView): KeyValue {
-  if (showSecrets === true || object?.path !== "secrets" || object.isEncrypted) return past;
-  const { key, createRevision, modRevision, version, lease } = past;
-  return new KeyValue({ key, value: EMPTY_BYTES, createRevision, modRevision, version, lease });
+/** Only a value that names a Secret, or whose key does, is decoded for this. */
+function isHidden({ past, object }: UndoStep, { showSecrets }: PlanView): boolean {
+  if (showSecrets === true) return false;
+  const { keyText, value } = past;
+  if (
+    !keyText.includes("secrets/") &&
+    !Buffer.from(value.buffer, value.byteOffset, value.length).includes("Secret")
+  )
+    return false;
+  return describeObject(keyText, value, { prefix: object?.prefix })?.hasHidden === true;
+}
+
+/** Returns the key-value for scripts. One with a Secret's data has no value. */
+function visible(step: UndoStep, view: PlanView): KeyValue {
+  return isHidden(step, view) ? withValue(step.past, EMPTY_BYTES) : step.past;
+}
+
+function hiddenJson(step: UndoStep, view: PlanView): JsonObject {
+  return withoutZeros({ hidden: isHidden(step, view) });
+}
+
+function differencesJsonOf(step: UndoStep, view: PlanView): JsonObject {
+  const comparison = comparisonOf(step, view);
+  return comparison === undefined ? {} : differencesJson(comparison);
 }
 
 export function summaryOf(plan: ReadPlan, { source }: PastKeys, { name }: PlanView): string[] {
@@ -169,10 +192,6 @@ export function summaryOf(plan: ReadPlan, { source }: PastKeys, { name }: PlanVi
     );
   return [
     ...lines,
-    ...note(
-      writes.filter(({ mayBeOrphan }) => mayBeOrphan),
-      "with encrypted values may belong to an object that doesn't come back. Kubernetes then deletes them again.",
-    ),
     ...note(
       writes.filter(({ leaseNeed }) => leaseNeed === "ended"),
       "whose lease has ended will be written without a lease. Such keys stay until they are deleted.",

@@ -76,6 +76,7 @@ function planOf(past: readonly KeyValue[], live: readonly KeyValue[] = [], optio
   const surroundings = {
     ...{ pastRevision: PAST_REVISION, restored: new Set<string>(), proven: new Set<UndoStep>() },
     endedLeases: new Set([0x2an]),
+    deletedCronJobs: new Map<string, Uint8Array>(),
     services: objects.filter(({ keyText }) => keyText.includes("/services/specs/")),
     usedKeys: new Set(objects.flatMap(({ object }) => keyUseOf(object) ?? [])),
     ...options,
@@ -154,6 +155,14 @@ describe("an undo rewinds no work:", () => {
     ["a Pod that runs always", "pods", { spec: { restartPolicy: "Always" } }, "create"],
     ["a CronJob that was due since", "cronjobs", hourly("2026-01-31T10:00:00Z"), "rerun"],
     ["a CronJob that wasn't", "cronjobs", hourly("2026-01-31T12:00:00Z"), "create"],
+    ["an encrypted CronJob", "cronjobs", SEALED, "rerun"],
+    ["an encrypted Pod", "pods", SEALED, "rerun"],
+    [
+      "a CronJob whose run is past its deadline",
+      "cronjobs",
+      { spec: { schedule: "30 * * * *", timeZone: "UTC", startingDeadlineSeconds: 60 } },
+      "create",
+    ],
     ["a suspended CronJob", "cronjobs", hourly("2026-01-31T10:00:00Z", true), "create"],
   ])(
     "%s that is missing is judged by whether it would run, unless the user chooses it",
@@ -164,6 +173,20 @@ describe("an undo rewinds no work:", () => {
       expect(actionsOf(past, [], { rerun: [`/registry/${path}/`] })).toEqual(["create"]);
     },
   );
+
+  it("a CronJob goes on with its schedule, unless the run that it would start has happened before its deletion", () => {
+    const at = (hour: number): KeyValue => stored("cronjobs/shop/x", hourly(`2026-01-31T${hour}:00:00Z`));
+    const sealed = stored("cronjobs/shop/x", SEALED);
+    const action = (past: KeyValue, { keyText, value }: KeyValue): string[] =>
+      actionsOf([past], [], { deletedCronJobs: new Map([[keyText, value]]) });
+    expect([at(10), at(11), at(12), sealed].flatMap((deleted) => action(at(10), deleted))).toEqual([
+      "create",
+      "create",
+      "rerun",
+      "rerun",
+    ]);
+    expect(action(sealed, sealed)).toEqual(["create"]);
+  });
 
   it("a CronJob that replaces a new one needs that choice too", () => {
     const past = [stored("cronjobs/shop/x", hourly("2026-01-31T10:00:00Z"))];
@@ -405,19 +428,19 @@ describe("an object of Kubernetes is left alone", () => {
     expect(lives.flatMap((live) => actionsOf(past, live))).toEqual(["orphan", "overwrite", "create"]);
   });
 
-  it("if it is live and encrypted while any possible owner stays away; a missing one is marked", () => {
+  it("if it is live and encrypted while any possible owner stays away; a missing one comes back", () => {
     const past = [
       stored("statefulsets/shop/db"),
       stored("secrets/shop/live", SEALED),
       stored("secrets/shop/missing", SEALED),
     ];
     const live = stored("secrets/shop/live", RESEALED);
-    const marks = (...others: KeyValue[]) =>
-      planOf(past, [live, ...others]).steps.map(
-        ({ action, mayBeOrphan }) => `${action}${mayBeOrphan ? "?" : ""}`,
-      );
-    expect(marks(stored("statefulsets/shop/db", ANEW))).toEqual(["anew", "orphan", "create?"]);
-    expect(marks()).toEqual(["create", "overwrite", "create"]);
+    expect(actionsOf(past, [live, stored("statefulsets/shop/db", ANEW)])).toEqual([
+      "anew",
+      "orphan",
+      "create",
+    ]);
+    expect(actionsOf(past, [live])).toEqual(["create", "overwrite", "create"]);
   });
 
   const volume = (uid: string, persistentVolumeReclaimPolicy = "Retain"): KeyValue =>

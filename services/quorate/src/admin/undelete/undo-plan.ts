@@ -4,6 +4,7 @@
  * `stepFor` has judged each key by itself, while the past was streamed. This file judges the steps together: their leases and owners, the
  * order of the writes, and what only the user can rule out.
  */
+import { mayRepeatRun } from "./cron-jobs";
 import type { KubernetesObject } from "./kubernetes-objects";
 import { withOwnership, type OtherOwners } from "./ownership";
 import { isWrite, namesOf, withEndedLeases, type UndoRequest, type UndoStep } from "./undo-step";
@@ -30,6 +31,8 @@ export interface Surroundings extends OtherOwners {
   readonly endedLeases: ReadonlySet<bigint>;
   /** The uncertain steps whose keys still had their old values at the last revision that may be from before the given time. */
   readonly proven: ReadonlySet<UndoStep>;
+  /** The last values of the deleted CronJobs that may repeat a run, as far as the history has them. */
+  readonly deletedCronJobs: ReadonlyMap<string, Uint8Array>;
   /** Of all namespaces, if a step writes a Service. `undefined` if the user may not read them. */
   readonly services: readonly LiveObject[] | undefined;
   /** The encryption keys that live objects use, as {@link keyUseOf} names them. */
@@ -56,7 +59,9 @@ export function planUndo(
 ): UndoPlan {
   const certain = differing.map((step): UndoStep => {
     const isUncertain = step.isUncertain === true && !around.proven.has(step);
-    const action = isUncertain && request.isUnseen ? "uncertain" : step.action;
+    const deleted = step.action === "rerun" ? around.deletedCronJobs.get(step.past.keyText) : undefined;
+    const goesOn = deleted !== undefined && !mayRepeatRun(step.past.value, request.time, deleted);
+    const action = isUncertain && request.isUnseen ? "uncertain" : goesOn ? "create" : step.action;
     return withEndedLeases({ ...step, action, isUncertain }, around.endedLeases);
   });
   const steps = withOwnership(certain, around);
@@ -67,6 +72,11 @@ export function planUndo(
     order,
     hazards: [...unsafeOrder(order), ...takenAddresses(writes, around), ...lostKeys(writes, around)],
   };
+}
+
+/** Returns the values of `--confirm` that lift the hazards. */
+export function confirmationsOf(hazards: readonly Hazard[]): Confirmation[] {
+  return [...new Set(hazards.map(({ confirmation }) => confirmation))];
 }
 
 /** Returns the hazards that forbid the writes. */

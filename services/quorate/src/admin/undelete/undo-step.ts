@@ -1,6 +1,7 @@
 /** The first half of the planner: what an undo does with one key, judged by that key alone. It is pure. */
 import { equalBytes } from "@quorate/base";
 import { KeyValue } from "@quorate/client";
+import { mayRepeatRun } from "./cron-jobs";
 import { kubernetesObjectOf, type KubernetesObject } from "./kubernetes-objects";
 import { differOnlyInStatus, withLiveStatus } from "./live-status";
 
@@ -42,8 +43,6 @@ export interface UndoStep {
   readonly isChosen?: boolean;
   /** `past` may have been replaced before the given time. */
   readonly isUncertain?: boolean;
-  /** It is encrypted, and may belong to an object that doesn't come back. */
-  readonly mayBeOrphan?: boolean;
   /** "optional": the key comes back also if its lease has ended. "ended": it has. */
   readonly leaseNeed?: "optional" | "ended" | undefined;
   /** The revision at which the undo has written it. */
@@ -144,9 +143,8 @@ function wouldRerun(
   object: KubernetesObject | undefined,
   { rerun, time }: UndoRequest,
 ): boolean {
-  return (
-    object !== undefined && object.runsAt <= time && !rerun.some((start) => past.keyText.startsWith(start))
-  );
+  if (object === undefined || rerun.some((start) => past.keyText.startsWith(start))) return false;
+  return object.path === "cronjobs" ? mayRepeatRun(past.value, time) : object.isUnfinished;
 }
 
 /** Returns what overwrites the live key; `undefined` if its status can't be kept. */
@@ -155,8 +153,14 @@ export function restoredVersion({ past, live, object, liveObject, isAnew }: Undo
   // The phase Terminating belongs to the mark of deletion. Without that, it would close the namespace for ever.
   if (object.path === "namespaces" && liveObject?.isBeingDeleted === true) return past;
   const value = withLiveStatus(past.value, live!.value);
-  const { key, createRevision, modRevision, version, lease } = past;
-  return value && new KeyValue({ key, value, createRevision, modRevision, version, lease });
+  return value && withValue(past, value);
+}
+
+export function withValue(
+  { key, createRevision, modRevision, version, lease }: KeyValue,
+  value: Uint8Array,
+): KeyValue {
+  return new KeyValue({ key, value, createRevision, modRevision, version, lease });
 }
 
 /** @param object Set for an object of Kubernetes, whose status doesn't count. */

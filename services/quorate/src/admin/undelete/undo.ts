@@ -32,7 +32,7 @@ import { isSnapshotFile, Snapshot } from "../past/snapshot";
 import { requireOwnSnapshot } from "../past/snapshot-origin";
 import { takeBackCommand } from "./take-back";
 import { renderDifferences, renderPlan, summaryOf } from "./undo-output";
-import { isMissed, unconfirmed } from "./undo-plan";
+import { confirmationsOf, isMissed, unconfirmed } from "./undo-plan";
 import { isWrite, keysText, namesOf, type UndoStep } from "./undo-step";
 import { carryOut } from "./undo-writes";
 import { ValueSpool } from "./value-spool";
@@ -171,9 +171,7 @@ function advise(plan: ReadPlan, past: PastKeys, name: string | undefined, flags:
 }
 
 function confirmFlags(plan: ReadPlan, flags: UndoFlags): string[] {
-  return [
-    ...new Set(unconfirmed(plan, flags.confirm).map(({ confirmation }) => `--confirm ${confirmation}`)),
-  ];
+  return confirmationsOf(unconfirmed(plan, flags.confirm)).map((word) => `--confirm ${word}`);
 }
 
 /** @throws {CommandError} A hazard forbids the writes, or not all that was asked for is back. */
