@@ -64,6 +64,7 @@ async function bundlePage() {
       "@quorate/inspection": "./libs/inspection/src/index.ts",
       "@quorate/kubernetes": "./libs/kubernetes/src/index.ts",
       "@quorate/lifecycle": "./libs/lifecycle/src/advice/remedy.ts",
+      "@quorate/queue": "./libs/queue/src/index.ts",
       "@quorate/quorum": "./libs/quorum/src/index.ts",
     },
     logLevel: "warning",

@@ -185,6 +185,35 @@ describe("an application with OpenTelemetry", () => {
       expect(attributes["messaging.message.id"]).toMatch(add!.attributes["messaging.message.id"] as string);
     }
     expect(active).toBe(runs[2]);
+    expect(runs[1]!.events).toMatchObject([
+      {
+        name: "exception",
+        attributes: {
+          "exception.type": "RangeError",
+          "exception.stacktrace": expect.stringMatching(/^ +at .*application-traces/) as string,
+        },
+      },
+    ]);
+  });
+
+  it("gets from a failed job's span to the job, and has no traces of the worker's own requests", async () => {
+    await using worker = await connect({ traceErrors: true });
+    const queue = worker.queue("reports", { attemptsMax: 1, onDead: () => undefined });
+    const first = own.length;
+    const stop = new AbortController();
+    const fail = (): Promise<never> => Promise.reject(new Error("no printer"));
+    const working = queue.work(fail, { signal: stop.signal, onError: () => stop.abort() });
+    await inTrace("8", () => client.queue("reports").add(SECRET, { id: SECRET, delayMs: 50 }));
+    await working;
+    const roots = own.slice(first).filter(({ parentSpanContext }) => parentSpanContext === undefined);
+    expect(roots.map(({ name }) => name)).toEqual([]);
+
+    const [{ attributes, events }] = ownIn("8", "process reports") as [(typeof own)[number]];
+    expect(events[0]?.attributes).toMatchObject({ "exception.message": "no printer" });
+    expect(await queue.get(attributes["messaging.message.id"] as string)).toMatchObject({
+      id: SECRET,
+      state: "dead",
+    });
   });
 
   it("sees keys in its own spans if it asks for them", async () => {

@@ -41,6 +41,7 @@ describe("a queue in operation", () => {
     await load.stop(patience.withinMs);
     expect(load.violations).toEqual([]);
     expect(load.cancelled).toBeGreaterThan(0);
+    expect(load.pauses).toBeGreaterThan(0);
   }, 180_000);
 
   it("shows its dead jobs to operators, also after a restart, until they are deleted", async () => {

@@ -162,6 +162,36 @@ describe("the recipes", () => {
     3 * RECOVERY_MS,
   );
 
+  it(
+    "take no job while the queue is paused",
+    async () => {
+      const queue = client.queue("work");
+      // The first language uses the library.
+      for (const [at, language] of languages.slice(1).entries()) {
+        const worker = new RecipeProgram(language, language.command("worker"));
+        programs.push(worker);
+        await queue.add(`${200 + at}`);
+        await eventually("the worker to run", { withinMs: RECOVERY_MS }, () => worker.lines.length === 1);
+        await queue.pause();
+        const id = await queue.add(`${300 + at}`);
+        // A recipe returns an abandoned job also during a pause. After the second time, it has had its turn to take the job.
+        for (let round = 0; round < 2; round += 1) {
+          await client.delete(`work/ready/${id}`);
+          await eventually("the job to return", { withinMs: RECOVERY_MS }, () =>
+            client.get(`work/ready/${id}`),
+          );
+        }
+        expect(await queue.get(id)).toMatchObject({ state: "waiting", attempts: 0 });
+        const { revision } = await client.range("work");
+        await queue.resume();
+        await eventually("the second result", { withinMs: RECOVERY_MS }, () => worker.lines.length === 2);
+        expect(await client.get(`work/jobs/${id}`, { revision })).toMatchObject({ version: 1 });
+        await worker.kill();
+      }
+    },
+    3 * RECOVERY_MS,
+  );
+
   // A call is repeated when its answer is lost. The second revoke then finds no lease.
   it(
     "go on if the lease of a lock is already gone when they revoke it",

@@ -15,7 +15,7 @@ const STEP_MS = 60_000;
 const PAGES_MS = 300_000;
 
 /** What readers of `integration-tests.md` and `work-queues.md` have besides the packages of a release. */
-const TOOLS = ["jest", "@swc", ".bin/jest", "zod"];
+const TOOLS = ["jest", "@swc", ".bin/jest", "zod", "croner"];
 
 // Goal: the examples in the README and the user pages work for those who have installed the packages. Method: the packages are installed in
 // an empty folder, where their `quorate dev` runs a cluster. One shell for each page runs its examples in order: shell blocks, and

@@ -17,12 +17,15 @@ const DELAY_MS = 500;
 const FAILING_EVERY = 11;
 /** One in so many jobs is cancelled just after it was added. */
 const CANCELLED_EVERY = 5;
+/** One in so many jobs is rescheduled just after it was added, and the queue is paused after one in so many. */
+const RESCHEDULED_EVERY = 3;
+const PAUSED_EVERY = 23;
 /** A worker is stopped and started again when it has begun so many jobs. */
 const DEPLOYED_EVERY = 8;
 
 class HandlerFailure extends Error {}
 
-/** Adds and cancels jobs, and works on them until it is stopped. Each job must then have been finished exactly once, or cancelled. */
+/** Adds, reschedules and cancels jobs, pauses the queue, and works on them until it is stopped. Each job must then have been finished exactly once, or cancelled. */
 export class QueueLoad {
   readonly violations: string[] = [];
   /** The jobs that the workers of this load have finished. */
@@ -41,6 +44,9 @@ export class QueueLoad {
   /** The job of each fencing token, and the last token of each job. */
   readonly #jobsOfTokens = new Map<number, number>();
   readonly #lastTokens = new Map<number, number>();
+  /** The revisions between which the queue was paused, and those of the takes by workers that know of pauses. */
+  readonly #pauses: { readonly from: number; readonly to: number }[] = [];
+  readonly #obedientTokens: number[] = [];
   readonly #stopAdding = new AbortController();
   readonly #stopWorking = new AbortController();
   readonly #queue: Queue;
@@ -70,6 +76,10 @@ export class QueueLoad {
     return this.#adds.filter((outcome) => outcome === "cancelled").length;
   }
 
+  get pauses(): number {
+    return this.#pauses.length;
+  }
+
   /** Makes a backlog, from which the leader offers the workers their jobs. */
   async addBurst(jobs: number): Promise<void> {
     await Promise.all(Array.from({ length: jobs }, () => this.#addOne()));
@@ -80,6 +90,7 @@ export class QueueLoad {
     this.#stopAdding.abort();
     await this.#adding;
     await eventually("the queue to be empty", { withinMs }, async () => {
+      await this.#queue.resume();
       const { keyValues } = await this.producer.range(prefix(`${QUEUE.name}/`), { keysOnly: true });
       return keyValues.length === 0;
     });
@@ -93,6 +104,9 @@ export class QueueLoad {
       if (outcome === "unknown" ? times > 1 : times !== Number(outcome === "added"))
         this.violations.push(`job ${number} (${outcome}) was finished ${times} times`);
     }
+    for (const token of this.#obedientTokens)
+      if (this.#pauses.some(({ from, to }) => token > from && token <= to))
+        this.violations.push(`a job was taken at revision ${token}, while the queue was paused`);
     await this.abandon();
   }
 
@@ -104,10 +118,25 @@ export class QueueLoad {
   }
 
   async #add(): Promise<void> {
-    while (!this.#stopAdding.signal.aborted) {
+    for (let round = 1; !this.#stopAdding.signal.aborted; round += 1) {
       await this.#addOne();
       await pause(ADD_EVERY_MS);
+      if (round % PAUSED_EVERY === 0) await this.#pauseForOneJob();
     }
+  }
+
+  async #pauseForOneJob(): Promise<void> {
+    const revision = async (): Promise<number> => (await this.producer.range(QUEUE.name)).revision;
+    try {
+      await this.#queue.pause();
+      const from = await revision();
+      await this.#addOne();
+      await pause(2 * ADD_EVERY_MS);
+      this.#pauses.push({ from, to: await revision() });
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error;
+    }
+    await this.#queue.resume().catch(() => undefined); // `stop` makes up for it
   }
 
   async #addOne(): Promise<void> {
@@ -116,6 +145,10 @@ export class QueueLoad {
     if (delayMs > 0) this.#notBefore.set(number, Date.now() + delayMs);
     try {
       const id = await this.#queue.add(`${number}`, { delayMs });
+      if (delayMs === 0 && number % RESCHEDULED_EVERY === 0)
+        await this.#queue
+          .reschedule(id, { delayMs: number % 2 === 0 ? 0 : ADD_EVERY_MS })
+          .catch(() => undefined);
       const cancel = (): Promise<"added" | "cancelled" | "unknown"> =>
         this.#queue.cancel(id).then(
           (isCancelled) => (isCancelled ? "cancelled" : "added"),
@@ -136,6 +169,7 @@ export class QueueLoad {
       const number = Number(job.text);
       if ((begun += 1) % DEPLOYED_EVERY === 0) deployment.abort();
       this.#checkToken(number, job.fencingToken);
+      if ("pause" in queue) this.#obedientTokens.push(job.fencingToken);
       const failures = Number(this.#failed.has(number));
       if (this.countsAttempts && job.attempt !== failures + 1)
         this.violations.push(`job ${number} is in attempt ${job.attempt} after ${failures} failures`);

@@ -98,6 +98,11 @@ const CALLS: Record<string, readonly Call[]> = {
   queue: [(o) => client.queue("other", o)],
   "queue.add": [(o) => queue.add("job", o)],
   "queue.in(tx).add": [inTx((tx, o) => queue.in(tx).add("job", o))],
+  "queue.in(tx).cancel": [
+    inTx((tx, o) => (queue.in(tx).cancel as (...given: unknown[]) => unknown)("id", o)),
+  ],
+  "queue.list": [(o) => queue.list("waiting", o)],
+  "queue.pause or resume": [(o) => queue.pause(o), (o) => queue.resume(o)],
   "queue.get": [(o) => queue.get("id", o)],
   "queue.take": [(o) => queue.take(o), (o) => queue.tryTake(o)],
   "queue.work": [(o) => queue.work(() => undefined, o)],

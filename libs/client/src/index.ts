@@ -64,7 +64,8 @@ export {
 export type { CallOptions } from "./calls/pending-call";
 export { QuorateClient, type ClientDependencies } from "./quorate-client";
 export { DeadJob } from "./queue/dead-job";
-export { FoundJob, type JobState } from "./queue/found-job";
+export { FoundJob, type JobPage } from "./queue/found-job";
+export type { JobState } from "@quorate/queue";
 export { UnknownAddError, type AddResult, type JobOptions } from "./queue/add-jobs";
 export { Job, StoredJob, type TypedJob } from "./queue/job";
 export {
@@ -74,6 +75,7 @@ export {
   type QueueOptions,
   type QueueTransaction,
   type TypedQueue,
+  type JobListOptions,
 } from "./queue/queue";
 export type { WorkOptions } from "./queue/work";
 export { Claim, ClaimLostError } from "./recipes/claim";

@@ -16,4 +16,19 @@ describe("the problems of queues", () => {
       "queues have 2 more problems like these",
     ]);
   });
+
+  it("blame the pause, and not the workers, if a job of a paused queue waits", () => {
+    const queue = {
+      name: "q",
+      waiting: 1,
+      delayed: 0,
+      running: 0,
+      dead: 0,
+      oldestSeconds: 3600,
+      isPaused: true,
+    };
+    expect(queueProblems([queue])).toMatchObject([
+      { remedy: expect.stringContaining("queue resume") as string },
+    ]);
+  });
 });

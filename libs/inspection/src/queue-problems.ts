@@ -9,7 +9,7 @@ export function queueProblems(queues: readonly QueueFacts[]): Problem[] {
   const worstFirst = queues.toSorted(
     (a, b) => b.dead - a.dead || (b.oldestSeconds ?? 0) - (a.oldestSeconds ?? 0),
   );
-  const found = worstFirst.flatMap(({ name, dead, oldestSeconds = 0 }) => [
+  const found = worstFirst.flatMap(({ name, dead, isPaused, oldestSeconds = 0 }) => [
     dead > 0 && {
       text: `${shortened(name)} has ${numberText(dead)} dead ${dead === 1 ? "job" : "jobs"}`,
       remedy:
@@ -17,7 +17,10 @@ export function queueProblems(queues: readonly QueueFacts[]): Problem[] {
     },
     oldestSeconds > WAIT_SECONDS_MAX && {
       text: `a job of ${shortened(name)} has waited for ${durationText(oldestSeconds)}`,
-      remedy: "Start the workers of this queue, or more of them.",
+      remedy:
+        isPaused === true
+          ? "The queue is paused. `quorate queue resume` lets its workers go on."
+          : "Start the workers of this queue, or more of them.",
     },
   ]);
   const problems = found.filter((problem) => problem !== false);

@@ -11,6 +11,8 @@ export const JOB_STATES = ["waiting", "delayed", "running", "dead"] as const;
 interface QueueJobs extends Readonly<Record<(typeof JOB_STATES)[number], number>> {
   /** Spelled like the prefix of a quota. */
   readonly name: string;
+  /** Missing unless the queue is paused. A member of 0.4.0 never tells it. */
+  readonly isPaused?: boolean | undefined;
 }
 
 /** What a member tells about a queue. */
@@ -31,7 +33,7 @@ export function queueTable(queues: readonly QueueFacts[]): TextTable {
   return {
     head: ["Queue", "Waiting", "Delayed", "Running", "Dead", "Oldest waits for"],
     rows: queues.map((queue) => [
-      shortened(queue.name, 60),
+      shortened(queue.name, 60) + (queue.isPaused === true ? " (paused)" : ""),
       ...JOB_STATES.map((state) => numberText(queue[state])),
       queue.oldestSeconds ? durationText(queue.oldestSeconds) : "",
     ]),

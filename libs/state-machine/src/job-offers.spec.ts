@@ -1,6 +1,6 @@
 import type { AuthCommand, Caller } from "@quorate/auth";
 import { textOf, utf8 } from "@quorate/base";
-import { NO_LEASE, type RangeRequest, type Revision } from "@quorate/mvcc";
+import { NO_LEASE, type RangeRequest, type ReadView, type Revision } from "@quorate/mvcc";
 import { MemoryKeyValueStore } from "@quorate/storage";
 import { STATE_COLUMNS, type StateColumn } from "./columns";
 import { FRONT_MS, JobOffers, OFFER_MS, type JobRequest } from "./job-offers";
@@ -14,18 +14,39 @@ const READY: RangeRequest = {
   ...{ minModRevision: NONE, maxModRevision: NONE, minCreateRevision: NONE, maxCreateRevision: NONE },
 };
 
+/** Overwrites the values that it has looked up at its next call, as an engine may. The rows of a scan must stay valid. */
+function reusingMemory(view: ReadView<StateColumn>): ReadView<StateColumn> {
+  let lent: readonly (Uint8Array | undefined)[] = [];
+  const getMany: typeof view.getMany = (column, keys) => {
+    for (const bytes of lent) bytes?.fill(0x3f);
+    return (lent = view.getMany(column, keys).map((value) => value && Uint8Array.from(value)));
+  };
+  return {
+    get: (column, key) => getMany(column, [key])[0],
+    getMany,
+    scan: (column, ...range) => (getMany(column, []), view.scan(column, ...range)),
+  };
+}
+
 /** A queue whose jobs are single letters. */
 class OffersBench {
   now = 0;
   caller: Caller | undefined;
   /** The rows that the last request has read. */
   rows = 0;
+  /** The values of the last answer. */
+  values: string[] = [];
   readonly #rows = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
-  readonly store = new StateMachine({}, { view: this.#rows });
+  store = new StateMachine({}, { view: this.#rows });
   readonly #offers = new JobOffers();
 
   constructor(jobs: string) {
     for (const job of jobs) this.put(job);
+  }
+
+  /** Starts with an empty cache, on an engine that reuses its memory. */
+  restart(cacheBytesMax: number): void {
+    this.store = new StateMachine({ cacheBytesMax }, { view: reusingMemory(this.#rows) });
   }
 
   apply(command: Command): void {
@@ -69,6 +90,7 @@ class OffersBench {
     this.rows = rows - budget.rows;
     if (outcome?.ok !== true || outcome.kind !== "range") return undefined;
     const { kvs, more } = outcome.response;
+    this.values = kvs.map(({ value }) => textOf(value));
     return kvs.map(({ key }) => textOf(key).slice(2)).join("") + (more ? "+" : "");
   }
 }
@@ -135,6 +157,22 @@ describe("the offers of jobs", () => {
     bench.put("a", "alone");
     expect([bench.ask("1", { withoutValue: "alone" }), bench.ask("2")]).toEqual(["bc", "a+"]);
   });
+
+  it.each([0, 4096, 1 << 20])(
+    "keep the jobs of a search while it reads on, with a cache of %i bytes",
+    (bytes) => {
+      const bench = new OffersBench("");
+      // A large value needs a lookup of its own. The unwanted jobs make the search read several pages.
+      const wanted = [..."abmy"].map((job) => job.repeat(job === "b" ? 1 : 2000));
+      for (const job of "abcdefghijklmnopqrstuvwxyz")
+        bench.put(job, wanted.find((value) => value.startsWith(job)) ?? "alone");
+      bench.restart(bytes);
+      expect([bench.ask("1", { withoutValue: "alone" }, { limit: 4 }), bench.values]).toEqual([
+        "abmy",
+        wanted,
+      ]);
+    },
+  );
 
   it("keep to the budget, and go on where it has ended", () => {
     const bench = new OffersBench("abcdefgh");

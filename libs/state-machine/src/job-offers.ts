@@ -140,6 +140,7 @@ export class JobOffers {
       const page = { bytes: budget.bytes, rows };
       const request = { ...read.request, key: from, limit: rows };
       if (isEmptyRange(request)) break; // no permission covers it
+      // The jobs of earlier pages stay valid, because nothing is applied during a search.
       const outcome = store.read({ ...read, request }, page);
       invariant(outcome.ok && outcome.kind === "range", "a permitted range of current keys is answered");
       budget.bytes = page.bytes;

@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import { keyText } from "@quorate/inspection";
 import { etcdserverpb, spanNameOf, type BatchCall } from "@quorate/protocol";
 import { QuorateError } from "../errors";
@@ -20,11 +21,17 @@ export interface ClientSpansOptions {
   readonly cluster: string;
   readonly traceparent?: (() => string | undefined) | undefined;
   readonly traceKeys?: boolean | undefined;
+  readonly traceErrors?: boolean | undefined;
 }
 
 /** A span has at most so many bytes of a key. */
 const KEY_BYTES_MAX = 1024;
 const STATUS_ERROR = 2;
+/** A span has at most so many characters of an error's message, and of its stack. */
+const ERROR_CHARACTERS_MAX = 4000;
+
+/** True within the library's own loops. */
+const IS_IN_BACKGROUND = new AsyncLocalStorage<boolean>();
 
 /**
  * Makes the spans of one client, by OpenTelemetry's conventions for databases and messaging. Each `start` method returns `undefined` if
@@ -33,7 +40,6 @@ const STATUS_ERROR = 2;
 export class ClientSpans {
   /** By operation. A call outside a trace needs this for the sampler, even if it then gets no span. */
   readonly #starts = new Map<string, SpanStart>();
-  #isInBackground = false;
 
   constructor(private readonly options: ClientSpansOptions) {}
 
@@ -45,20 +51,23 @@ export class ClientSpans {
     return typeof given === "string" && TRACEPARENT.test(given) ? given : undefined;
   }
 
-  /** Begins a call that is repeated for ever, such as a renewal. It has no span, and doesn't fill the sampled trace in which it began. */
-  inBackground<T>(call: () => T): T {
-    this.#isInBackground = true;
-    try {
-      return call();
-    } finally {
-      this.#isInBackground = false;
-    }
+  /**
+   * Begins work that goes on for ever, such as renewals, or a worker's search for jobs. Its calls have no spans, and don't fill the sampled trace
+   * in which it began.
+   */
+  inBackground<T>(work: () => T): T {
+    return IS_IN_BACKGROUND.run(true, work);
+  }
+
+  /** Calls the application from such work. */
+  inForeground<T>(work: () => T): T {
+    return IS_IN_BACKGROUND.run(false, work);
   }
 
   /** @param operation `etcdserverpb.KV/Put` */
   startCall(operation: string, request?: BatchCall): ClientSpan | undefined {
     const parent = this.context();
-    if (this.#isInBackground) return isSampled(parent) ? undefined : passing(parent);
+    if (IS_IN_BACKGROUND.getStore() === true) return isSampled(parent) ? undefined : passing(parent);
     if (!this.#makesSpan(parent)) return passing(parent);
     const span = started(this.#starts.get(operation) ?? this.#describe(operation), parent);
     if (span !== undefined && request !== undefined) this.nameKey(span, request);
@@ -78,7 +87,11 @@ export class ClientSpans {
   startRun(queue: string, cause: string | undefined): ClientSpan | undefined {
     if (!this.#makesSpan(cause)) return passing(cause);
     const attributes = messaging(queue, "process", "process");
-    return started({ name: `process ${queue}`, kind: "consumer", attributes, cause }, cause);
+    return started(
+      { name: `process ${queue}`, kind: "consumer", attributes, cause },
+      cause,
+      this.options.traceErrors,
+    );
   }
 
   /** @param about A request, or its key. */
@@ -116,6 +129,8 @@ export class ClientSpan {
     /** The context for what this step causes. */
     readonly traceparent: string,
     private readonly span?: Span,
+    /** Whether {@link recordError} may tell the message. */
+    private readonly showsMessages = false,
   ) {}
 
   get isRecording(): boolean {
@@ -149,6 +164,23 @@ export class ClientSpan {
     }
   }
 
+  /** Adds the event `exception`. By default it has the error's type and the lines of code, because a message may quote a payload. */
+  recordError(error: unknown): void {
+    if (!this.isRecording) return;
+    quietly(() => {
+      const { name = "_OTHER", message, stack = "" }: Partial<Error> = error instanceof Error ? error : {};
+      const shown = this.showsMessages && {
+        "exception.message": (message ?? String(error)).slice(0, ERROR_CHARACTERS_MAX),
+      };
+      const lines = this.showsMessages ? stack : framesOf(stack, message);
+      this.span!.addEvent("exception", {
+        "exception.type": name,
+        ...shown,
+        ...(lines !== "" && { "exception.stacktrace": lines.slice(0, ERROR_CHARACTERS_MAX) }),
+      });
+    });
+  }
+
   /** Ends the span with only the type of the error, because its message may quote a key or a value. */
   fail(error: unknown): void {
     const type = quietly(() => {
@@ -173,15 +205,29 @@ export class ClientSpan {
   }
 }
 
+/** Returns a stack trace without the message at its head, which may itself have lines that look like frames. */
+function framesOf(stack: string, message = ""): string {
+  const lines = stack.replace(`: ${message}`, "").split("\n");
+  return lines.filter((line) => line.startsWith("    at ")).join("\n");
+}
+
 function passing(parent: string | undefined): ClientSpan | undefined {
   return parent === undefined ? undefined : new ClientSpan(parent);
 }
 
-function started(start: SpanStart, parent: string | undefined): ClientSpan | undefined {
+function started(
+  start: SpanStart,
+  parent: string | undefined,
+  showsMessages?: boolean,
+): ClientSpan | undefined {
   const span = quietly(() => startSpan(start));
   const traceparent = quietly(() => traceparentOf(span));
   if (traceparent === undefined) return passing(parent);
-  return new ClientSpan(traceparent, quietly(() => span!.isRecording()) === true ? span : undefined);
+  return new ClientSpan(
+    traceparent,
+    quietly(() => span!.isRecording()) === true ? span : undefined,
+    showsMessages,
+  );
 }
 
 function messaging(queue: string, name: string, type: string): Attributes {

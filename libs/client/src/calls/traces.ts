@@ -19,6 +19,7 @@ export interface Span {
   spanContext(): SpanContext;
   isRecording(): boolean;
   setAttribute(name: string, value: string | number): unknown;
+  addEvent(name: string, attributes: Attributes): unknown;
   setStatus(status: { readonly code: number }): unknown;
   end(): unknown;
 }

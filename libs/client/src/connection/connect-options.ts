@@ -39,6 +39,8 @@ export const CLIENT_OPTIONS = {
   traceparent: callback<() => string | undefined>(),
   /** Puts the first key of each call, and the chosen ids of jobs, into the spans of the client. Default: false. */
   traceKeys: BOOLEAN,
+  /** Puts the error message of a failed job into its span. A message may quote the payload. Default: false. */
+  traceErrors: BOOLEAN,
   /**
    * The user of this client, for clusters with authentication: `{ user, password }`, or `{ token }`. A function is called at each
    * login, so that it can return a new password or token while the client runs.

@@ -1,3 +1,4 @@
+import { withChosenId } from "@quorate/queue";
 import { untilAborted, withDeadline } from "../calls/abort";
 import type { ClientSpan } from "../calls/client-spans";
 import { isExhausted } from "../calls/refusals";
@@ -8,8 +9,7 @@ import { PLACE } from "../policy/admission";
 import type { WaitOptions } from "../calls/wait-options";
 import { isDenial } from "../transact/markers";
 import { SHARING } from "../transact/shared-commits";
-import { assume, hasWritten, type Transaction } from "../transact/transaction-scope";
-import { withChosenId } from "./chosen-ids";
+import { assume, writtenValue, type Transaction } from "../transact/transaction-scope";
 import { FINISHED_BY } from "./job";
 import { JobIds } from "./job-ids";
 import type { EncodedPayload } from "./payloads";
@@ -165,11 +165,16 @@ export class JobAdder {
     const { keys, spans } = this.context;
     let after: string | undefined;
     if (id !== undefined) {
-      const holder = await this.stored.holderOf(tx, id, reuseId === true ? FINISHED_BY.get(tx) : undefined);
-      after = reuseId === true && holder !== undefined ? await this.stored.ifRunning(tx, holder) : undefined;
-      // Another call in this transaction may have added the id while this one was reading.
-      if ((holder !== undefined && after === undefined) || hasWritten(tx, keys.nameOf(storedId)!))
-        return false;
+      const name = keys.nameOf(storedId)!;
+      // Another call in this transaction may add or cancel the id while this one reads.
+      for (let isCurrent = false; !isCurrent;) {
+        const written = writtenValue(tx, name);
+        const holder = await this.stored.holderOf(tx, id, reuseId === true ? FINISHED_BY.get(tx) : undefined);
+        after =
+          reuseId === true && holder !== undefined ? await this.stored.ifRunning(tx, holder) : undefined;
+        if (holder !== undefined && after === undefined) return false;
+        isCurrent = writtenValue(tx, name) === written;
+      }
       if (lease !== undefined) tx.put(keys.of("ids", id), storedId, { lease });
     }
     spans.nameJob(span, storedId, id ?? storedId);

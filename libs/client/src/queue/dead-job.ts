@@ -1,12 +1,13 @@
+import { causeOf, shownIdOf } from "@quorate/queue";
 import type { KeyValue } from "../values/key-value";
-import { shownIdOf } from "./chosen-ids";
 import { StoredJob } from "./job";
-import { causeOf } from "./queue-keys";
 
 /** A job that was given up. The fields below are missing if no cause was stored, as by a worker at its quota. */
 export class DeadJob extends StoredJob {
   /** Why its last attempt failed. */
   declare readonly reason?: string;
+  /** The stack trace of that error, up to 4,000 characters. Missing if no `Error` was thrown. */
+  declare readonly stack?: string;
   /** When it was given up, by the clock of that worker. */
   declare readonly time?: Date;
   declare readonly attempts?: number;
@@ -19,8 +20,8 @@ export class DeadJob extends StoredJob {
     this.#uniqueId = id;
     const found = causeOf(stored, cause);
     if (found === undefined) return;
-    const { reason, time, attempts } = found;
-    Object.assign(this, { reason, time: new Date(time), attempts });
+    const { reason, stack, time, attempts } = found;
+    Object.assign(this, { reason, time: new Date(time), attempts }, stack !== undefined && { stack });
   }
 
   /** Several dead jobs may have the same chosen `id`. This id means only this job, in `get`, `retry` and `deleteDead`. */

@@ -55,7 +55,8 @@ export async function changeAllDead(
       if (!hasHadNoEffect(error)) throw error;
     }
     // One of the jobs has changed, or the cluster has refused so much at once.
-    for (const { id } of jobs) if (await patiently(() => stored[change](id, { timeoutMs }))) onChanged(1);
+    for (const { id } of jobs)
+      if (await patiently(() => stored.jobs({ timeoutMs })[change](id))) onChanged(1);
   };
   // Each page shows the current keys, because a compaction may come before the last one.
   const range: RangeCall = (part, options) =>

@@ -1,7 +1,8 @@
+import { isCopied, JOB_PARTS, type JobKeys } from "@quorate/queue";
 import { isExhausted, isRefusal } from "../calls/refusals";
 import { compare, operation, type TransactionPlan } from "../kv/transaction";
 import type { TransactionResult } from "../values/results";
-import { ENDING_PARTS, isCopied, writesFor, type Ending, type JobKeys, type Take } from "./ending";
+import { writesFor, type Ending, type Take } from "./ending";
 import type { QueueContext } from "./queue-context";
 import { keysRead } from "./queue-keys";
 
@@ -26,11 +27,11 @@ export async function endTake(
   { commit, mayKeep }: EndTakeOptions,
   { keys, attemptsMax, wallClock, died }: QueueContext,
 ): Promise<boolean> {
-  const reads = ENDING_PARTS.map((part) => operation.get(keys.of(part, take.id)));
+  const reads = JOB_PARTS.map((part) => operation.get(keys.of(part, take.id)));
   for (let isFrugal = false, mustCopy = false; ;) {
     const { results } = await commit({ conditions: [], then: reads, otherwise: [] });
     const found = Object.fromEntries(
-      ENDING_PARTS.map((part, at) => [part, keysRead(results[at])[0]]),
+      JOB_PARTS.map((part, at) => [part, keysRead(results[at])[0]]),
     ) as JobKeys;
     const writes = writesFor(ending, take, found, { keys, attemptsMax, now: wallClock(), isFrugal });
     // The job lives on, so a copy of its payload is left over from a step that was interrupted or overtaken.
@@ -40,20 +41,31 @@ export async function endTake(
       ...(hasStaleCopy ? [operation.delete(keys.of("dead", take.id))] : []),
     ];
     if (then.length === 0) return true;
-    const conditions = ENDING_PARTS.map((part) =>
+    const conditions = JOB_PARTS.map((part) =>
       compare.modRevision(keys.of(part, take.id), "=", found[part]?.modRevision ?? 0),
     );
     let isCopying = false;
     try {
       if (mustCopy && writes?.diesAfter !== undefined && !isCopied(found)) {
         isCopying = true;
-        await commit(keys.copy(found.jobs!, "dead", take.id));
+        await commit(keys.copy(found.jobs!, keys.of("dead", take.id)));
         continue;
       }
       if (!(await commit({ conditions, then, otherwise: [] })).succeeded) continue;
       if (writes?.diesAfter !== undefined) died(take.id, writes.diesAfter);
       return true;
     } catch (error) {
+      const needsLessRoom = isExhausted(error) || (isRefusal(error, "too-large") && mustCopy && !isCopying);
+      if (
+        needsLessRoom &&
+        writes?.diesAfter !== undefined &&
+        "stack" in ending &&
+        ending.stack !== undefined
+      ) {
+        // The stack must never cost a dead job its reason.
+        ending = { ...ending, stack: undefined };
+        continue;
+      }
       if (isRefusal(error, "too-large") && (!mustCopy || isCopying)) {
         // A dead job that is too large to be revived here stays dead, until somebody retries it.
         if (found.jobs === undefined) return true;

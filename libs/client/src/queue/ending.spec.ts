@@ -2,7 +2,7 @@ import { utf8 } from "@quorate/base";
 import { RecipeBench } from "../../testing/recipe-bench";
 import { collectWarnings } from "../../testing/warnings";
 import { KeyValue } from "../values/key-value";
-import { writesFor, type JobKeys } from "./ending";
+import { writesFor } from "./ending";
 import type { Job } from "./job";
 import type { Queue, QueueOptions } from "./queue";
 import { QueueKeys } from "./queue-keys";
@@ -88,8 +88,15 @@ describe("an attempt", () => {
         lease: 0n,
         ...more,
       });
-    const excused = takes && stored(JSON.stringify({ takes, revisions: [12] }), {});
-    const found = { jobs: stored("", fields), ready: stored("", {}), excused } as JobKeys;
+    const excused = takes === 0 ? undefined : stored(JSON.stringify({ takes, revisions: [12] }), {});
+    const found = {
+      jobs: stored("", fields),
+      ready: stored("", {}),
+      excused,
+      taken: undefined,
+      dead: undefined,
+      causes: undefined,
+    };
     const facts = { keys: new QueueKeys("q"), attemptsMax: 5, now: 0, isFrugal: false };
     const ending = { kind: "excused", delayMs: 0, isSuspect: false } as const;
     expect(writesFor(ending, { id: "7", revision: 9 }, found, facts)).toBeUndefined();

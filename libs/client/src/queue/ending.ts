@@ -3,16 +3,16 @@
 // Only the job's own failure may use up an attempt. But a worker that is cut off looks like one that has crashed, and nobody can wait
 // for it. So every take counts at first, and a worker that lives excuses its take afterwards: also when another worker has returned the
 // job meanwhile, has taken it, or has given it up. Counting only proven failures would let a job that kills its workers run for ever.
-import { compareBytes } from "@quorate/base";
+import { attemptsOf, causeOf, excusedOf, isCopied, type Excused, type JobKeys } from "@quorate/queue";
 import { operation, type Operation } from "../kv/transaction";
-import type { KeyValue } from "../values/key-value";
-import { attemptsOf, causeOf, CRASH_SUSPECT, excusedOf, type Excused, type QueueKeys } from "./queue-keys";
+import { CRASH_SUSPECT, type QueueKeys } from "./queue-keys";
+import type { JobFailure } from "./reason";
 
 export type Ending =
   /** The handler has thrown, or its time is over. */
-  | { readonly kind: "failed"; readonly reason: string; readonly delayMs: number }
+  | ({ readonly kind: "failed"; readonly delayMs: number } & JobFailure)
   /** The handler says that no further attempt will help. */
-  | { readonly kind: "given-up"; readonly reason: string }
+  | ({ readonly kind: "given-up" } & JobFailure)
   /** Another worker has found the job abandoned. */
   | { readonly kind: "crashed" }
   /** The job is not to blame. If it was suspected of an earlier crash, it stays so. `isClose` uses up its one free close. */
@@ -22,12 +22,6 @@ export type Ending =
       readonly isSuspect: boolean;
       readonly isClose?: boolean;
     };
-
-/** The parts whose keys decide an ending. */
-export const ENDING_PARTS = ["jobs", "ready", "taken", "excused", "dead", "causes"] as const;
-
-/** The keys of one job at one revision. */
-export type JobKeys = Readonly<Record<(typeof ENDING_PARTS)[number], KeyValue | undefined>>;
 
 export interface Take {
   /** The id in the job's keys. */
@@ -105,9 +99,10 @@ export function writesFor(
     const note = traceparent === undefined ? [] : [putExcused(keys, take.id, { ...excused, traceparent })];
     return { then: [...waitAgain(0, true).then, ...note] };
   }
-  const reason = ending.kind === "crashed" ? CRASH_REASON : ending.reason;
+  const { reason, stack }: JobFailure = ending.kind === "crashed" ? { reason: CRASH_REASON } : ending;
   const cause = {
     reason,
+    stack,
     time: new Date(now).toISOString(),
     attempts,
     traceparent: traceparent ?? excused.traceparent,
@@ -115,11 +110,6 @@ export function writesFor(
   };
   const payload = isCopied(found) ? undefined : job.value;
   return { then: keys.toDead(take.id, payload, isFrugal ? undefined : cause), diesAfter: attempts };
-}
-
-/** Returns whether a job is between the two transactions of a move: see `QueueKeys.copy`. Another producer may also have used a dead job's key again. */
-export function isCopied({ jobs, dead }: JobKeys): boolean {
-  return jobs !== undefined && dead !== undefined && compareBytes(jobs.value, dead.value) === 0;
 }
 
 /** Brings a job back that has run out of attempts only because this take was counted. It keeps its other attempts. */

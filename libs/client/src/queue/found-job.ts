@@ -1,34 +1,39 @@
-import type { JobKeys } from "./ending";
+import type { JobRecord, JobState } from "@quorate/queue";
+import { KeyValue } from "../values/key-value";
 import { StoredJob } from "./job";
-import { attemptsOf, causeOf } from "./queue-keys";
 
-/** The job of a worker that has died is "waiting". */
-export type JobState = "waiting" | "delayed" | "running" | "dead";
-
-/** A job as `Queue.get` has found it. */
+/** A job as `Queue.get` or `Queue.list` has found it. */
 export class FoundJob extends StoredJob {
-  readonly state: JobState;
+  declare readonly state: JobState;
   /** The attempts that it has used, a running one included. Missing for a dead job without a `reason`. */
   declare readonly attempts?: number;
   /** When a delayed job is due. */
   declare readonly dueTime?: Date;
   /** Why a dead job was given up. */
   declare readonly reason?: string;
+  /** The stack trace of a dead job's last error, up to 4,000 characters. */
+  declare readonly stack?: string;
+  /** When a dead job was given up, by the clock of that worker. */
+  declare readonly time?: Date;
+
+  readonly #uniqueId: string;
 
   /** @internal */
-  constructor(id: string, found: JobKeys, untilMs: number | undefined) {
-    const { jobs, dead, causes, excused } = found;
-    super(id, jobs ?? dead!);
-    this.state = stateOf(found);
-    const cause = jobs === undefined ? causeOf(dead!, causes) : undefined;
-    if (jobs !== undefined) this.attempts = attemptsOf(jobs, excused);
-    if (cause !== undefined) Object.assign(this, { attempts: cause.attempts, reason: cause.reason });
-    if (untilMs !== undefined) this.dueTime = new Date(untilMs);
+  constructor({ id, uniqueId, payload, value: _value, ...fields }: JobRecord) {
+    super(id, new KeyValue(payload));
+    this.#uniqueId = uniqueId;
+    Object.assign(this, fields);
+  }
+
+  /** Several jobs may have the same chosen `id`. This id means only this job, in every call that takes an id. */
+  get uniqueId(): string {
+    return this.#uniqueId;
   }
 }
 
-export function stateOf({ jobs, taken }: JobKeys): JobState {
-  if (jobs === undefined) return "dead";
-  if (taken === undefined) return "waiting";
-  return taken.lease === 0n ? "delayed" : "running";
+/** A page of the jobs in one state. It shows one revision. */
+export interface JobPage {
+  readonly jobs: readonly FoundJob[];
+  /** Give it as `after` to get the next page. Missing on the last page. */
+  readonly next?: string;
 }

@@ -18,7 +18,6 @@ const REVISION_DIGITS = 16;
 /** Ids with another number of digits here tell no size. */
 const PRODUCER_DIGITS = 14;
 const COUNT_DIGITS = 8;
-const SIZED_ID = /^\d{16}-[0-9a-z]{14}-[0-9a-z]{8}([0-9a-z])(?:~|$)/;
 const READ_MS = 10_000;
 /** After wrong guesses, at most so many lone adds read the revision before one guesses again. */
 const READS_MAX = 64;
@@ -109,10 +108,4 @@ export class JobIds {
     this.#last = read.catch(() => undefined);
     return read;
   }
-}
-
-/** Returns an upper bound for the size of a job's payload, if its id tells one. It is at most twice that size. */
-export function payloadBytesOf(id: string): number | undefined {
-  const digit = SIZED_ID.exec(id)?.[1];
-  return digit === undefined ? undefined : 2 ** parseInt(digit, 36);
 }

@@ -1,4 +1,5 @@
 import { utf8 } from "@quorate/base";
+import { attemptsOf, excusedOf, shownIdOf, type Excused } from "@quorate/queue";
 import { untilAborted } from "../calls/abort";
 import { isBusy, isExhaustedForNow } from "../calls/refusals";
 import { isTemporary, repeat } from "../calls/repeat";
@@ -11,16 +12,22 @@ import { ClaimLostError } from "../recipes/claim";
 import { RepeatingStore } from "../recipes/repeating-store";
 import { TRANSACT, type TransactOptions } from "../transact/transact";
 import { SHARING } from "../transact/shared-commits";
-import { assume, hasRoomFor, hasWritten, type Transaction, isReading } from "../transact/transaction-scope";
+import {
+  assume,
+  hasRoomFor,
+  hasWritten,
+  type Transaction,
+  isReading,
+  writtenValue,
+} from "../transact/transaction-scope";
 import { showTexts, TEXT, type KeyValue } from "../values/key-value";
 import type { TransactionResult } from "../values/results";
 import { endTake } from "./end-take";
 import type { Ending } from "./ending";
 import type { QueueContext } from "./queue-context";
-import { shownIdOf } from "./chosen-ids";
-import { reasonOf } from "./reason";
+import { jobFailureOf } from "./reason";
 import { traceIn } from "./job-trace";
-import { attemptsOf, CRASH_SUSPECT, excusedOf, type Excused } from "./queue-keys";
+import { CRASH_SUSPECT } from "./queue-keys";
 import { jsonOf } from "../json";
 import type { WorkerLease } from "./worker-lease";
 import { CallDeclaration, DELAY, withoutOptions } from "../calls/options";
@@ -94,8 +101,10 @@ export class Job extends StoredJob implements AsyncDisposable {
   readonly #excused: Excused;
   /** The trace context of the `add`, also if it is not sampled. */
   readonly #trace: string | undefined;
-  /** The span of a job from `take`. */
+  /** The span of this attempt. */
   #span: ClientSpan | undefined;
+  /** False if `work` ends the span, after the handler. */
+  #endsSpan = false;
   readonly #isSuspect: boolean;
   readonly #lease: WorkerLease;
   readonly #use: Disposable;
@@ -201,6 +210,8 @@ export class Job extends StoredJob implements AsyncDisposable {
       this.#finishWaitsFor = "cluster";
       tx.delete(claim);
       tx.delete(keys.of("jobs", this.#storedId));
+      // `run` has cancelled this job's successor, which gives the name back.
+      if (name !== undefined && writtenValue(tx, name) === this.#storedId) tx.delete(name);
       const deletesName = name !== undefined && !hasWritten(tx, name);
       deletesNotes = (!deletesName || isNameAssumed) && hasRoomFor(tx, notes.length);
       isNameAssumed = false;
@@ -262,7 +273,8 @@ export class Job extends StoredJob implements AsyncDisposable {
 
   /** Makes the job dead now, whatever attempts it has left. Does nothing if the job isn't held any more. @param reason A text or an error. */
   async giveUp(reason: unknown = "the job was given up"): Promise<void> {
-    await this.#leave({ kind: "given-up", reason: reasonOf(reason) });
+    if (this.#state === "held" && reason instanceof Error) this.#span?.recordError(reason);
+    await this.#leave({ kind: "given-up", ...jobFailureOf(reason) });
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -296,12 +308,13 @@ export class Job extends StoredJob implements AsyncDisposable {
     const span = spans.startRun(keys.name, this.#trace);
     spans.nameJob(span, this.#storedId, this.id);
     span?.set("quorate.job.attempt", this.attempt);
-    return span;
+    return (this.#span = span);
   }
 
   /** @internal Without a handler, the attempt lasts as long as the job is held. */
   traceWhileHeld(): void {
-    if (this.#state === "held") this.#span = this.startRun();
+    this.#endsSpan = true;
+    if (this.#state === "held") this.startRun();
   }
 
   /** @internal How this attempt has failed, for its span. */
@@ -352,8 +365,8 @@ export class Job extends StoredJob implements AsyncDisposable {
    * @internal Ends this attempt. The job is dead if that was its last, and else waits for the delay.
    * @returns False if the cluster has no room for the delay. The job is still held then.
    */
-  fail(reason: string, delayMs: number): Promise<boolean> {
-    return this.#leave({ kind: "failed", reason, delayMs });
+  fail(thrown: unknown, delayMs: number): Promise<boolean> {
+    return this.#leave({ kind: "failed", ...jobFailureOf(thrown), delayMs });
   }
 
   /** @internal Like {@link fail}, and uses up no attempt. */
@@ -397,7 +410,7 @@ export class Job extends StoredJob implements AsyncDisposable {
 
   /** @returns False if there is no room for the delay. */
   #write(ending: Ending): Promise<boolean> {
-    const { looseEnds, closingClient: client, clock, ttlSeconds } = this.#context;
+    const { looseEnds, closingClient: client, clock, spans, ttlSeconds } = this.#context;
     const store = new RepeatingStore(looseEnds.closed, { client, clock });
     // Also a worker that is being stopped waits for a rate limit, because its job would count as crashed otherwise.
     const patience = { clock, signal: looseEnds.closed, forMs: ttlSeconds * 1000, after: isBusy };
@@ -407,8 +420,9 @@ export class Job extends StoredJob implements AsyncDisposable {
       mayKeep: () => this.#lease.isAlive,
     };
     const take = { id: this.#storedId, revision: this.fencingToken, traceparent: this.#trace };
+    const end = (): Promise<boolean> => endTake(ending, take, options, this.#context);
     return looseEnds
-      .add(() => endTake(ending, take, options, this.#context))
+      .add(() => this.#span?.around(end) ?? spans.inBackground(end))
       .catch((error: unknown) => {
         // Otherwise the lease would hold the job for ever.
         this.#lease.end(error);
@@ -489,7 +503,7 @@ export class Job extends StoredJob implements AsyncDisposable {
     const wasLost = this.#state === "lost";
     this.#state = state;
     if (wasLost) return;
-    this.#span?.end(this.errorType);
+    if (this.#endsSpan) this.#span?.end(this.errorType);
     this.#lease.over.removeEventListener("abort", this.#leaseEnded);
     this.#use[Symbol.dispose]();
   }

@@ -1,10 +1,12 @@
+import { JOB_STATES, type JobState } from "@quorate/queue";
 import { RecipeBench } from "../../testing/recipe-bench";
-import { operation } from "../kv/transaction";
+import { operation, type Operation } from "../kv/transaction";
 import { prefix } from "../values/key-range";
 import type { Job } from "./job";
 
 const MANY = 10_000;
 const JOBS = 20;
+const LISTED_JOBS = Number(process.env["QUEUE_JOBS"] ?? MANY);
 
 describe("the cost of a queue", () => {
   /** Returns the steps of the store for each job that is added, taken and finished, after `count` jobs in some state. */
@@ -109,6 +111,56 @@ describe("the cost of a queue", () => {
       ]).toEqual([name, true, true]);
     }
   }, 120_000);
+
+  /** Returns the requests and the steps of the store for a page of 20 jobs, and for a pause, beside so many jobs in one state. */
+  async function operatorCosts(count: number, state: JobState): Promise<Record<string, [number, number]>> {
+    const bench = new RecipeBench();
+    const client = bench.client("operator");
+    const { id: lease } = await bench.settled(client.grantLease(3600));
+    const keysOf = (id: string, ofState: JobState): Operation[] =>
+      ({
+        waiting: [operation.put(`q/ready/${id}`, "")],
+        delayed: [operation.put(`q/taken/${id}`, "9"), operation.put(`q/delayed/9000000000000000/${id}`, "")],
+        running: [operation.put(`q/taken/${id}`, "", { lease })],
+        dead: [] as Operation[],
+      })[ofState].concat(operation.put(`q/${ofState === "dead" ? "dead" : "jobs"}/${id}`, ""));
+    // The two newest jobs run.
+    for (let first = 0; first < count + 2; first += 1000) {
+      const numbers = Array.from({ length: Math.min(1000, count + 2 - first) }, (_, at) => first + at);
+      const puts = numbers.flatMap((at) => keysOf(`${at}`.padStart(16, "0"), at < count ? state : "running"));
+      await bench.settled(
+        client
+          .txn()
+          .then(...puts)
+          .commit(),
+      );
+    }
+    const queue = client.queue("q");
+    const operations = {
+      ...Object.fromEntries(JOB_STATES.map((listed) => [listed, () => queue.list(listed, { limit: 20 })])),
+      "a later page": () => queue.list(state, { limit: 20, after: `${count / 2}`.padStart(16, "0") }),
+      pause: () => queue.pause().then(() => queue.resume()),
+    };
+    const costs: Record<string, [number, number]> = {};
+    // A member reads each part once, so the second pass counts.
+    for (const [name, run] of [operations, operations].flatMap((pass) => Object.entries(pass))) {
+      const { batches, view } = bench.cluster;
+      const { steps } = view;
+      await bench.settled<unknown>(run());
+      costs[name] = [bench.cluster.batches - batches, view.steps - steps];
+    }
+    return costs;
+  }
+
+  it.each(JOB_STATES)(
+    `of listing and pausing is the same with 100 and with ${LISTED_JOBS} jobs that are %s`,
+    async (state) => {
+      const few = await operatorCosts(100, state);
+      expect(few[state]![1]).toBeGreaterThan(20);
+      expect(await operatorCosts(LISTED_JOBS, state)).toEqual(few);
+    },
+    600_000,
+  );
 
   /** Lets each of the workers, which have clients of their own, take jobs and finish them. */
   function startWorkers(bench: RecipeBench, count: number): { readonly finished: Job[] } {

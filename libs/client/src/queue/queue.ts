@@ -1,3 +1,4 @@
+import { JOB_STATES, PAGE_JOBS_MAX, PARTS, shownIdOf, type JobState } from "@quorate/queue";
 import { claimKeys } from "../bucket/key-owners";
 import type { InputOf, OutputOf, Schema } from "../bucket/schema";
 import { untilAborted, withDeadline } from "../calls/abort";
@@ -9,17 +10,16 @@ import { PART_ADVICE } from "../kv/transaction";
 import { WAIT_OPTIONS, type WaitOptions } from "../calls/wait-options";
 import { SharedCommits } from "../transact/shared-commits";
 import { during, transactionAt, type Transaction } from "../transact/transaction-scope";
-import type { Bytes } from "../values/bytes";
+import { described, type Bytes } from "../values/bytes";
 import { JOB_OPTIONS, JobAdder, type AddResult, type JobOptions } from "./add-jobs";
 import { DeadJob } from "./dead-job";
 import { changeAllDead, deadPages, type AllDeadOptions } from "./dead-jobs";
-import type { FoundJob } from "./found-job";
+import { FoundJob, type JobPage } from "./found-job";
 import type { Job, TypedJob } from "./job";
-import { shownIdOf } from "./chosen-ids";
 import { LooseEnds } from "./loose-ends";
 import { encodePayload } from "./payloads";
 import type { QueueContext, QueueDependencies } from "./queue-context";
-import { countOf, PARTS, QueueKeys } from "./queue-keys";
+import { QueueKeys } from "./queue-keys";
 import { StoredJobs, type DeadChange } from "./stored-jobs";
 import { Takers } from "./takers";
 import { fitsSchema, work, WORK_OPTIONS, type WorkOptions } from "./work";
@@ -29,7 +29,10 @@ import {
   callback,
   CallDeclaration,
   DELAY,
+  option,
   required,
+  STRING,
+  withoutOptions,
   LEASE_SECONDS,
   type OptionsOf,
 } from "../calls/options";
@@ -60,13 +63,28 @@ export interface QueueCounts {
   readonly delayed?: number;
   readonly taken: number;
   readonly dead: number;
+  /** Missing unless the queue is paused. */
+  readonly paused?: true;
 }
+
+export const JOB_LIST_OPTIONS = {
+  /** The `next` of the page before. Default: the first page. */
+  after: STRING,
+  /** The most jobs of the page, up to 1,000. It also ends after 4 MiB of payloads. Default: 100. */
+  limit: option<number>(
+    `a whole number from 1 to ${PAGE_JOBS_MAX}`,
+    (limit) => AMOUNT.accepts(limit) && limit <= PAGE_JOBS_MAX,
+  ),
+};
+export type JobListOptions = OptionsOf<typeof JOB_LIST_OPTIONS>;
 
 /** A queue's part of a transaction. */
 export interface QueueTransaction<Added = Payload> {
   /** Adds a job if the transaction commits. @returns Its id. With `details: true`, also whether it is added. */
   add(payload: Added, options: JobOptions & { readonly details: true }): Promise<AddResult>;
   add(payload: Added, options?: JobOptions): Promise<string>;
+  /** Deletes a job that is waiting, delayed or dead, if the transaction commits. @returns False if there is no such job, or if a worker has it. */
+  cancel(id: string): Promise<boolean>;
 }
 
 type AddOptions = OptionsOf<typeof ADD_OPTIONS>;
@@ -80,6 +98,10 @@ const RESCHEDULE = new CallDeclaration("queue.reschedule", {
   ...GUARD_OPTIONS,
   ...WAIT_OPTIONS,
 });
+const CHANGE = new CallDeclaration("a change of a job", { ...WAIT_OPTIONS, ...GUARD_OPTIONS });
+const checkCancelInOptions = withoutOptions("queue.in(tx).cancel", { guard: PART_ADVICE.guard });
+const PAUSE = new CallDeclaration("queue.pause or resume", { ...WAIT_OPTIONS, ...GUARD_OPTIONS });
+const LIST = new CallDeclaration("queue.list", { ...JOB_LIST_OPTIONS, ...WAIT_OPTIONS });
 const GET = new CallDeclaration("queue.get", WAIT_OPTIONS);
 const TAKE = new CallDeclaration("queue.take", WAIT_OPTIONS);
 const WORK = new CallDeclaration("queue.work", WORK_OPTIONS);
@@ -116,7 +138,9 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     const { ttlSeconds = TTL_SECONDS, attemptsMax = ATTEMPTS_MAX, onDead } = options;
     // What the callback throws is the application's, and must not stop a step of the queue halfway.
     const died = (id: string, attempts: number): void =>
-      queueMicrotask(() => (onDead === undefined ? warn(id, attempts) : onDead(shownIdOf(id), attempts)));
+      dependencies.spans.inForeground(() =>
+        queueMicrotask(() => (onDead === undefined ? warn(id, attempts) : onDead(shownIdOf(id), attempts))),
+      );
     this.#context = {
       ...dependencies,
       keys,
@@ -154,7 +178,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     return resultOf(await this.#traced((span) => this.#adder.add(encoded, options, span)), options);
   }
 
-  /** Adds jobs in a transaction of any namespace of this connection: `job.finish((tx) => mails.in(tx).add(mail))`. */
+  /** Adds and cancels jobs in a transaction of any namespace of this connection: `job.finish((tx) => mails.in(tx).add(mail))`. */
   in(transaction: Transaction): QueueTransaction<Added> {
     const { root, keySpace, keys } = this.#context;
     const tx = transactionAt({ root, keys: keySpace }, transaction, `the queue ${keys.name}`);
@@ -172,12 +196,43 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     return {
       add: (payload: Added, options: AddOptions = {}) =>
         during(tx, () => this.#traced((span) => add(payload, options, span))),
+      cancel: (id: string, extra?: unknown) =>
+        during(tx, () => {
+          checkCancelInOptions(extra);
+          return this.#stored.jobs({}).cancelIn(tx, checkedId("cancel", id));
+        }),
     } as QueueTransaction<Added>;
   }
 
   /** Looks up the newest job with the id that `add` has returned. @returns `undefined` if it was finished or cancelled, or never added. */
   async get(id: string, options: WaitOptions = {}): Promise<FoundJob | undefined> {
-    return this.#stored.get(id, GET.check(options));
+    const found = await this.#stored.jobs(GET.check(options)).get(checkedId("get", id));
+    return found && new FoundJob(found);
+  }
+
+  /** Reads a page of the jobs in one state, oldest first. Delayed jobs are in the order of their times. */
+  async list(state: JobState, options: JobListOptions & WaitOptions = {}): Promise<JobPage> {
+    if (!JOB_STATES.includes(state))
+      throw invalidArgument(`list needs one of the states ${JOB_STATES.join(", ")}, not ${described(state)}`);
+    const { after, limit, ...rest } = LIST.check(options);
+    const page = await this.#stored.jobs(rest).list(state, { after, limit });
+    return { ...page, jobs: page.jobs.map((job) => new FoundJob(job)) };
+  }
+
+  /**
+   * Stops all workers from taking jobs, until `resume`. Running jobs finish, and jobs can still be added. Workers of Quorate 0.4.0, and programs
+   * whose take doesn't check for a pause, still take jobs.
+   *
+   * @returns False if the queue was paused already.
+   */
+  async pause(options: WaitOptions & GuardOptions = {}): Promise<boolean> {
+    // An incident may well be a full store.
+    return this.#stored.jobs(PAUSE.check(options), this.#context.workerClient).pause();
+  }
+
+  /** Lets the workers of a paused queue go on. @returns False if it wasn't paused. */
+  async resume(options: WaitOptions & GuardOptions = {}): Promise<boolean> {
+    return this.#stored.jobs(PAUSE.check(options), this.#context.workerClient).resume();
   }
 
   /**
@@ -185,8 +240,8 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
    *
    * @returns False if there is no such job, or if a worker has it.
    */
-  cancel(id: string, options: WaitOptions & GuardOptions = {}): Promise<boolean> {
-    return this.#stored.cancel(id, options);
+  async cancel(id: string, options: WaitOptions & GuardOptions = {}): Promise<boolean> {
+    return this.#stored.jobs(CHANGE.check(options)).cancel(checkedId("cancel", id));
   }
 
   /**
@@ -199,11 +254,11 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     options: { readonly delayMs: number } & WaitOptions & GuardOptions,
   ): Promise<boolean> {
     const { delayMs, ...rest } = RESCHEDULE.check(options);
-    return this.#stored.reschedule(id, delayMs, rest);
+    return this.#stored.jobs(rest).reschedule(checkedId("reschedule", id), delayMs);
   }
 
   /**
-   * Waits for the oldest job and takes it: `await using job = await queue.take()`. It also waits while the cluster is
+   * Waits for the oldest job and takes it: `await using job = await queue.take()`. It also waits while the queue is paused, the cluster is
    * unavailable, or a quota or limit refuses it.
    *
    * @throws {QuorateError} CANCELLED: the signal was aborted, or the client was closed. DEADLINE_EXCEEDED after `timeoutMs`.
@@ -212,7 +267,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     return (await this.#take("take", options))!;
   }
 
-  /** Like `take`, but returns `undefined` if no job waits, and fails if the cluster is unavailable. */
+  /** Like `take`, but returns `undefined` if no job waits or the queue is paused, and fails if the cluster is unavailable. */
   tryTake(options: WaitOptions = {}): Promise<Taken | undefined> {
     return this.#take("tryTake", options);
   }
@@ -231,20 +286,14 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   }
 
   async counts(options: CallOptions = {}): Promise<QueueCounts> {
-    PLAIN_CALL.check(options);
-    const { client, keys } = this.#context;
-    const parts = ["jobs", "taken", "delayed", "dead"] as const;
-    const { results } = await client
-      .txn()
-      .then(...parts.map((part) => keys.count(part)), keys.nested)
-      .commit(options);
-    const [jobs = 0, claims = 0, delayed = 0, dead = 0] = results.map(countOf);
-    const taken = Math.max(0, claims - delayed);
+    const summary = await this.#stored.jobs(PLAIN_CALL.check(options)).summary();
+    const { waiting, delayed, running, dead, isPaused } = summary;
     return {
-      waiting: jobs - keys.nestedCountOf(results[4]) - taken,
+      waiting: waiting + delayed,
       ...(delayed > 0 && { delayed }),
-      taken,
+      taken: running,
       dead,
+      ...(isPaused && { paused: true }),
     };
   }
 
@@ -257,13 +306,13 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   }
 
   /** Lets the oldest dead job with this id wait again at its old place, also if a newer job has the id. Its attempts are counted anew. @returns False if there is no such dead job. */
-  retry(id: string, options: WaitOptions & GuardOptions = {}): Promise<boolean> {
-    return this.#stored.retry(id, options);
+  async retry(id: string, options: WaitOptions & GuardOptions = {}): Promise<boolean> {
+    return this.#stored.jobs(CHANGE.check(options)).retry(checkedId("retry", id));
   }
 
   /** Deletes the oldest dead job with this id. The id may be used again at once, unless a newer job holds it. @returns False if there is no such dead job. */
-  deleteDead(id: string, options: WaitOptions & GuardOptions = {}): Promise<boolean> {
-    return this.#stored.deleteDead(id, options);
+  async deleteDead(id: string, options: WaitOptions & GuardOptions = {}): Promise<boolean> {
+    return this.#stored.jobs(CHANGE.check(options)).deleteDead(checkedId("deleteDead", id));
   }
 
   /** @internal Retries or deletes all jobs that are dead now. */
@@ -294,6 +343,11 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     const span = this.#context.spans.startAdd(this.#context.keys.name);
     return span === undefined ? add(span) : span.cover(() => add(span));
   }
+}
+
+function checkedId(call: string, id: string): string {
+  if (typeof id !== "string") throw invalidArgument(`${call} needs the id of a job, as a string`);
+  return id;
 }
 
 function resultOf(result: AddResult, { details }: AddOptions): string | AddResult {

@@ -1,5 +1,6 @@
 import { inspect } from "node:util";
 import { messageOf } from "@quorate/base";
+import { quietly } from "../calls/traces";
 
 /** Returns a text for anything that a handler may throw. A plain object has no text of its own, and a getter may throw itself. */
 export function reasonOf(thrown: unknown, textOf: (thrown: unknown) => unknown = messageOf): string {
@@ -12,4 +13,15 @@ export function reasonOf(thrown: unknown, textOf: (thrown: unknown) => unknown =
     }
   }
   return "a value that has no text";
+}
+
+/** Why an attempt has failed. */
+export interface JobFailure {
+  readonly reason: string;
+  readonly stack?: string | undefined;
+}
+
+export function jobFailureOf(thrown: unknown): JobFailure {
+  const stack = quietly(() => (thrown as Partial<Error>).stack);
+  return { reason: reasonOf(thrown), stack: typeof stack === "string" ? stack : undefined };
 }

@@ -1,6 +1,6 @@
 import { maxOf } from "@quorate/base";
 import { OFFERED_JOBS_MAX } from "@quorate/protocol";
-import { payloadBytesOf } from "./job-ids";
+import { payloadBytesOf } from "@quorate/queue";
 import type { ReadyJob } from "./queue-keys";
 
 /** The payloads that a round lets the cluster write again and return. */

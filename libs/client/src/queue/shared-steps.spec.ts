@@ -89,7 +89,7 @@ describe("jobs that share transactions", () => {
     // for its take. The other puts are markers. Each take is a call, because it needs a revision of its own.
     expect([added, steps]).toEqual([
       { batches: 20, calls: 30, puts: 2020, bytes: expect.closeTo(290_000, -5) },
-      { batches: 31, calls: 1041, puts: 2030, bytes: expect.closeTo(510_000, -5) },
+      { batches: 31, calls: 1041, puts: 2030, bytes: expect.closeTo(570_000, -5) },
     ]);
   });
 

@@ -20,6 +20,40 @@ describe("a job with an id", () => {
   const isAdded = async (id: string): Promise<boolean> =>
     (await done(queue.add("again", { id, details: true }))).added;
 
+  it("is found by the part of its id that a span tells", async () => {
+    await done(queue.add("x", { id: "ann@example.com" }));
+    const traced = (await done(queue.get("ann@example.com")))!.uniqueId.split("~")[0]!;
+    expect(await done(queue.get(traced))).toMatchObject({ id: "ann@example.com", state: "waiting" });
+    await done((await done(queue.take())).giveUp());
+    expect([await done(queue.retry(traced)), await done(queue.cancel(traced))]).toEqual([true, true]);
+    expect(await done(queue.get(traced))).toBeUndefined();
+  });
+
+  it.each([
+    ["an error", Object.assign(new Error("broken"), { stack: "at here" }), "at here"],
+    ["a long error", Object.assign(new Error("broken"), { stack: "x".repeat(5000) }), "x".repeat(4000)],
+    ["a text", "broken", undefined],
+  ])("keeps the stack of its last error when its handler throws %s", async (_, thrown, stack) => {
+    await done(queue.add("x", { id: "7" }));
+    const stop = new AbortController();
+    const fail = (): never => {
+      throw thrown as Error;
+    };
+    await done(queue.work(fail, { signal: stop.signal, onError: () => stop.abort() }));
+    const { value: dead } = await done(queue.dead().next());
+    const found = await done(queue.get("7"));
+    expect([dead?.reason, dead?.stack, found?.stack]).toEqual(["broken", stack, stack]);
+  });
+
+  it("keeps its reason if a request has no room for the stack", async () => {
+    await done(queue.add("x", { id: "7" }));
+    const job = await done(queue.take());
+    bench.cluster.requestBytesMax = 2000;
+    await done(job.giveUp(Object.assign(new Error("broken"), { stack: "x".repeat(3000) })));
+    const found = await done(queue.get("7"));
+    expect([found?.state, found?.reason, found?.stack]).toEqual(["dead", "broken", undefined]);
+  });
+
   it.each([undefined, "order/7"])("is found, moved and cancelled (chosen: %s)", async (chosen) => {
     const id = await done(queue.add("remind", { id: chosen, delayMs: 60_000 }));
     const first = (await done(queue.get(id)))!;

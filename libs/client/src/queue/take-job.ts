@@ -14,7 +14,7 @@ import { KeyValue } from "../values/key-value";
 import type { OperationResult } from "../values/results";
 import { Job, type TakenKeys } from "./job";
 import type { QueueContext } from "./queue-context";
-import { keysRead, type ReadyJob } from "./queue-keys";
+import { countOf, keysRead, type ReadyJob } from "./queue-keys";
 import type { WorkerLease } from "./worker-lease";
 
 export interface Taken {
@@ -23,6 +23,7 @@ export interface Taken {
   readonly isGone: boolean;
   /** True if its answer was lost. If the job is still ready, it has a new revision then. */
   readonly wasLost?: true;
+  readonly isPaused?: true;
   /** Why the take has failed. */
   readonly error?: unknown;
 }
@@ -35,7 +36,8 @@ export async function takeJob(ready: ReadyJob, lease: WorkerLease, context: Queu
   const { client, keys, looseEnds } = context;
   try {
     const answer = await commit(client, keys.take(ready, lease.id), { ...step(), signal: looseEnds.closed });
-    if (!answer.succeeded) return { isGone: true };
+    if (!answer.succeeded)
+      return countOf(answer.results[0]) > 0 ? { isGone: false, isPaused: true } : { isGone: true };
     return { isGone: true, job: new Job(takenIn(answer.results, answer.revision, ready), lease, context) };
   } catch (error) {
     if (hasHadNoEffect(error)) return afterRefusal(error as QuorateError, ready, lease, context);

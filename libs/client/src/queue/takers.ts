@@ -13,8 +13,9 @@ import { abandonedCount, returnAbandoned } from "./abandoned-jobs";
 import { DELAYED_PAGE_JOBS, wakeDueJobs } from "./delayed-jobs";
 import type { Job } from "./job";
 import { OfferedJobs } from "./offered-jobs";
+import { waitForResume } from "./pause-watch";
 import type { QueueContext } from "./queue-context";
-import { countOf, CRASH_SUSPECT, keysRead, type ReadyJob } from "./queue-keys";
+import { countOf, CRASH_SUSPECT, foundIn, keysRead, rangeOperation, type ReadyJob } from "./queue-keys";
 import { ReadyWatch, type ReadyJobs } from "./ready-watch";
 import { ReleasedTurns } from "./released-turns";
 import { RoundSize } from "./round-size";
@@ -92,9 +93,11 @@ export class Takers {
 
   /** Two jobs with one id must neither run at once nor overtake each other. @returns False if the job may begin. */
   async #putBackIfEarly(job: Job, signal: AbortSignal | undefined): Promise<boolean> {
-    const { client, clock, keys } = this.context;
+    const { client, clock, keys, spans } = this.context;
     const { id, waits } = job.predecessor!;
-    const read = client.range(exactly(keys.of("jobs", id)), { countOnly: true, signal });
+    const read = spans.inBackground(() =>
+      client.range(exactly(keys.of("jobs", id)), { countOnly: true, signal }),
+    );
     if ((await read.catch(() => undefined))?.count === 0) return false;
     const delayMs = backOffMs(SUCCESSOR_BACK_OFF, waits + 1);
     if (await job.excuse(delayMs)) return true;
@@ -124,7 +127,7 @@ export class Takers {
     };
     signal?.addEventListener("abort", abort, { once: true });
     this.#takers.add(taker);
-    if (this.#round === undefined) void this.#serve();
+    if (this.#round === undefined) void this.context.spans.inBackground(() => this.#serve());
     else if ((this.#isIdle && !mayWait) || (this.#waitsForSuspect && kind !== "work")) this.#round.abort();
     try {
       return await taker.promise;
@@ -178,6 +181,7 @@ export class Takers {
     const askers = [...this.#takers];
     const takes = Math.min(this.#roundSize.jobsMax, askers.length);
     const seen = this.#watch.known() ?? (await this.#readReady(2 * takes + SPARE_JOBS, signal));
+    if (seen !== "backlog" && "pausedAt" in seen) return this.#waitWhilePaused(seen.pausedAt, askers, signal);
     const suspectInMs = this.#suspectInMs();
     const ready = seen === "backlog" ? [] : seen.ready;
     const inTurn =
@@ -200,8 +204,7 @@ export class Takers {
     this.#offers.withdraw();
     if (this.#expectsJob) this.#watch.lost();
     this.#expectsJob = false;
-    for (const asker of askers) if (!asker.mayWait && this.#takers.delete(asker)) asker.resolve(undefined);
-    if (this.#takers.size === 0 || [...this.#takers].some(({ mayWait }) => !mayWait)) return;
+    if (!this.#answerEmpty(askers)) return;
     this.#isIdle = true;
     this.#waitsForSuspect = ready.length > 0;
     const waitMs = this.#waitsForSuspect ? Math.min(dueInMs, suspectInMs) : dueInMs;
@@ -211,6 +214,23 @@ export class Takers {
     this.#expectsJob = await this.#watch
       .wait({ ...seen, dueInMs: waitMs }, signal)
       .finally(() => (this.#isIdle = this.#waitsForSuspect = false));
+  }
+
+  /** Tells the callers of `tryTake` that there is no job. @returns Whether callers are left, and all of them may wait. */
+  #answerEmpty(askers: readonly Taker[]): boolean {
+    for (const asker of askers) if (!asker.mayWait && this.#takers.delete(asker)) asker.resolve(undefined);
+    return this.#takers.size > 0 && this.#takers.values().every(({ mayWait }) => mayWait);
+  }
+
+  /** The jobs that are added meanwhile cost this worker nothing, because it watches only the key of the pause. */
+  async #waitWhilePaused(pausedAt: number, askers: readonly Taker[], signal: AbortSignal): Promise<void> {
+    this.#watch.close();
+    this.#watch.doubt();
+    this.#offers.withdraw();
+    this.#expectsJob = false;
+    if (!this.#answerEmpty(askers)) return;
+    this.#isIdle = true;
+    await waitForResume(pausedAt, this.context, signal).finally(() => (this.#isIdle = false));
   }
 
   #needsOffers(seen: ReadyJobs | "backlog", jobs: number): boolean {
@@ -228,14 +248,15 @@ export class Takers {
   }
 
   /** Reads the oldest ready jobs, after it has made the abandoned ones ready, and the delayed ones whose time has come. */
-  async #readReady(limit: number, signal: AbortSignal): Promise<ReadyJobs> {
+  async #readReady(limit: number, signal: AbortSignal): Promise<ReadyJobs | { readonly pausedAt: number }> {
     const { clock, keys, wallClock } = this.context;
     let answer = await this.#read(limit, signal);
+    if (countOf(answer.results[5]) > 0) return { pausedAt: answer.revision };
     try {
       if (await wakeDueJobs(keysRead(answer.results[3]), this.context, signal))
         answer = await this.#read(limit, signal);
       // Another worker may die meanwhile, and the watch begins only after the last read.
-      const nested = (): number => keys.nestedCountOf(answer.results[4]);
+      const nested = (): number => keys.nestedCountOf(foundIn(answer.results[4]));
       while (this.#mustReturn(abandonedCount(answer.results) - nested())) {
         await returnAbandoned(nested() > 0, this.context, signal);
         answer = await this.#read(limit, signal);
@@ -289,7 +310,14 @@ export class Takers {
       const sentAt = clock.now();
       const answer = await client
         .txn()
-        .then(keys.count("jobs"), first, keys.count("taken"), delayed, keys.nested)
+        .then(
+          keys.count("jobs"),
+          first,
+          keys.count("taken"),
+          delayed,
+          rangeOperation(keys.nested),
+          keys.readPause,
+        )
         .commit({ signal });
       if (clock.now() - sentAt > (ttlSeconds * 1000) / 2) this.#noteOutage();
       this.#suspectsReady = keysRead(answer.results[1]).filter(({ text }) => text === CRASH_SUSPECT).length;
@@ -351,18 +379,19 @@ export class Takers {
       ready.slice(0, Math.min(this.#roundSize.jobsMax, this.#takers.size)),
     );
     const outcomes = await Promise.all(jobs.map((job) => takeJob(job, lease, this.context)));
+    const isPaused = outcomes.some((outcome) => outcome.isPaused);
     const gone = jobs.filter((_, at) => outcomes[at]!.isGone);
     const got = outcomes.flatMap(({ job }) => job ?? []);
     this.#watch.forget(gone);
     this.#offers.forget(gone);
     this.#roundSize.learn(got.map(({ value }) => value.length));
     this.#rivalRounds = got.length < gone.length ? RIVAL_ROUNDS : Math.max(0, this.#rivalRounds - 1);
-    if (outcomes.some(({ wasLost }) => wasLost)) this.#watch.doubt();
+    if (isPaused || outcomes.some(({ wasLost }) => wasLost)) this.#watch.doubt();
     for (const job of got) this.#handOut(job);
     this.#expectsJob = false;
     if (got.length > 0) return this.#watch.won();
     for (const outcome of outcomes) if ("error" in outcome) throw outcome.error;
-    this.#watch.lost();
+    if (!isPaused) this.#watch.lost();
   }
 
   #handOut(job: Job): void {

@@ -66,7 +66,7 @@ export async function work(
   async function retryLater(job: Job, error: unknown): Promise<void> {
     const delayMs = backOffMs(backOff, job.attempt);
     const leave = (ms: number): Promise<boolean> =>
-      job.isOutage(error) ? job.excuse(ms) : job.fail(reasonOf(error), ms);
+      job.isOutage(error) ? job.excuse(ms) : job.fail(error, ms);
     if (await leave(delayMs)) return;
     using over = new FirstAbort([stop.signal, job.lost]);
     await delay(clock, delayMs, over.signal).catch(() => undefined);
@@ -100,6 +100,7 @@ export async function work(
       // The job hasn't failed if the stop has interrupted its handler, or its wait for room in the store.
       if (stop.signal.aborted && (job.waitsForRoom || isCausedBy(stop.signal, error)))
         return void (await job.excuse(0));
+      span?.recordError(error);
       span?.fail(error);
       const retrying: Promise<void> = retryLater(job, error).finally(() => delayed.delete(retrying));
       delayed.add(retrying);
@@ -141,8 +142,7 @@ export async function fitsSchema(job: Job, context: QueueContext): Promise<boole
     return true;
   } catch (error) {
     warnOfFailure(error, job, context.keys);
-    if (!(await job.fail(reasonOf(error), backOffMs(DEFAULT_BACK_OFF, job.attempt))))
-      await job.fail(reasonOf(error), 0);
+    if (!(await job.fail(error, backOffMs(DEFAULT_BACK_OFF, job.attempt)))) await job.fail(error, 0);
     return false;
   }
 }

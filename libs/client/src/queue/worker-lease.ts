@@ -81,7 +81,7 @@ export class WorkerLease implements AsyncDisposable {
     // The jobs excuse their takes first, so that no other worker finds them abandoned. If the revocation fails, the lease expires.
     this.context.looseEnds
       .settled(this.#ttlMs)
-      .then(() => this.lease.revoke())
+      .then(() => this.context.spans.inBackground(() => this.lease.revoke()))
       .catch(() => undefined);
   }
 

@@ -442,6 +442,11 @@ export function hasWritten(tx: Transaction, key: Bytes): boolean {
   return scopeOf(tx)?.hasWritten(outerKey(tx, key)) === true;
 }
 
+/** Returns the value that the function of a transaction has last put into a key. */
+export function writtenValue(tx: Transaction, key: Bytes): string | undefined {
+  return hasWritten(tx, key) ? knownText(tx, key) : undefined;
+}
+
 /** Returns the value that the function of a transaction has last written to a key, or read from it. */
 export function knownText(tx: Transaction, key: Bytes): string | undefined {
   return scopeOf(tx)?.known(outerKey(tx, key))?.text;

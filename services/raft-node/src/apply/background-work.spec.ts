@@ -325,6 +325,14 @@ describe("the census of queues", () => {
     expect(census.count(restarted)).toEqual(expected);
   });
 
+  it("reports a paused queue, also an empty one", () => {
+    const bench = new Bench();
+    bench.apply(...puts("app/paused", "mails/names/queue/paused"));
+    expect(bench.queues.count(bench.stateMachine)).toEqual([
+      { name: "mails", waiting: 0, delayed: 0, running: 0, dead: 0, isPaused: true },
+    ]);
+  });
+
   it("forgets empty queues to make room for others", () => {
     const bench = new Bench();
     for (let number = 0; number < 200; number += 1) bench.queues.sawKey(utf8(`gone${number}/jobs/${id(1)}`));

@@ -13,12 +13,14 @@ import {
 } from "@quorate/base";
 import { keyText, QUEUES_MAX, type CountedQueue } from "@quorate/inspection";
 import type { RangeResponse, Revision } from "@quorate/mvcc";
+import { PAUSE_SUFFIX } from "@quorate/queue";
 import type { StateMachine } from "@quorate/state-machine";
 
 const SLASH = 0x2f;
 /** The parts that hold a job's payload. An id follows, which begins with 16 digits. */
 const DEAD = utf8("/dead/");
 const PARTS = [utf8("/jobs/"), DEAD];
+const PAUSE = utf8(PAUSE_SUFFIX);
 const PART_BYTES = 6;
 const DIGITS = 16;
 const NAME_BYTES_MAX = 256;
@@ -39,6 +41,11 @@ export class QueueCensus {
 
   readonly sawKey = (key: Uint8Array): void => {
     if (this.#lastPart !== undefined && hasAt(key, 0, this.#lastPart)) return;
+    const nameBytes = key.length - PAUSE.length;
+    if (nameBytes > 0 && nameBytes <= NAME_BYTES_MAX && hasAt(key, nameBytes, PAUSE)) {
+      if (this.#names.size < QUEUES_MAX) this.#names.add(binaryString(key.subarray(0, nameBytes)));
+      return;
+    }
     const last = Math.min(NAME_BYTES_MAX, key.length - PART_BYTES - DIGITS);
     for (let at = 1; at <= last; at += 1) {
       if (key[at] !== SLASH || key[at + PART_BYTES - 1] !== SLASH || !isJobAt(key, at)) continue;
@@ -56,7 +63,8 @@ export class QueueCensus {
     const isFull = this.#names.size >= QUEUES_MAX / 2;
     return [...this.#names, ...this.#furtherWithDead(store)].sort().flatMap((name) => {
       const queue = countQueue(name, store);
-      if (!isFull || queue.waiting + queue.delayed + queue.running + queue.dead > 0) return queue;
+      const jobs = queue.waiting + queue.delayed + queue.running + queue.dead;
+      if (!isFull || jobs > 0 || queue.isPaused === true) return queue;
       this.#names.delete(name);
       this.#lastPart = undefined;
       return [];
@@ -97,9 +105,18 @@ function readPart(
   limit = 0,
 ): RangeResponse {
   const key = bytesOfBinaryString(`${name}/${part}/`);
+  return readKeys(store, key, afterPrefix(key), limit);
+}
+
+function readKeys(
+  store: Pick<StateMachine, "inspect">,
+  key: Uint8Array,
+  rangeEnd: Uint8Array | undefined,
+  limit = 0,
+): RangeResponse {
   return store.inspect({
     key,
-    rangeEnd: afterPrefix(key),
+    rangeEnd,
     limit,
     countOnly: limit === 0,
     keysOnly: true,
@@ -131,6 +148,7 @@ function countQueue(name: string, store: Pick<StateMachine, "inspect">): Counted
     delayed: delayed.count,
     running,
     dead: read("dead").count,
+    isPaused: readKeys(store, bytesOfBinaryString(name + PAUSE_SUFFIX), undefined).count > 0 || undefined,
     readyRevision: ready.length === 0 ? takenAt : minOf(ready.map(({ modRevision }) => modRevision)),
     dueTime: Number.isNaN(due) ? undefined : due,
   };

@@ -25,6 +25,12 @@ describe("findQueues", () => {
     expect(await findQueues(everyKey(), store)).toEqual(["m", "shop/mails"]);
   });
 
+  it("finds a paused queue that is empty", async () => {
+    expect(await findQueues(everyKey(), storeOf(["app/paused", "mails/names/queue/paused"]))).toEqual([
+      "mails",
+    ]);
+  });
+
   it("skips the jobs of a long queue", async () => {
     const store = storeOf([...jobKeys("a/jobs", 9000), ...jobKeys("a/ready", 9000), ...jobKeys("b/jobs", 1)]);
     expect(await findQueues(everyKey(), store)).toEqual(["a", "b"]);

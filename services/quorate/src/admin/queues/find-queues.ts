@@ -1,12 +1,13 @@
 import { successorOf } from "@quorate/base";
 import { prefix, type KeyRange, type QuorateClient } from "@quorate/client";
+import { PAUSE_SUFFIX } from "@quorate/queue";
 
 const PAGE_KEYS = 1000;
 /** A key of a job. Its id, or its time if it is delayed, begins with 16 digits. */
 const JOB_KEY = /^(.+?)\/(jobs|ready|taken|delayed|dead|causes)\/\d{16}/s;
 
 /**
- * Returns the sorted names of the queues that have jobs in a range. Nothing registers a queue, so this reads the keys. It skips the
+ * Returns the sorted names of the queues in a range that have jobs or are paused. Nothing registers a queue, so this reads the keys. It skips the
  * jobs of a queue that it has found.
  */
 export async function findQueues(range: KeyRange, client: Pick<QuorateClient, "range">): Promise<string[]> {
@@ -17,6 +18,8 @@ export async function findQueues(range: KeyRange, client: Pick<QuorateClient, "r
     for (const { keyText } of keyValues) {
       const [, name, part] = JOB_KEY.exec(keyText) ?? [];
       if (part === "jobs" || part === "dead") names.add(name!);
+      if (keyText.endsWith(PAUSE_SUFFIX) && keyText !== PAUSE_SUFFIX)
+        names.add(keyText.slice(0, -PAUSE_SUFFIX.length));
       // A name that isn't UTF-8 would lead to other keys.
       skipped = name === undefined || name.includes("\uFFFD") ? undefined : `${name}/${part}/`;
     }

@@ -1,7 +1,7 @@
 const MADE_ID = /^\d{16}-[0-9a-z]+-[0-9a-z]{9}~/;
 
 /**
- * An id that the caller has chosen stands behind one of `JobIds`, so that the job keeps its place in the queue. Slashes are
+ * An id that the caller has chosen stands behind one that the client library has made, so that the job keeps its place in the queue. Slashes are
  * escaped, because workers in other languages take the last part of a key for the id.
  */
 export function withChosenId(madeId: string, chosenId: string | undefined): string {
@@ -10,6 +10,11 @@ export function withChosenId(madeId: string, chosenId: string | undefined): stri
 
 export function escapedId(chosenId: string): string {
   return chosenId.replace(/[%/]/g, encodeURIComponent);
+}
+
+/** Returns whether this may be the part of an id that stands before a chosen one. */
+export function isMadePart(id: string): boolean {
+  return MADE_ID.exec(`${id}~`)?.[0].length === id.length + 1;
 }
 
 /** Returns the escaped id that the caller has chosen, given the id in the job's keys. */

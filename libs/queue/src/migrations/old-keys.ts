@@ -2,20 +2,16 @@
 // So nothing leads from one such key to the next, and it is searched by the revision that they share.
 //
 // A queue has no moment of opening at which its keys could be rewritten. They stay as they are until their jobs end.
-import type { RangeOptions } from "../kv/requests";
-import type { KeyValue } from "../values/key-value";
-import type { RangeResult } from "../values/results";
-
-/** Reads one part of a queue. */
-type ReadPart = (options: RangeOptions) => Promise<RangeResult>;
+import type { QueueLayout } from "../queue-layout";
+import type { QueueStore, StoredKey } from "../queue-store";
 
 /** True for a key in `ids`, or the key in `taken` of a delayed job, that has the old form. */
-export function isWithoutValue({ text }: KeyValue): boolean {
+export function isWithoutValue({ text }: StoredKey): boolean {
   return text === "";
 }
 
 /** True if the newest job with a chosen id has no name, given the id's keys in `ids` and `names`. */
-export function isOfUnnamedJob(remembered: KeyValue | undefined, name: KeyValue | undefined): boolean {
+export function isOfUnnamedJob(remembered: StoredKey | undefined, name: StoredKey | undefined): boolean {
   return (
     remembered !== undefined &&
     isWithoutValue(remembered) &&
@@ -25,18 +21,20 @@ export function isOfUnnamedJob(remembered: KeyValue | undefined, name: KeyValue 
 
 /** Returns the keys in `jobs` that were created together with a key in `ids`. */
 export async function jobsAddedWith(
-  { createRevision }: KeyValue,
-  readJobs: ReadPart,
-): Promise<readonly KeyValue[]> {
+  { createRevision }: StoredKey,
+  layout: QueueLayout,
+  store: QueueStore,
+): Promise<readonly StoredKey[]> {
   const bounds = { minCreateRevision: createRevision, maxCreateRevision: createRevision };
-  return (await readJobs({ ...bounds, keysOnly: true })).keyValues;
+  return (await store.read([{ ...layout.all("jobs"), ...bounds, keysOnly: true }])).found[0]!.keyValues;
 }
 
 /** Returns the keys in `delayed` that were written together with a key in `taken`. */
 export async function delaysWrittenWith(
-  { modRevision }: KeyValue,
-  readDelays: ReadPart,
-): Promise<readonly KeyValue[]> {
+  { modRevision }: StoredKey,
+  layout: QueueLayout,
+  store: QueueStore,
+): Promise<readonly StoredKey[]> {
   const bounds = { minModRevision: modRevision, maxModRevision: modRevision };
-  return (await readDelays({ ...bounds, keysOnly: true })).keyValues;
+  return (await store.read([{ ...layout.delays, ...bounds, keysOnly: true }])).found[0]!.keyValues;
 }

@@ -1,0 +1,33 @@
+import type { QueueStore } from "@quorate/queue";
+import { isRefusal } from "../calls/refusals";
+import type { WaitOptions } from "../calls/wait-options";
+import { absoluteGuard, checkGuard, type GuardOptions } from "../kv/guard";
+import { commit } from "../recipes/repeating-store";
+import type { QueueContext } from "./queue-context";
+import { foundIn, rangeOperation } from "./queue-keys";
+
+/** Returns the store for one call of a queue. Its transactions take effect once, even if a response is lost. */
+export function clientStore(
+  { client, keys, keySpace }: QueueContext,
+  { guard: given, ...options }: WaitOptions & GuardOptions,
+): QueueStore {
+  let guard = absoluteGuard(given, keySpace);
+  return {
+    async read(reads, at) {
+      const then = reads.map((read) => rangeOperation(read, at));
+      const { results, revision } = await commit(client, { conditions: [], then, otherwise: [] }, options);
+      return { found: results.map(foundIn), revision };
+    },
+    transact: (run) => client.transact(run, { ...options, ...(guard && { guard }) }),
+    isTooLarge: (error) => isRefusal(error, "too-large"),
+    async copy(from, to) {
+      const plan = keys.copy(from, to);
+      const conditions = [...plan.conditions, ...(guard ? [guard] : [])];
+      const { succeeded } = await commit(client, { ...plan, conditions }, options);
+      // The copy has decided the change, so the step that completes it needs no guard.
+      if (succeeded) guard = undefined;
+      if (guard) await checkGuard(guard, options, client);
+      return succeeded;
+    },
+  };
+}

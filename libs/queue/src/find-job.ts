@@ -1,0 +1,84 @@
+// Finds the keys of a job by the id that the application knows.
+import { successorOf } from "@quorate/base";
+import { chosenPartOf, escapedId, isMadePart } from "./chosen-ids";
+import { JOB_PARTS, type JobKeys } from "./job-keys";
+import { stateOf } from "./job-record";
+import { delaysWrittenWith, isOfUnnamedJob, isWithoutValue, jobsAddedWith } from "./migrations/old-keys";
+import type { QueueLayout } from "./queue-layout";
+import type { JobTransaction, QueueStore, StoredKey } from "./queue-store";
+
+/** The keys of a job, with the one in `delayed`. */
+export interface StoredJobKeys extends JobKeys {
+  /** The id in these keys. */
+  readonly id: string;
+  readonly delayed: StoredKey | undefined;
+}
+
+/** Which of the jobs that share a chosen id is meant. */
+export type JobChoice = "newest" | "oldest dead";
+
+const DEAD_PAGE_KEYS = 1000;
+
+export class JobFinder {
+  constructor(
+    private readonly layout: QueueLayout,
+    private readonly store: QueueStore,
+  ) {}
+
+  /** Reads the job's keys in the transaction, which then depends on them. @returns `undefined` if no job has the id. */
+  async find(tx: JobTransaction, givenId: string, choice: JobChoice): Promise<StoredJobKeys | undefined> {
+    const id = await this.#storedIdOf(tx, givenId, choice);
+    if (id === undefined) return undefined;
+    const entries = JOB_PARTS.map(async (part) => [part, await tx.get(this.layout.of(part, id))]);
+    const keys = Object.fromEntries(await Promise.all(entries)) as JobKeys;
+    if ((keys.jobs ?? keys.dead) === undefined) return undefined;
+    const delayedKey = stateOf(keys) === "delayed" ? await this.#delayedKey(id, keys.taken!) : undefined;
+    return { ...keys, id, delayed: delayedKey === undefined ? undefined : await tx.get(delayedKey) };
+  }
+
+  async #delayedKey(id: string, taken: StoredKey): Promise<string | undefined> {
+    const { layout, store } = this;
+    if (!isWithoutValue(taken)) return layout.delayedUntil(taken.text, id);
+    return (await delaysWrittenWith(taken, layout, store)).find((key) => layout.delayOf(key).id === id)
+      ?.keyText;
+  }
+
+  /** By default a span tells only this part of a chosen id. */
+  async #withMadePart(made: string): Promise<string | undefined> {
+    const { layout, store } = this;
+    const parts = ["jobs", "dead"] as const;
+    const ranges = parts.map((part) => layout.between(part, `${made}~`, `${made}\x7f`));
+    const { found } = await store.read(ranges.map((range) => ({ ...range, limit: 1, keysOnly: true })));
+    const [key] = found.flatMap(({ keyValues }) => keyValues);
+    return key && (layout.idOf("jobs", key) ?? layout.idOf("dead", key));
+  }
+
+  /** A name leads to only one job, so the others are searched. */
+  async #storedIdOf(tx: JobTransaction, id: string, choice: JobChoice): Promise<string | undefined> {
+    const { layout, store } = this;
+    const [job, dead, name, remembered] = await Promise.all([
+      tx.get(layout.of("jobs", id)),
+      tx.get(layout.of("dead", id)),
+      tx.get(layout.of("names", escapedId(id))),
+      tx.get(layout.of("ids", id)),
+    ]);
+    if ((job ?? dead) !== undefined) return id;
+    const traced = isMadePart(id) && name === undefined ? await this.#withMadePart(id) : undefined;
+    if (traced !== undefined) return traced;
+    const hasId = (storedId: string): boolean => chosenPartOf(storedId) === escapedId(id);
+    if (choice === "newest") {
+      // A worker may have deleted the name when it finished an older job with the same id.
+      if (!isOfUnnamedJob(remembered, name)) return (name ?? remembered)?.text || undefined;
+      const jobs = await jobsAddedWith(remembered!, layout, store);
+      const found = jobs.map((key) => layout.idOf("jobs", key)!).find(hasId);
+      if (found !== undefined) return found;
+    }
+    for (let rest = layout.all("dead"); ;) {
+      const { found } = await store.read([{ ...rest, limit: DEAD_PAGE_KEYS, keysOnly: true }]);
+      const { keyValues } = found[0]!;
+      const storedId = keyValues.map((key) => layout.idOf("dead", key)!).find(hasId);
+      if (storedId !== undefined || keyValues.length < DEAD_PAGE_KEYS) return storedId;
+      rest = { ...rest, start: successorOf(keyValues.at(-1)!.key) };
+    }
+  }
+}

@@ -1,0 +1,21 @@
+export { abandonedJobs } from "./abandoned-jobs";
+export { escapedId, shownIdOf, withChosenId } from "./chosen-ids";
+export type { StoredJobKeys } from "./find-job";
+export { JobChanges, type ChangeDependencies } from "./job-changes";
+export {
+  attemptsOf,
+  causeOf,
+  excusedOf,
+  isCopied,
+  JOB_PARTS,
+  type Cause,
+  type Excused,
+  type JobKeys,
+} from "./job-keys";
+export { PAGE_JOBS_MAX, type PageRequest, type RecordPage } from "./job-pages";
+export { JOB_STATES, recordOf, type JobRecord, type JobState } from "./job-record";
+export { jsonQueueStore } from "./json-store";
+export { payloadBytesOf } from "./payload-size";
+export { PAUSE_LIMIT_TEXT, QueueJobs, type QueueSummary } from "./queue-jobs";
+export { PARTS, PAUSE_SUFFIX, QueueLayout, timeText, type Part } from "./queue-layout";
+export type { Found, JobTransaction, QueueStore, Read, StoredKey } from "./queue-store";

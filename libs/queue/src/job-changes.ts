@@ -1,0 +1,86 @@
+import { shownIdOf } from "./chosen-ids";
+import type { StoredJobKeys } from "./find-job";
+import { causeOf, excusedOf, isCopied, JOB_PARTS } from "./job-keys";
+import { stateOf } from "./job-record";
+import { isWithoutValue } from "./migrations/old-keys";
+import { timeText, type QueueLayout } from "./queue-layout";
+import type { JobTransaction, StoredKey } from "./queue-store";
+
+export interface ChangeDependencies {
+  /** Returns the milliseconds since 1970. Delays are stored by this clock. */
+  readonly wallClock: () => number;
+  /** Returns the caller's trace context. A retried job gets it, unless it has that of its `add`. */
+  readonly traceparent?: () => string | undefined;
+}
+
+/** The writes that change a job which no worker has. Each method returns false, and writes nothing, if the job is in the wrong state. */
+export class JobChanges {
+  constructor(
+    private readonly layout: QueueLayout,
+    private readonly dependencies: ChangeDependencies,
+  ) {}
+
+  /** Also frees the job's id, so that the application can add it again, unless another live job has that id. */
+  async cancel(tx: JobTransaction, job: StoredJobKeys): Promise<boolean> {
+    if (stateOf(job) === "running") return false;
+    const { layout } = this;
+    deleteAll(tx, [...JOB_PARTS.map((part) => job[part]), job.delayed]);
+    const name = layout.nameOf(job.id);
+    if (name === undefined) return true;
+    const [named, remembered] = await Promise.all([
+      tx.get(name),
+      tx.get(layout.of("ids", shownIdOf(job.id))),
+    ]);
+    if (named !== undefined && named.text !== job.id) return true;
+    const after = job.jobs && excusedOf(job.jobs, job.excused).after;
+    if (after !== undefined && (await tx.get(layout.of("jobs", after))) !== undefined) tx.put(name, after);
+    else tx.delete(name);
+    if (remembered !== undefined && (remembered.text === job.id || isWithoutValue(remembered)))
+      tx.delete(remembered.keyText);
+    return true;
+  }
+
+  async deleteDead(tx: JobTransaction, job: StoredJobKeys): Promise<boolean> {
+    return stateOf(job) === "dead" && this.cancel(tx, job);
+  }
+
+  reschedule(tx: JobTransaction, job: StoredJobKeys, delayMs: number): boolean {
+    if (!["waiting", "delayed"].includes(stateOf(job))) return false;
+    const { ready, taken, delayed } = job;
+    deleteAll(tx, [ready, taken, delayed]);
+    this.letWait(tx, job.id, delayMs, (ready ?? delayed)?.text ?? "");
+    return true;
+  }
+
+  async retry(tx: JobTransaction, job: StoredJobKeys): Promise<boolean> {
+    const { id, ready, taken, dead, causes, excused } = job;
+    if (dead === undefined) return false;
+    const name = this.layout.nameOf(id);
+    // A newer job with the same id keeps the name.
+    if (name !== undefined && !(await this.leadsToLiveJob(tx, await tx.get(name)))) tx.put(name, id);
+    deleteAll(tx, [dead, causes, excused]);
+    if (!isCopied(job)) tx.put(this.layout.of("jobs", id), dead.value);
+    const stored = causeOf(dead, causes)?.traceparent;
+    const traceparent = typeof stored === "string" ? stored : this.dependencies.traceparent?.();
+    if ((ready ?? taken) === undefined) this.letWait(tx, id, 0, traceparent ?? "");
+    return true;
+  }
+
+  /** A name stays when its job dies, and a worker in another language may leave it behind. */
+  async leadsToLiveJob(tx: JobTransaction, name: StoredKey | undefined): Promise<boolean> {
+    return name !== undefined && (await tx.get(this.layout.of("jobs", name.text))) !== undefined;
+  }
+
+  /** Makes a job ready or delayed. @param mark The value of its key in `ready`. */
+  letWait(tx: JobTransaction, id: string, delayMs: number, mark: string): void {
+    const { layout } = this;
+    if (delayMs <= 0) return tx.put(layout.of("ready", id), mark);
+    const time = timeText(this.dependencies.wallClock() + delayMs);
+    tx.put(layout.of("taken", id), time);
+    tx.put(layout.delayedUntil(time, id), mark);
+  }
+}
+
+function deleteAll(tx: JobTransaction, keys: readonly (StoredKey | undefined)[]): void {
+  for (const key of keys) if (key !== undefined) tx.delete(key.keyText);
+}

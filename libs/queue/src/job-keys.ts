@@ -1,0 +1,77 @@
+// What the keys of one job hold.
+import type { StoredKey } from "./queue-store";
+
+/** The parts whose keys tell the state of a job. */
+export const JOB_PARTS = ["jobs", "ready", "taken", "excused", "dead", "causes"] as const;
+
+/** The keys of one job at one revision. */
+export type JobKeys = Readonly<Record<(typeof JOB_PARTS)[number], StoredKey | undefined>>;
+
+/** Why a job was given up. `time` is in ISO 8601. */
+export interface Cause {
+  readonly reason: string;
+  /** The stack trace of the last error. */
+  readonly stack?: string | undefined;
+  readonly time: string;
+  readonly attempts: number;
+  /** Set if the job has run out of attempts. A worker that was cut off may still excuse one of them. */
+  readonly excused?: Excused;
+  /** The trace context of the `add`. */
+  readonly traceparent?: string | undefined;
+}
+
+/** The takes of a job that don't count as attempts, because the job was not to blame for their end. */
+export interface Excused {
+  /** Below 0 if the job was written anew, and keeps attempts from before. */
+  readonly takes: number;
+  /** The revisions of the last of these takes, so that none is excused twice. */
+  readonly revisions: readonly number[];
+  /** The revision from which on takes are counted. */
+  readonly since: number;
+  /** Set once a take was excused because its client was closed. */
+  readonly wasClosed?: true | undefined;
+  /** The trace context of the `add`, once the job was the suspect of a crash. */
+  readonly traceparent?: string | undefined;
+  /** The job with the same chosen id that was running when this one was added. This one begins when that is finished or dead. */
+  readonly after?: string | undefined;
+}
+
+/** Returns whether a job is between the two transactions that move a large payload. Another producer may also have used a dead job's key again. */
+export function isCopied({ jobs, dead }: JobKeys): boolean {
+  if (jobs === undefined || jobs.value.length !== dead?.value.length) return false;
+  return jobs.value.every((byte, at) => byte === dead.value[at]);
+}
+
+/** Reads a job's key in `excused`. That key may be left from before the job was written anew, so an older key doesn't count. */
+export function excusedOf(job: StoredKey, excused: StoredKey | undefined): Excused {
+  const { takes, revisions, since, wasClosed, traceparent, after } =
+    excused && excused.modRevision >= job.createRevision ? fieldsOf<Excused>(excused) : {};
+  return {
+    takes: Number.isSafeInteger(takes) ? takes! : 0,
+    revisions: Array.isArray(revisions) ? revisions : [],
+    since: since ?? job.createRevision,
+    wasClosed,
+    traceparent,
+    after: typeof after === "string" ? after : undefined,
+  };
+}
+
+/** Returns the takes of a job that count, given its keys in `jobs` and `excused`. */
+export function attemptsOf(job: StoredKey, excused: StoredKey | undefined): number {
+  return Math.max(0, job.version - 1 - excusedOf(job, excused).takes);
+}
+
+/** Reads a job's key in `causes`. That key may be left from a former death of the job, so it must have the revision of `dead`. */
+export function causeOf(dead: StoredKey, cause: StoredKey | undefined): Cause | undefined {
+  const fields = cause?.modRevision === dead.modRevision ? fieldsOf<Cause>(cause) : {};
+  return fields.reason === undefined ? undefined : (fields as Cause);
+}
+
+/** A key that somebody has overwritten must not stop the workers of the whole queue. */
+function fieldsOf<Fields>(key: StoredKey): Partial<Fields> {
+  try {
+    return { ...(JSON.parse(key.text) as Fields) };
+  } catch {
+    return {};
+  }
+}

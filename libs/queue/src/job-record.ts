@@ -1,0 +1,63 @@
+import { shownIdOf } from "./chosen-ids";
+import { attemptsOf, causeOf, type JobKeys } from "./job-keys";
+import type { StoredKey } from "./queue-store";
+
+export const JOB_STATES = ["waiting", "delayed", "running", "dead"] as const;
+
+/** The job of a worker that has died is "waiting". */
+export type JobState = "waiting" | "delayed" | "running" | "dead";
+
+/** A job as a look-up has found it. A field that doesn't apply is missing. */
+export interface JobRecord {
+  /** What `add` has returned. */
+  readonly id: string;
+  /** The id in the job's keys. Unlike a chosen `id`, it means only this job. */
+  readonly uniqueId: string;
+  readonly state: JobState;
+  /** The payload. */
+  readonly value: Uint8Array;
+  /** The key that holds it. */
+  readonly payload: StoredKey;
+  /** The attempts that it has used, a running one included. Missing for a dead job without a `reason`. */
+  readonly attempts?: number;
+  /** When a delayed job is due. */
+  readonly dueTime?: Date;
+  /** Why a dead job was given up. */
+  readonly reason?: string;
+  /** The stack trace of a dead job's last error. */
+  readonly stack?: string;
+  /** When a dead job was given up, by the clock of that worker. */
+  readonly time?: Date;
+}
+
+/** The latest time that a `Date` can hold. A delay may be longer. */
+const TIME_MS_MAX = 8.64e15;
+
+export function stateOf({ jobs, taken }: Partial<JobKeys>): JobState {
+  if (jobs === undefined) return "dead";
+  if (taken === undefined) return "waiting";
+  return taken.lease === 0n ? "delayed" : "running";
+}
+
+/** @param keys Has `jobs` or `dead`. @param untilMs The time of a delayed job. */
+export function recordOf(uniqueId: string, keys: Partial<JobKeys>, untilMs?: number): JobRecord {
+  const { jobs, dead, causes, excused } = keys;
+  const state = untilMs === undefined ? stateOf(keys) : "delayed";
+  const payload = jobs ?? dead!;
+  const job = { id: shownIdOf(uniqueId), uniqueId, state, value: payload.value, payload };
+  if (jobs !== undefined) {
+    const due = untilMs !== undefined && { dueTime: new Date(Math.min(untilMs, TIME_MS_MAX)) };
+    return { ...job, attempts: attemptsOf(jobs, excused), ...due };
+  }
+  const cause = causeOf(dead!, causes);
+  if (cause === undefined) return job;
+  // A worker in another language may have written other fields.
+  const time = new Date(cause.time);
+  return {
+    ...job,
+    reason: String(cause.reason),
+    ...(!Number.isNaN(time.getTime()) && { time }),
+    ...(typeof cause.attempts === "number" && { attempts: cause.attempts }),
+    ...(typeof cause.stack === "string" && { stack: cause.stack }),
+  };
+}

@@ -1,0 +1,147 @@
+// A store on etcd's HTTP/JSON API, for browsers. There bytes are base64, 64-bit numbers are strings, and zeros are left out.
+import { bytesOf } from "./queue-layout";
+import type { Found, JobTransaction, QueueStore, Read, StoredKey } from "./queue-store";
+
+/** Sends a request to `/v3/kv/txn`, and returns the parsed response. */
+export type SendTxn = (request: object) => Promise<unknown>;
+
+type KeyJson = Partial<
+  Record<"key" | "value" | "create_revision" | "mod_revision" | "version" | "lease", string>
+>;
+
+interface TxnJson {
+  readonly header: { readonly revision: string };
+  readonly succeeded?: boolean;
+  readonly responses?: readonly {
+    readonly response_range?: { readonly kvs?: readonly KeyJson[]; readonly count?: string };
+  }[];
+}
+
+/** A job changes only a few times in its life, so a conflict seldom repeats. */
+const ATTEMPTS_MAX = 10;
+
+const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
+
+/** It sends no write twice. So if `send` fails, the change may have happened or not. */
+export function jsonQueueStore(send: SendTxn): QueueStore {
+  const txn = send as (request: object) => Promise<TxnJson>;
+  const store: QueueStore = {
+    async read(reads, revision = 0) {
+      const { header, responses = [] } = await txn({
+        success: reads.map((read) => rangeJson(read, revision)),
+      });
+      const found = responses.map(({ response_range: { kvs = [], count = "0" } = {} }): Found => ({
+        keyValues: kvs.map(storedKeyOf),
+        count: Number(count),
+      }));
+      return { found, revision: Number(header.revision) };
+    },
+    async transact(run) {
+      for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt += 1) {
+        const tx = new JsonTransaction(store);
+        const result = await run(tx);
+        const request = await tx.request();
+        if (request === undefined || (await txn(request)).succeeded === true) return result;
+      }
+      throw new Error("others kept changing the job, so nothing was written");
+    },
+    isTooLarge: (error) => error instanceof Error && error.message.includes("request is too large"),
+    async copy(from, to) {
+      const request = { compare: [unchangedJson(from.keyText, from)], success: [writeJson(to, from.value)] };
+      return (await txn(request)).succeeded === true;
+    },
+  };
+  return store;
+}
+
+/** One attempt of a transaction. Its reads show one revision, and what it has written before. */
+class JsonTransaction implements JobTransaction {
+  readonly #reads = new Map<string, Promise<StoredKey | undefined>>();
+  /** `undefined` deletes the key. */
+  readonly #writes = new Map<string, Uint8Array | undefined>();
+  #revision: Promise<number> | undefined;
+
+  constructor(private readonly store: QueueStore) {}
+
+  get(key: string): Promise<StoredKey | undefined> {
+    if (this.#writes.has(key)) {
+      const value = this.#writes.get(key);
+      return Promise.resolve(value && storedKeyOf({ key: base64Of(key), value: value.toBase64() }));
+    }
+    if (!this.#reads.has(key)) this.#reads.set(key, this.#read(key));
+    return this.#reads.get(key)!;
+  }
+
+  put(key: string, value: string | Uint8Array): void {
+    this.#writes.set(key, typeof value === "string" ? bytesOf(value) : value);
+  }
+
+  delete(key: string): void {
+    this.#writes.set(key, undefined);
+  }
+
+  /** Returns the writes, on the condition that no key has changed that was read. `undefined`: there are none. */
+  async request(): Promise<object | undefined> {
+    if (this.#writes.size === 0) return undefined;
+    const compare = [...this.#reads].map(async ([key, found]) => unchangedJson(key, await found));
+    const success = [...this.#writes].map(([key, value]) => writeJson(key, value));
+    return { compare: await Promise.all(compare), success };
+  }
+
+  async #read(key: string): Promise<StoredKey | undefined> {
+    const reads = [{ start: bytesOf(key) }];
+    const result = this.#revision?.then((at) => this.store.read(reads, at)) ?? this.store.read(reads);
+    if (this.#revision === undefined) {
+      this.#revision = result.then(({ revision }) => revision);
+      this.#revision.catch(() => undefined); // this call reports the failure
+    }
+    return (await result).found[0]!.keyValues[0];
+  }
+}
+
+function rangeJson(read: Read, revision: number): object {
+  return {
+    request_range: {
+      key: read.start.toBase64(),
+      range_end: read.end?.toBase64(),
+      revision,
+      limit: read.limit,
+      keys_only: read.keysOnly,
+      count_only: read.countOnly,
+      sort_order: read.isDescending === true ? "DESCEND" : undefined,
+      min_mod_revision: read.minModRevision,
+      max_mod_revision: read.maxModRevision,
+      min_create_revision: read.minCreateRevision,
+      max_create_revision: read.maxCreateRevision,
+    },
+  };
+}
+
+function unchangedJson(key: string, seen: StoredKey | undefined): object {
+  return { key: base64Of(key), target: "MOD", result: "EQUAL", mod_revision: seen?.modRevision ?? 0 };
+}
+
+function writeJson(key: string, value: Uint8Array | undefined): object {
+  return value === undefined
+    ? { request_delete_range: { key: base64Of(key) } }
+    : { request_put: { key: base64Of(key), value: value.toBase64() } };
+}
+
+function storedKeyOf(json: KeyJson): StoredKey {
+  const key = Uint8Array.fromBase64(json.key ?? "");
+  const value = Uint8Array.fromBase64(json.value ?? "");
+  return {
+    key,
+    keyText: decoder.decode(key),
+    value,
+    text: decoder.decode(value),
+    createRevision: Number(json.create_revision ?? 0),
+    modRevision: Number(json.mod_revision ?? 0),
+    version: Number(json.version ?? 0),
+    lease: BigInt(json.lease ?? 0),
+  };
+}
+
+function base64Of(text: string): string {
+  return bytesOf(text).toBase64();
+}

@@ -1,0 +1,130 @@
+import { JobFinder, type JobChoice, type StoredJobKeys } from "./find-job";
+import { JobChanges, type ChangeDependencies } from "./job-changes";
+import { readPage, type PageRequest, type RecordPage } from "./job-pages";
+import { recordOf, type JobRecord, type JobState } from "./job-record";
+import { bytesOf, type QueueLayout } from "./queue-layout";
+import type { JobTransaction, QueueStore, StoredKey } from "./queue-store";
+
+/** What an operator must know about a paused queue. */
+export const PAUSE_LIMIT_TEXT =
+  "Workers of Quorate 0.4.0, and programs whose take doesn't check for a pause, still take jobs.";
+
+/** The jobs of a queue by their state, at one revision. */
+export interface QueueSummary extends Readonly<Record<JobState, number>> {
+  readonly isPaused: boolean;
+}
+
+/** Shows and changes the jobs of one queue. A change returns false if there is no such job, or if the job is in another state. */
+export class QueueJobs {
+  readonly #finder: JobFinder;
+  readonly #changes: JobChanges;
+
+  constructor(
+    private readonly layout: QueueLayout,
+    private readonly store: QueueStore,
+    dependencies: ChangeDependencies = { wallClock: Date.now },
+  ) {
+    this.#finder = new JobFinder(layout, store);
+    this.#changes = new JobChanges(layout, dependencies);
+  }
+
+  async summary(): Promise<QueueSummary> {
+    const { layout } = this;
+    const pause = { start: bytesOf(layout.pauseKey) };
+    const ranges = [layout.all("jobs"), layout.all("taken"), layout.delays, layout.all("dead"), pause];
+    const counts = ranges.map((range) => ({ ...range, countOnly: true }));
+    const { found } = await this.store.read([...counts, layout.nested]);
+    const [jobs = 0, taken = 0, delayed = 0, dead = 0, pauses = 0] = found.map(({ count }) => count);
+    const running = Math.max(0, taken - delayed);
+    const waiting = Math.max(0, jobs - layout.nestedCountOf(found.at(-1)!) - running - delayed);
+    return { waiting, delayed, running, dead, isPaused: pauses > 0 };
+  }
+
+  list(state: JobState, request: PageRequest = {}): Promise<RecordPage> {
+    return readPage(state, request, this.layout, this.store);
+  }
+
+  /** Returns the newest job with this id. */
+  get(id: string): Promise<JobRecord | undefined> {
+    return this.store.transact(async (tx) => {
+      const job = await this.#finder.find(tx, id, "newest");
+      return job && recordOf(job.id, job, job.delayed && this.layout.delayOf(job.delayed).untilMs);
+    });
+  }
+
+  /** Deletes a job that is waiting, delayed or dead. */
+  cancel(id: string): Promise<boolean> {
+    return this.store.transact((tx) => this.cancelIn(tx, id));
+  }
+
+  /** Like {@link cancel}, as a part of the caller's transaction. */
+  async cancelIn(tx: JobTransaction, id: string): Promise<boolean> {
+    const job = await this.#finder.find(tx, id, "newest");
+    return job !== undefined && this.#changes.cancel(tx, job);
+  }
+
+  /** Makes a waiting or delayed job due `delayMs` from now. */
+  async reschedule(id: string, delayMs: number): Promise<boolean> {
+    if (Number.isNaN(delayMs)) throw new RangeError("A delay must be a number of milliseconds");
+    return this.#change(id, "newest", (tx, job) => this.#changes.reschedule(tx, job, delayMs));
+  }
+
+  /** Deletes the oldest dead job with this id. */
+  deleteDead(id: string): Promise<boolean> {
+    return this.#change(id, "oldest dead", (tx, job) => this.#changes.deleteDead(tx, job));
+  }
+
+  /** Lets the oldest dead job with this id wait again. A payload just below the size limit of requests is copied first. */
+  async retry(id: string): Promise<boolean> {
+    const { layout, store } = this;
+    let dead: StoredKey | undefined;
+    try {
+      return await this.#change(id, "oldest dead", (tx, job) => {
+        dead = job.dead;
+        return this.#changes.retry(tx, job);
+      });
+    } catch (error) {
+      if (!store.isTooLarge(error) || dead === undefined) throw error;
+    }
+    const uniqueId = layout.idOf("dead", dead)!;
+    if (!(await store.copy(dead, layout.of("jobs", uniqueId)))) return false;
+    // Workers find the copy abandoned. So they complete this step if it fails, and may also be faster.
+    await this.#change(
+      uniqueId,
+      "newest",
+      (tx, job) => job.jobs !== undefined && this.#changes.retry(tx, job),
+    );
+    return true;
+  }
+
+  /** Stops all takes. Running jobs finish. @returns False if the queue was paused already. */
+  pause(): Promise<boolean> {
+    return this.#setPaused(true);
+  }
+
+  /** @returns False if the queue wasn't paused. */
+  resume(): Promise<boolean> {
+    return this.#setPaused(false);
+  }
+
+  #setPaused(isPaused: boolean): Promise<boolean> {
+    const { pauseKey } = this.layout;
+    return this.store.transact(async (tx) => {
+      if (((await tx.get(pauseKey)) !== undefined) === isPaused) return false;
+      if (isPaused) tx.put(pauseKey, "");
+      else tx.delete(pauseKey);
+      return true;
+    });
+  }
+
+  #change(
+    id: string,
+    choice: JobChoice,
+    write: (tx: JobTransaction, job: StoredJobKeys) => boolean | Promise<boolean>,
+  ): Promise<boolean> {
+    return this.store.transact(async (tx) => {
+      const job = await this.#finder.find(tx, id, choice);
+      return job !== undefined && write(tx, job);
+    });
+  }
+}

@@ -1,0 +1,133 @@
+import { chosenPartOf } from "./chosen-ids";
+import type { Found, KeyRange, Read, StoredKey } from "./queue-store";
+
+/**
+ * The keys of a job are `NAME/PART/ID`:
+ *
+ * - `jobs` holds its payload until it is finished. Each take writes it again, so its version counts the takes.
+ * - `ready` exists while it waits. It holds the trace context of the `add`, if that had one, or marks the job as the suspect of a crash.
+ * - `taken` exists while a worker has it, and is attached to that worker's lease.
+ * - `dead` holds its payload, in place of `jobs`, after the last attempt, and `causes` tells why.
+ * - `delayed/TIME` exists while it waits for that time. `taken` exists then too, without a lease, so that the job
+ *   doesn't count as abandoned. It holds TIME, by which the other key is found.
+ * - `excused` exists if some takes don't count as attempts, or if it waits for another job: see `Excused`.
+ * - `names` leads from an id that the caller of `add` has chosen to the newest job with that id, as long as that exists. Its ID is the
+ *   chosen one. Older jobs with the id were dead or running when the newest was added.
+ * - `ids` remembers a chosen id for an hour, also after the job is finished.
+ *
+ * A job that is neither ready nor taken is abandoned: the lease of its worker has ended. Delays, excuses and causes need room, so
+ * workers do without them when a quota is full. No other step replaces a key by a larger one.
+ */
+export const PARTS = [
+  "jobs",
+  "ready",
+  "taken",
+  "dead",
+  "causes",
+  "delayed",
+  "excused",
+  "names",
+  "ids",
+] as const;
+export type Part = (typeof PARTS)[number];
+
+/**
+ * Follows the name in the key of a paused queue. No chosen id has this key, because their slashes are escaped. A key outside the parts
+ * would look like a job to the workers of `app`, if it were that of the queue `app/jobs`.
+ */
+export const PAUSE_SUFFIX = "/names/queue/paused";
+
+/** Sorts behind all ids that begin with a digit. */
+export const AFTER_DIGITS = ":";
+/** The end of a key of a queue whose name lies among the keys of another one, as that of `app/jobs` does among those of `app`. */
+const NESTED_KEY = /(?:^|\/)(?:(?:jobs|ready|taken|dead|causes|delayed|excused)\/\d{16}|(?:names|ids)\/)/;
+/** The digits of a time in milliseconds since 1970. Times of equal length sort as text. */
+const TIME_DIGITS = 16;
+
+const encoder = new TextEncoder();
+
+/** The keys of one queue. Programs in other languages use the same. */
+export class QueueLayout {
+  /** The key that exists while the queue is paused. Each take requires that it is missing. */
+  readonly pauseKey: string;
+
+  constructor(readonly name: string) {
+    this.pauseKey = `${name}${PAUSE_SUFFIX}`;
+  }
+
+  of(part: Part, id = ""): string {
+    return `${this.name}/${part}/${id}`;
+  }
+
+  /** Returns the range of one key. */
+  only(part: Part, id: string): KeyRange {
+    return { start: bytesOf(this.of(part, id)) };
+  }
+
+  all(part: Part): KeyRange {
+    return this.between(part, "");
+  }
+
+  /** Returns the keys of a part from one id on. @param to The first id that is left out. Default: none. */
+  between(part: Part, from: string, to?: string): KeyRange {
+    const end = to === undefined ? `${this.name}/${part}0` : this.of(part, to);
+    return { start: bytesOf(this.of(part, from)), end: bytesOf(end) };
+  }
+
+  /** The keys of `delayed`, without those of a queue that has this part in its name. */
+  get delays(): KeyRange {
+    return this.between("delayed", "0", AFTER_DIGITS);
+  }
+
+  /** Returns the id of a key, or `undefined` if the key is not of this part. */
+  idOf(part: Part, { keyText }: StoredKey): string | undefined {
+    const start = this.of(part);
+    if (!keyText.startsWith(start)) return undefined;
+    const id = keyText.slice(start.length);
+    // Such an id would name another key, so workers would try to take it for ever.
+    if (id.includes("\uFFFD")) throw this.refusal(`the id of a job must be UTF-8: ${keyText}`);
+    if (NESTED_KEY.test(id))
+      throw this.refusal(
+        `another queue has keys among those of ${this.name}, and needs another name: ${keyText}`,
+      );
+    return id;
+  }
+
+  /** Finds the keys that a queue such as `NAME/jobs` has in `jobs`. {@link nestedCountOf} reads the result. */
+  get nested(): Read {
+    return { ...this.between("jobs", AFTER_DIGITS), limit: 1, keysOnly: true };
+  }
+
+  nestedCountOf({ keyValues, count }: Found): number {
+    return NESTED_KEY.test(keyValues[0]?.keyText.slice(this.of("jobs").length) ?? "") ? count : 0;
+  }
+
+  /** Returns the key that keeps a job from being taken before a time of {@link timeText}. */
+  delayedUntil(time: string, id: string): string {
+    return this.of("delayed", `${time}/${id}`);
+  }
+
+  delayOf(key: StoredKey): { readonly untilMs: number; readonly id: string } {
+    const name = this.idOf("delayed", key)!;
+    return { untilMs: Number(name.slice(0, TIME_DIGITS)) || 0, id: name.slice(TIME_DIGITS + 1) };
+  }
+
+  /** Returns the key that leads to a job with a chosen id. */
+  nameOf(id: string): string | undefined {
+    const chosen = chosenPartOf(id);
+    return chosen === undefined ? undefined : this.of("names", chosen);
+  }
+
+  /** Returns the error for a stored key that can't be part of this queue. */
+  protected refusal(message: string): Error {
+    return new TypeError(message);
+  }
+}
+
+export function timeText(ms: number): string {
+  return `${Math.min(Math.ceil(ms), Number.MAX_SAFE_INTEGER)}`.padStart(TIME_DIGITS, "0");
+}
+
+export function bytesOf(text: string): Uint8Array {
+  return encoder.encode(text);
+}

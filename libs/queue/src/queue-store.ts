@@ -1,0 +1,64 @@
+// What the operations on jobs need from a store. The client library has one implementation, and json-store.ts another.
+
+/** One version of a key. */
+export interface StoredKey {
+  readonly key: Uint8Array;
+  readonly keyText: string;
+  readonly value: Uint8Array;
+  readonly text: string;
+  readonly createRevision: number;
+  readonly modRevision: number;
+  readonly version: number;
+  /** 0: none. */
+  readonly lease: bigint;
+}
+
+/** The keys from `start` (included) to `end` (excluded). Without `end`: only the key `start`. */
+export interface KeyRange {
+  readonly start: Uint8Array;
+  readonly end?: Uint8Array | undefined;
+}
+
+/** A range request. Its fields mean what they mean in etcd. */
+export interface Read extends KeyRange {
+  readonly limit?: number;
+  readonly keysOnly?: boolean;
+  readonly countOnly?: boolean;
+  /** Returns the last keys, the highest first. */
+  readonly isDescending?: boolean;
+  readonly minModRevision?: number;
+  readonly maxModRevision?: number;
+  readonly minCreateRevision?: number;
+  readonly maxCreateRevision?: number;
+}
+
+/** The result of a {@link Read}. */
+export interface Found {
+  readonly keyValues: readonly StoredKey[];
+  /** The number of keys in the range, also those above the limit. */
+  readonly count: number;
+}
+
+/** Reads and writes keys. The writes take effect together, and only if no key has changed that was read. */
+export interface JobTransaction {
+  get(key: string): Promise<StoredKey | undefined>;
+  put(key: string, value: string | Uint8Array): void;
+  delete(key: string): void;
+}
+
+export interface QueueStore {
+  /** Reads ranges at one revision. @param revision Default: the current one, which the result tells. */
+  read(
+    reads: readonly Read[],
+    revision?: number,
+  ): Promise<{ readonly found: readonly Found[]; readonly revision: number }>;
+  /** Calls `run` again after each conflict. */
+  transact<T>(run: (tx: JobTransaction) => Promise<T>): Promise<T>;
+  /** Returns whether a transaction was refused for the size of its request. */
+  isTooLarge(error: unknown): boolean;
+  /** Copies a value to another key with the smallest possible request. @returns False if `from` has changed. */
+  copy(from: StoredKey, to: string): Promise<boolean>;
+}
+
+/** Reads ranges, always at the same revision or always at the current one. */
+export type ReadRanges = (reads: readonly Read[]) => Promise<readonly Found[]>;

@@ -1,0 +1,123 @@
+// `quorate queue cancel`, `reschedule`, `retry` and `delete-dead`.
+import type { Queue } from "@quorate/client";
+import { parseDurationMs } from "@quorate/service";
+import type { Command } from "commander";
+import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
+import { timeoutOf } from "../../connection/cluster-resolver";
+import { withClient } from "../../connection/connection";
+import { parseOutputFormat, renderCounts } from "../../output/output-format";
+import { CommandError, usageError } from "../../terminal/command-error";
+import { ProgressLine } from "../../terminal/progress-line";
+import { queueNamed, warnIfMissing } from "./named-queue";
+
+/** A change of the jobs that a command names. */
+interface JobsChange {
+  /** The name of the count in JSON, and the word for the progress. */
+  readonly field: string;
+  readonly sentence: (count: number) => string;
+  /** The states in which a job can be changed. */
+  readonly states: string;
+  readonly one: (queue: Queue, id: string, options: { readonly timeoutMs: number }) => Promise<boolean>;
+  /** Set with `--all`. */
+  readonly allDead?: "retry" | "deleteDead";
+}
+
+export function cancelCommand(): Command {
+  return clusterCommand("cancel")
+    .description("delete jobs that are waiting, delayed or dead")
+    .argument("<queue>")
+    .argument("<ids...>")
+    .action((name: string, ids: string[], flags: OutputFlags) =>
+      changeJobs(name, ids, flags, {
+        field: "cancelled",
+        sentence: (count) => `${count} ${count === 1 ? "job was" : "jobs were"} cancelled`,
+        states: "waiting, delayed or dead",
+        one: (queue, id, options) => queue.cancel(id, options),
+      }),
+    );
+}
+
+export function rescheduleCommand(): Command {
+  return clusterCommand("reschedule")
+    .description("make waiting or delayed jobs due at another time")
+    .argument("<queue>")
+    .argument("<ids...>")
+    .requiredOption("--delay <duration>", "time from now, such as 90s or 2h30m; 0 lets the jobs run now")
+    .action((name: string, ids: string[], flags: OutputFlags & { readonly delay: string }) => {
+      const delayMs = parseDurationMs(flags.delay);
+      if (delayMs === undefined)
+        throw usageError(`--delay "${flags.delay}" is not a time such as 90s, 2h30m or 0.`);
+      return changeJobs(name, ids, flags, {
+        field: "rescheduled",
+        sentence: (count) => `${count} ${count === 1 ? "job was" : "jobs were"} rescheduled`,
+        states: "waiting or delayed",
+        one: (queue, id, options) => queue.reschedule(id, { ...options, delayMs }),
+      });
+    });
+}
+
+export function retryCommand(): Command {
+  return deadJobsCommand("retry", "retry", {
+    field: "retried",
+    sentence: (count) => (count === 1 ? "1 job waits again" : `${count} jobs wait again`),
+  }).description("put dead jobs back into the queue, and reset their count of attempts");
+}
+
+export function deleteDeadCommand(): Command {
+  return deadJobsCommand("delete-dead", "deleteDead", {
+    field: "deleted",
+    sentence: (count) => `${count} dead ${count === 1 ? "job was" : "jobs were"} deleted`,
+  }).description("delete dead jobs for good");
+}
+
+function deadJobsCommand(
+  verb: string,
+  call: "retry" | "deleteDead",
+  texts: Pick<JobsChange, "field" | "sentence">,
+): Command {
+  return clusterCommand(verb)
+    .argument("<queue>")
+    .argument("[ids...]")
+    .option("--all", "all dead jobs of the queue")
+    .action((name: string, ids: string[], flags: OutputFlags & { readonly all?: boolean }) => {
+      if (ids.length > 0 === (flags.all === true)) throw usageError("Give the ids of dead jobs, or --all.");
+      return changeJobs(name, ids, flags, {
+        ...texts,
+        states: "dead",
+        one: (queue, id, options) => queue[call](id, options),
+        ...(flags.all === true && { allDead: call }),
+      });
+    });
+}
+
+function changeJobs(
+  name: string,
+  ids: readonly string[],
+  flags: OutputFlags,
+  { field, sentence, states, one, allDead }: JobsChange,
+): Promise<void> {
+  const format = parseOutputFormat(flags.writeOut);
+  const timeoutMs = timeoutOf(flags);
+  return withClient(flags, async (client) => {
+    const queue = queueNamed(name, client);
+    const counts = await queue.counts();
+    warnIfMissing(name, counts);
+    const progress = new ProgressLine(process.stderr, "jobs");
+    const missing: string[] = [];
+    let count = 0;
+    const onChanged = (jobs: number): void =>
+      progress.reach(field, (count += jobs), allDead === undefined ? ids.length : counts.dead);
+    try {
+      if (allDead !== undefined) await queue.changeAllDead(allDead, { timeoutMs, onChanged });
+      for (const id of ids) {
+        if (await one(queue, id, { timeoutMs })) onChanged(1);
+        else missing.push(id);
+      }
+    } finally {
+      progress.end();
+    }
+    process.stdout.write(renderCounts(sentence(count), { [field]: count }, format));
+    if (missing.length > 0)
+      throw new CommandError(`The queue ${name} has no ${states} job ${missing.join(", ")}.`, 1);
+  });
+}

@@ -1,0 +1,16 @@
+import type { Queue, QueueCounts, QuorateClient } from "@quorate/client";
+import { textLine } from "../../output/output-format";
+
+/** An operator must also reach the stored jobs of a name that `client.queue` refuses, such as `mails/delayed`. */
+export function queueNamed(name: string, client: QuorateClient): Queue {
+  const end = name.slice(0, -1).lastIndexOf("/") + 1;
+  return end === 0 ? client.queue(name) : client.namespace(name.slice(0, end)).queue(name.slice(end));
+}
+
+/** A queue exists only as the keys of its jobs. So a mistyped name looks like an empty queue, and is no error. */
+export function warnIfMissing(name: string, { waiting, taken, dead, paused }: QueueCounts): void {
+  if (waiting + taken + dead === 0 && paused !== true)
+    process.stderr.write(
+      textLine(`No queue has the name ${name}, or it is empty. \`quorate queue list\` shows the queues.`),
+    );
+}

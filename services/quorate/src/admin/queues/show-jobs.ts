@@ -1,0 +1,163 @@
+// `quorate queue jobs`, `show` and `dead`.
+import type { DeadJob, FoundJob, JobState, QuorateClient } from "@quorate/client";
+import { shortened } from "@quorate/inspection";
+import { JOB_STATES, PAGE_JOBS_MAX } from "@quorate/queue";
+import { Option, type Command } from "commander";
+import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
+import { withClient } from "../../connection/connection";
+import { jsonLine, table, textLine, textLines, wantsJson, type JsonObject } from "../../output/output-format";
+import { CommandError } from "../../terminal/command-error";
+import { shellWord } from "../../terminal/command-name";
+import { wholeNumber } from "../../terminal/whole-number";
+import { queueNamed, warnIfMissing } from "./named-queue";
+
+const DEAD_JOBS_MAX = 10_000;
+
+interface JobsFlags extends OutputFlags {
+  readonly state: JobState;
+  readonly limit: string;
+  readonly after?: string;
+}
+
+export function jobsCommand(): Command {
+  return clusterCommand("jobs")
+    .description("show a page of the jobs in one state")
+    .argument("<queue>")
+    .addOption(new Option("--state <state>", "the state of the jobs").choices(JOB_STATES).default("waiting"))
+    .option("--limit <count>", "largest number of jobs to show", "100")
+    .option("--after <position>", "go on behind the page that has printed this position")
+    .action((name: string, flags: JobsFlags) => {
+      const { state, after } = flags;
+      const isJson = wantsJson(flags);
+      const limit = wholeNumber("--limit", flags.limit, { min: 1, max: PAGE_JOBS_MAX });
+      return withClient(flags, async (client) => {
+        const queue = queueNamed(name, client);
+        const { jobs, next } = await queue.list(state, { after, limit });
+        if (jobs.length === 0) warnIfMissing(name, await queue.counts());
+        if (isJson) return void process.stdout.write(jsonLine({ jobs: jobs.map(jsonOfJob), next }));
+        const none = `The queue ${name} has no ${after === undefined ? "" : "more "}${state} jobs.`;
+        process.stdout.write(jobs.length === 0 ? textLine(none) : jobTable(state, jobs));
+        if (next !== undefined) process.stdout.write(textLine(`The next page: --after ${shellWord(next)}`));
+      });
+    });
+}
+
+export function showCommand(): Command {
+  return clusterCommand("show")
+    .description("show one job with its whole payload, and the stack trace of a dead job")
+    .argument("<queue>")
+    .argument("<id>")
+    .action((name: string, id: string, flags: OutputFlags) => {
+      const isJson = wantsJson(flags);
+      return withClient(flags, async (client) => {
+        const job = await queueNamed(name, client).get(id);
+        if (job === undefined)
+          throw new CommandError(`The queue ${name} has no job ${id}. A finished job is deleted.`, 1);
+        process.stdout.write(isJson ? jsonLine(jsonOfJob(job)) : textLines(linesOfJob(job)));
+      });
+    });
+}
+
+export function deadCommand(): Command {
+  return clusterCommand("dead")
+    .description("show the dead jobs (dead-letter queue), oldest first, and why they failed")
+    .argument("<queue>")
+    .option("--limit <count>", "largest number of jobs to show", "100")
+    .action((name: string, flags: OutputFlags & { readonly limit: string }) => {
+      const options = {
+        isJson: wantsJson(flags),
+        limit: wholeNumber("--limit", flags.limit, { min: 1, max: DEAD_JOBS_MAX }),
+      };
+      return withClient(flags, (client) => printDeadJobs(name, options, client));
+    });
+}
+
+/** It shows unique ids, because only these always mean the job of their row. They end with the chosen id. */
+function jobTable(state: JobState, jobs: readonly FoundJob[]): Uint8Array {
+  const columns: Record<string, (job: FoundJob) => string | number | undefined> = {
+    ID: (job) => job.uniqueId,
+    ...(state === "delayed" && { DUE: (job: FoundJob) => job.dueTime?.toISOString() }),
+    ATTEMPTS: (job) => job.attempts,
+    ...(state === "dead" && {
+      "GIVEN UP": (job: FoundJob) => job.time?.toISOString(),
+      REASON: (job: FoundJob) => shortened(job.reason ?? ""),
+    }),
+    PAYLOAD: (job) => shortened(job.text),
+  };
+  const rows = jobs.map((job) => Object.values(columns).map((cellOf) => `${cellOf(job) ?? ""}`));
+  return table(Object.keys(columns), rows);
+}
+
+function jsonOfJob({
+  id,
+  uniqueId,
+  state,
+  attempts,
+  dueTime,
+  time,
+  reason,
+  stack,
+  value,
+}: FoundJob): JsonObject {
+  const times = { dueTime: dueTime?.toISOString(), time: time?.toISOString() };
+  return { id, uniqueId, state, attempts, ...times, reason, stack, value: value.toBase64() };
+}
+
+/** The further lines of a field are indented, so that a payload can't pose as another field. */
+function linesOfJob(job: FoundJob): string[] {
+  const fields = {
+    id: job.id,
+    "unique id": job.uniqueId === job.id ? undefined : job.uniqueId,
+    state: job.state,
+    attempts: job.attempts,
+    due: job.dueTime?.toISOString(),
+    "given up": job.time?.toISOString(),
+    reason: job.reason,
+    stack: job.stack,
+    payload: job.text,
+  };
+  return Object.entries(fields).flatMap(([name, value]) =>
+    value === undefined
+      ? []
+      : `${value}`.split("\n").map((line, at) => (at === 0 ? `${name}:` : "").padEnd(11) + line),
+  );
+}
+
+async function printDeadJobs(
+  name: string,
+  { isJson, limit }: { readonly isJson: boolean; readonly limit: number },
+  client: QuorateClient,
+): Promise<void> {
+  const queue = queueNamed(name, client);
+  warnIfMissing(name, await queue.counts());
+  const jobs: DeadJobFields[] = [];
+  const ids = new Set<string>();
+  let more = false;
+  for await (const job of queue.dead()) {
+    more = jobs.length === limit;
+    if (more) break;
+    // A chosen id means the oldest dead job that has it, so the others are shown with an id that finds them.
+    jobs.push({ ...fieldsOf(job, isJson), ...(ids.has(job.id) && { id: job.uniqueId }) });
+    ids.add(job.id);
+  }
+  if (isJson) return void process.stdout.write(jsonLine({ jobs, more }));
+  if (jobs.length === 0) return void process.stdout.write(textLine(`The queue ${name} has no dead jobs.`));
+  const rows = jobs.map((job) => Object.values(job).map((field) => `${field ?? ""}`));
+  process.stdout.write(table(["ID", "GIVEN UP", "ATTEMPTS", "REASON", "PAYLOAD"], rows));
+  if (more) process.stdout.write(textLine("There are more. A higher --limit shows them."));
+}
+
+interface DeadJobFields {
+  readonly [name: string]: string | number | undefined;
+}
+
+/** JSON has the whole payload in base64, like the value of a key. */
+function fieldsOf(
+  { id, time, attempts, reason, stack, value, text }: DeadJob,
+  isJson: boolean,
+): DeadJobFields {
+  const known = { id, time: time?.toISOString(), attempts };
+  return isJson
+    ? { ...known, reason, stack, value: Buffer.from(value).toString("base64") }
+    : { ...known, reason: shortened(reason ?? ""), payload: shortened(text) };
+}
