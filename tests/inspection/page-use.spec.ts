@@ -1,8 +1,11 @@
 import { readFileSync } from "node:fs";
 
+import type { QuorateClient } from "@quorate/client";
+
 import { etcdMethods } from "../harness/etcd-client";
+import { eventually } from "../harness/eventually";
 import { Tab } from "./browser";
-import { describeWith, Scene } from "./scene";
+import { describeWith, Scene, withinMs } from "./scene";
 
 jest.setTimeout(180_000);
 
@@ -209,5 +212,78 @@ describeWith(["chromium"], "the web UI of one member", () => {
     expect(await tab.barriers()).toEqual([]);
     await tab.card(card).getByRole("link", { name: "ConfigMap shop/flags" }).first().click();
     await tab.sees("Value", /This is the key at revision .*entry: "on/);
+  });
+
+  describe("with a work queue", () => {
+    let queue: ReturnType<QuorateClient["queue"]>;
+    const openJob = async (state: string, id: string): Promise<void> => {
+      await tab.card("Jobs").getByRole("link", { name: state }).click();
+      await tab.card("Jobs").getByRole("link", { name: id, exact: true }).click();
+      await tab.sees("Job", `${id} This job is ${state}`);
+    };
+
+    beforeAll(async () => {
+      const client = scene.owned.use(await scene.connectLibrary());
+      queue = client.queue("mail", { attemptsMax: 1, onDead: () => undefined });
+      await queue.add("<b>bounce</b>", { id: "doomed" });
+      const abort = new AbortController();
+      const working = queue.work(() => Promise.reject(new Error("no \x1b[2Jmailbox")), {
+        signal: abort.signal,
+        onError: () => undefined,
+      });
+      await eventually("a dead job", { withinMs }, async () => (await queue.counts()).dead === 1);
+      abort.abort();
+      await working;
+      for (let at = 0; at < 25; at += 1) await queue.add(`letter ${at}`, { id: `job${at}` });
+      await open("queues");
+      await tab.page.getByLabel("Allow editing").check();
+    });
+
+    it("lists the jobs page by page", async () => {
+      await tab.card("Work queues").getByRole("link", { name: "mail" }).click();
+      await tab.sees(
+        "Jobs",
+        /25 waiting 0 delayed 0 running 1 dead .* job0 0 letter 0 .* job19 0 letter 19$/,
+      );
+      await tab.press("Next jobs");
+      await tab.sees("Jobs", /Page 2 .*Payload job20 0 letter 20 .* job24 0 letter 24$/);
+      await tab.card("Jobs").getByRole("link", { name: "job21" }).click();
+      await tab.sees("Job", /This job is waiting.* letter 21/);
+      await tab.sees("Jobs", "Page 2");
+    });
+
+    it("reschedules and cancels a job", async () => {
+      await tab.page.getByLabel("Due in").fill("2");
+      await tab.page.getByLabel("Unit").selectOption("hours");
+      const before = Date.now();
+      await tab.press("Reschedule");
+      await tab.sees("Job", "This job is delayed until");
+      const dueMs = (await queue.get("job21"))!.dueTime!.getTime() - 7_200_000;
+      expect([dueMs >= before, dueMs <= Date.now()]).toEqual([true, true]);
+      await openJob("delayed", "job21");
+      await tab.press("Cancel job");
+      await tab.sees("Job", /no such job[^:]*$/);
+      expect(await queue.get("job21")).toBeUndefined();
+    });
+
+    it("shows a dead job's error as text, and retries the job", async () => {
+      await openJob("dead", "doomed");
+      await tab.sees("Job", /Reason: .*no \\u001b\[2Jmailbox.*<b>bounce<\/b> Error: no .* at /);
+      expect(await tab.barriers()).toEqual([]);
+      await tab.press("Retry");
+      await tab.sees("Job", "This job is waiting");
+      expect(await queue.counts()).toMatchObject({ waiting: 25, dead: 0 });
+    });
+
+    it("pauses the queue for workers, also by a double click, and resumes it", async () => {
+      await tab.page.getByRole("button", { name: "Pause" }).dblclick({ delay: 200 });
+      await tab.sees("Jobs", "This queue is paused.");
+      expect(await queue.tryTake()).toBeUndefined();
+      await tab.press("Resume");
+      await tab.sees("Jobs", /^(?!.*is paused)/);
+      await using job = await queue.tryTake();
+      await openJob("running", job!.id);
+      await tab.sees("Job", "A running job can't be changed.");
+    });
   });
 });

@@ -295,6 +295,7 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
       ["keys?key=apps/web", "History", "changed"],
       ["kubernetes?namespace=shop", "Changes in a namespace", "No change was found"],
       ["watch", "Changes", "Prefix"],
+      ["queues?queue=mail&job=1", "Job", "no such job"],
       ["storage", "Largest prefixes", "registry"],
     ] as const) {
       await tab.page.goto(`http://${scene.address()}/#${place}`);

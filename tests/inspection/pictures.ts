@@ -14,7 +14,8 @@ const SHOWN_KEY = "/registry/deployments/shop/web";
 const LOAD_MS = 20_000;
 const MANUAL_HEIGHT_MAX = 1160;
 const KUBERNETES = "kubernetes?namespace=shop";
-const VIEWS = ["cluster", "timeline", "load", `keys?key=${SHOWN_KEY}`, KUBERNETES, "locks", "storage"];
+const QUEUE = "queues?queue=mail&state=dead&job=welcome-17";
+const VIEWS = ["cluster", "timeline", "load", `keys?key=${SHOWN_KEY}`, KUBERNETES, "locks", QUEUE, "storage"];
 
 async function main(allFolder: string | undefined): Promise<void> {
   await using scene = new Scene();
@@ -64,6 +65,8 @@ async function main(allFolder: string | undefined): Promise<void> {
   await take(join(FOLDER, "kubernetes"), KUBERNETES, "light", 1200);
   await take(join(FOLDER, "locks"), "locks", "light", 1200);
   await take(join(FOLDER, "storage"), "storage", "dark", 1200);
+  await fillQueue(scene);
+  await take(join(FOLDER, "queues"), QUEUE, "light", 1200);
   await takeAll("well", VIEWS);
   for (const [name, picture, colorScheme, width] of [
     ["m3", "phone", "dark", 360],
@@ -75,6 +78,23 @@ async function main(allFolder: string | undefined): Promise<void> {
     await take(join(FOLDER, picture), "cluster", colorScheme, width);
     await takeAll(`without-${name}`, VIEWS.slice(0, 2));
   }
+}
+
+/** A dead job causes a warning, so the queue is filled after the pictures of the healthy cluster. */
+async function fillQueue(scene: Scene): Promise<void> {
+  await using client = await scene.connectLibrary();
+  const queue = client.queue("mail", { attemptsMax: 1, onDead: () => undefined });
+  for (const user of [17, 23]) await queue.add({ template: "welcome", user }, { id: `welcome-${user}` });
+  const error = new Error("550 mailbox unavailable");
+  error.stack = `${String(error)}\n    at sendMail (/app/mail.js:41:11)`;
+  const abort = new AbortController();
+  const working = queue.work(() => Promise.reject(error), { signal: abort.signal, onError: () => undefined });
+  while ((await queue.counts()).dead < 2) await pause(100);
+  abort.abort();
+  await working;
+  for (let user = 30; user < 42; user += 1) await queue.add({ template: "digest", user });
+  // Gateways count the queues every few seconds.
+  await pause(6000);
 }
 
 async function fill(scene: Scene): Promise<void> {

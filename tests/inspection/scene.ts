@@ -2,6 +2,8 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 
+import { QuorateClient } from "@quorate/client";
+
 import { brokerCredentialsPath } from "../../services/member/src/folder/broker-files";
 import { run, type Finished } from "../harness/child-process";
 import { diskFaultsEnvironment } from "../harness/disk-faults";
@@ -66,6 +68,15 @@ export class Scene implements AsyncDisposable {
 
   connect(name: string): EtcdClient {
     return this.owned.adopt(new EtcdClient({ address: this.address(name) }), (client) => client.close());
+  }
+
+  /** Connects the client library to the broker of m1. */
+  connectLibrary(): Promise<QuorateClient> {
+    return QuorateClient.connect({
+      servers: this.cluster.planOf("m1").natsUrl,
+      cluster: this.cluster.name,
+      timeoutMs: withinMs,
+    });
   }
 
   async put(key: string, value: string | Uint8Array = "", client = this.client): Promise<number> {

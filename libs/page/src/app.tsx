@@ -17,6 +17,7 @@ import { KubernetesView } from "./views/kubernetes-view";
 import { LoadView } from "./views/load-view";
 import { LocksView } from "./views/locks-view";
 import { LoginView } from "./views/login-view";
+import { QueuesView } from "./views/queues-view";
 import { StorageView } from "./views/storage-view";
 import { TimelineView } from "./views/timeline-view";
 import { WatchView } from "./views/watch-view";
@@ -34,6 +35,7 @@ const VIEWS: Readonly<Record<string, readonly [title: string, view: (props: View
   watch: ["Watch", WatchView],
   kubernetes: ["Kubernetes", KubernetesView],
   locks: ["Locks", LocksView],
+  queues: ["Queues", QueuesView],
   storage: ["Storage", StorageView],
 };
 /** The title and the icon of a hidden tab still tell the state. */

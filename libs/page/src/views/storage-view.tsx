@@ -4,7 +4,6 @@ import {
   growthText,
   historyText,
   numberText,
-  queueTable,
   quotaTable,
   ROWS_MAX,
   shareText,
@@ -59,11 +58,6 @@ export function StorageView({ overview }: { readonly overview: Overview }): VNod
           )}
         </Card>
       </div>
-      {overview.details?.queues && (
-        <Card title="Work queues">
-          <Table {...queueTable(overview.details.queues)} numeric={[1, 2, 3, 4, 5]} empty="" />
-        </Card>
-      )}
       {overview.details && <Quotas gauges={overview.details.quotas} />}
       <Card title="Largest prefixes">
         <IfReadable range={prefixRange(prefix)} placeOf={(offered) => ({ view: "storage", prefix: offered })}>

@@ -1,0 +1,12 @@
+import { keyOfText } from "@quorate/inspection";
+import { jsonQueueStore, QueueJobs, QueueLayout } from "@quorate/queue";
+import { call } from "./requests";
+
+/** Returns a queue whose requests go to this page's gateway. @param name As `keyText` spells it. */
+export function queueNamed(name: string, signal?: AbortSignal): QueueJobs {
+  const layout = new QueueLayout(new TextDecoder("utf-8", { ignoreBOM: true }).decode(keyOfText(name)));
+  const store = jsonQueueStore((request) =>
+    call("kv/txn", request, { needsLeader: true, ...(signal && { signal }) }),
+  );
+  return new QueueJobs(layout, store);
+}

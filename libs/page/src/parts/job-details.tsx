@@ -1,0 +1,138 @@
+import { printable } from "@quorate/base";
+import { keyLabel } from "@quorate/inspection";
+import type { JobRecord, QueueJobs } from "@quorate/queue";
+import type { VNode } from "preact";
+import { queueNamed } from "../gateway/queues";
+import { polled, useLive } from "../loading";
+import { useWrite, type Write } from "../writing";
+import { BackToList, OpenedHeading, submitted } from "./controls";
+import { Card } from "./layout";
+import { Loaded, WriteButton, WriteFailure } from "./loaded";
+import { Time } from "./times";
+import { Value } from "./value";
+
+const EVERY_MS = 2000;
+const UNITS_MS: Readonly<Record<string, number>> = {
+  minutes: 60_000,
+  seconds: 1000,
+  hours: 3_600_000,
+  days: 86_400_000,
+};
+/** A larger number in the field is a typing mistake in any unit. */
+const DELAY_MAX = 100_000;
+
+/** One job of a queue, and what an operator can do with it. */
+export function JobDetails({
+  queue,
+  id,
+  isEditing,
+}: {
+  readonly queue: string;
+  readonly id: string;
+  readonly isEditing: boolean;
+}): VNode {
+  const load = async (signal: AbortSignal): Promise<JobRecord | "absent"> =>
+    (await queueNamed(queue, signal).get(id)) ?? "absent";
+  const live = useLive(polled(load, { everyMs: EVERY_MS }), [queue, id]);
+  const write = useWrite();
+  return (
+    <div class="opened">
+      <Card title="Job" aside={<BackToList />}>
+        <OpenedHeading>
+          {keyLabel(printable(typeof live.value === "object" ? live.value.id : id), 1000)}
+        </OpenedHeading>
+        <Loaded live={live} to="read this job">
+          {(job) =>
+            job === "absent" ? (
+              <p>The queue has no such job. It may have been finished or cancelled.</p>
+            ) : (
+              <>
+                <JobFacts job={job} />
+                {isEditing && <JobActions queue={queue} job={job} write={write} />}
+                <Value value={job.value} context={{ key: "" }} fileName={job.id} />
+                {job.stack !== undefined && (
+                  <pre tabIndex={0} aria-label="Stack of the last error">
+                    {job.stack.split("\n").map(printable).join("\n")}
+                  </pre>
+                )}
+              </>
+            )
+          }
+        </Loaded>
+        <WriteFailure write={write} to="change this job" />
+      </Card>
+    </div>
+  );
+}
+
+function JobFacts({ job: { state, attempts, dueTime, time, reason } }: { readonly job: JobRecord }): VNode {
+  return (
+    <p>
+      This job is <b>{state}</b>
+      {dueTime && (
+        <>
+          {" "}
+          until <Time time={dueTime.getTime()} />
+        </>
+      )}
+      {time && (
+        <>
+          {" "}
+          since <Time time={time.getTime()} />
+        </>
+      )}
+      . {attempts !== undefined && `Attempts: ${attempts}. `}
+      {reason !== undefined && `Reason: ${printable(reason)}`}
+    </p>
+  );
+}
+
+function JobActions({
+  queue,
+  job,
+  write,
+}: {
+  readonly queue: string;
+  readonly job: JobRecord;
+  readonly write: Write;
+}): VNode {
+  const { uniqueId, state } = job;
+  const change = (run: (jobs: QueueJobs) => Promise<boolean>): void =>
+    write.submit(async () => {
+      if (!(await run(queueNamed(queue)))) throw new Error(`it is no longer ${state}`);
+    });
+  const cancel = (): void => {
+    if (confirm(`Cancel the job ${keyLabel(printable(job.id))}? Its payload is deleted.`))
+      change((jobs) => jobs.cancel(uniqueId));
+  };
+  const reschedule = submitted((field) => {
+    const delayMs = Math.round(Number(field("delay")) * UNITS_MS[field("unit")]!);
+    change((jobs) => jobs.reschedule(uniqueId, delayMs));
+  });
+  if (state === "running") return <p class="quiet">A running job can't be changed.</p>;
+  return (
+    <form onSubmit={reschedule}>
+      {state === "dead" ? (
+        <WriteButton key="retry" write={write} onPress={() => change((jobs) => jobs.retry(uniqueId))}>
+          Retry
+        </WriteButton>
+      ) : (
+        <>
+          <label>
+            Due in{" "}
+            <input name="delay" type="number" min={0} max={DELAY_MAX} step="any" defaultValue="0" required />
+          </label>
+          <select name="unit" aria-label="Unit">
+            {Object.keys(UNITS_MS).map((unit) => (
+              <option>{unit}</option>
+            ))}
+          </select>
+          <WriteButton write={write}>Reschedule</WriteButton>
+        </>
+      )}
+      <WriteButton key="cancel" write={write} onPress={cancel}>
+        Cancel job
+      </WriteButton>
+    </form>
+  );
+}

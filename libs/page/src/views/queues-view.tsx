@@ -1,0 +1,175 @@
+import { printable } from "@quorate/base";
+import {
+  JOB_STATES,
+  keyLabel,
+  numberText,
+  queueTable,
+  shortened,
+  type Overview,
+  type QueueFacts,
+} from "@quorate/inspection";
+import { PAUSE_LIMIT_TEXT, type JobRecord, type JobState, type QueueSummary } from "@quorate/queue";
+import type { ComponentChildren, VNode } from "preact";
+import { queueNamed } from "../gateway/queues";
+import { polled, useLive } from "../loading";
+import { IfReadable } from "../parts/access";
+import { Field, Pager, submitted } from "../parts/controls";
+import { JobDetails } from "../parts/job-details";
+import { Card, Table } from "../parts/layout";
+import { Loaded, WriteButton, WriteFailure } from "../parts/loaded";
+import { Time } from "../parts/times";
+import { goTo, usePlace } from "../place";
+import { prefixRange } from "../values/key-ranges";
+import { chosenOf, linkTo, pageStarts } from "../values/place-text";
+import { previewOf } from "../values/readable-value";
+import { useWrite } from "../writing";
+
+const EVERY_MS = 2000;
+const PAGE_JOBS = 20;
+/** The name of the list of jobs in the address. */
+const LIST = "jobs";
+
+export function QueuesView({
+  overview,
+  isEditing,
+}: {
+  readonly overview: Overview;
+  readonly isEditing: boolean;
+}): VNode {
+  const { queue, job } = usePlace();
+  const search = submitted((field) => goTo({ view: "queues", queue: field("queue"), job: field("job") }));
+  return (
+    <>
+      <Card title="Work queues">
+        <form onSubmit={search}>
+          <Field label="Queue" name="queue" value={queue} />
+          <Field label="Job id" name="job" value={job} placeholder="optional" />
+          <button>Open</button>
+        </form>
+        {overview.details ? (
+          <AllQueues queues={overview.details.queues ?? []} />
+        ) : (
+          <p class="quiet">Only users with the role root see a list of all queues.</p>
+        )}
+      </Card>
+      {queue !== undefined && (
+        <IfReadable
+          range={prefixRange(`${queue}/`)}
+          placeOf={(prefix) => ({ view: "queues", queue: prefix.replace(/\/$/, "") })}
+        >
+          <div class={job === undefined ? undefined : "columns top"}>
+            <Queue key={queue} name={queue} isEditing={isEditing} />
+            {job !== undefined && (
+              <JobDetails key={`${queue}\n${job}`} queue={queue} id={job} isEditing={isEditing} />
+            )}
+          </div>
+        </IfReadable>
+      )}
+    </>
+  );
+}
+
+function AllQueues({ queues }: { readonly queues: readonly QueueFacts[] }): VNode {
+  const { head, rows } = queueTable(queues);
+  const linked = rows.map(([title, ...cells], at) => [
+    <a href={linkTo({ view: "queues", queue: queues[at]!.name })}>{title}</a>,
+    ...cells,
+  ]);
+  return (
+    <Table head={head} rows={linked} numeric={[1, 2, 3, 4, 5]} empty="No queue with jobs has been counted." />
+  );
+}
+
+function Queue({ name, isEditing }: { readonly name: string; readonly isEditing: boolean }): VNode {
+  const place = usePlace();
+  const state = chosenOf(JOB_STATES, place.state);
+  const after = pageStarts(place, LIST).at(-1);
+  const summary = useLive(
+    polled((signal) => queueNamed(name, signal).summary(), { everyMs: EVERY_MS }),
+    [name],
+  );
+  const page = useLive(
+    polled((signal) => queueNamed(name, signal).list(state, { after, limit: PAGE_JOBS }), {
+      everyMs: EVERY_MS,
+    }),
+    [name, state, after],
+  );
+  const cellsOf = (job: JobRecord): ComponentChildren[] => [
+    <a href={linkTo({ ...place, job: job.uniqueId })} aria-current={job.uniqueId === place.job}>
+      {keyLabel(printable(job.id), 60)}
+    </a>,
+    job.attempts,
+    <code>{previewOf("", job.value)}</code>,
+    ...(job.dueTime ? [<Time time={job.dueTime.getTime()} />] : []),
+    ...(state === "dead" ? [shortened(printable(job.reason ?? ""))] : []),
+  ];
+  return (
+    <Card title="Jobs">
+      <h3>{keyLabel(name)}</h3>
+      <Loaded live={summary} to="count the jobs">
+        {(counts) => <Summary name={name} summary={counts} state={state} isEditing={isEditing} />}
+      </Loaded>
+      <div class="list">
+        <Pager key={state} list={LIST} things="jobs" next={page.value?.next} />
+        <Loaded live={page} to="list the jobs">
+          {({ jobs }) => (
+            <Table
+              head={[
+                "Job",
+                "Attempts",
+                "Payload",
+                ...(state === "delayed" ? ["Due"] : state === "dead" ? ["Reason"] : []),
+              ]}
+              numeric={[1]}
+              rows={jobs.map(cellsOf)}
+              empty={`No ${after === undefined ? "" : "further "}job is ${state}.`}
+            />
+          )}
+        </Loaded>
+      </div>
+    </Card>
+  );
+}
+
+function Summary({
+  name,
+  summary,
+  state,
+  isEditing,
+}: {
+  readonly name: string;
+  readonly summary: QueueSummary;
+  readonly state: JobState;
+  readonly isEditing: boolean;
+}): VNode {
+  const write = useWrite();
+  const { isPaused } = summary;
+  const toggle = (): void =>
+    write.submit(() => (isPaused ? queueNamed(name).resume() : queueNamed(name).pause()));
+  return (
+    <>
+      <p class="buttons tabs">
+        {JOB_STATES.map((each) => (
+          <a
+            href={linkTo({ view: "queues", queue: name, state: each })}
+            aria-current={each === state && "page"}
+          >
+            {numberText(summary[each])} {each}
+          </a>
+        ))}
+        {isEditing && (
+          <WriteButton write={write} onPress={toggle}>
+            {isPaused ? "Resume" : "Pause"}
+          </WriteButton>
+        )}
+      </p>
+      <WriteFailure write={write} to="change this queue" />
+      {isPaused && (
+        <p class="notice">
+          <b>This queue is paused.</b> Running jobs finish, and no others start. {PAUSE_LIMIT_TEXT}
+        </p>
+      )}
+      {!isEditing && <p class="quiet">To pause the queue or to change a job, tick "Allow editing".</p>}
+    </>
+  );
+}
