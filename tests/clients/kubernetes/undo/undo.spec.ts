@@ -9,7 +9,7 @@ const missing = missingPrograms();
 if (missing.length > 0) console.warn(`Skipped: ${missing.join(", ")} not installed.`);
 
 /** The first test says what they were chosen for. */
-const FIXED_SEEDS = [18, 1, 23, 24, 12, 21];
+const FIXED_SEEDS = [18, 1, 23, 24, 12, 21, 31];
 const seeds = process.env["QUORATE_SEED"]?.split(",").map(Number) ?? FIXED_SEEDS;
 
 const CASES: Readonly<Record<string, (scenario: Scenario) => boolean>> = {
@@ -30,6 +30,8 @@ const CASES: Readonly<Record<string, (scenario: Scenario) => boolean>> = {
   "a large namespace": ({ filler }) => filler.count === LARGE_FILLER,
   "encrypted Secrets": ({ encryption }) => encryption === "secrets",
   "everything encrypted": ({ encryption }) => encryption === "everything",
+  "encrypted objects whose owners were created anew": ({ encryption, deleted, isAppliedAgain }) =>
+    encryption === "everything" && deleted === "namespace" && isAppliedAgain,
 };
 
 it.each(Object.entries(CASES))("the fixed seeds of the undo have %s", (_, isCase) => {
