@@ -121,11 +121,19 @@ describe("the writer of a change", () => {
     expect(writerOf(created, edited)).toBe("kubectl-edit");
   });
 
-  it("is the owner of the field after a second write in the same second", () => {
-    expect(
-      writerOf(edited, version({ a: 3, b: 1 }, entry("helm", 1, "b"), entry("kubectl-edit", 5, "a"))),
-    ).toBe("kubectl-edit");
+  it("is the new owner of the field after a second write in the same second", () => {
+    expect(writerOf(edited, version({ a: 2, b: 2 }, entry("kubectl-edit", 5, "a", "b")))).toBe(
+      "kubectl-edit",
+    );
   });
+
+  it.each([false, true])(
+    "is nobody for a put that leaves managedFields alone (over many writes: %s)",
+    (spansWrites) => {
+      const put = version({ a: 3, b: 1 }, entry("helm", 1, "b"), entry("kubectl-edit", 5, "a"));
+      expect(writerOf(edited, put, { spansWrites })).toBeUndefined();
+    },
+  );
 
   it("is nobody for a deletion, a removed field, an undo, or an object that was restored", () => {
     expect(writerOf(edited, undefined)).toBeUndefined();

@@ -49,11 +49,17 @@ export function writerOf(
   if (before === undefined && recent.length < newEntries.length) return undefined;
   // Whoever changes a field becomes its owner.
   const owners = recent.filter((entry) => ownsChange(valueAt(entry, "fieldsV1"), before, after));
-  if (spansWrites) return onlyManagerOf(owners.filter((entry) => textAt(entry, "subresource") !== "status"));
+  // An entry that is as it was proves nothing: a put past the API server leaves it so, too.
+  const provenManagerOf = (entries: readonly Json[]): string | undefined =>
+    entries.some((entry) => oldEntries.some((old) => equalJson(old, entry)))
+      ? undefined
+      : onlyManagerOf(entries);
+  if (spansWrites)
+    return provenManagerOf(owners.filter((entry) => textAt(entry, "subresource") !== "status"));
   const oldStamps = new Set(oldEntries.map(stampOf));
   const stamped = recent.filter((entry) => !oldStamps.has(stampOf(entry)));
-  // A second write within one second leaves the stamp as it was.
-  return onlyManagerOf(stamped.length > 0 ? stamped : owners);
+  // A second write within one second leaves the stamp as it was, but may add fields to the entry.
+  return provenManagerOf(stamped.length > 0 ? stamped : owners);
 }
 
 function onlyManagerOf(entries: readonly Json[]): string | undefined {

@@ -48,4 +48,16 @@ describe("the keys that quorate changes selects", () => {
   ])("follow %j", (flags, paths) => {
     expect(selected(flags)).toEqual(paths);
   });
+
+  it.each([
+    ["/registry/leases/shop/a", {}, true],
+    ["/registry/events/shop/", { prefix: true }, true],
+    ["/registry/events/", { prefix: true }, true],
+    ["/registry", { kind: "lease" }, true],
+    ["/registry/events", { prefix: true }, false],
+    ["/registry/events/shop/a", { fromKey: true }, false],
+    ["/registry/pods/", { prefix: true }, false],
+  ])("are all noise for %s with %j: %s", (key, flags, expected) => {
+    expect(selectionOf(utf8(key), flags).isAllNoise).toBe(expected);
+  });
 });

@@ -6,6 +6,7 @@ import {
   builtInKindOf,
   isInNamespace,
   isNamespaceName,
+  noiseOfKey,
   parseRegistryKey,
   pluralOf,
   REGISTRY_PREFIX,
@@ -28,6 +29,8 @@ export interface ChangeSelection extends KeySelection {
   readonly kubernetesPrefix: string;
   /** Set if `--kind` names a built-in kind. */
   readonly builtInKind?: string | undefined;
+  /** True if only leases or events are selected. A user who asks for these wants to see them. */
+  readonly isAllNoise: boolean;
   /** Finishes the choice of a custom resource, whose kind only its value tells. */
   readonly hasKind?: (key: string, kind: string | undefined) => boolean;
 }
@@ -41,7 +44,9 @@ export function selectionOf(key: Uint8Array | undefined, flags: SelectionFlags):
   if ((namespace ?? kind ?? name) === undefined) {
     const range = key === undefined ? everyKey() : keyRange(key, flags);
     refusePrefixAsKey(range, flags);
-    return { range, parts: [range], kubernetesPrefix: REGISTRY_PREFIX };
+    const isAllNoise =
+      key !== undefined && flags.fromKey !== true && flags.rangeEnd === undefined && startsNoise(key);
+    return { range, parts: [range], kubernetesPrefix: REGISTRY_PREFIX, isAllNoise };
   }
   if (namespace !== undefined && !isNamespaceName(namespace))
     throw usageError(`"${namespace}" is not the name of a Kubernetes namespace.`);
@@ -65,11 +70,18 @@ export function selectionOf(key: Uint8Array | undefined, flags: SelectionFlags):
     parts: partsOf(start, builtIn?.path, namespace),
     kubernetesPrefix: start,
     builtInKind: builtIn?.kind,
+    isAllNoise: ["Lease", "Event"].includes(builtIn?.kind ?? ""),
     hasKind: (text, found) =>
       kind === undefined ||
       builtIn !== undefined ||
       isCustomKind(kind, parseRegistryKey(text, start)!, found),
   };
+}
+
+/** True for the key of a lease or an event, and for a prefix that only such keys have. */
+function startsNoise(key: Uint8Array): boolean {
+  const parsed = parseRegistryKey(`${textOf(key)}name`, REGISTRY_PREFIX);
+  return parsed !== undefined && noiseOfKey(parsed) !== undefined;
 }
 
 /** @param path Where a built-in kind is stored, if only that is wanted. */

@@ -86,8 +86,7 @@ async function showChanges(
   const isSnapshot = isSnapshotFile(flags.from);
   await withClient(flags, async (client, { cluster }) => {
     const call = { flags, selection, period, client, bar: new ProgressBar(process.stderr) };
-    // A user who asks for these kinds wants to see them.
-    const showNoise = flags.showNoise === true || ["Lease", "Event"].includes(selection.builtInKind ?? "");
+    const showNoise = flags.showNoise === true || selection.isAllNoise;
     const report = new ChangeReport({
       selection,
       period,
