@@ -1,4 +1,5 @@
 /** `quorate changes`: what has changed, when, and by whom. */
+import { existsSync } from "node:fs";
 import type { QuorateClient } from "@quorate/client";
 import type { Command } from "commander";
 import { clusterCommand, exactOption, keyOptions, type OutputFlags } from "../../connection/cluster-command";
@@ -83,6 +84,7 @@ async function showChanges(
   const output = wantsJson(flags) ? JSON_OUTPUT : new TextOutput();
   const selection = selectionOf(key, flags);
   const period = periodOf(flags);
+  refuseMissingPath(flags.from);
   const isSnapshot = isSnapshotFile(flags.from);
   await withClient(flags, async (client, { cluster }) => {
     const call = { flags, selection, period, client, bar: new ProgressBar(process.stderr) };
@@ -113,6 +115,12 @@ async function showChanges(
     await printParts([output.end(ending)]);
     if (output !== JSON_OUTPUT) tell(call, ...closingNotes(ending, period.until !== undefined));
   });
+}
+
+/** A mistyped snapshot would pass for a store of backups, which is opened only if the history is too short. @throws {CommandError} */
+function refuseMissingPath(from: string | undefined): void {
+  if (from !== undefined && !from.includes("://") && !existsSync(from))
+    throw usageError(`Cannot find ${from}. --from takes a snapshot of etcd, or a store of backups.`);
 }
 
 /** @throws {CommandError} */
