@@ -89,6 +89,10 @@ describe("a queue in an incident", () => {
         },
       ],
     });
+    expect(await command("jobs", "shop/mails", "--after", after.slice(0, -1))).toMatchObject({
+      exitCode: 2,
+      stderr: expect.stringContaining("is not a position in the list of waiting jobs") as string,
+    });
     expect(await command("cancel", "shop/mails", "waiting", "running")).toMatchObject({
       exitCode: 1,
       stdout: "1 job was cancelled\n",

@@ -7,6 +7,7 @@ import { LEASE_MUTANTS } from "./lease.mutants";
 import type { Mutant } from "./mutant";
 import { LIFECYCLE_MUTANTS } from "./lifecycle.mutants";
 import { MVCC_MUTANTS } from "./mvcc.mutants";
+import { QUEUE_MUTANTS } from "./queue.mutants";
 import { RAFT_MUTANTS } from "./raft.mutants";
 import { RECOVERY_PLAN_MUTANTS } from "./recovery-plan.mutants";
 import { RECOVERY_MUTANTS } from "./recovery.mutants";
@@ -32,6 +33,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...RECOVERY_PLAN_MUTANTS,
   ...REVISION_JUMP_MUTANTS,
   ...CLIENT_MUTANTS,
+  ...QUEUE_MUTANTS,
   ...UNDO_MUTANTS,
   ...CHANGES_MUTANTS,
 ];

@@ -15,6 +15,7 @@ export {
 export { PAGE_JOBS_MAX, type PageRequest, type RecordPage } from "./job-pages";
 export { JOB_STATES, recordOf, type JobRecord, type JobState } from "./job-record";
 export { jsonQueueStore } from "./json-store";
+export { cursorOf, cursorProblem } from "./page-cursor";
 export { payloadBytesOf } from "./payload-size";
 export { PAUSE_LIMIT_TEXT, QueueJobs, type QueueSummary } from "./queue-jobs";
 export { PARTS, PAUSE_SUFFIX, QueueLayout, timeText, type Part } from "./queue-layout";

@@ -2,6 +2,7 @@
 import { successorOf } from "@quorate/base";
 import { abandonedJobs } from "./abandoned-jobs";
 import { recordOf, type JobRecord, type JobState } from "./job-record";
+import { cursorOf, cursorProblem, positionOf } from "./page-cursor";
 import { payloadBytesOf } from "./payload-size";
 import { AFTER_DIGITS, bytesOf, type QueueLayout } from "./queue-layout";
 import type { QueueStore, ReadRanges, StoredKey } from "./queue-store";
@@ -56,8 +57,11 @@ export async function readPage(
 ): Promise<RecordPage> {
   if (!Number.isInteger(limit) || limit < 1 || limit > PAGE_JOBS_MAX)
     throw new RangeError(`A page has 1 to ${PAGE_JOBS_MAX} jobs, not ${limit}`);
+  const problem = cursorProblem(state, after);
+  if (problem !== undefined) throw new RangeError(problem);
   const read = atOneRevision(store);
-  const entries = await FINDERS[state](after === undefined ? "" : `${after}\0`, limit + 1, layout, read);
+  const from = after === undefined ? "" : `${positionOf(after)}\0`;
+  const entries = await FINDERS[state](from, limit + 1, layout, read);
   const wanted = entries.slice(0, limit);
   const jobs: JobRecord[] = [];
   let bytes = 0;
@@ -72,7 +76,7 @@ export async function readPage(
     }
   }
   const last = entries[done - 1];
-  return { jobs, ...(done < entries.length && { next: last!.position ?? last!.id }) };
+  return { jobs, ...(done < entries.length && { next: cursorOf(state, last!.position ?? last!.id) }) };
 }
 
 function atOneRevision(store: QueueStore): ReadRanges {

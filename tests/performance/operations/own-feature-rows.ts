@@ -4,6 +4,7 @@ import { equal, ok } from "node:assert/strict";
 import type { Queue } from "@quorate/client";
 import type { Overview, Usage } from "@quorate/inspection";
 import { quorate } from "@quorate/protocol";
+import { JOB_STATES } from "@quorate/queue";
 
 import { command } from "./command-client";
 import { noise, rangeOf } from "./data-set";
@@ -17,6 +18,10 @@ const CALLERS = 30;
 const PAYLOAD = "x".repeat(200);
 /** The web UI searches this many keys for locks. */
 const SEARCHED_KEYS = 2000;
+const SHORT_QUEUE = 100;
+/** How often a queue is listed and paused, and the jobs of each page. */
+const LOOKS = 100;
+const PAGE_JOBS = 20;
 
 export function ownFeatureRows(scale: Scale): Row[] {
   return [...queueRows(scale), undeleteRow(scale), ...webUiRows(scale)];
@@ -25,6 +30,7 @@ export function ownFeatureRows(scale: Scale): Row[] {
 function queueRows({ calls }: Scale): Row[] {
   const jobs = calls(1000);
   const deadJobs = calls(200);
+  const longQueue = Math.max(SHORT_QUEUE, calls(100_000));
   const addByLibrary: Prepare = async (run) => {
     const queue = await openQueue(run);
     return () => addJobs(run, queue, jobs);
@@ -57,6 +63,14 @@ function queueRows({ calls }: Scale): Row[] {
           return () => run.crowd(CALLERS, 3 * jobs, (at) => client.put(`${run.prefix}${at}`, PAYLOAD));
         },
       },
+    },
+    {
+      name: label`library: list and pause a queue of ${longQueue} jobs, ${LOOKS} times`,
+      prepare: (run) => prepareLooks(run, longQueue),
+      rival: { name: label`${SHORT_QUEUE} jobs`, prepare: (run) => prepareLooks(run, SHORT_QUEUE) },
+      isSlow: true,
+      hasOwnData: true,
+      timeoutSeconds: 300,
     },
     {
       name: label`NATS: add ${jobs} jobs, ${CALLERS} clients`,
@@ -96,6 +110,22 @@ async function finishJobs(queue: Queue, jobs: number): Promise<void> {
   });
   const { waiting, taken } = await queue.counts();
   equal(waiting + taken, 0);
+}
+
+/** The timed part reads a page of each state, pauses the queue and resumes it. */
+async function prepareLooks(run: Run, jobs: number): Promise<() => Promise<void>> {
+  const queue = await openQueue(run);
+  await run.crowd(10 * CALLERS, jobs, () => queue.add(PAYLOAD));
+  return async () => {
+    for (let look = 0; look < LOOKS; look += 1) {
+      for (const state of JOB_STATES) {
+        const page = await queue.list(state, { limit: PAGE_JOBS });
+        equal(page.jobs.length, state === "waiting" ? PAGE_JOBS : 0);
+      }
+      ok(await queue.pause());
+      ok(await queue.resume());
+    }
+  };
 }
 
 /** @returns Their ids. */

@@ -12,6 +12,8 @@ import type { DeadChange, DeadKeys, StoredJobs } from "./stored-jobs";
 export interface AllDeadOptions {
   /** For each step. */
   readonly timeoutMs: number;
+  /** Lets no further step begin. The call then returns when the running ones are counted. */
+  readonly signal?: AbortSignal;
   /** Gets the number of jobs that a step has changed. */
   readonly onChanged: (jobs: number) => void;
 }
@@ -41,12 +43,13 @@ export async function* deadPages(
 /** Changes the jobs that are dead now, many in each transaction. A job that dies meanwhile stays, so that none is retried for ever. */
 export async function changeAllDead(
   change: DeadChange,
-  { timeoutMs, onChanged }: AllDeadOptions,
+  { timeoutMs, signal, onChanged }: AllDeadOptions,
   stored: StoredJobs,
   { client, clock, keys }: QueueContext,
 ): Promise<void> {
+  const isStopped = (): boolean => signal?.aborted === true;
   const patiently = <T>(step: () => Promise<T>): Promise<T> =>
-    repeat(step, { clock, forMs: BUSY_MS, after: isBusy });
+    repeat(step, { clock, forMs: BUSY_MS, after: (error) => isBusy(error) && !isStopped() });
   const changeBatch = async (jobs: readonly DeadKeys[]): Promise<void> => {
     try {
       await patiently(() => stored.changeDead(change, jobs, timeoutMs));
@@ -56,13 +59,14 @@ export async function changeAllDead(
     }
     // One of the jobs has changed, or the cluster has refused so much at once.
     for (const { id } of jobs)
-      if (await patiently(() => stored.jobs({ timeoutMs })[change](id))) onChanged(1);
+      if (!isStopped() && (await patiently(() => stored.jobs({ timeoutMs })[change](id)))) onChanged(1);
   };
   // Each page shows the current keys, because a compaction may come before the last one.
   const range: RangeCall = (part, options) =>
     patiently(() => client.range(part, { ...options, revision: 0 }));
   const pages = deadPages(keys, { timeoutMs, keysOnly: change === "deleteDead" }, range);
   for await (const { jobs, revision } of pages) {
+    if (isStopped()) return;
     const old = jobs.filter(({ dead }) => dead.modRevision <= revision);
     const outcomes = await Promise.allSettled(batchesOf(old).map(changeBatch));
     for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;

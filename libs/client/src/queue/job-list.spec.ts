@@ -106,8 +106,21 @@ describe("the list of a queue's jobs", () => {
     expect((await pagesOf("waiting", 1)).flat()).toMatchObject([{ text: "b" }]);
   });
 
+  it("refuses a cursor that is cut, made up or of another state", async () => {
+    for (const payload of ["a", "b"]) await done(queue.add(payload, { id: `${payload}:${payload}` }));
+    const { next } = await done(queue.list("waiting", { limit: 1 }));
+    expect((await done(queue.list("waiting", { after: next }))).jobs).toMatchObject([{ text: "b" }]);
+    const refusal = {
+      code: "INVALID_ARGUMENT",
+      message: expect.stringContaining("not a position") as string,
+    };
+    for (const after of [next!.slice(0, -1), "junk", ""])
+      await expect(done(queue.list("waiting", { after }))).rejects.toMatchObject(refusal);
+    await expect(done(queue.list("dead", { after: next }))).rejects.toMatchObject(refusal);
+  });
+
   it("refuses an unknown state, and a page that is too long", async () => {
-    await expect(queue.list("failed" as JobState)).rejects.toThrow("one of the states waiting, delayed");
+    await expect(queue.list("failed" as JobState)).rejects.toThrow('running, dead, not "failed"');
     await expect(queue.list("dead", { limit: 1001 })).rejects.toThrow("from 1 to 1000");
   });
 });

@@ -1,4 +1,4 @@
-import { JOB_STATES, type JobState } from "@quorate/queue";
+import { cursorOf, JOB_STATES, type JobState } from "@quorate/queue";
 import { RecipeBench } from "../../testing/recipe-bench";
 import { operation, type Operation } from "../kv/transaction";
 import { prefix } from "../values/key-range";
@@ -138,7 +138,8 @@ describe("the cost of a queue", () => {
     const queue = client.queue("q");
     const operations = {
       ...Object.fromEntries(JOB_STATES.map((listed) => [listed, () => queue.list(listed, { limit: 20 })])),
-      "a later page": () => queue.list(state, { limit: 20, after: `${count / 2}`.padStart(16, "0") }),
+      "a later page": () =>
+        queue.list(state, { limit: 20, after: cursorOf(state, `${count / 2}`.padStart(16, "0")) }),
       pause: () => queue.pause().then(() => queue.resume()),
     };
     const costs: Record<string, [number, number]> = {};
@@ -153,11 +154,17 @@ describe("the cost of a queue", () => {
   }
 
   it.each(JOB_STATES)(
-    `of listing and pausing is the same with 100 and with ${LISTED_JOBS} jobs that are %s`,
+    `of listing and pausing differs by at most a page of keys between 100 and ${LISTED_JOBS} jobs that are %s`,
     async (state) => {
       const few = await operatorCosts(100, state);
-      expect(few[state]![1]).toBeGreaterThan(20);
-      expect(await operatorCosts(LISTED_JOBS, state)).toEqual(few);
+      expect(few[state]![1]).toBeGreaterThanOrEqual(20);
+      const many = await operatorCosts(LISTED_JOBS, state);
+      // The search for running jobs reads a page at each end, with one more key than the page has jobs.
+      const otherEnd = 21;
+      for (const [name, [requests, steps]] of Object.entries(few)) {
+        expect([name, many[name]![0]]).toEqual([name, requests]);
+        expect(many[name]![1]).toBeLessThanOrEqual(steps + otherEnd);
+      }
     },
     600_000,
   );

@@ -1,4 +1,4 @@
-import { JOB_STATES, PAGE_JOBS_MAX, PARTS, shownIdOf, type JobState } from "@quorate/queue";
+import { cursorProblem, JOB_STATES, PAGE_JOBS_MAX, PARTS, shownIdOf, type JobState } from "@quorate/queue";
 import { claimKeys } from "../bucket/key-owners";
 import type { InputOf, OutputOf, Schema } from "../bucket/schema";
 import { untilAborted, withDeadline } from "../calls/abort";
@@ -212,9 +212,13 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
 
   /** Reads a page of the jobs in one state, oldest first. Delayed jobs are in the order of their times. */
   async list(state: JobState, options: JobListOptions & WaitOptions = {}): Promise<JobPage> {
-    if (!JOB_STATES.includes(state))
-      throw invalidArgument(`list needs one of the states ${JOB_STATES.join(", ")}, not ${described(state)}`);
+    if (!JOB_STATES.includes(state)) {
+      const given = typeof state === "string" ? JSON.stringify(state) : described(state);
+      throw invalidArgument(`list needs one of the states ${JOB_STATES.join(", ")}, not ${given}`);
+    }
     const { after, limit, ...rest } = LIST.check(options);
+    const problem = cursorProblem(state, after);
+    if (problem !== undefined) throw invalidArgument(problem);
     const page = await this.#stored.jobs(rest).list(state, { after, limit });
     return { ...page, jobs: page.jobs.map((job) => new FoundJob(job)) };
   }

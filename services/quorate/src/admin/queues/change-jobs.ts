@@ -1,12 +1,13 @@
 // `quorate queue cancel`, `reschedule`, `retry` and `delete-dead`.
-import type { Queue } from "@quorate/client";
+import { QuorateError, type Queue } from "@quorate/client";
 import { parseDurationMs } from "@quorate/service";
 import type { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { timeoutOf } from "../../connection/cluster-resolver";
 import { withClient } from "../../connection/connection";
-import { parseOutputFormat, renderCounts } from "../../output/output-format";
+import { parseOutputFormat, renderCounts, textLine } from "../../output/output-format";
 import { CommandError, usageError } from "../../terminal/command-error";
+import { interruptible } from "../../terminal/interruption";
 import { ProgressLine } from "../../terminal/progress-line";
 import { queueNamed, warnIfMissing } from "./named-queue";
 
@@ -107,16 +108,28 @@ function changeJobs(
     let count = 0;
     const onChanged = (jobs: number): void =>
       progress.reach(field, (count += jobs), allDead === undefined ? ids.length : counts.dead);
-    try {
-      if (allDead !== undefined) await queue.changeAllDead(allDead, { timeoutMs, onChanged });
-      for (const id of ids) {
-        if (await one(queue, id, { timeoutMs })) onChanged(1);
-        else missing.push(id);
+    const exitCode = await interruptible(async (signal) => {
+      try {
+        if (allDead !== undefined) await queue.changeAllDead(allDead, { timeoutMs, signal, onChanged });
+        for (const id of ids) {
+          if (signal.aborted) break;
+          if (await one(queue, id, { timeoutMs })) onChanged(1);
+          else missing.push(id);
+        }
+      } catch (error) {
+        if (!signal.aborted) throw error;
+      } finally {
+        progress.end();
       }
-    } finally {
-      progress.end();
-    }
+      if (signal.aborted) throw new QuorateError("CANCELLED", "interrupted", "definite");
+      return 0;
+    });
     process.stdout.write(renderCounts(sentence(count), { [field]: count }, format));
+    if (exitCode !== 0) {
+      process.stderr.write(textLine("Interrupted. Run the command again for the other jobs."));
+      process.exitCode = exitCode;
+      return;
+    }
     if (missing.length > 0)
       throw new CommandError(`The queue ${name} has no ${states} job ${missing.join(", ")}.`, 1);
   });

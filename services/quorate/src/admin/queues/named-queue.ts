@@ -1,8 +1,10 @@
 import type { Queue, QueueCounts, QuorateClient } from "@quorate/client";
 import { textLine } from "../../output/output-format";
+import { usageError } from "../../terminal/command-error";
 
 /** An operator must also reach the stored jobs of a name that `client.queue` refuses, such as `mails/delayed`. */
 export function queueNamed(name: string, client: QuorateClient): Queue {
+  if (name === "") throw usageError("The name of the queue is empty.");
   const end = name.slice(0, -1).lastIndexOf("/") + 1;
   return end === 0 ? client.queue(name) : client.namespace(name.slice(0, end)).queue(name.slice(end));
 }

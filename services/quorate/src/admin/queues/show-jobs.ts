@@ -1,12 +1,12 @@
 // `quorate queue jobs`, `show` and `dead`.
 import type { DeadJob, FoundJob, JobState, QuorateClient } from "@quorate/client";
 import { shortened } from "@quorate/inspection";
-import { JOB_STATES, PAGE_JOBS_MAX } from "@quorate/queue";
+import { cursorProblem, JOB_STATES, PAGE_JOBS_MAX } from "@quorate/queue";
 import { Option, type Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { withClient } from "../../connection/connection";
 import { jsonLine, table, textLine, textLines, wantsJson, type JsonObject } from "../../output/output-format";
-import { CommandError } from "../../terminal/command-error";
+import { CommandError, usageError } from "../../terminal/command-error";
 import { shellWord } from "../../terminal/command-name";
 import { wholeNumber } from "../../terminal/whole-number";
 import { queueNamed, warnIfMissing } from "./named-queue";
@@ -30,6 +30,8 @@ export function jobsCommand(): Command {
       const { state, after } = flags;
       const isJson = wantsJson(flags);
       const limit = wholeNumber("--limit", flags.limit, { min: 1, max: PAGE_JOBS_MAX });
+      const problem = cursorProblem(state, after);
+      if (problem !== undefined) throw usageError(`--after ${problem}.`);
       return withClient(flags, async (client) => {
         const queue = queueNamed(name, client);
         const { jobs, next } = await queue.list(state, { after, limit });

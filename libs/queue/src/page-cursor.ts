@@ -1,0 +1,18 @@
+// A cursor tells where the next page of a list begins. People copy it, and any text would be a valid position. So it holds its state and
+// its length too: a cut or mistaken cursor must not look like the end of the list.
+import type { JobState } from "./job-record";
+
+/** Returns the cursor of the page behind a position. */
+export function cursorOf(state: JobState, position: string): string {
+  return `${state}:${position.length}:${position}`;
+}
+
+export function positionOf(cursor: string): string {
+  return cursor.split(":").slice(2).join(":");
+}
+
+/** Returns why a list refuses a cursor, or `undefined` if it takes it. */
+export function cursorProblem(state: JobState, cursor: string | undefined): string | undefined {
+  if (cursor === undefined || cursor === cursorOf(state, positionOf(cursor))) return undefined;
+  return `${JSON.stringify(cursor)} is not a position in the list of ${state} jobs. Give the one that the page before has returned`;
+}
