@@ -120,7 +120,7 @@ async function showChanges(
 /** A mistyped snapshot would pass for a store of backups, which is opened only if the history is too short. @throws {CommandError} */
 function refuseMissingPath(from: string | undefined): void {
   if (from !== undefined && !from.includes("://") && !existsSync(from))
-    throw usageError(`Cannot find ${from}. --from takes a snapshot of etcd, or a store of backups.`);
+    throw new CommandError(`Cannot find ${from}. --from takes a snapshot of etcd, or a store of backups.`);
 }
 
 /** @throws {CommandError} */
