@@ -1,6 +1,9 @@
-import { QuorateClient, type Queue } from "@quorate/client";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import * as consumers from "node:stream/consumers";
+import { operation, prefix, QuorateClient, type Queue } from "@quorate/client";
 import { JOB_STATES, jsonQueueStore, PAUSE_LIMIT_TEXT, QueueJobs, QueueLayout } from "@quorate/queue";
-import { run } from "../harness/child-process";
+import { killAndWait, run } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../harness/repository";
@@ -103,6 +106,34 @@ describe("a queue in an incident", () => {
     expect((await command("resume", "shop/mails")).stdout).toBe("The queue shop/mails is resumed.\n");
     expect(await taking).toMatchObject({ id: "delayed" });
   }, 180_000);
+
+  it("tells how many jobs an interrupted command has retried", async () => {
+    const jobs = 20_000;
+    const puts = Array.from({ length: jobs }, (_, at) =>
+      operation.put(`many/dead/${`${at}`.padStart(16, "0")}`, ""),
+    );
+    while (puts.length > 0)
+      await client
+        .txn()
+        .then(...puts.splice(0, 100))
+        .commit();
+    const { revision } = await client.put("before", "");
+    const words = ["queue", "retry", "many", "--all", "--nats-url", cluster.planOf("m1").natsUrl];
+    const child = cleanUp.adopt(spawn(nodeExecutable, [serviceMain("quorate"), ...words]), killAndWait);
+    const ended = Promise.all([
+      once(child, "close"),
+      consumers.text(child.stdout),
+      consumers.text(child.stderr),
+    ]);
+    await using retried = client.watch(prefix("many/ready/"), { fromRevision: revision });
+    await retried[Symbol.asyncIterator]().next();
+    child.kill("SIGINT");
+    const [[exitCode], stdout, stderr] = (await ended) as [unknown[], string, string];
+    const { waiting, dead } = await client.queue("many").counts();
+    expect([exitCode, stdout, waiting + dead]).toEqual([130, `${waiting} jobs wait again\n`, jobs]);
+    expect(stderr).toContain("Run the command again");
+    expect(dead).toBeGreaterThan(0);
+  }, 120_000);
 
   it("is shown and changed over HTTP/JSON as by the library", async () => {
     const queue = await queueInAllStates("grüße");

@@ -104,6 +104,10 @@ describe("a queue on a cluster of real processes", () => {
     };
     await hasTaken;
     const makeRoom = await fillStore();
+    const queue = client.queue(QUEUE.name);
+    await queue.pause();
+    expect(await queue.counts()).toMatchObject({ paused: true });
+    await queue.resume();
     await killAndWait(hanging);
     await eventually(
       "the jobs of the killed worker to be finished in the full store",

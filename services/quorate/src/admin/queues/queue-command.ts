@@ -63,7 +63,7 @@ function pauseCommand(verb: "pause" | "resume"): Command {
 async function printQueues(start: Uint8Array, isJson: boolean, client: QuorateClient): Promise<void> {
   const queues = [];
   for (const name of await findQueues(prefix(start), client)) {
-    const { waiting, delayed = 0, taken, dead, paused = false } = await queueNamed(name, client).counts();
+    const { waiting, delayed = 0, taken, dead, paused } = await queueNamed(name, client).counts();
     queues.push({ name, waiting, delayed, taken, dead, paused });
   }
   const head = ["QUEUE", "WAITING", "OF THESE DELAYED", "TAKEN", "DEAD", "PAUSED"];
