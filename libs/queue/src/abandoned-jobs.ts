@@ -37,7 +37,10 @@ export function abandonedJobs(
       ...[false, true].map((isDescending) => ({ ...ranges[0]!, keysOnly: true, limit: 1, isDescending })),
     ]);
     if (jobs!.count <= ready!.count + taken!.count) return;
-    if (jobs!.count <= PAGE_JOBS) return yield await abandonedIn(ranges);
+    if (jobs!.count <= PAGE_JOBS) {
+      yield await abandonedIn(ranges);
+      return;
+    }
     const [first, last] = ends.map(({ keyValues }) => keyValues[0]!.key.subarray(idAt));
     const middle = middleOf(first!, last!);
     yield* search(start, middle);

@@ -163,7 +163,7 @@ describe("the offers of jobs", () => {
     (bytes) => {
       const bench = new OffersBench("");
       // A large value needs a lookup of its own. The unwanted jobs make the search read several pages.
-      const wanted = [..."abmy"].map((job) => job.repeat(job === "b" ? 1 : 2000));
+      const wanted = ["a", "b", "m", "y"].map((job) => job.repeat(job === "b" ? 1 : 2000));
       for (const job of "abcdefghijklmnopqrstuvwxyz")
         bench.put(job, wanted.find((value) => value.startsWith(job)) ?? "alone");
       bench.restart(bytes);

@@ -67,7 +67,7 @@ async function printQueues(start: Uint8Array, isJson: boolean, client: QuorateCl
     queues.push({ name, waiting, delayed, taken, dead, paused });
   }
   const head = ["QUEUE", "WAITING", "OF THESE DELAYED", "TAKEN", "DEAD", "PAUSED"];
-  const rows = queues.map((queue) => Object.values(queue).map(String));
+  const rows = queues.map((queue) => Object.values({ ...queue, paused: queue.paused === true }).map(String));
   if (isJson) process.stdout.write(jsonLine({ queues }));
   else process.stdout.write(rows.length === 0 ? textLine("No queue has jobs.") : table(head, rows));
 }
