@@ -61,6 +61,7 @@ describe("a job with an id", () => {
     expect(await done(queue.reschedule(id, { delayMs: 120_000 }))).toBe(true);
     const later = (await done(queue.get(id)))!.dueTime!.getTime() - first.dueTime!.getTime();
     expect(Math.round(later / 1000)).toBe(60);
+    expect(keys().filter((key) => key.startsWith("q/delayed/"))).toHaveLength(1);
     await done(queue.reschedule(id, { delayMs: 0 }));
 
     const job = await done(queue.take());
