@@ -48,9 +48,27 @@ const NATIVE = ["koffi"];
 
 /** The code that browsers run. Gateways carry it as text, so a program stays one file. */
 async function bundlePage() {
+  const main = await bundleForBrowsers(["libs/page/src/main.tsx", "libs/page/src/page.css"], {
+    kubernetes: "./libs/page/src/decoder/loaded-decoder.ts",
+  });
+  const decoder = await bundleForBrowsers(["libs/page/src/decoder/main.ts"], {
+    kubernetes: "./libs/kubernetes/src/index.ts",
+    globalName: "quorateDecoder",
+  });
+  return {
+    script: main.textOf(".js"),
+    style: main.textOf(".css"),
+    decoder: decoder.textOf(".js"),
+    packages: [...main.packages, ...decoder.packages],
+  };
+}
+
+/** @param options `kubernetes` is the file that stands for `@quorate/kubernetes`. */
+async function bundleForBrowsers(entryPoints, { kubernetes, globalName }) {
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
-    entryPoints: ["libs/page/src/main.tsx", "libs/page/src/page.css"],
+    entryPoints,
+    globalName,
     outdir: "page",
     write: false,
     metafile: true,
@@ -62,7 +80,7 @@ async function bundlePage() {
     alias: {
       "@quorate/base": "./libs/base/src/browser.ts",
       "@quorate/inspection": "./libs/inspection/src/index.ts",
-      "@quorate/kubernetes": "./libs/kubernetes/src/index.ts",
+      "@quorate/kubernetes": kubernetes,
       "@quorate/lifecycle": "./libs/lifecycle/src/advice/remedy.ts",
       "@quorate/queue": "./libs/queue/src/index.ts",
       "@quorate/quorum": "./libs/quorum/src/index.ts",
@@ -70,7 +88,7 @@ async function bundlePage() {
     logLevel: "warning",
   });
   const textOf = (suffix) => outputFiles.find(({ path }) => path.endsWith(suffix)).text;
-  return { script: textOf(".js"), style: textOf(".css"), packages: packagesIn(metafile) };
+  return { textOf, packages: packagesIn(metafile) };
 }
 
 let page;
@@ -89,7 +107,7 @@ const commit = process.env.QUORATE_COMMIT || commitOfCheckout();
  * @returns The folders of the npm packages in the bundles.
  */
 export async function bundle(entryPoints, outdir, { alias, ...options } = {}) {
-  const { script, style, packages } = await (page ??= bundlePage());
+  const { script, style, decoder, packages } = await (page ??= bundlePage());
   const { metafile } = await build({
     absWorkingDir: root,
     entryPoints,
@@ -106,6 +124,7 @@ export async function bundle(entryPoints, outdir, { alias, ...options } = {}) {
     define: {
       PAGE_SCRIPT: JSON.stringify(script),
       PAGE_STYLE: JSON.stringify(style),
+      PAGE_DECODER: JSON.stringify(decoder),
       BUILT_COMMIT: JSON.stringify(commit),
       // Removes the AMD branch of packages such as `long`. An application's webpack takes that branch, and replaces the exports of our
       // whole bundle with those of the package.

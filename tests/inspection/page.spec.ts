@@ -29,7 +29,7 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
   it("serve one small file to browsers, and etcd's answer to programs", async () => {
     const page = await fetch(`http://${scene.address()}/`, { headers: { Accept: "text/html" } });
     expect(page.status).toBe(200);
-    expect((await page.arrayBuffer()).byteLength).toBeLessThan(300_000);
+    expect((await page.arrayBuffer()).byteLength).toBeLessThan(200_000);
     const plain = await fetch(`http://${scene.address()}/`);
     expect([plain.status, await plain.text()]).toEqual([404, "404 page not found\n"]);
   });

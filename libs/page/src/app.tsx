@@ -2,6 +2,7 @@ import { problemsOf, verdictOf, type Overview } from "@quorate/inspection";
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { conditionOf, outageOf, type Condition } from "./condition";
+import { WithDecoder } from "./decoder/with-decoder";
 import { readOverview } from "./gateway/cluster";
 import { session } from "./gateway/requests";
 import { OutageContext, polled, useLive, type Live } from "./loading";
@@ -27,15 +28,17 @@ interface ViewProps {
   readonly isEditing: boolean;
 }
 
-const VIEWS: Readonly<Record<string, readonly [title: string, view: (props: ViewProps) => VNode]>> = {
+type View = (props: ViewProps) => VNode;
+
+const VIEWS: Readonly<Record<string, readonly [title: string, view: View]>> = {
   cluster: ["Cluster", ClusterView],
   timeline: ["Timeline", TimelineView],
   load: ["Load", LoadView],
-  keys: ["Keys", KeysView],
-  watch: ["Watch", WatchView],
-  kubernetes: ["Kubernetes", KubernetesView],
-  locks: ["Locks", LocksView],
-  queues: ["Queues", QueuesView],
+  keys: ["Keys", showingValues(KeysView)],
+  watch: ["Watch", showingValues(WatchView)],
+  kubernetes: ["Kubernetes", showingValues(KubernetesView)],
+  locks: ["Locks", showingValues(LocksView)],
+  queues: ["Queues", showingValues(QueuesView)],
   storage: ["Storage", StorageView],
 };
 /** The title and the icon of a hidden tab still tell the state. */
@@ -111,6 +114,15 @@ function Frame({
         {overview.value && <View overview={overview.value} isEditing={isEditing} />}
       </main>
     </RightsContext.Provider>
+  );
+}
+
+/** Lets a view wait for the script that decodes values. */
+function showingValues(Inner: View): View {
+  return (props) => (
+    <WithDecoder>
+      <Inner {...props} />
+    </WithDecoder>
   );
 }
 

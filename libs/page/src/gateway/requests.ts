@@ -140,6 +140,14 @@ export async function* stream<Answer>(
   }
 }
 
+/** Reads a file that the gateway serves beside the page. @throws {NoAnswerError} */
+export async function readText(path: string, signal: AbortSignal): Promise<string> {
+  const limited = AbortSignal.any([AbortSignal.timeout(ANSWER_MS), signal]);
+  const response = await answered(fetch(path, { signal: limited }));
+  if (!response.ok) throw new NoAnswerError(`answers with HTTP status ${response.status}`);
+  return answered(response.text());
+}
+
 async function post(path: string, request: object, options: CallOptions): Promise<Response> {
   const { signal = null, needsLeader, token = sessionStorage.getItem("token") } = options;
   // The path is relative, so the page also works below a prefix of a proxy.

@@ -3,8 +3,10 @@ import { utf8 } from "@quorate/base";
 import { answer, pathOf, type HttpHandler, type HttpRequest } from "@quorate/service";
 import type { PageCode } from "./page-code";
 
+const DECODER_PATH = "/web-ui-decoder.js";
+
 /**
- * Serves the page to browsers at `/`. All other requests go to `others`, so programs get etcd's 404 there.
+ * Serves the page to browsers at `/`, and its second script. All other requests go to `others`, so programs get etcd's 404 there.
  *
  * @param load Called when the first browser comes, since most members never see one.
  */
@@ -23,7 +25,7 @@ export function withLivePage(load: () => PageCode | undefined, others: HttpHandl
   };
 }
 
-function pageOf({ script, style }: PageCode): HttpHandler {
+function pageOf({ script, style, decoder }: PageCode): HttpHandler {
   const html = utf8(`<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -34,10 +36,10 @@ function pageOf({ script, style }: PageCode): HttpHandler {
 <body><noscript>This page needs JavaScript.</noscript><script>${script}</script></body>
 </html>
 `);
-  // The browser runs only this script, and refuses to make markup of any string. So a stored value can't become code.
+  // The browser runs only these two scripts, and refuses to make markup of any string. So a stored value can't become code.
   const policy = [
     "default-src 'none'",
-    `script-src ${hashOf(script)}`,
+    `script-src ${hashOf(script)} ${hashOf(decoder)}`,
     `style-src ${hashOf(style)}`,
     "connect-src 'self'",
     "img-src data:",
@@ -52,16 +54,18 @@ function pageOf({ script, style }: PageCode): HttpHandler {
     "Cache-Control": "no-cache",
     Vary: "Accept",
   };
-  return (_request, response) => answer(response, 200, "text/html; charset=utf-8", html, headers);
+  const decoderBytes = utf8(decoder);
+  return (request, response) =>
+    pathOf(request) === DECODER_PATH
+      ? answer(response, 200, "text/javascript; charset=utf-8", decoderBytes, headers)
+      : answer(response, 200, "text/html; charset=utf-8", html, headers);
 }
 
 function wantsPage(request: HttpRequest): boolean {
   const { method, headers } = request;
-  return (
-    (method === "GET" || method === "HEAD") &&
-    pathOf(request) === "/" &&
-    /text\/html/i.test(headers.accept ?? "")
-  );
+  if (method !== "GET" && method !== "HEAD") return false;
+  const path = pathOf(request);
+  return path === DECODER_PATH || (path === "/" && /text\/html/i.test(headers.accept ?? ""));
 }
 
 function hashOf(code: string): string {
