@@ -140,6 +140,11 @@ describeWith(["chromium"], "the web UI of separate services that fail", () => {
       "Needs attention",
       /^Needs attention broker: this gateway has lost its connection to the broker broker1 at \S+ Start the broker(?!.*\bn[123]\b)/,
     );
+    await tab.go("Storage");
+    await tab.sees(
+      "Space",
+      /^Space No member answers this gateway, so the size and the alarms are unknown\.$/,
+    );
     await cluster.tell("start", "broker1");
     await untilHealthy();
     await cluster.untilWritable(withinMs);

@@ -214,6 +214,31 @@ describeWith(["chromium"], "the web UI of one member", () => {
     await tab.sees("Value", /This is the key at revision .*entry: "on/);
   });
 
+  it("offers the command for the same changes, also below another prefix", async () => {
+    await open("kubernetes?namespace=shop&prefix=/other&since=1h&noise=yes");
+    await tab.sees(
+      "Changes in a namespace",
+      "quorate changes /other --kubernetes-namespace shop --since 1h --show-noise",
+    );
+  });
+
+  it("loads the decoder only for values, and again after a failure", async () => {
+    await scene.put("decoded", "at last");
+    let requests = 0;
+    await tab.page.route("**/web-ui-decoder.js", (route) => {
+      requests += 1;
+      return route.abort();
+    });
+    await open("cluster");
+    await tab.page.reload();
+    await tab.sees("Members", "m1");
+    expect(requests).toBe(0);
+    await open("keys?key=decoded");
+    await tab.sees(tab.page.locator("main"), /Can't load this view: .* doesn't answer\. Trying again/);
+    await tab.page.unroute("**/web-ui-decoder.js");
+    await tab.sees("Value", "at last");
+  });
+
   describe("with a work queue", () => {
     let queue: ReturnType<QuorateClient["queue"]>;
     const openJob = async (state: string, id: string): Promise<void> => {

@@ -21,6 +21,7 @@ import { useRevisionTimes } from "../parts/revision-times";
 import { WrittenAt } from "../parts/times";
 import { Differences } from "../parts/value";
 import { adjustTo, goTo, usePlace } from "../place";
+import { shellWord } from "../values/commands";
 import { comparisonLines } from "../values/comparison-lines";
 import { prefixRange } from "../values/key-ranges";
 import { chosenOf, linkTo } from "../values/place-text";
@@ -76,14 +77,23 @@ export function KubernetesView(): VNode {
           </FromRevision>
           <p class="quiet">
             A terminal is faster in a large cluster, lists all changes, and also reads the backups:{" "}
-            <Command
-              text={`quorate changes --kubernetes-namespace ${namespace}${since === "all" ? "" : ` --since ${since}`}`}
-            />
+            <Command text={commandOf(namespace, prefix, since, noise)} />
           </p>
         </IfReadable>
       )}
     </Card>
   );
+}
+
+/** Returns the command that lists the same changes. */
+function commandOf(namespace: string, prefix: string, since: string, showNoise: boolean): string {
+  return [
+    "quorate changes",
+    ...(prefix === REGISTRY_PREFIX ? [] : [shellWord(prefix) ?? "PREFIX"]),
+    `--kubernetes-namespace ${namespace}`,
+    ...(since === "all" ? [] : [`--since ${since}`]),
+    ...(showNoise ? ["--show-noise"] : []),
+  ].join(" ");
 }
 
 function Changes({

@@ -84,7 +84,13 @@ export function StorageView({ overview }: { readonly overview: Overview }): VNod
 function Space({ overview }: { readonly overview: Overview }): VNode {
   const { members, alarms } = overview;
   const [fullest] = members.flatMap(({ state }) => state ?? []).sort((a, b) => b.usedBytes - a.usedBytes);
-  const { usedBytes = 0, quotaBytes = 0 } = fullest ?? {};
+  if (fullest === undefined)
+    return (
+      <Card title="Space">
+        <p class="failure">No member answers this gateway, so the size and the alarms are unknown.</p>
+      </Card>
+    );
+  const { usedBytes, quotaBytes } = fullest;
   return (
     <Card title="Space">
       <p>
