@@ -1,10 +1,14 @@
 import { PointUnavailableError, type BackupRepository, type Manifest } from "@quorate/backup";
 import { DAMAGE_CODES, recordVerification } from "@quorate/backup-agent";
 import { hasErrorCode } from "@quorate/base";
-import { choosesCluster } from "../../connection/cluster-resolver";
+import { readGreeting } from "@quorate/transport-nats";
+import { choosesCluster, clusterAddressOf } from "../../connection/cluster-resolver";
 import { BrokerConnection } from "./broker-connection";
 import type { StoreFlags } from "./target-access";
 import { UnusableBackupsError } from "./verify-backups";
+
+/** A closed port is refused within one round trip. */
+const REFUSAL_MS = 300;
 
 /** Waits for a verification, and tells its outcome to the cluster, where the web UI and `quorate events` show it. */
 export async function recorded(
@@ -13,6 +17,7 @@ export async function recorded(
   verification: Promise<Manifest>,
 ): Promise<void> {
   const record = async (hasPassed: boolean, backups: readonly Manifest[]): Promise<void> => {
+    if (await isClusterStopped(flags)) return;
     await using connection = await BrokerConnection.open(flags, "backup");
     if (connection.cluster !== repository.cluster) return;
     await connection.denied.orResultOf(recordVerification({ hasPassed, backups }, connection));
@@ -36,4 +41,12 @@ export async function recorded(
       throw error;
     },
   );
+}
+
+/** Returns true if no broker's port is open. A connection would keep trying for two seconds. */
+async function isClusterStopped(flags: StoreFlags): Promise<boolean> {
+  const { servers } = await clusterAddressOf(flags, "backup");
+  const options = { timeoutMs: REFUSAL_MS, signal: new AbortController().signal };
+  const greetings = await Promise.allSettled(servers.split(",").map((each) => readGreeting(each, options)));
+  return greetings.every((each) => each.status === "rejected" && hasErrorCode(each.reason, ["ECONNREFUSED"]));
 }
