@@ -188,6 +188,12 @@ describe("quorate changes", () => {
         /^rev 4 {2}ConfigMap shop\/flags {2}modified\n {4}data.entry: old -> new\nTo go back .* --as-of 3 /,
       );
       expect(stderr).toMatch(/have no times[^]*up to revision 3 is compacted/);
+      expect(await quorate("changes", "--from", folder, "--endpoints", address)).toMatchObject({
+        exitCode: 1,
+        stderr: expect.stringContaining("takes the file of one snapshot"),
+      });
+      const mistyped = await quorate("changes", "--kind", "Deplyment", "--endpoints", address);
+      expect(mistyped.stderr).toContain('"Deplyment" is no built-in kind');
     },
   );
 

@@ -9,6 +9,7 @@ import {
   type CompareOptions,
   type Noise,
 } from "@quorate/kubernetes";
+import { ALWAYS_MANAGED } from "../undelete/undo-step";
 import type { ChangeSelection } from "./change-selection";
 import type { PastWrite } from "./past-item";
 import type { Period } from "./past-writes";
@@ -95,8 +96,15 @@ export class ChangeReport {
     this.noiseFields += noiseCount;
     this.hasHidden ||= differences.some(({ isHidden }) => isHidden);
     if (action === "created") this.beginsWithCreation ||= this.undoableKeys.size === 0;
+    else if (action === "modified" && this.#staysInUndo(key)) return;
     else if (this.undoableKeys.size <= SINGLE_KEYS_MAX && !this.undoableKeys.has(key))
       this.undoableKeys.set(key, { key: copyOf(keyBytes), revision });
+  }
+
+  /** An undo leaves live Jobs, Pods, Leases and Events alone, so no command is offered for their modifications. */
+  #staysInUndo(key: string): boolean {
+    const parsed = parseRegistryKey(key, this.options.selection.kubernetesPrefix);
+    return parsed !== undefined && parsed.group === undefined && ALWAYS_MANAGED.includes(parsed.resource);
   }
 }
 

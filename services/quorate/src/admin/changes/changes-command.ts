@@ -1,5 +1,6 @@
 /** `quorate changes`: what has changed, when, and by whom. */
 import { existsSync } from "node:fs";
+import { hideQuotedCredentials } from "@quorate/base";
 import type { QuorateClient } from "@quorate/client";
 import type { Command } from "commander";
 import { clusterCommand, exactOption, keyOptions, type OutputFlags } from "../../connection/cluster-command";
@@ -113,6 +114,12 @@ async function showChanges(
     });
     const ending = { report, undo, isSnapshot };
     await printParts([output.end(ending)]);
+    if (
+      flags.kind !== undefined &&
+      selection.builtInKind === undefined &&
+      Object.values(report.counts).every((count) => count === 0)
+    )
+      tell(call, `"${flags.kind}" is no built-in kind, so only custom resources were searched for it.`);
     if (output !== JSON_OUTPUT) tell(call, ...closingNotes(ending, period.until !== undefined));
   });
 }
@@ -139,8 +146,12 @@ function periodOf(flags: ChangesFlags): Period {
 async function* fromHistory(call: Call, cluster: string | undefined): AsyncGenerator<PastItem, void> {
   const { flags, selection, period, client, bar } = call;
   const span = await spanOf(period, selection, client);
-  if ((await timesOf([span.until], client)) === undefined)
-    tell(call, "etcd doesn't record when a revision was written, so these changes have no times.");
+  const isEtcd = (await timesOf([span.until], client)) === undefined;
+  if (isEtcd && flags.from !== undefined)
+    throw new CommandError(
+      `${hideQuotedCredentials(flags.from)} is no file. At an etcd, --from takes the file of one snapshot.`,
+    );
+  if (isEtcd) tell(call, "etcd doesn't record when a revision was written, so these changes have no times.");
   const beginsAfter = (revision: number): void =>
     tell(
       call,

@@ -79,7 +79,7 @@ export interface KeyFacts {
 }
 
 /** An old version of these would repeat work, or take a lock from its holder. */
-const ALWAYS_MANAGED = ["jobs", "pods", "leases", "events"];
+export const ALWAYS_MANAGED = ["jobs", "pods", "leases", "events"];
 /** These can be overwritten even if they are encrypted. */
 const WITHOUT_STATUS = ["secrets", "configmaps", "serviceaccounts", "roles", "rolebindings"];
 /** A note names so many keys. */
