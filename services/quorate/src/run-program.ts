@@ -41,12 +41,12 @@ export function runProgram(makeProgram: ProgramMaker, conventions: Conventions =
   process.stdout.on("error", endForLostOutput);
   void parseAndRun(makeProgram, conventions)
     .catch((error: unknown) => reportFailure(error, conventions))
-    .then(endIfFailed);
+    .then(endIfDone);
 }
 
-/** A connection to a member that hangs must not keep a command alive that has given up. */
-function endIfFailed(): void {
-  if (!process.exitCode) return;
+/** A connection to a member that hangs must not keep a command alive that has set its exit code. */
+function endIfDone(): void {
+  if (process.exitCode === undefined) return;
   const end = (): void => void process.stdout.write("", () => process.stderr.write("", () => process.exit()));
   setTimeout(end, LINGER_MS).unref();
 }

@@ -35,7 +35,8 @@ export async function recorded(
   if (flags.from !== undefined && !choosesCluster(flags)) return void (await verification);
   // Backups are often verified while no cluster runs, and the command's result must not depend on one.
   await verification.then(
-    (verified) => record(true, [verified]).catch(() => undefined),
+    // The package `nats` never closes its socket to a broker that hangs. An exit code ends the process all the same.
+    (verified) => record(true, [verified]).catch(() => void (process.exitCode = 0)),
     async (error: unknown) => {
       await recordFailure(error).catch(() => undefined);
       throw error;
