@@ -142,7 +142,8 @@ describe("a queue in an incident", () => {
     for (const state of JOB_STATES) {
       const { id, uniqueId, attempts, dueTime, stack, text } = (await queue.get(state))!;
       const { jobs: listed } = await jobs.list(state);
-      expect(listed).toEqual([await jobs.get(uniqueId)]);
+      // A list reads fewer keys of a job than a look-up.
+      expect(listed).toEqual([{ ...(await jobs.get(uniqueId)), keys: expect.anything() }]);
       expect(
         listed.map((job) => [job.id, job.state, job.attempts, job.dueTime, job.stack, job.payload.text]),
       ).toEqual([[id, state, attempts, dueTime, stack, text]]);

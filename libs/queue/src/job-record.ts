@@ -18,6 +18,8 @@ export interface JobRecord {
   readonly value: Uint8Array;
   /** The key that holds it. */
   readonly payload: StoredKey;
+  /** All keys of the job that were read. */
+  readonly keys: Partial<JobKeys>;
   /** The attempts that it has used, a running one included. Missing for a dead job without a `reason`. */
   readonly attempts?: number;
   /** When a delayed job is due. */
@@ -44,7 +46,7 @@ export function recordOf(uniqueId: string, keys: Partial<JobKeys>, untilMs?: num
   const { jobs, dead, causes, excused } = keys;
   const state = untilMs === undefined ? stateOf(keys) : "delayed";
   const payload = jobs ?? dead!;
-  const job = { id: shownIdOf(uniqueId), uniqueId, state, value: payload.value, payload };
+  const job = { id: shownIdOf(uniqueId), uniqueId, state, value: payload.value, payload, keys };
   if (jobs !== undefined) {
     const due = untilMs !== undefined && { dueTime: new Date(Math.min(untilMs, TIME_MS_MAX)) };
     return { ...job, attempts: attemptsOf(jobs, excused), ...due };

@@ -1,4 +1,4 @@
-import type { JobRecord, JobState } from "@quorate/queue";
+import { recordOf, type JobKeys, type JobRecord, type JobState } from "@quorate/queue";
 import { KeyValue } from "../values/key-value";
 import { StoredJob } from "./job";
 
@@ -19,8 +19,16 @@ export class FoundJob extends StoredJob {
   readonly #uniqueId: string;
 
   /** @internal */
-  constructor({ id, uniqueId, payload, value: _value, ...fields }: JobRecord) {
-    super(id, new KeyValue(payload));
+  constructor(id: string, found: Partial<JobKeys>, untilMs: number | undefined) {
+    const {
+      id: shownId,
+      uniqueId,
+      payload,
+      value: _value,
+      keys: _keys,
+      ...fields
+    } = recordOf(id, found, untilMs);
+    super(shownId, new KeyValue(payload));
     this.#uniqueId = uniqueId;
     Object.assign(this, fields);
   }
@@ -29,6 +37,10 @@ export class FoundJob extends StoredJob {
   get uniqueId(): string {
     return this.#uniqueId;
   }
+}
+
+export function foundJobOf({ uniqueId, keys, dueTime }: JobRecord): FoundJob {
+  return new FoundJob(uniqueId, keys, dueTime?.getTime());
 }
 
 /** A page of the jobs in one state. It shows one revision. */

@@ -14,7 +14,7 @@ import { described, type Bytes } from "../values/bytes";
 import { JOB_OPTIONS, JobAdder, type AddResult, type JobOptions } from "./add-jobs";
 import { DeadJob } from "./dead-job";
 import { changeAllDead, deadPages, type AllDeadOptions } from "./dead-jobs";
-import { FoundJob, type JobPage } from "./found-job";
+import { foundJobOf, type FoundJob, type JobPage } from "./found-job";
 import type { Job, TypedJob } from "./job";
 import { LooseEnds } from "./loose-ends";
 import { encodePayload } from "./payloads";
@@ -207,7 +207,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   /** Looks up the newest job with the id that `add` has returned. @returns `undefined` if it was finished or cancelled, or never added. */
   async get(id: string, options: WaitOptions = {}): Promise<FoundJob | undefined> {
     const found = await this.#stored.jobs(GET.check(options)).get(checkedId("get", id));
-    return found && new FoundJob(found);
+    return found && foundJobOf(found);
   }
 
   /** Reads a page of the jobs in one state, oldest first. Delayed jobs are in the order of their times. */
@@ -220,7 +220,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     const problem = cursorProblem(state, after);
     if (problem !== undefined) throw invalidArgument(problem);
     const page = await this.#stored.jobs(rest).list(state, { after, limit });
-    return { ...page, jobs: page.jobs.map((job) => new FoundJob(job)) };
+    return { ...page, jobs: page.jobs.map(foundJobOf) };
   }
 
   /**
