@@ -4,7 +4,7 @@ import { root } from "./scripts/projects.mjs";
 
 /**
  * A rule for the linter: bytes have no `slice`. It copies a Uint8Array, but not a Buffer. So code that changes or keeps the result
- * works with the bytes of a test, and damages those from the network or from RocksDB.
+ * works with the bytes of a test, and corrupts those from the network or from RocksDB.
  */
 export const noBytesSlice = {
   meta: {

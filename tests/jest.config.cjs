@@ -1,5 +1,5 @@
 "use strict";
-// One jest project for each folder that has specs. Specs run straight from TypeScript source. Processes and worker threads run the
+// One jest project for each directory that has specs. Specs run straight from TypeScript source. Processes and worker threads run the
 // bundles in `dist`, which the npm scripts bring up to date first. QUORATE_TIER selects a tier, or "all".
 const { existsSync, readdirSync } = require("node:fs");
 const { availableParallelism } = require("node:os");

@@ -1,5 +1,5 @@
 "use strict";
-// Jest records its results in the folder that `.ci/steps.sh` gives to the running step of `.ci/run`.
+// Jest records its results in the directory that `.ci/steps.sh` gives to the running step of `.ci/run`.
 const { appendFileSync, existsSync, readFileSync } = require("node:fs");
 const { join, relative } = require("node:path");
 

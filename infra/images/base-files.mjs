@@ -20,7 +20,7 @@ const CERTIFICATES = "/etc/ssl/certs/ca-certificates.crt";
  * @param folder The root of the image.
  * @param programs Paths here, by the paths in the image.
  * @param libraries Shared libraries that come into the image later. Their dependencies are copied now.
- * @param system For programs of another architecture: the folder with the unpacked packages that have their libraries.
+ * @param system For programs of another architecture: the directory with the unpacked packages that have their libraries.
  */
 export function layOutBase(folder, programs, libraries = [], system = undefined) {
   const sources = Object.values(programs);

@@ -1,5 +1,5 @@
 // Bundles each program with all that it imports, so that the image needs no node_modules.
-//   node infra/images/bundle-programs.mjs FOLDER [--portable]     for the Dockerfile beside this
+//   node infra/images/bundle-programs.mjs Directory [--portable]     for the Dockerfile beside this
 // With --portable, the programs get the portable RocksDB. Without it, they get the one that this checkout runs.
 import { chmodSync, copyFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -11,7 +11,7 @@ import { isPrebuilt, ownLibraries, placeEngine } from "../release/platforms.mjs"
 import { bundleProgram, PARTS, PROGRAMS, TELEMETRY, THREADS } from "../scripts/bundle-programs.mjs";
 import { root } from "../scripts/projects.mjs";
 
-/** Their folder in the image. */
+/** Their directory in the image. */
 const PROGRAMS_FOLDER = "opt/quorate";
 const COMMANDS = [...PROGRAMS, "quorate-health"];
 
@@ -26,7 +26,7 @@ const koffiBinding = ({ arch, koffi }) => ({
 });
 
 /**
- * Writes two trees for the root of the image: `programs`, and `owned` with the folders for volumes, which belong to the user.
+ * Writes two trees for the root of the image: `programs`, and `owned` with the directories for volumes, which belong to the user.
  *
  * @param folder Empty or missing.
  */
@@ -57,7 +57,7 @@ export async function bundlePrograms(folder, libraries) {
   // By these names, `quorate` stands in for etcd's programs.
   for (const name of ["etcd", "etcdctl", "etcdutl"])
     symlinkSync(`/${PROGRAMS_FOLDER}/quorate.js`, join(commands, name));
-  // Docker gives a new volume the owner of the folder that it is mounted on.
+  // Docker gives a new volume the owner of the directory that it is mounted on.
   for (const name of ["data", "witness"])
     mkdirSync(join(folder, "owned", name), { recursive: true, mode: 0o700 });
 }

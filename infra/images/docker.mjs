@@ -11,7 +11,7 @@ export const ARCHITECTURES = { x64: "amd64", arm64: "arm64" };
 const CONTENT_LABEL = "quorate.content";
 
 /**
- * Makes an image of a folder. All files belong to root.
+ * Makes an image of a directory. All files belong to root.
  *
  * @param changes Instructions of a Dockerfile, such as `CMD ["node"]`.
  * @returns False if the image existed already.

@@ -20,7 +20,7 @@ import { SBOM_FILE, sbomOf } from "./sbom.mjs";
 import { SHIPPED } from "./shipped-programs.mjs";
 import { VERSION } from "./version.mjs";
 
-/** Runs the program with the Node and the broker of this folder. */
+/** Runs the program with the Node and the broker of this directory. */
 const COMMAND = `#!/bin/sh
 file=$(readlink -f "$0")
 here=\${file%/*}
@@ -36,10 +36,10 @@ const NEEDLESS = {
 };
 
 /**
- * Makes the folder of the archive.
+ * Makes the directory of the archive.
  *
  * @param packed Path of the npm package, which brings the native libraries as dependencies.
- * @returns The folder.
+ * @returns The directory.
  */
 export async function layOutProgram(work, packed, { arch, node, natsServer, engine }) {
   const folder = join(work, `quorate-${VERSION}-linux-${arch}`);

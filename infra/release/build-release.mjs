@@ -1,5 +1,5 @@
-// Builds what a release consists of, in the folder `dist`:
-//   npm run release [-- --only packages,archive,debian,image] [--arch x64,arm64] [--folder FOLDER]
+// Builds what a release consists of, in the directory `dist`:
+//   npm run release [-- --only packages,archive,debian,image] [--arch x64,arm64] [--folder Directory]
 // Without --only and --arch, it leaves out the parts and architectures that this machine can't make.
 import { spawnSync } from "node:child_process";
 import { hash } from "node:crypto";

@@ -80,8 +80,8 @@ const SETTINGS = `# Settings of the member that "systemctl start quorate" runs: 
 `;
 
 /**
- * @param program The folder of the archive.
- * @param work A folder that doesn't exist yet.
+ * @param program The directory of the archive.
+ * @param work A directory that doesn't exist yet.
  */
 export async function debianPackage(target, program, work, { arch, system }) {
   const architecture = ARCHITECTURES[arch];

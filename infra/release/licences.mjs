@@ -12,7 +12,7 @@ export const LICENCES_FILE = "THIRD-PARTY-LICENSES.txt";
 /** An npm package, or our library whose table is made from other people's work. Its NOTICE credits them. */
 const CREDITED = /^.*node_modules\/(?:@[^/]+\/)?[^/]+|^libs\/kubernetes(?=\/src\/schema\/api-types)/;
 
-/** Returns the folders of the npm packages whose code is in the outputs of esbuild's `metafile`. */
+/** Returns the directories of the npm packages whose code is in the outputs of esbuild's `metafile`. */
 export function packagesIn({ outputs }) {
   return Object.values(outputs)
     .flatMap(({ inputs }) => Object.entries(inputs))

@@ -11,7 +11,7 @@ const CHECKOUT_FIELDS = ["scripts", "devDependencies", "workspaces", "overrides"
 /**
  * Packs what the last build made.
  *
- * @param work A folder for copies of the packages.
+ * @param work A directory for copies of the packages.
  * @returns The path of the package `quorate`.
  */
 export async function pack(target, work) {
@@ -21,7 +21,7 @@ export async function pack(target, work) {
   return program;
 }
 
-/** Returns a folder with the files of a package, and without what its `package.json` says about the checkout. */
+/** Returns a directory with the files of a package, and without what its `package.json` says about the checkout. */
 function copyOf(directory, work) {
   const copy = mkdtempSync(join(work, "package-"));
   const manifest = JSON.parse(readFileSync(join(directory, "package.json"), "utf8"));
@@ -35,7 +35,7 @@ function copyOf(directory, work) {
   return copy;
 }
 
-/** The folders of the libraries that other projects install: only their `package.json` says which files they have. */
+/** The directories of the libraries that other projects install: only their `package.json` says which files they have. */
 function libraries() {
   const folders = projects().flatMap(({ folder }) =>
     folder.startsWith("libs/") ? [join(root, folder)] : [],

@@ -23,7 +23,7 @@ const PREBUILT = join(root, "node_modules/@nxtedition/rocksdb/prebuilds/linux-x6
  * @property {string} node
  * @property {string} natsServer
  * @property {string} shell
- * @property {string} [system] For another architecture than this machine's: a folder with Debian's packages, each unpacked in its own.
+ * @property {string} [system] For another architecture than this machine's: a directory with Debian's packages, each unpacked in its own.
  */
 
 /**
@@ -55,7 +55,7 @@ export async function ownPlatform(options) {
 }
 
 /**
- * @param work A folder for the fetched files.
+ * @param work A directory for the fetched files.
  * @returns {Promise<Platform>} What every processor of the architecture runs.
  * @throws {Error} This machine can't make that.
  */
@@ -100,7 +100,7 @@ function fetchSystem(folder) {
   return system;
 }
 
-/** Returns the folder of a package that the lock file names, but that npm doesn't install on this machine. */
+/** Returns the directory of a package that the lock file names, but that npm doesn't install on this machine. */
 function fetchPackage(name, work) {
   const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"));
   const { version, integrity } = packages[`node_modules/${name}`];

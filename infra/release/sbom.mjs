@@ -10,7 +10,7 @@ import { SHIPPED } from "./shipped-programs.mjs";
 export const SBOM_FILE = "sbom.cdx.json";
 
 /**
- * @param installed The folder in which npm has installed the package `quorate`.
+ * @param installed The directory in which npm has installed the package `quorate`.
  * @param licences The text of the release's licences, which has a section for each package in it.
  */
 export async function sbomOf(installed, licences) {

@@ -21,13 +21,13 @@ export const PARTS = Object.fromEntries(
 export const TELEMETRY = Object.fromEntries(
   ["tracing.part", "threads/otlp-thread"].map((name) => [name, `libs/service/src/telemetry/${name}.ts`]),
 );
-/** The threads of the services. A service looks for its threads in the folder `threads` beside the program's file. */
+/** The threads of the services. A service looks for its threads in the directory `threads` beside the program's file. */
 const THREADS_OF = {
   "raft-node": ["threads/log-writer-thread", "threads/applier-thread", "threads/reader-thread"],
   "kv-gateway": ["threads/password-thread", "threads/audit-thread"],
 };
 
-/** The sources of all threads by their path in a program's folder, without the suffix. */
+/** The sources of all threads by their path in a program's directory, without the suffix. */
 export const THREADS = Object.assign({}, ...Object.keys(THREADS_OF).map(threadsOf));
 
 function threadsOf(service) {
@@ -93,7 +93,7 @@ async function bundleForBrowsers(entryPoints, { kubernetes, globalName }) {
 
 let page;
 
-/** The folder may be an unpacked archive, even inside another repository. Then the commit is unknown. */
+/** The directory may be an unpacked archive, even inside another repository. Then the commit is unknown. */
 function commitOfCheckout() {
   const describe = ["--git-dir=.git", "describe", "--always", "--dirty", "--abbrev=8", "--exclude=*"];
   return spawnSync("git", describe, { cwd: root, encoding: "utf8" }).stdout?.trim() || "unknown";
@@ -104,7 +104,7 @@ const commit = process.env.QUORATE_COMMIT || commitOfCheckout();
 /**
  * @param entryPoints Files of the workspace by their path in `outdir`, without the suffix.
  * @param options More options for esbuild.
- * @returns The folders of the npm packages in the bundles.
+ * @returns The directories of the npm packages in the bundles.
  */
 export async function bundle(entryPoints, outdir, { alias, ...options } = {}) {
   const { script, style, decoder, packages } = await (page ??= bundlePage());
@@ -139,7 +139,7 @@ export async function bundle(entryPoints, outdir, { alias, ...options } = {}) {
   return [...packagesIn(metafile), ...(hasPage ? packages : [])];
 }
 
-/** Keeps each part out of the bundle that imports it. The program loads the part from its own folder. */
+/** Keeps each part out of the bundle that imports it. The program loads the part from its own directory. */
 const partsBeside = {
   name: "parts-beside",
   setup: ({ onResolve }) =>

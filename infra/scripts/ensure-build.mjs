@@ -81,7 +81,7 @@ function isNewest(builtAt, sources) {
   return inputs.every((path) => newestChange(join(root, path)) <= builtAt);
 }
 
-/** Includes the times of folders, which change when a file is added, removed or renamed. */
+/** Includes the times of directories, which change when a file is added, removed or renamed. */
 function newestChange(path) {
   const stat = statSync(path, { throwIfNoEntry: false });
   if (stat === undefined) return 0;

@@ -22,7 +22,7 @@ const RELEASE_SHA256 = {
 const RELEASES = "https://github.com/nats-io/nats-server/releases";
 const DOWNLOAD_MS_MAX = 60_000;
 
-/** npm scripts have this folder first on their PATH. */
+/** npm scripts have this directory first on their PATH. */
 const ownCopy = join(root, "node_modules/.bin/nats-server");
 const ownArchitecture = process.arch === "x64" ? "amd64" : process.arch;
 const platform = `${process.platform}-${ownArchitecture}`;
@@ -48,7 +48,7 @@ export async function ensureNatsServer({ current = false } = {}) {
 /**
  * Saves the program of the first source that works as `target`.
  *
- * @param sources Each unpacks the program into the folder that it is given, and returns its path.
+ * @param sources Each unpacks the program into the directory that it is given, and returns its path.
  * @returns The reason for each source if none has worked.
  */
 export async function fetchNatsServer(target, sources) {

@@ -6,10 +6,10 @@ import { historyLines } from "../checkers/history-file";
 import type { RecordedRun } from "../checkers/recorded-run";
 
 /**
- * Keeps the evidence of a failed run: recorded calls, faults, logs and data directories. The folder is `QUORATE_CHAOS`,
+ * Keeps the evidence of a failed run: recorded calls, faults, logs and data directories. The directory is `QUORATE_CHAOS`,
  * or a temporary one.
  *
- * @returns The folder of this run.
+ * @returns The directory of this run.
  */
 export function keepFailure(failure: {
   readonly cluster: { readonly dataDir: string };

@@ -39,7 +39,7 @@ const LEASES_END_WITHIN_MS = 60_000;
 const LOCK = { lock: "count/lock", value: "count/value" } as const;
 const OBJECTS = "/registry/pods/";
 
-/** The loads of one round, and faults in their answers that the recorded history doesn't show. */
+/** The loads of one round, and faults in their responses that the recorded history doesn't show. */
 export class RoundLoads {
   #mixes: { readonly mix: Mix; load: RecordedLoad }[] = [];
   #generation = 0;
@@ -98,7 +98,7 @@ export class RoundLoads {
     return loads;
   }
 
-  /** Waits until each recorded load has `count` more answers. */
+  /** Waits until each recorded load has `count` more responses. */
   async untilAnswered(count: number, withinMs: number): Promise<void> {
     await Promise.all(this.#mixes.map(({ load }) => load.untilAnswered(count, withinMs)));
   }
@@ -155,7 +155,7 @@ export class RoundLoads {
     };
   }
 
-  /** Faults in answers that the checkers of histories don't cover. */
+  /** Faults in responses that the checkers of histories don't cover. */
   violations({ logs }: RecordedRun): readonly string[] {
     const log = logs[0] ?? [];
     return [

@@ -13,7 +13,7 @@ export async function untilWritable(cluster: KeptMembers, name: string): Promise
 }
 
 /**
- * Starts each founder at a site of the same name. Clients call a member's own loopback address, so they stay with it when its site is cut off.
+ * Starts each initial member at a site of the same name. Clients call a member's own loopback address, so they stay with it when its site is cut off.
  *
  * @param variables For the members.
  */

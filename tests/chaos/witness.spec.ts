@@ -26,7 +26,7 @@ import { startSites, untilWritable, WITHIN_MS } from "./site-members";
 
 interface Store {
   readonly address: string;
-  /** Delays each answer of a bucket, or each sync of a directory. */
+  /** Delays each response of a bucket, or each sync of a directory. */
   slow(ms: number): void;
 }
 
@@ -168,7 +168,7 @@ async function bucket(
   };
 }
 
-/** @param disks The folder whose subfolders are faulty disks. */
+/** @param disks The directory whose subfolders are faulty disks. */
 function directory(disks: string): Store {
   const path = join(disks, "witness");
   mkdirSync(path);

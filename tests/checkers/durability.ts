@@ -67,7 +67,7 @@ export function checkHashes(hashes: readonly MemberHash[]): number {
   return compared;
 }
 
-/** A revision in an answer of a member. */
+/** A revision in a response of a member. */
 export interface SeenRevision {
   readonly client: number;
   /** The member that answered; "" if it is unknown, as in a linearizable call. */
@@ -78,7 +78,7 @@ export interface SeenRevision {
 /**
  * Checks that a member never answers a client with a lower revision than before.
  *
- * @param seen In the order of the answers to each client.
+ * @param seen In the order of the responses to each client.
  * @throws {HistoryViolation}
  */
 export function checkRevisionsNeverFall(seen: readonly SeenRevision[]): void {

@@ -67,7 +67,7 @@ export function readHistory(path: string): RecordedRun {
 }
 
 /**
- * Writes a run to the folder `QUORATE_HISTORIES`, or to a temporary folder.
+ * Writes a run to the directory `QUORATE_HISTORIES`, or to a temporary directory.
  *
  * @returns The command that checks it again.
  */

@@ -23,7 +23,7 @@ describe("HistoryRecorder", () => {
     ]);
   });
 
-  it("refuses a second simultaneous call of a client, and a second answer", () => {
+  it("refuses a second simultaneous call of a client, and a second response", () => {
     const answer = recorder.call(1, { kind: "range", key: "a" });
     expect(() => recorder.call(1, { kind: "range", key: "a" })).toThrow("two calls");
     answer({ kind: "unknown", code: "timeout" });

@@ -15,7 +15,7 @@ export class HistoryRecorder {
    * Records a call.
    *
    * @returns A function that records its outcome. Must be called once.
-   * @throws {TypeError} The client's last call has no answer yet, or an answer is recorded twice.
+   * @throws {TypeError} The client's last call has no response yet, or a response is recorded twice.
    */
   call(client: number, request: StoreRequest): (outcome: Outcome) => Operation {
     if (this.#outstanding.has(client))

@@ -1,5 +1,5 @@
 /*
- * The input of all checkers: the calls of clients, their answers, and the store's own log of changes.
+ * The input of all checkers: the calls of clients, their responses, and the store's own log of changes.
  *
  * Keys and values are strings with one character per byte (`binaryString`), so they have the same order as in the
  * store. All times are in milliseconds of one monotonic clock. All data can be written to a file and read back.
@@ -95,7 +95,7 @@ export interface Operation {
   readonly gateway?: string;
   readonly calledAt: number;
   /**
-   * Infinity while there is no answer. For an unknown outcome, the time when the client gave up, which doesn't limit
+   * Infinity while there is no response. For an unknown outcome, the time when the client gave up, which doesn't limit
    * the effect.
    */
   returnedAt: number;

@@ -137,7 +137,7 @@ export const sameInAll: SameVersion = (a, b) =>
   a.version === b.version &&
   a.lease === b.lease;
 
-/** True if two answers are equal. `same` compares two versions of a key. */
+/** True if two responses are equal. `same` compares two versions of a key. */
 export function sameResult(a: StoreResult, b: StoreResult, same: SameVersion): boolean {
   switch (a.kind) {
     case "range":

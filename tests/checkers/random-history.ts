@@ -13,7 +13,7 @@ export interface RandomHistory {
 const FIRST_REVISION = 1;
 
 /**
- * Creates the history of a correct store. Clients send random calls that take some time. Some calls get no answer.
+ * Creates the history of a correct store. Clients send random calls that take some time. Some calls get no response.
  * Those may take effect normally, much later, or never.
  */
 export function randomHistory(
@@ -92,7 +92,7 @@ export function replaced(
   return operations.map((operation) => (operation === old ? { ...operation, ...fields } : operation));
 }
 
-/** Returns the same answer with another result, and optionally another revision. */
+/** Returns the same response with another result, and optionally another revision. */
 export function answered(operation: OkOperation, result: StoreResult, revision = operation.outcome.revision) {
   return { outcome: { kind: "ok", revision, result } } as const;
 }

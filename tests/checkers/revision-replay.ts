@@ -36,7 +36,7 @@ export interface ReplayOptions {
  *
  * - every revision was created by exactly one operation (acknowledged with this revision, or with an unknown outcome),
  *   or by the end of a lease. No refused operation took effect, and no acknowledged one is missing;
- * - every answer is exactly what the store contained at its revision;
+ * - every response is exactly what the store contained at its revision;
  * - no operation comes before another one that had returned before its call, except serializable reads;
  * - the same holds for serializable reads among the operations of one gateway.
  *
@@ -138,7 +138,7 @@ class RevisionReplay {
     applyEffects(this.#contents, changes, stamp);
   }
 
-  /** Checks the effects and the answer of an acknowledged write. */
+  /** Checks the effects and the response of an acknowledged write. */
   #answered(operation: OkOperation, changes: readonly Change[]): void {
     const { request, outcome } = operation;
     const { result, effects } = execute(this.#contents, request, stampedAt(outcome.revision));

@@ -27,7 +27,7 @@ export interface WatchRecord {
   readonly noDelete: boolean;
   /** The requested start revision; 0 means "from now on". */
   readonly start: number;
-  /** The revision in the answer to its creation. `undefined` until there is an answer. */
+  /** The revision in the response to its creation. `undefined` until there is a response. */
   createdRevision?: number;
   readonly events: SeenEvent[];
   /** Each with the number of events that came before it. */
@@ -71,7 +71,7 @@ function checkWatch(record: WatchRecord, log: readonly ExpectedEvent[], compactR
     return;
   }
   const wanted = log.filter(({ change }) => wants(record, change));
-  // Without a start revision, a watcher starts at or before the revision in the answer to its creation. It must get
+  // Without a start revision, a watcher starts at or before the revision in the response to its creation. It must get
   // all later changes.
   const first = start > 0 ? start : Math.min(createdRevision + 1, events[0]?.revision ?? Infinity);
   const expected = wanted.filter(({ change }) => change.revision >= first);

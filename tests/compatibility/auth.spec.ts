@@ -269,7 +269,7 @@ whereEtcdIsInstalled("users and roles", () => {
   });
 });
 
-/** Sends a gRPC request with any path. @returns gRPC's status or the error of the stream, and the size of the answer. */
+/** Sends a gRPC request with any path. @returns gRPC's status or the error of the stream, and the size of the response. */
 async function rawCall(
   address: string,
   path: string,
@@ -302,7 +302,7 @@ async function rawCall(
 }
 
 /**
- * The answer without what differs between any two clusters, or the code and the text of its error. The gateway of this etcd has its own form
+ * The response without what differs between any two clusters, or the code and the text of its error. The gateway of this etcd has its own form
  * of errors, and it forgets the status of those for maintenance.
  */
 function comparable(path: string, json: unknown): unknown {

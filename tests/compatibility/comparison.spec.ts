@@ -77,7 +77,7 @@ function losingEveryTenthPut(honest: Subject): Subject {
   let puts = 0;
   return async (request) => {
     if (request.method !== "put" || (puts += 1) % 10 !== 0) return honest(request);
-    // The answer is right, but nothing is written.
+    // The response is right, but nothing is written.
     const read = await honest({ method: "range", request: { key: Buffer.from("a") } });
     const revision = read.kind === "answer" ? read.revision + 1 : 0;
     return { kind: "answer", body: { header: { revision: `${revision}` } }, revision };

@@ -52,7 +52,7 @@ export const knownDifferences: readonly KnownDifference[] = [
 
 type Fields = { readonly [field: string]: Plain };
 
-/** Whether two answers differ only in the given fields. */
+/** Whether two responses differ only in the given fields. */
 function sameWithout(names: readonly string[], etcd: Outcome, quorate: Outcome): boolean {
   if (etcd.kind === "error" || quorate.kind === "error") return false;
   const rest = (body: Plain): [string, Plain][] =>

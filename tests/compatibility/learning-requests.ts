@@ -3,7 +3,7 @@ import type { Prng } from "@quorate/base";
 import type { Outcome } from "./outcome";
 import { RequestGenerator, type KvRequest } from "./request-generator";
 
-/** Generates `count` requests. The returned function tells the generator their answers. */
+/** Generates `count` requests. The returned function tells the generator their responses. */
 export function learningRequests(
   prng: Prng,
   count: number,

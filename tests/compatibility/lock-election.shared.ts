@@ -161,7 +161,7 @@ const httpRequests: readonly (readonly [path: string, body: unknown, timeout?: s
   ["/v3/election/resign", { leader: {} }],
 ];
 
-// The answers of a real etcd to the same scenes are the expected ones.
+// The responses of a real etcd to the same scenes are the expected ones.
 whereEtcdIsInstalled("locks and elections compared with etcd", () => {
   let etcd: EtcdServer;
   let quorate: QuorateCluster;
@@ -209,7 +209,7 @@ whereEtcdIsInstalled("locks and elections compared with etcd", () => {
       const [expected, actual] = await both((address) => new HttpCaller(address).post(path, body, headers));
       const request = `${path} ${JSON.stringify(body)}`;
       expect({ request, ...comparable(actual) }).toEqual({ request, ...comparable(expected) });
-      // Each server removes the key of a canceled caller some time after its answer.
+      // Each server removes the key of a canceled caller some time after its response.
       if (timeout !== undefined) await untilAtOneRevision();
     }
   }, 60_000);

@@ -23,7 +23,7 @@ interface Subject {
   readonly follower: EtcdClient;
 }
 
-// Goal: membership operations get the same answers as in etcd. Method: the same calls go to three members of each. Ids
+// Goal: membership operations get the same responses as in etcd. Method: the same calls go to three members of each. Ids
 // differ, so members are compared by their positions. The tests share both clusters, so their order matters.
 whereEtcdIsInstalled("the membership calls of etcd and Quorate", () => {
   let etcd: EtcdServer;
@@ -74,7 +74,7 @@ whereEtcdIsInstalled("the membership calls of etcd and Quorate", () => {
     return `${learner?.ID ?? 0}`;
   }
 
-  /** The shape of an answer, or the full error. */
+  /** The shape of a response, or the full error. */
   async function outcome(client: EtcdClient, method: Method, request: object): Promise<unknown> {
     try {
       const unary: UnaryMethod<unknown, Answer> = etcdMethods[method];
@@ -216,7 +216,7 @@ interface Answer {
   readonly members?: Members;
 }
 
-/** Removes fields that differ between any two clusters: ids, names, and the founders' peer URLs. */
+/** Removes fields that differ between any two clusters: ids, names, and the initial members' peer URLs. */
 function shapeOf({ header, member, members = [] }: Answer): unknown {
   const shape = ({ name, peerURLs, clientURLs, isLearner }: Members[number]): unknown => ({
     isStarted: name !== "",

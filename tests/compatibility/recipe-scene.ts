@@ -8,14 +8,14 @@ type MethodName = keyof Methods;
 type RequestOf<Name extends MethodName> =
   Methods[Name] extends UnaryMethod<infer Request, infer _Response> ? Request : never;
 
-/** A call of a scene that has no answer yet. */
+/** A call of a scene that has no response yet. */
 export interface Running {
-  /** Resolves after any answer or error. */
+  /** Resolves after any response or error. */
   readonly over: Promise<unknown>;
 }
 
 /**
- * Plays locks and elections on one server. Records the answers in the order of the calls, so that two servers can be
+ * Plays locks and elections on one server. Records the responses in the order of the calls, so that two servers can be
  * compared.
  */
 export class RecipeScene {
@@ -52,7 +52,7 @@ export class RecipeScene {
     }
   }
 
-  /** Sends a call that must wait for its answer. */
+  /** Sends a call that must wait for its response. */
   begin<Name extends MethodName>(name: Name, request: RequestOf<Name>, deadlineMs?: number): Running {
     return { over: this.call(name, request, deadlineMs) };
   }

@@ -68,7 +68,7 @@ export class RequestGenerator {
     this.#prng = prng;
   }
 
-  /** Tells the generator the store's revision from the header of an answer. */
+  /** Tells the generator the store's revision from the header of a response. */
   reached(revision: number): void {
     this.#revision = Math.max(this.#revision, revision);
   }

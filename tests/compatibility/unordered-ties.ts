@@ -8,7 +8,7 @@ type Fields = { readonly [field: string]: Plain };
 const sortedBy = ["key", "version", "createRevision", "modRevision", "value"] as const;
 
 /**
- * Removes from an answer everything that the API leaves open. Keys with equal sort fields may come in any order, and a
+ * Removes from a response everything that the API leaves open. Keys with equal sort fields may come in any order, and a
  * limit may keep any of them.
  *
  * If a limit may have cut a group of equal keys, only their sort field stays. Other groups stay whole, in key order.

@@ -107,7 +107,7 @@ export class ChartCluster extends ContainerCluster {
   }
 }
 
-/** Makes a folder hold these files, for any user. Like a kubelet, it replaces each file at once. */
+/** Makes a directory hold these files, for any user. Like a kubelet, it replaces each file at once. */
 function mount(folder: string, files: Readonly<Record<string, string>>): void {
   mkdirSync(folder, { recursive: true });
   chmodSync(folder, 0o755);

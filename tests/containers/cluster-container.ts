@@ -16,7 +16,7 @@ export interface ContainerPlan {
   readonly keepsData?: boolean;
   /** Files to copy into the container: from, to. */
   readonly files?: readonly (readonly [source: string, target: string])[];
-  /** Folders that it may read, and whose changes it sees: from, to. */
+  /** Directories that it may read, and whose changes it sees: from, to. */
   readonly folders?: readonly (readonly [source: string, target: string])[];
   readonly environment?: Readonly<Record<string, string>>;
   /** Its host name, if that is not `name`. */

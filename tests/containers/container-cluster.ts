@@ -15,7 +15,7 @@ export interface Part {
 }
 
 const WHOLE_WITHIN_MS = 60_000;
-/** Milliseconds after which a call without an answer goes to another gateway. */
+/** Milliseconds after which a call without a response goes to another gateway. */
 const ORDER_MS = 5000;
 
 /** A cluster in containers, as clients and tests see it. */

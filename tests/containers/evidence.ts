@@ -9,7 +9,7 @@ import type { ContainerCluster } from "./container-cluster";
 const LINES_SHOWN = 15;
 
 /**
- * Runs a step. If it fails, the error also names the folder with the evidence and shows the last lines of all
+ * Runs a step. If it fails, the error also names the directory with the evidence and shows the last lines of all
  * containers.
  */
 export async function orKeepEvidence<T>(
@@ -29,10 +29,10 @@ export async function orKeepEvidence<T>(
 }
 
 /**
- * Keeps the evidence of a failed trial: recorded calls, faults and the output of all containers. The folder is
+ * Keeps the evidence of a failed trial: recorded calls, faults and the output of all containers. The directory is
  * `QUORATE_CONTAINERS_EVIDENCE`, or a temporary one.
  *
- * @returns The folder, and the last lines of each container.
+ * @returns The directory, and the last lines of each container.
  */
 async function keepEvidence(
   cluster: ContainerCluster,

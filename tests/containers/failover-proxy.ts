@@ -2,7 +2,7 @@ import type { Outcome, StoreRequest } from "../checkers/history";
 import type { StoreClient } from "../workloads/store-client";
 
 /**
- * Sends calls to one endpoint until a call gets no answer, then to the next one, like a client with several endpoints.
+ * Sends calls to one endpoint until a call gets no response, then to the next one, like a client with several endpoints.
  */
 export class FailoverProxy implements StoreClient {
   #at = 0;

@@ -16,7 +16,7 @@ import { machineMs } from "./machine-clock";
 async function main(settings: InsideSettings): Promise<void> {
   const { gateways, brokerUrls, cluster, timeoutMs, seed, ...load } = settings;
   const recorder = new HistoryRecorder(machineMs);
-  // Half of the clients start at the last gateway. A client without an answer moves to the next gateway.
+  // Half of the clients start at the last gateway. A client without a response moves to the next gateway.
   const failover = (order: readonly string[]): FailoverProxy =>
     new FailoverProxy(order.map((address) => new GrpcStoreClient({ address, timeoutMs })));
   const stores = [

@@ -18,7 +18,7 @@ const RUN_WITHIN_MS = 60_000;
 export class InsideClients {
   private constructor(private readonly container: ClusterContainer) {}
 
-  /** @param folder For the bundled program. @throws {NotInTimeError} The clients get no answers. */
+  /** @param folder For the bundled program. @throws {NotInTimeError} The clients get no responses. */
   static async start(
     cluster: ContainerCluster,
     settings: Omit<InsideSettings, keyof ContainerCluster["inside"] | "cluster">,

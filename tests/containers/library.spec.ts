@@ -27,7 +27,7 @@ const ANSWER_MS = 2000;
     async (failure) => {
       const former = await store[failure]();
       expect(await store.getLeader()).not.toBe(former);
-      // A write right after the failure may end without an answer.
+      // A write right after the failure may end without a response.
       const put = () => store.getClient().put("last", failure, { timeoutMs: ANSWER_MS });
       await eventually("a write", { withinMs: WITHIN_MS }, put);
       await expect(readAt(former)).rejects.toThrow();

@@ -95,7 +95,7 @@ export class StackedCluster extends ContainerCluster {
   }
 }
 
-/** The first member's settings, with `--join` in place of the founders and the cluster's name. */
+/** The first member's settings, with `--join` in place of the initial members and the cluster's name. */
 function joiner(name: string): Pick<ComposeService, "command" | "environment"> {
   const { command, environment = {} } = SERVICES["m1"]!;
   const kept = Object.entries(environment).filter(([key]) => !key.startsWith("QUORATE_INITIAL_CLUSTER"));

@@ -205,7 +205,7 @@ function isUnknown({ outcome }: Operation): boolean {
   return outcome.kind === "unknown";
 }
 
-/** The longest time between `from` and `to` without an answer. */
+/** The longest time between `from` and `to` without a response. */
 function longestGapMs(operations: readonly Operation[], from: number, to: number): number {
   const times = operations.filter(isOk).map(({ returnedAt }) => returnedAt);
   const marks = [from, ...times.filter((time) => time < to), to].sort((a, b) => a - b);

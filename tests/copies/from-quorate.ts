@@ -98,7 +98,7 @@ export class QuorateSource implements AsyncDisposable {
     await this.#restoreEarlierPoints();
   }
 
-  /** @param store The name of a folder. @returns What the command printed. */
+  /** @param store The name of a directory. @returns What the command printed. */
   backUp(store: string, ...flags: readonly string[]): Promise<string> {
     const { natsUrl, cluster, brokerCredentials } = this.#broker;
     const broker = ["--nats-url", natsUrl, "--cluster", cluster, "--broker-credentials", brokerCredentials];

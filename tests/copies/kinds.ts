@@ -126,7 +126,7 @@ export const KINDS: readonly Kind[] = [
         await server.call("auth/role/grant", { name: "readers", perm });
       await server.call("auth/role/delete", { role: "former" });
     },
-    // The answer about root differs between versions of etcd.
+    // The response about root differs between versions of etcd.
     read: async (server) =>
       Promise.all(
         (await server.names("role")).map(async (role) => [

@@ -48,7 +48,7 @@ export class Server {
     this.#token = (json as { readonly token?: string }).token;
   }
 
-  /** @returns The answer without its header. @throws The server refused. */
+  /** @returns The response without its header. @throws The server refused. */
   async call<Answer extends object = object>(path: string, body: object = {}): Promise<Answer> {
     const { header: _, ...answer } = await this.#post<{ readonly header?: unknown }>(path, body);
     return answer as Answer;

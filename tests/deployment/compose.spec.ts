@@ -69,7 +69,7 @@ describe("compose files", () => {
     expect(unknown).toEqual([]);
   });
 
-  it("names the same founders to all members, with their ports", () => {
+  it("names the same initial members to all members, with their ports", () => {
     for (const [name, { command, environment }] of Object.entries(stacked.services)) {
       const founder = `${name}=http://${name}:2380`;
       expect(environment?.["QUORATE_INITIAL_CLUSTER"]?.split(",")).toContain(founder);
@@ -82,7 +82,7 @@ describe("compose files", () => {
       expect(environment?.["QUORATE_INITIAL_CLUSTER"]).toBe(founders.join());
   });
 
-  it.each(["m1", "m2"])("makes %s of the stacked file one of two founders with a witness", (name) => {
+  it.each(["m1", "m2"])("makes %s of the stacked file one of two initial members with a witness", (name) => {
     const { services, volumes } = readComposeFile("witness.yaml");
     const [base, own] = [stacked.services[name]!, services[name]!];
     expect(own).toMatchObject({

@@ -12,7 +12,7 @@ const WITHIN_MS = 60_000;
 const IMAGES_FOLDER = join(repositoryRoot, "infra/images");
 const COMMANDS = ["backup-agent", "kv-gateway", "quorate", "quorate-health", "raft-node", "watch-fanout"];
 
-// Goal: the programs in the image need nothing else. Method: without Docker, the bundle runs in a folder that has no
+// Goal: the programs in the image need nothing else. Method: without Docker, the bundle runs in a directory that has no
 // node_modules above it.
 describe("the programs in the image", () => {
   let folder: TemporaryFolder;

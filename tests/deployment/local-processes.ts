@@ -14,7 +14,7 @@ export interface PlannedContainer {
   readonly name: string;
   readonly command: readonly string[];
   readonly environment: Readonly<Record<string, string>>;
-  /** The files of each mounted folder. */
+  /** The files of each mounted directory. */
   readonly mounts: Readonly<Record<string, Readonly<Record<string, string>>>>;
 }
 
@@ -22,7 +22,7 @@ const PORTS = ["2379", "2380", "2381", "2382", "2383", "4222", "6222", "8222"];
 const ADDRESS = new RegExp(`([\\w-]+)(?:\\.[\\w-]+)*:(${PORTS.join("|")})\\b`, "g");
 const WAIT = { withinMs: 90_000, everyMs: 200 };
 
-/** Runs containers as processes of this machine. Only their ports and mounted folders are replaced, so no image is needed. */
+/** Runs containers as processes of this machine. Only their ports and mounted directories are replaced, so no image is needed. */
 export class LocalProcesses implements AsyncDisposable {
   readonly #running = new Map<string, { readonly child: ChildProcess; readonly output: CapturedOutput }>();
 

@@ -67,7 +67,7 @@ describe("what watches a cluster", () => {
     },
   );
 
-  // Each of the two folders must work when it is copied alone.
+  // Each of the two directories must work when it is copied alone.
   it("has the same alerts in the chart", () => {
     expect(page("infra/helm/quorate/alerts.yaml")).toBe(read("alerts.yaml"));
   });

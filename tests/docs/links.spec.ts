@@ -31,7 +31,7 @@ describe("relative links", () => {
     expect(brokenLinks(tree)).toEqual([]);
   });
 
-  it("are found broken if the file, the folder or the heading is missing", () => {
+  it("are found broken if the file, the directory or the heading is missing", () => {
     const page = [
       "[file](b.md) [heading](b.md#two-words) [own](#links) [folder](../src) [web](https://example.org/x)",
       "[no file](c.md) [no heading](b.md#three) [no own](#nothing) [no folder](../lib/)",

@@ -57,7 +57,7 @@ function loggedAdvice(cluster: MemberCluster, id: string): Promise<string> {
 // Goal: a voter starts although the cluster has no majority without it. If it never comes, the operator is told the way out.
 describe("a voter that a majority needs", () => {
   it.concurrent(
-    "starts as a founder that was left out, while another founder is down",
+    "starts as an initial member that was left out, while another initial member is down",
     async () => {
       await using cluster = await MemberCluster.plan({ members: 3 });
       for (const name of ["m1", "m2"]) cluster.start(name, "--initial-cluster-without", "m3");

@@ -146,7 +146,7 @@ describe("a cluster on a broker with permissions", () => {
     ];
     expect(await client.denied(forged)).toEqual(forged.map(textOf));
     const before = violations().length;
-    // The gateway has more permissions than a client, and members would trust an answer from it on one of these
+    // The gateway has more permissions than a client, and members would trust a response from it on one of these
     // subjects.
     for (const reply of [subjects.leader, subjects.raft(0xa1n, 0xa2n), subjects.watchOpen])
       await client.denied([{ operation: "publish", subject: subjects.api("kv", "range"), reply }]);

@@ -108,7 +108,7 @@ async function digestOf(folder: string): Promise<string> {
 }
 
 // Goal: nothing that etcd has acknowledged is missing, and clients notice only a pause. Method: a real etcd runs under load with the
-// command lines of the members. Copies of its folders show afterwards what etcd itself would have. The tests build on each other.
+// command lines of the members. Copies of its directories show afterwards what etcd itself would have. The tests build on each other.
 whereEtcdIsInstalled("a cluster that etcd has left", () => {
   let members: MemberCluster;
   let etcd: EtcdMembers;
@@ -353,7 +353,7 @@ whereEtcdIsInstalled("the prepared folder of a single etcd", () => {
     await etcd.end("m1", "SIGKILL");
   }
 
-  /** Starts a member on a copy of the stopped etcd's folder. @returns Its log. */
+  /** Starts a member on a copy of the stopped etcd's directory. @returns Its log. */
   async function servesAllAfter(change: (dataDir: string) => Promise<unknown>): Promise<string> {
     const dataDir = `${folder()}.copy`;
     await succeed("cp", ["-a", folder(), dataDir]);

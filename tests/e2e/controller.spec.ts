@@ -130,7 +130,7 @@ describe("two competing controllers over a cluster of real processes", () => {
     await converged("web");
   }, 60_000);
 
-  it("restores deleted, failed and damaged pods, and removes undeclared ones", async () => {
+  it("restores deleted, failed and corrupt pods, and removes undeclared ones", async () => {
     await client.delete(podKey("web", 0));
     await client.put(podKey("web", 1), JSON.stringify({ image: "web:1", phase: "failed", by: "hand" }));
     await client.put(podKey("web", 2), "nonsense");

@@ -21,8 +21,8 @@ const NO_SCRUB = ["--scrub-interval", "0"];
 const HASH_CHECK = ["--corrupt-check-time", "5s"];
 const NO_HASH_CHECK = ["--corrupt-check-time", "0"];
 
-// Goal: damage on one member is found, this member ends, the others continue, and one command repairs it.
-describe("a member with damaged data", () => {
+// Goal: corruption on one member is found, this member ends, the others continue, and one command repairs it.
+describe("a member with corrupt data", () => {
   let bench: DamageBench;
 
   beforeAll(async () => {
@@ -34,7 +34,7 @@ describe("a member with damaged data", () => {
     await bench?.[Symbol.asyncDispose]();
   }, 30_000);
 
-  it("is fenced by its scrub after damage to its state, and repaired by one command", async () => {
+  it("is fenced by its scrub after corruption to its state, and repaired by one command", async () => {
     const { cluster } = bench;
     const value = randomBytes(64 * 1024); // random bytes can't be compressed, so the table contains them as they are
     await bench.client.put({ key: Buffer.from("damaged"), value });
@@ -49,9 +49,9 @@ describe("a member with damaged data", () => {
     expect(readdirSync(bench.dataDirOf(victim))).toContain("state.damaged-1");
   }, 180_000);
 
-  it("reports damage that its scrub finds during the start", async () => {
+  it("reports corruption that its scrub finds during the start", async () => {
     const { cluster } = bench;
-    // With this much data a pass begins early, and finds the damage before the member has asked all brokers.
+    // With this much data a pass begins early, and finds the corruption before the member has asked all brokers.
     const values = Array.from({ length: 300 }, () => randomBytes(64 * 1024));
     for (const [n, value] of values.entries())
       await bench.client.put({ key: Buffer.from(`early-${n}`), value });
@@ -110,7 +110,7 @@ describe("a member with a changed row that no write touches", () => {
   }, 240_000);
 });
 
-/** A cluster of three members, with functions to damage a member, see it fenced, and repair it. */
+/** A cluster of three members, with functions to corrupt a member, see it fenced, and repair it. */
 class DamageBench implements AsyncDisposable {
   private constructor(
     readonly cluster: QuorateCluster,

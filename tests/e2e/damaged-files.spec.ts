@@ -18,7 +18,7 @@ type Victim = "leader" | "follower";
 
 const repairs = /repair mode: the log lost entries/;
 
-/** Damage from which a member of three recovers by itself, and its log message. */
+/** Corruption from which a member of three recovers by itself, and its log message. */
 const healed: readonly (readonly [what: string, victim: Victim, hurt: Damage, says: RegExp | undefined])[] = [
   ["a bit of its log", "follower", damage.logWalFlip, repairs],
   ["a bit of its log", "leader", damage.logWalFlip, /write-ahead log is corrupt/],
@@ -32,7 +32,7 @@ const healed: readonly (readonly [what: string, victim: Victim, hurt: Damage, sa
   ["the newest file of its state", "follower", damage.stateWalRemoved, undefined],
 ];
 
-/** Damage that hides a member's promises. It can't recover, and ends with the documented exit code. */
+/** Corruption that hides a member's promises. It can't recover, and ends with the documented exit code. */
 const refused: readonly (readonly [what: string, hurt: Damage, says: RegExp])[] = [
   ["blocks of its log's tables", damage.logTablesFlip, /is corrupt/],
   ["its log's tables", damage.logTablesRemoved, /is corrupt/],
@@ -45,9 +45,9 @@ const refused: readonly (readonly [what: string, hurt: Damage, says: RegExp])[] 
   ["its anchor, which is gone", damage.anchorRemoved, /"anchor\\?" is missing/],
 ];
 
-// Goal: damaged files of a minority are found, never served and never spread, and the other members repair them.
-// Otherwise the member refuses to start. Method: real processes with damaged files, during writes.
-describe("a cluster of three with damaged disks", () => {
+// Goal: corrupt files of a minority are found, never served and never spread, and the other members repair them.
+// Otherwise the member refuses to start. Method: real processes with corrupt files, during writes.
+describe("a cluster of three with corrupt disks", () => {
   let cluster: QuorateCluster;
   let client: EtcdClient;
   let folder: TemporaryFolder;
@@ -92,7 +92,7 @@ describe("a cluster of three with damaged disks", () => {
     120_000,
   );
 
-  it("refuses to start with damage that can't be healed, and starts again with the old files", async () => {
+  it("refuses to start with corruption that can't be healed, and starts again with the old files", async () => {
     const name = await someFollower();
     await cluster.tell("kill", name);
     const copy = join(folder.path, "before");
@@ -128,7 +128,7 @@ describe("a cluster of three with damaged disks", () => {
     figures.push("healed: a log put back from an earlier copy");
   }, 120_000);
 
-  it("recovers all data when all three members have damage in different places", async () => {
+  it("recovers all data when all three members have corruption in different places", async () => {
     await load.untilAcknowledged(50, recoveryMaxMs);
     const [first, second, third] = cluster.members as [string, string, string];
     for (const name of cluster.members) await cluster.tell("kill", name);
@@ -244,7 +244,7 @@ describe("a cluster of three with damaged disks", () => {
 });
 
 // No other member can replace the lost data. The member must refuse to start, and must keep everything that is left.
-describe("a member that is alone, with a damaged disk", () => {
+describe("a member that is alone, with a corrupt disk", () => {
   let cluster: QuorateCluster;
   let client: EtcdClient;
   let folder: TemporaryFolder;

@@ -1,12 +1,12 @@
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** Damage to files of a stopped member, as from broken hardware or a mistake. */
+/** Corruption to files of a stopped member, as from broken hardware or a mistake. */
 export type Damage = (memberDir: string) => void;
 
 type Change = (bytes: Buffer) => Buffer | undefined;
 
-/** Changes all matching files of a folder. At least one must match and have content. */
+/** Changes all matching files of a directory. At least one must match and have content. */
 function inFiles(folder: string, names: RegExp, change: Change): Damage {
   return (memberDir) => {
     const directory = join(memberDir, folder);
@@ -44,7 +44,7 @@ const scramble: Change = (bytes) => {
   for (let at = 0; at < Math.min(64, bytes.length); at += 1) bytes[at] = ~bytes[at]! & 0xff;
   return bytes;
 };
-/** Damages each block of a table. Each has a checksum, and some are in no cache. */
+/** Corrupts each block of a table. Each has a checksum, and some are in no cache. */
 const flipEverywhere: Change = (bytes) => {
   for (let at = 5; at < bytes.length; at += 300) bytes[at]! ^= 0x10;
   return bytes;
@@ -97,7 +97,7 @@ export function putBack(copy: string, memberDir: string, folder = "."): void {
   cpSync(join(copy, folder), join(memberDir, folder), { recursive: true });
 }
 
-/** Damage after which the state can't be opened or read. */
+/** Corruption after which the state can't be opened or read. */
 export const stateDamage = {
   stateTablesFlip: inFiles("state", tables, flipEverywhere),
   stateTablesRemoved: inFiles("state", tables, remove),

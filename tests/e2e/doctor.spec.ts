@@ -37,7 +37,7 @@ describe("the health of a cluster", () => {
       expect(answer).toMatch(wanted);
       return answer;
     });
-  /** Starts the machine of m3 with an empty disk, and without its founders. */
+  /** Starts the machine of m3 with an empty disk, and without its initial members. */
   const reinstall = async (...flags: readonly string[]): Promise<void> => {
     await cluster.kill("m3");
     await cluster.wipe("m3");

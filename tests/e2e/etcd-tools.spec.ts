@@ -133,7 +133,7 @@ describe("the program under the names of etcd's tools", () => {
   });
 
   it(
-    "restores a member with no flag but a folder, which must be empty",
+    "restores a member with no flag but a directory, which must be empty",
     async () => {
       expect(await outputOf(etcdutl("snapshot", "status", path("snap.db")))).toMatch(
         /^[\da-f]+, 2, \d+, \d+ kB\n$/,

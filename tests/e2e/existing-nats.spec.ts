@@ -16,7 +16,7 @@ import { temporaryFolder } from "../harness/temporary-folder";
 import { TestAuthority, writePair } from "../harness/test-authority";
 import { sectionOf } from "./walk-through";
 
-// Goal: the configurations of docs/tasks/existing-nats.md work, and the page tells the truth about renewals and lost answers.
+// Goal: the configurations of docs/tasks/existing-nats.md work, and the page tells the truth about renewals and lost responses.
 
 const QUORATE = join(repositoryRoot, "services/quorate/bin/quorate");
 const WAIT = { withinMs: 90_000, everyMs: 250 };

@@ -8,7 +8,7 @@ import type { WriteLoad } from "./write-load";
 
 const recoveryMaxMs = 20_000;
 
-// All faults hit one cluster, so that later tests show the damage of earlier ones.
+// All faults hit one cluster, so that later tests show the corruption of earlier ones.
 describe("a cluster of three members", () => {
   let scene: LoadedCluster;
   let cluster: QuorateCluster;
@@ -63,7 +63,7 @@ describe("a cluster of three members", () => {
     await scene.expectAllAlike();
   }, 90_000);
 
-  it("serves without one member, and without two answers only serializable reads and is not ready", async () => {
+  it("serves without one member, and without two responses only serializable reads and is not ready", async () => {
     const load = scene.load("members-lost/", 4);
     await load.untilAcknowledged(50, recoveryMaxMs);
     const leader = await leaderOf(cluster, recoveryMaxMs);

@@ -7,9 +7,9 @@ const WITHIN_MS = 60_000;
 /** Exit code of a member that needs an operator. */
 const DATA_DIRECTORY = 73;
 
-// Goal: no operation on founders replaces or abandons the last copy of the data by accident. Method: two of three
-// founders lose their disks. The tests build on each other.
-describe("founders that lost their disks", () => {
+// Goal: no operation on initial members replaces or abandons the last copy of the data by accident. Method: two of three
+// initial members lose their disks. The tests build on each other.
+describe("initial members that lost their disks", () => {
   let members: MemberCluster;
 
   beforeAll(async () => {
@@ -45,7 +45,7 @@ describe("founders that lost their disks", () => {
     );
   }
 
-  it("wait for the founder with the data, and serve nothing", async () => {
+  it("wait for the initial member with the data, and serve nothing", async () => {
     members.start("m2");
     members.start("m3");
     await logs(
@@ -56,7 +56,7 @@ describe("founders that lost their disks", () => {
     await expect(new HttpCaller(members.planOf("m2").address).get("/readyz")).rejects.toThrow();
   }, 90_000);
 
-  it("never vote with it, and all of them name the founder with the data", async () => {
+  it("never vote with it, and all of them name the initial member with the data", async () => {
     members.start("m1");
     await logs("m1", '"emptyDisks":"m2, m3"');
     await logs("m2", "this member has lost its data. They are on m1 (revision 2,");

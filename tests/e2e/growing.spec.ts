@@ -117,7 +117,7 @@ describe("a cluster that grows and shrinks under load", () => {
     await cluster.untilWritable(15_000);
   }, 120_000);
 
-  it("gives the same answers about members over HTTP, NATS and gRPC", async () => {
+  it("gives the same responses about members over HTTP, NATS and gRPC", async () => {
     const [first] = await listed();
     const http = new HttpCaller(cluster.address());
     const body = { ID: `${first!.id}`, peerURLs: ["http://10.0.0.1:2380"] };

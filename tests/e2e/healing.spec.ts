@@ -10,7 +10,7 @@ import { damage } from "./disk-damage";
 const WITHIN_MS = 60_000;
 const key = Buffer.from("kept");
 
-// Goal: with --auto-heal, damaged data need neither a person nor a supervisor. Method: real members, started once each.
+// Goal: with --auto-heal, corrupt data need neither a person nor a supervisor. Method: real members, started once each.
 describe("three members with --auto-heal", () => {
   let cluster: MemberCluster;
 
@@ -23,7 +23,7 @@ describe("three members with --auto-heal", () => {
 
   afterAll(() => cluster?.[Symbol.asyncDispose]());
 
-  it("replace a member whose log is damaged, and keep its data", async () => {
+  it("replace a member whose log is corrupt, and keep its data", async () => {
     const before = await idOf("m2");
     await cluster.kill("m2");
     damage.logManifest(nodeDir("m2"));
@@ -42,7 +42,7 @@ describe("three members with --auto-heal", () => {
     expect(await healed("m3")).not.toBe(before);
   }, 90_000);
 
-  it("fetch a damaged state again under the same id", async () => {
+  it("fetch a corrupt state again under the same id", async () => {
     const before = await idOf("m1");
     await cluster.kill("m1");
     writeFileSync(join(nodeDir("m1"), "state", "CURRENT"), "rubbish");

@@ -10,7 +10,7 @@ import { temporaryFolder } from "../harness/temporary-folder";
 
 const key = Buffer.from("key");
 
-it("a founder restores --initial-backup once, also after a wrong id, a forgotten flag and an interrupted attempt, and leaves out later backups only if it is told to", async () => {
+it("an initial member restores --initial-backup once, also after a wrong id, a forgotten flag and an interrupted attempt, and leaves out later backups only if it is told to", async () => {
   await using store = await temporaryFolder("backups");
   await using members = await MemberCluster.plan({ members: 1 });
   const { address, dataDir } = members.planOf("m1");

@@ -126,7 +126,7 @@ describe("the key-value service of a cluster", () => {
         const deleteFromHere = { requestDeleteRange: { key, rangeEnd: bytes("\x00") } };
         const answer = etcdClient.txn({ success: [deleteFromHere, { requestPut: { key, ...options } }] });
 
-        await answer.catch(() => undefined); // there is no answer of etcd to compare with
+        await answer.catch(() => undefined); // there is no response of etcd to compare with
         await expect(etcdClient.put({ key, value: bytes("alive") })).resolves.toBeDefined();
         const states = await settledMemberStates(cluster, 10_000);
         expect(new Set(states.map(({ effectHash }) => effectHash)).size).toBe(1);

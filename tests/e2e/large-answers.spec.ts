@@ -8,7 +8,7 @@ const MIB = 1024 * 1024;
 /** Together more than a message between processes may have. */
 const VALUES = 70;
 const CALL_MS = 60_000;
-/** A put beside a large answer may take this long, or half as long as the answer on a busy machine. */
+/** A put beside a large response may take this long, or half as long as the response on a busy machine. */
 const PUT_MS_MAX = 5000;
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
@@ -39,7 +39,7 @@ describe("answers above 64 MiB", () => {
     for (let at = 0; at < VALUES; at += 2) await Promise.all([put(at), put(at + 1)]);
   }
 
-  /** Waits for `call` while another client puts. No put may wait until the answer is complete. */
+  /** Waits for `call` while another client puts. No put may wait until the response is complete. */
   async function beside<T>(call: Promise<T>): Promise<T> {
     let isDone = false;
     const calledAt = performance.now();

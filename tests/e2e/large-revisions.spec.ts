@@ -94,7 +94,7 @@ describe("a revision that is larger than any message", () => {
         return keys;
       })();
 
-      // The gateway may return a timeout before the answer. Only the events matter here.
+      // The gateway may return a timeout before the response. Only the events matter here.
       const isTimeout = { text: expect.stringContaining("timed out") as string };
       await client.deleteRange(range).catch((error: unknown) => expect(error).toMatchObject(isTimeout));
       await eventually("the deletion to be applied", { withinMs: LIMIT_MS / 2 }, async () => {

@@ -90,7 +90,7 @@ describe("members that are a process each, with a broker of their own", () => {
     await members?.[Symbol.asyncDispose]();
   }, 30_000);
 
-  it("start once all founders are present, and name missing ones", async () => {
+  it("start once all initial members are present, and name missing ones", async () => {
     members.start("m1");
     members.start("m2");
     await eventually("m1 to wait", { withinMs: WITHIN_MS }, () =>

@@ -183,7 +183,7 @@ describe("the membership of a running cluster", () => {
     return (await statusOf(idOf(name))).members;
   }
 
-  /** The answer of the present leader. */
+  /** The response of the present leader. */
   async function order(order: MembershipChangeRequest["order"]): Promise<NodeAnswer> {
     return eventually("the leader to answer", { withinMs: 15_000, everyMs: 100 }, async () => {
       const { leader } = await statusOf(idOf("n1"));

@@ -115,7 +115,7 @@ describe("a member with a memory limit", () => {
       await small.writeLargeKeys();
       expect(await small.createElseGet()).toEqual(Array(250).fill(1_000_000));
       expect((await small.listLargeKeys()).kvs.length).toBe(120);
-      // On a busy machine the answer may come too late. The read that follows waits until the transaction is applied.
+      // On a busy machine the response may come too late. The read that follows waits until the transaction is applied.
       await small.changeLease().catch((error: CallError) => expect(error.text).toContain("timed out"));
       const keys = { key: Buffer.from("costly/"), rangeEnd: Buffer.from("costly0"), keysOnly: true };
       const { kvs } = await eventually("the keys", { withinMs: WITHIN_MS }, () =>

@@ -64,7 +64,7 @@ whereEtcdIsInstalled("a takeover", () => {
     expect(await etcdctl(members, "member", "list")).toMatch(new RegExp(`${id}, unstarted, .*, true`));
   }, 90_000);
 
-  it("keeps etcd out of a folder that Quorate has founded, and says so if etcd has run there", async () => {
+  it("keeps etcd out of a directory that Quorate has founded, and says so if etcd has run there", async () => {
     await using members = await MemberCluster.plan({ members: 1, flags: FAST });
     await using etcd = new EtcdMembers(members);
     members.start("m1");

@@ -80,7 +80,7 @@ describe("the command line without a majority", () => {
     const { json } = (await (await post("inspection/overview", {}, token)).json()) as { json: string };
     expect(Object.keys(JSON.parse(json) as object)).toEqual(expect.arrayContaining(["members"]));
     expect(JSON.parse(json)).not.toHaveProperty("details");
-    // A full token would get the answer at once. This one waits for a leader to refuse it.
+    // A full token would get the response at once. This one waits for a leader to refuse it.
     const soon = { "Grpc-Timeout": "1S" };
     expect((await post("kv/range", { key: "YQ==", serializable: true }, token, soon)).ok).toBe(false);
   });

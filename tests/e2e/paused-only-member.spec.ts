@@ -5,7 +5,7 @@ import { freeze } from "@quorate/testing";
 import { MemberCluster } from "../harness/member-cluster";
 import { processTree } from "../harness/process-tree";
 
-/** Longer than the client waits for the answer to a ping. */
+/** Longer than the client waits for the response to a ping. */
 const PAUSE_MS = 2500;
 
 it("writes keep their connection while the only member pauses", async () => {

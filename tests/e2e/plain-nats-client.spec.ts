@@ -8,8 +8,8 @@ import { etcdserverpb, messageFromJson, messageToJson, rpcSchemaOf, type JsonVal
 import { QuorateCluster } from "../harness/quorate-cluster";
 
 /*
- * A plain NATS client knows nothing of messages in parts. Whatever it asks, it must get the whole answer in one message, or an
- * error. The sizes of the answers are random, around the limits: JSON is made at once up to 256 KiB, parts have 512 KiB, the
+ * A plain NATS client knows nothing of messages in parts. Whatever it asks, it must get the whole response in one message, or an
+ * error. The sizes of the responses are random, around the limits: JSON is made at once up to 256 KiB, parts have 512 KiB, the
  * broker carries 1 MiB, and members answer a range in slices of about 2 MiB.
  */
 
@@ -18,7 +18,7 @@ const MAX_PAYLOAD = 1024 * KIB;
 const LIMITS = [256 * KIB, 512 * KIB, MAX_PAYLOAD, 2 * MAX_PAYLOAD];
 /** A value that fits into one request, also in base64. */
 const PIECE_BYTES = 500 * KIB;
-/** The largest value in one request. The answer that shows it is larger by the key and its numbers. */
+/** The largest value in one request. The response that shows it is larger by the key and its numbers. */
 const ONE_VALUE_MAX = MAX_PAYLOAD - 120;
 const RUNS = Number(process.env["QUORATE_PROPERTY_RUNS"] ?? 24);
 
@@ -40,7 +40,7 @@ interface KeyValue {
   readonly value?: string;
 }
 
-/** The parts of etcd's answers that these tests read. */
+/** The parts of etcd's responses that these tests read. */
 interface AnswerBody {
   readonly kvs?: readonly KeyValue[];
   readonly prev_kvs?: readonly KeyValue[];
@@ -72,9 +72,9 @@ interface Answer {
 
 interface Large {
   readonly answer: Answer;
-  /** Bytes of keys or values in the answer. */
+  /** Bytes of keys or values in the response. */
   readonly got: () => number;
-  /** Bytes that the answer should have. Default: as many as the test wants. */
+  /** Bytes that the response should have. Default: as many as the test wants. */
   readonly stored?: number;
 }
 
@@ -154,7 +154,7 @@ describe("a plain NATS client", () => {
     return { key: base64(`${prefix}/`), range_end: base64(`${prefix}0`) };
   }
 
-  /** The calls whose answers can be large. Each returns what came back of how many bytes. */
+  /** The calls whose responses can be large. Each returns what came back of how many bytes. */
   const CALLS: Readonly<Record<string, (bytes: number, format: Format, key: string) => Promise<Large>>> = {
     "kv.range": async (bytes, format, key) => {
       const answer = await call("kv.range", "etcdserverpb.KV/Range", await fill(key, bytes), format);
@@ -203,7 +203,7 @@ describe("a plain NATS client", () => {
     },
   };
 
-  it("gets each answer whole or an error, around every limit", async () => {
+  it("gets each response whole or an error, around every limit", async () => {
     let run = 0;
     const seen = { whole: 0, refused: 0 };
     const one = fc.property(
@@ -218,7 +218,7 @@ describe("a plain NATS client", () => {
         if (error === undefined) return expect(got()).toBe(stored);
         const advice = ADVICE[name] ?? "ask over HTTP";
         expect(error).toMatchObject({ code: 8, text: expect.stringContaining(advice) });
-        // The error is only right if the answer has no room. A range may be given up before its end.
+        // The error is only right if the response has no room. A range may be given up before its end.
         const [, size] = /has (?:more than the )?(\d+) bytes/.exec(error.text)!;
         expect(Number(size)).toBeGreaterThan(MAX_PAYLOAD - 100);
         const writes = ["kv.deleterange", "kv.txn", "kv.put"].includes(name);
@@ -262,7 +262,7 @@ describe("a plain NATS client", () => {
     },
   );
 
-  it("doesn't prevent that the client library gets large answers, even one that doesn't say that it takes parts", async () => {
+  it("doesn't prevent that the client library gets large responses, even one that doesn't say that it takes parts", async () => {
     const bytes = 3 * MAX_PAYLOAD;
     const { key, range_end } = await fill("library", bytes);
     await using transport = await NatsTransport.connect(

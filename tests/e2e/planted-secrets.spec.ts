@@ -90,7 +90,7 @@ describe("a member with users", () => {
     await post("kv/put", put, ann);
     await post("kv/put", put, PLANTED.falseToken);
     await post("kv/put", put);
-    // The answer quotes the field to the client that has sent it. Nobody else may see it.
+    // The response quotes the field to the client that has sent it. Nobody else may see it.
     await http.post("/v3/kv/put", { lease: PLANTED.value }, { Authorization: root });
     await post("auth/user/add", { name: "ann", password: PLANTED.userPassword }, root);
     await post("auth/authenticate", `{"name":"ann","password":"${PLANTED.userPassword}" oops}`);

@@ -19,7 +19,7 @@ function blockOf(language: string, text = page): string {
   return new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\`$`, "ms").exec(text)![1]!;
 }
 
-// Goal: the page works as it stands, on brokers with accounts and TLS. Method: its machines are ports and folders of this one. The
+// Goal: the page works as it stands, on brokers with accounts and TLS. Method: its machines are ports and directories of this one. The
 // tests build on each other.
 describe("docs/tasks/production.md", () => {
   const stack = new AsyncDisposableStack();

@@ -67,7 +67,7 @@ describe("the probes of real processes", () => {
     await shows("f1", /^\[-\]broker_connection failed: no connection to a broker$/m);
   }, 60_000);
 
-  it("are ready once all founders run", async () => {
+  it("are ready once all initial members run", async () => {
     broker = await startNatsServer({ port: natsPort });
     await startNode("n2");
     await shows("n2", /^\[-\]serving failed: this process is starting$/m);

@@ -76,7 +76,7 @@ describe("locks, elections, transactions and histories on a cluster of real proc
     await Promise.all(clients.map((each) => each.close()));
   }, 240_000);
 
-  // Many writes are under way when a process is killed, and some of them take effect without an answer. Repeated blindly, they
+  // Many writes are under way when a process is killed, and some of them take effect without a response. Repeated blindly, they
   // would count twice.
   it("count exactly in transactions while a gateway and the broker are killed", async () => {
     const clients = await Promise.all(Array.from({ length: 4 }, connect));

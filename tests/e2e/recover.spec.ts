@@ -197,7 +197,7 @@ describe("quorate recover", () => {
   );
 
   it.concurrent(
-    "takes a backup that is fuller than a stopped folder, and a member that waits without data joins it",
+    "takes a backup that is fuller than a stopped directory, and a member that waits without data joins it",
     async () => {
       await using cluster = await MemberCluster.plan({ members: 3 });
       const folder = (name: string): string => cluster.planOf(name).dataDir;
@@ -301,7 +301,7 @@ describe("quorate recover", () => {
   );
 
   it.concurrent(
-    "doesn't take a member for empty because the stopped folder has not seen it start",
+    "doesn't take a member for empty because the stopped directory has not seen it start",
     async () => {
       await using cluster = await MemberCluster.plan({ members: 1 }, 1);
       const { peerUrl } = cluster.planOf("m2");
@@ -323,7 +323,7 @@ describe("quorate recover", () => {
   );
 
   it.concurrent(
-    "asks in a terminal, and looks again after the answer",
+    "asks in a terminal, and looks again after the response",
     async () => {
       await using cluster = await MemberCluster.plan({ members: 3 });
       const words = [

@@ -12,8 +12,8 @@ const HASH = b("$2b$04$N9qo8uLOickgx2ZMRZoMyeIjZAgcfl7p92ldGxad68LJZdL17lhWy");
 const LEADER = { key: b("z/7"), lease: 7 };
 
 /**
- * A request, and what its answer must say. `shown` names messages and their fields, without which the answer would be another. In a request,
- * `$name` stands for what an earlier answer had in the group of that name.
+ * A request, and what its response must say. `shown` names messages and their fields, without which the response would be another. In a request,
+ * `$name` stands for what an earlier response had in the group of that name.
  */
 type Step = readonly [shown: string, path: string, request: object, answer: RegExp];
 
@@ -212,10 +212,10 @@ const IN_STREAMS = [
   "HealthCheckRequest service",
 ];
 
-/** The fields that only say when an answer comes. The last test shows them. */
+/** The fields that only say when a response comes. The last test shows them. */
 const WITHOUT_MAJORITY = ["RangeRequest serializable", "MemberListRequest linearizable"];
 
-/** The fields that no answer shows, and why. */
+/** The fields that no response shows, and why. */
 const WITHOUT_EFFECT: Readonly<Record<string, string>> = {
   "LeaderKey name": "the key begins with the name, and only the key is compared",
   "CompactionRequest physical": "it only delays the answer until the space is free: see kv-api.spec.ts",
@@ -228,7 +228,7 @@ function fieldsIn(shown: string): string[] {
   });
 }
 
-/** Returns the answer without headers and quotes, and with keys and values as text. */
+/** Returns the response without headers and quotes, and with keys and values as text. */
 function plain(text: string): string {
   const json: unknown = JSON.parse(text, (name, value: unknown) => {
     if (name === "header") return undefined;

@@ -295,7 +295,7 @@ describe("a cluster that was destroyed", () => {
     }, 120_000);
   });
 
-  it("is never restored over existing data, from damaged backups, or partly", async () => {
+  it("is never restored over existing data, from corrupt backups, or partly", async () => {
     const place = join(folder.path, "targets");
     mkdirSync(join(place, "full"), { recursive: true });
     writeFileSync(join(place, "full", "file"), "somebody's");

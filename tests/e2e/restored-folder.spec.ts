@@ -10,7 +10,7 @@ import { nodeExecutable, serviceMain } from "../harness/repository";
 const WITHIN = { withinMs: 60_000 };
 const TWO_HOURS_MS = 7_200_000;
 
-describe("a folder that a snapshot was restored into", () => {
+describe("a directory that a snapshot was restored into", () => {
   it("answers probes during its first start, starts again whatever its times are, and refuses its old database", async () => {
     await using cluster = await MemberCluster.plan({ members: 2 });
     const { address, dataDir } = cluster.planOf("m1");

@@ -27,7 +27,7 @@ const node = (...words: readonly string[]): Promise<Finished> =>
 const quorate = (...words: readonly string[]): Promise<Finished> => node(serviceMain("quorate"), ...words);
 const put = async (): Promise<number> => Number((await client.put({ key })).header?.revision);
 
-/** Returns the revision of the first answer, which needs no leader. */
+/** Returns the revision of the first response, which needs no leader. */
 async function served(): Promise<number> {
   const { header } = await eventually("a read", WITHIN, () =>
     client.range({ key, serializable: true }, 2000),

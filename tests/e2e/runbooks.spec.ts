@@ -55,7 +55,7 @@ async function add(members: MemberCluster, name: string, ...more: string[]): Pro
   members.start(name);
 }
 
-// Goal: the steps in etcd's manual work as they are written. Method: real etcdctl, and real etcd for the folders.
+// Goal: the steps in etcd's manual work as they are written. Method: real etcdctl, and real etcd for the directories.
 whereEtcdIsInstalled("etcd's runbooks", () => {
   it("recover from a lost majority with the same token, and add members without one", async () => {
     await using members = await MemberCluster.plan({ members: 3, flags: FAST });
@@ -116,7 +116,7 @@ whereEtcdIsInstalled("etcd's runbooks", () => {
     await etcdctl(members, "m2", "put", "joined", "1");
   }, 120_000);
 
-  it("take over with unequal tokens, and force a new cluster of a folder of etcd", async () => {
+  it("take over with unequal tokens, and force a new cluster of a directory of etcd", async () => {
     await using members = await MemberCluster.plan({ members: 3, flags: FAST });
     await using etcd = new EtcdMembers(members);
     for (const name of members.founders) etcd.start(name);

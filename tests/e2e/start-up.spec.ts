@@ -63,7 +63,7 @@ describe("a process that cannot start", () => {
     await folder?.[Symbol.asyncDispose]();
   }, 60_000);
 
-  it("is a second raft-node of one member with another data folder", async () => {
+  it("is a second raft-node of one member with another data directory", async () => {
     const command = changed(cluster.process("n1").command, {
       "data-dir": join(folder.path, "second"),
       "initial-cluster-state": "new",
@@ -73,7 +73,7 @@ describe("a process that cannot start", () => {
     await expect(cluster.untilWritable(5_000)).resolves.toBeGreaterThan(0);
   }, 60_000);
 
-  it("is a second raft-node on one data folder", async () => {
+  it("is a second raft-node on one data directory", async () => {
     expectRefusal(await start(cluster.process("n1").command), exitCode.alreadyRunning, /another process/);
     await expect(cluster.untilWritable(5_000)).resolves.toBeGreaterThan(0);
   }, 60_000);
@@ -165,7 +165,7 @@ describe("a process that cannot start", () => {
     ["raft", /\.sst$/],
     ["raft", /\.log$/],
   ])(
-    "is a raft-node whose %s database has damage in %s",
+    "is a raft-node whose %s database has corruption in %s",
     async (database, files) => {
       const copy = copyOfData();
       const damaged = readdirSync(join(copy, database)).filter((name) => files.test(name));
@@ -179,7 +179,7 @@ describe("a process that cannot start", () => {
     60_000,
   );
 
-  it("never serves data from a damaged block of its state", async () => {
+  it("never serves data from a corrupt block of its state", async () => {
     const copy = copyOfData();
     const tables = readdirSync(join(copy, "state")).filter((name) => name.endsWith(".sst"));
     for (const name of tables) flipBytes(join(copy, "state", name));
@@ -207,7 +207,7 @@ describe("a process that cannot start", () => {
     });
   }, 60_000);
 
-  /** The data of the member of `cluster` after a kill, copied to a new folder. */
+  /** The data of the member of `cluster` after a kill, copied to a new directory. */
   function copyOfData(): string {
     const copy = join(folder.path, `copy-${(copies += 1)}`);
     cpSync(leftByKilled, copy, { recursive: true });

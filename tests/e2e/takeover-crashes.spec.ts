@@ -152,7 +152,7 @@ whereEtcdIsInstalled("members whose member/ is replaced by a restore of etcd", (
     members.startFounders();
     await put("m1", "good");
     await etcdctl("snapshot", "save", saved);
-    // The first round finds folders that Quorate began, and the second finds folders that it took over.
+    // The first round finds directories that Quorate began, and the second finds directories that it took over.
     for (const _round of [1, 2]) {
       await put("m1", "spoiled");
       await Promise.all(founders.map(restore));

@@ -143,7 +143,7 @@ describe("TLS on every listener", () => {
     };
   }
 
-  /** Such a member waits for another founder. Its broker already listens. */
+  /** Such a member waits for another initial member. Its broker already listens. */
   function startBrokerOfMember(flags: readonly string[]): ReturnType<typeof startMember> {
     return startMember(flags, ",absent=https://127.0.0.1:1");
   }

@@ -57,7 +57,7 @@ describe("services that meet a second cluster of their name", () => {
     natsUrl = broker.url;
     const [port] = await freePorts(1);
     const address = `127.0.0.1:${port}`;
-    // A founder begins no cluster while it hears another one. So the empty cluster begins first, and comes back later.
+    // An initial member begins no cluster while it hears another one. So the empty cluster begins first, and comes back later.
     startNode("empty", "2");
     await eventually("the empty cluster", SOON, () => logOf("empty").includes('"role":"leader"'));
     await processes.get("empty")!.kill();

@@ -220,7 +220,7 @@ describe.each([
     expect(await probe.denied(attempts)).toEqual(attempts.map(textOf));
   });
 
-  it("lets no application hear the answers to others", async () => {
+  it("lets no application hear the responses to others", async () => {
     await using probe = await BrokerProbe.connect(place.brokerUrl, place.brokerCredentials);
     const inboxes = ["_INBOX.>", `quorate.${place.cluster}.inbox.>`, `quorate.${place.cluster}.inbox.*.>`];
     const attempts = inboxes.map((subject) => ({ operation: "subscribe", subject, queue: "none" }) as const);

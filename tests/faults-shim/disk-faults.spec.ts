@@ -61,7 +61,7 @@ describeWithPreloading("a disk that loses its power", () => {
     expect(contents()).toEqual({ slots: "FIRST second" });
   });
 
-  it("undoes renames and removals until their folder is synced", async () => {
+  it("undoes renames and removals until their directory is synced", async () => {
     await using writer = start();
     for (const path of ["current", "removed"]) {
       await writer.does({ do: "write", path, text: `old ${path}` });
@@ -87,7 +87,7 @@ describeWithPreloading("a disk that loses its power", () => {
     expect(contents()).toEqual({ current: "new current" });
   });
 
-  it("loses a folder with its files if its name was not synced", async () => {
+  it("loses a directory with its files if its name was not synced", async () => {
     await using writer = start();
     for (const path of ["whole", "lost"]) {
       await writer.does({ do: "folder", path });

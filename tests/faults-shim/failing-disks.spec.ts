@@ -17,7 +17,7 @@ import { leaderOf } from "../harness/member-states";
 const withinMs = 40_000;
 const testMs = 120_000;
 
-// All tests use one cluster, so that later tests show the damage of earlier ones.
+// All tests use one cluster, so that later tests show the corruption of earlier ones.
 describeWithPreloading("a cluster of three whose disks fail", () => {
   let scene: LoadedCluster;
 
@@ -124,7 +124,7 @@ describeWithPreloading("a cluster of three whose disks fail", () => {
       Promise.all(Array.from({ length: 200 }, (_, count) => put(`together/${count}`))),
     );
 
-    // Two of three members sync before the answer, and the third follows. Committing needs no further sync.
+    // Two of three members sync before the response, and the third follows. Committing needs no further sync.
     expect(alone).toBeGreaterThanOrEqual(2 * 20);
     expect(alone).toBeLessThan(3 * 30);
     expect(together).toBeGreaterThan(2);

@@ -17,7 +17,7 @@ const syncMs = 100;
 const keptForMs = 1500;
 
 // Goal: acknowledged writes are synced. kill -9 can't test this, because unsynced data stays in the page cache. Method:
-// all members lose power at once under load, several times. Syncs are slow, so that an answer before its sync would
+// all members lose power at once under load, several times. Syncs are slow, so that a response before its sync would
 // show. Every second time a random part of the unsynced data survives, and files end in the middle of a record.
 // QUORATE_SEED repeats the draws.
 describeWithPreloading("the power of all members", () => {

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { credentials, type ChannelCredentials } from "@grpc/grpc-js";
 import { grpcTls } from "./grpc-tls";
 
-// Each function takes a folder with the files of `writeCertificates`.
+// Each function takes a directory with the files of `writeCertificates`.
 
 /** Returns the flags with which a member of Quorate or etcd demands certificates from clients and peers, as under kubeadm. */
 export function memberTlsFlags(certificates: string): string[] {
@@ -21,7 +21,7 @@ export function clientPaths(certificates: string): Record<"trustedCaFile" | "cer
   return { trustedCaFile: at("ca.crt"), certFile: at("client.crt"), keyFile: at("client.key") };
 }
 
-/** Returns the flags with which a command reaches members. Without a folder, it uses no TLS. */
+/** Returns the flags with which a command reaches members. Without a directory, it uses no TLS. */
 export function clientFlags(addresses: readonly string[], certificates: string | undefined): string[] {
   if (certificates === undefined) return [`--endpoints=${addresses.join()}`];
   const { trustedCaFile, certFile, keyFile } = clientPaths(certificates);
@@ -45,7 +45,7 @@ export function natsTls(certificates: string): Record<"caFile" | "certFile" | "k
   return { ...own, caFile: trustedCaFile, host: "127.0.0.1" };
 }
 
-/** Without a folder, the client uses no TLS. */
+/** Without a directory, the client uses no TLS. */
 export function clientTls(certificates: string | undefined): ChannelCredentials {
   if (certificates === undefined) return credentials.createInsecure();
   return grpcTls(clientFiles(certificates));

@@ -9,7 +9,7 @@ import { compileLibrary } from "./preloaded-library";
  * Returns environment variables that give a process and its children their own wall clock. The clock is correct until
  * it is set.
  *
- * @param file Identifies the clock. Created here, together with its folder.
+ * @param file Identifies the clock. Created here, together with its directory.
  */
 export function clockEnvironment(file: string): Record<string, string> {
   mkdirSync(dirname(file), { recursive: true });

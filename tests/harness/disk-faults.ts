@@ -15,14 +15,14 @@ import { basename, dirname, join } from "node:path";
 import { compileLibrary } from "./preloaded-library";
 
 // Makes the disks of real processes fail. LD_PRELOAD loads a small library (tests/faults-shim/disk-faults.c) into
-// them. A disk is the data directory of one member. All disks of a cluster are in one folder, the root. A second
-// folder, `<root>-faults`, stores the current faults and the data that have reached the disk.
+// them. A disk is the data directory of one member. All disks of a cluster are in one directory, the root. A second
+// directory, `<root>-faults`, stores the current faults and the data that have reached the disk.
 
-/** A part of a member's disk: its log, its state or its anchor. For other processes, the name of a file or folder. */
+/** A part of a member's disk: its log, its state or its anchor. For other processes, the name of a file or directory. */
 export type DiskPart = "raft" | "state" | "anchor" | (string & {});
 
 export interface CallFault {
-  /** Only calls for this file or folder and everything in it. Default: all. */
+  /** Only calls for this file or directory and everything in it. Default: all. */
   readonly part?: DiskPart;
   /** The error of the failing calls. Default: EIO. */
   readonly error?: "EIO" | "ENOSPC";
@@ -31,7 +31,7 @@ export interface CallFault {
 }
 
 export interface Stall {
-  /** Only syncs of this file or folder and everything in it. Default: all. */
+  /** Only syncs of this file or directory and everything in it. Default: all. */
   readonly part?: DiskPart;
   /** The delay of each sync in milliseconds. Without it, no sync ends until `release`. */
   readonly eachMs?: number;
@@ -40,18 +40,18 @@ export interface Stall {
 /**
  * Returns environment variables that give a process and its children faulty disks.
  *
- * @param root The folder whose subfolders are the disks. Only its parent must already exist.
+ * @param root The directory whose subfolders are the disks. Only its parent must already exist.
  */
 export function diskFaultsEnvironment(root: string): Record<string, string> {
   return { LD_PRELOAD: compileLibrary("disk-faults"), DISK_FAULTS_ROOT: canonical(root) };
 }
 
-/** Makes syncs of files and folders fail. As on Linux, unsynced data of before never reach the disk. */
+/** Makes syncs of files and directories fail. As on Linux, unsynced data of before never reach the disk. */
 export function failSyncs(dataDir: string, fault: CallFault = {}): void {
   setRule(dataDir, syncRuleAt, { ...ruleOf(fault) });
 }
 
-/** Makes writes fail, and the creation of files and folders. */
+/** Makes writes fail, and the creation of files and directories. */
 export function failWrites(dataDir: string, fault: CallFault = {}): void {
   setRule(dataDir, writeRuleAt, { ...ruleOf(fault) });
 }
@@ -99,7 +99,7 @@ export function faultsDone(dataDir: string): number {
   });
 }
 
-/** The folder in which the library stores its data about a disk. */
+/** The directory in which the library stores its data about a disk. */
 export function recordOf(dataDir: string): string {
   const path = canonical(dataDir);
   return join(`${dirname(path)}-faults`, basename(path));

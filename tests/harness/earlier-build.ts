@@ -21,7 +21,7 @@ export function hasCommit(commit: string): boolean {
 /**
  * Builds the services at `commit`, with the currently installed packages. Doesn't check types again.
  *
- * @param folder The target folder. Must not exist.
+ * @param folder The target directory. Must not exist.
  * @returns `folder`: a workspace with the programs of the services.
  * @throws {Error} A step failed. The message contains its output.
  */

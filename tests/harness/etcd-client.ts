@@ -89,7 +89,7 @@ export const authMethods = {
   enable: unary("/etcdserverpb.Auth/AuthEnable", pb.AuthEnableRequest, pb.AuthEnableResponse),
 } as const;
 
-/** The server refused the call, or there was no answer. */
+/** The server refused the call, or there was no response. */
 export class CallError extends Error {
   override readonly name = "CallError";
 
@@ -213,7 +213,7 @@ export class EtcdClient {
     return this.call(etcdMethods.leaseRevoke, request);
   }
 
-  /** Opens a stream, sends all requests, ends it, and collects the answers. */
+  /** Opens a stream, sends all requests, ends it, and collects the responses. */
   leaseKeepAlive(
     requests: readonly etcdserverpb.LeaseKeepAliveRequest.$Properties[],
   ): Promise<etcdserverpb.LeaseKeepAliveResponse[]> {

@@ -12,14 +12,14 @@ export interface FloodOptions {
   readonly natsUrl: string;
   /** The name of the cluster. */
   readonly cluster: string;
-  /** Requests that always wait for an answer. */
+  /** Requests that always wait for a response. */
   readonly callers: number;
 }
 
 const PUT = { key: Buffer.from("flood"), value: Buffer.from("v") };
 const PUT_JSON = { key: PUT.key.toString("base64"), value: PUT.value.toString("base64") };
 
-/** Sends puts as fast as they are answered, until `isOver`. @returns The number of answers. */
+/** Sends puts as fast as they are answered, until `isOver`. @returns The number of responses. */
 export async function flood(options: FloodOptions, isOver: () => boolean): Promise<number> {
   const { way, address, natsUrl, cluster, callers } = options;
   const grpc = new EtcdClient({ address });

@@ -33,7 +33,7 @@ export class GuardedApplication implements AsyncDisposable {
     return new GuardedApplication(options, connection, inboxPrefix);
   }
 
-  /** @returns The answer in JSON, and the text of an error. */
+  /** @returns The response in JSON, and the text of an error. */
   async call(
     method: string,
     request: object,

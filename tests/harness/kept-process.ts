@@ -11,7 +11,7 @@ export interface ProcessPlan {
 }
 
 /**
- * Exit codes after which a raft-node is not restarted, because that would not help: damaged, fenced, removed, version
+ * Exit codes after which a raft-node is not restarted, because that would not help: corrupt, fenced, removed, version
  * too old (see its README).
  */
 const LASTING_EXIT_CODES = [73, 74, 77, 78];

@@ -29,7 +29,7 @@ export interface LinkedClusterOptions {
   readonly nodeFlags?: readonly string[];
   /** More flags for gateways. */
   readonly gatewayFlags?: readonly string[];
-  /** The path of `certificatesFolder`. With it, brokers and gateways demand certificates, and each founder names its gateway. */
+  /** The path of `certificatesFolder`. With it, brokers and gateways demand certificates, and each initial member names its gateway. */
   readonly certificates?: string;
   /**
    * Returns additional environment variables for the raft-node with this name. @param membersDir The parent of its

@@ -33,7 +33,7 @@ export interface MemberClusterOptions {
   readonly flags?: readonly string[];
   /** Whether all URLs are https, or only those for the other members. */
   readonly isEncrypted?: boolean | "peers";
-  /** A folder with the files of `writeCertificates`. All URLs are https then, and clients and peers need certificates. */
+  /** A directory with the files of `writeCertificates`. All URLs are https then, and clients and peers need certificates. */
   readonly certificates?: string | undefined;
   readonly natsScheme?: "nats" | "tls";
   /** Where the members reach each other. Default: 127.0.0.1. */

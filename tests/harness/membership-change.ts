@@ -1,4 +1,4 @@
-/** etcd's answer to a change that has been made before, by the word of etcdctl for the change. */
+/** etcd's response to a change that has been made before, by the word of etcdctl for the change. */
 const MADE_BEFORE: Readonly<Record<string, RegExp>> = {
   add: /Peer URLs already exists/,
   promote: /can only promote a learner member(?! which)/,

@@ -84,7 +84,7 @@ export class MemoryLoad implements Disposable {
     });
   }
 
-  /** Sends one request many times at once, and drops the answers. @returns The status of each call. */
+  /** Sends one request many times at once, and drops the responses. @returns The status of each call. */
   flood(path: string, request: Uint8Array, callers: number, timeoutMs: number): Promise<number[]> {
     const calls = Array.from({ length: callers }, (_, at) => {
       const stream = this.#open(this.#sessions[at % this.#sessions.length]!, path, {
@@ -118,7 +118,7 @@ export class MemoryLoad implements Disposable {
     });
   }
 
-  /** Watches from a revision on. @returns The number of events of each answer, until so many have come. */
+  /** Watches from a revision on. @returns The number of events of each response, until so many have come. */
   readEvents(createRequest: pb.WatchCreateRequest.$Properties, events: number): Promise<number[]> {
     const stream = this.#open(this.#sessions[1]!, "/etcdserverpb.Watch/Watch");
     stream.write(framed(pb.WatchRequest.encode({ createRequest }).finish()));
@@ -155,7 +155,7 @@ export class MemoryLoad implements Disposable {
     );
   }
 
-  /** Opens connections that each ask for the first keys of a prefix, and don't read the answer. */
+  /** Opens connections that each ask for the first keys of a prefix, and don't read the response. */
   stallReaders(prefix: string, limit: number, connections: number): Promise<void> {
     const { path, encode } = etcdMethods.range;
     const request = framed(encode({ key: keyOf(prefix, 0), rangeEnd: keyOf(prefix, limit) }));

@@ -88,7 +88,7 @@ export class NamedNodes implements AsyncDisposable {
     }
   }
 
-  /** @returns The id of the backup, which is in the folder `backups`. */
+  /** @returns The id of the backup, which is in the directory `backups`. */
   async backUp(): Promise<string> {
     this.#run("agent", [...this.#commandOf("backup-agent", "backup"), `--target=${this.path("backups")}`]);
     const [, id] = await this.until(

@@ -1,6 +1,6 @@
 import { connect, headers, type ConnectionOptions, type Msg, type MsgHdrs, type NatsConnection } from "nats";
 
-/** An answer of the NATS API, not interpreted. */
+/** A response of the NATS API, not interpreted. */
 export interface NatsAnswer {
   readonly data: Uint8Array;
   readonly contentType: string;
@@ -41,7 +41,7 @@ export class NatsCaller implements AsyncDisposable {
     return new NatsCaller(await connect({ servers: [url], name: "tests", ...once, ...user }));
   }
 
-  /** @throws {NatsError} Code "503" if the subject has no subscribers, "TIMEOUT" if there was no answer in time. */
+  /** @throws {NatsError} Code "503" if the subject has no subscribers, "TIMEOUT" if there was no response in time. */
   async request(
     subject: string,
     { data, contentType }: NatsRequest,

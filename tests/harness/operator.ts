@@ -46,7 +46,7 @@ const WAIT = { withinMs: 90_000, everyMs: 100 };
 const CALL_MS = 3000;
 const LOG_LINES = 25;
 
-/** Makes a folder with the files of `writeCertificates`. Their CA is a root, because Node's clients trust no other. */
+/** Makes a directory with the files of `writeCertificates`. Their CA is a root, because Node's clients trust no other. */
 export async function certificatesFolder(): Promise<TemporaryFolder> {
   const folder = await temporaryFolder("certificates");
   writeCertificates(folder.path, new TestAuthority("etcd-ca"));

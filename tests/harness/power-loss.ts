@@ -97,7 +97,7 @@ function restore(record: string, id: string, to: string, tornTails: ReadonlyMap<
   }
 }
 
-/** Returns the durable content of a folder; nothing if it was never synced. */
+/** Returns the durable content of a directory; nothing if it was never synced. */
 function names(record: string, id: string): { kind: string; id: string; name: string }[] {
   const list = join(record, "folders", id);
   if (!existsSync(list)) return [];
@@ -128,7 +128,7 @@ function tails(
   return found;
 }
 
-/** `undefined` if no process has opened the file or synced its folder. */
+/** `undefined` if no process has opened the file or synced its directory. */
 function idOf(record: string, path: string): string | undefined {
   try {
     return readlinkSync(join(record, "live", `${statSync(path).ino}`));
@@ -137,7 +137,7 @@ function idOf(record: string, path: string): string | undefined {
   }
 }
 
-/** The sizes of all files in a folder and its subfolders. */
+/** The sizes of all files in a directory and its subfolders. */
 function inventory(folder: string): ReadonlyMap<string, number> {
   return new Map(
     readdirSync(folder, { recursive: true, withFileTypes: true }).flatMap((entry) => {

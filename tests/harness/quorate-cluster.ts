@@ -50,7 +50,7 @@ export interface QuorateOptions {
   readonly fanouts?: number;
   /** Turns event subjects on or off. Default: as in `quorate dev`. */
   readonly eventSubjects?: "on" | "off";
-  /** The folder for the data. The cluster deletes it at the end. Default: a new temporary folder. */
+  /** The directory for the data. The cluster deletes it at the end. Default: a new temporary directory. */
   readonly folder?: TemporaryFolder;
   /** A workspace with compiled services. Default: this one. */
   readonly build?: string;
@@ -97,7 +97,7 @@ export interface AddressedCluster extends Pick<
  *
  * Disposing of it ends all processes, even if the supervisor doesn't answer any more.
  *
- * Healing would hide damage that a test is looking for. So disposing fails if a member has set data aside, unless the test has given
+ * Healing would hide corruption that a test is looking for. So disposing fails if a member has set data aside, unless the test has given
  * `--auto-heal` itself, on or off.
  */
 export class QuorateCluster implements AsyncDisposable {

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-/** The root folder of the workspace. Searched upwards, because this file also runs from `tests/dist`. */
+/** The root directory of the workspace. Searched upwards, because this file also runs from `tests/dist`. */
 export const repositoryRoot = ((): string => {
   let folder = __dirname;
   while (!existsSync(join(folder, "nx.json"))) {

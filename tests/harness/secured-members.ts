@@ -45,7 +45,7 @@ export class SecuredMembers implements OperatedCluster, AsyncDisposable {
       });
   }
 
-  /** Starts the founders, turns users on, and writes a first key. */
+  /** Starts the initial members, turns users on, and writes a first key. */
   async found(): Promise<void> {
     this.members.startFounders();
     await this.operator.enableUsers("m1");

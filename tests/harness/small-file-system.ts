@@ -23,7 +23,7 @@ export function fillUp(path: string): void {
   }
 }
 
-/** Creates a file system in memory, with its own folder. `name` is the last part of its path. */
+/** Creates a file system in memory, with its own directory. `name` is the last part of its path. */
 export async function smallFileSystem(size: string, name = "mount"): Promise<TemporaryFolder> {
   const parent = await temporaryFolder("disk");
   const path = join(parent.path, name);

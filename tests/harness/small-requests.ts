@@ -19,7 +19,7 @@ export class SmallRequests {
     );
   }
 
-  /** What Kubernetes and every lock send. @returns The sizes of the values in the answers. */
+  /** What Kubernetes and every lock send. @returns The sizes of the values in the responses. */
   createElseGet(): Promise<number[]> {
     const key = keyOf(LARGE.prefix, 0);
     const txn = {

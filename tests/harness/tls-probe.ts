@@ -12,14 +12,14 @@ const HELLO: Readonly<Record<Protocol, string>> = {
 };
 /** The first three bytes of a TLS handshake. */
 const HALF_HELLO = Buffer.from([0x16, 0x03, 0x01]);
-/** A listener refuses by closing. The wait is long, so that a slow answer on a busy machine is not taken for a refusal. */
+/** A listener refuses by closing. The wait is long, so that a slow response on a busy machine is not taken for a refusal. */
 const ANSWER_MS = 10_000;
 
 /**
  * Connects as a client with this certificate. A server of TLS 1.3 refuses a client only after the client's handshake, so
- * only an answer counts.
+ * only a response counts.
  *
- * @returns The server's certificate in PEM, or `undefined` if this client gets no answer.
+ * @returns The server's certificate in PEM, or `undefined` if this client gets no response.
  */
 export async function certificateShownTo(
   client: ConnectionOptions,
@@ -41,7 +41,7 @@ export async function certificateShownTo(
   });
 }
 
-/** Returns a connection that has got an answer, and that the listener keeps open. */
+/** Returns a connection that has got a response, and that the listener keeps open. */
 export async function openConnection(
   { cert, key }: ConnectionOptions,
   { port, protocol }: { readonly port: number; readonly protocol: Protocol },

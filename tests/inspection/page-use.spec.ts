@@ -51,7 +51,7 @@ describeWith(["chromium"], "the web UI of one member", () => {
   afterAll(() => scene[Symbol.asyncDispose]());
   afterEach(() => expect(tab.errors).toEqual([]));
 
-  it("keeps the page and the open folders over Back and in a link, and lists a large key once", async () => {
+  it("keeps the page and the open directories over Back and in a link, and lists a large key once", async () => {
     await open("keys");
     await tab.press(/^many\//);
     await tab.press(/^keys\//);
@@ -146,7 +146,7 @@ describeWith(["chromium"], "the web UI of one member", () => {
     expect([sentCount, await versionOf("edited")]).toEqual([2, 3]);
   });
 
-  it("calls the outcome of a write unknown if its answer is lost, and doesn't write it again", async () => {
+  it("calls the outcome of a write unknown if its response is lost, and doesn't write it again", async () => {
     await tab.page.route("**/kv/txn", async (route) => void (await route.fetch().then(() => route.abort())), {
       times: 1,
     });

@@ -26,7 +26,7 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     expect([...tab.hosts]).toEqual([scene.address()]);
   });
 
-  it("serve one small file to browsers, and etcd's answer to programs", async () => {
+  it("serve one small file to browsers, and etcd's response to programs", async () => {
     const page = await fetch(`http://${scene.address()}/`, { headers: { Accept: "text/html" } });
     expect(page.status).toBe(200);
     expect((await page.arrayBuffer()).byteLength).toBeLessThan(200_000);
@@ -306,14 +306,14 @@ describeWith(["chromium"], "the page and the commands of three members", () => {
     }
   });
 
-  it("show a killed member with the next answer, and go on without a majority", async () => {
+  it("show a killed member with the next response, and go on without a majority", async () => {
     const status = tab.page.getByRole("status");
     await scene.lead("m1");
     await tab.go("Cluster");
     await tab.sees(status, "3 of 3 voting members are up. The cluster survives 1 more failure.");
     const killedAt = performance.now();
     await scene.cluster.kill("m3");
-    // The number of answers doesn't depend on the machine's speed. The first may have been on its way.
+    // The number of responses doesn't depend on the machine's speed. The first may have been on its way.
     await tab.page.waitForResponse(/overview/);
     const next = tab.page.waitForResponse(/overview/).then((response) => response.json());
     await tab.sees("Members", /m3 down .* down since \d\d:\d\d:\d\d/);

@@ -1,5 +1,5 @@
 // Takes the pictures of docs/tasks/page.md, of a real cluster with made-up keys.
-// With a folder as argument, it also puts each view there, in every size, scheme and state.
+// With a directory as argument, it also puts each view there, in every size, scheme and state.
 import { randomInt } from "node:crypto";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";

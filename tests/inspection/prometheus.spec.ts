@@ -188,7 +188,7 @@ function suite(): void {
     await Promise.all([
       raises("QuorateMemberDown", { member: "m3" }, () => scene.cluster.kill("m3")),
       raises("QuorateBackupLate", {}, async () => {
-        // A file takes the place of the folder. The agent may make the folder again in between.
+        // A file takes the place of the directory. The agent may make the directory again in between.
         await eventually("the store to be unusable", patience, () => {
           renameSync(backups, `${backups}-${performance.now()}`);
           writeFileSync(backups, "");

@@ -124,7 +124,7 @@ export class Scene implements AsyncDisposable {
     return kept;
   }
 
-  /** Starts an agent that backs up into the folder `backups`. */
+  /** Starts an agent that backs up into the directory `backups`. */
   launchAgent(...flags: readonly string[]): void {
     this.launchAgentAt(join(this.folder, "backups"), flags);
   }

@@ -58,7 +58,7 @@ async function hostsOf(cluster: Kubernetes): Promise<string> {
   return lines.join("");
 }
 
-/** Offers a folder as a volume that every machine can mount, like a disk in a cloud. Unlike a hostPath, it honours fsGroup. */
+/** Offers a directory as a volume that every machine can mount, like a disk in a cloud. Unlike a hostPath, it honours fsGroup. */
 export function volume(name: string, path: string, accessMode: string): object {
   mkdirSync(path, { recursive: true });
   const anyNode = { matchExpressions: [{ key: "kubernetes.io/hostname", operator: "Exists" }] };

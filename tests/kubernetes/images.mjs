@@ -1,4 +1,4 @@
-// Makes all images that the nodes need from the programs of this machine, and saves them in a folder.   node images.mjs FOLDER
+// Makes all images that the nodes need from the programs of this machine, and saves them in a directory.   node images.mjs Directory
 import { execFileSync } from "node:child_process";
 import { mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";

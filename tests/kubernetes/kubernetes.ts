@@ -84,7 +84,7 @@ export class Kubernetes implements AsyncDisposable {
     }
   }
 
-  /** @param patches The folder for `--patches`. */
+  /** @param patches The directory for `--patches`. */
   async init(etcd: typeof QUORATE, patches?: string): Promise<void> {
     await this.#kubeadm(
       this.first,

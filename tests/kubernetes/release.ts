@@ -23,7 +23,7 @@ export class Release {
     readonly namespace: string,
   ) {}
 
-  /** Makes the namespace, with the Secrets and volumes that an operator provides. All releases share one folder of backups. */
+  /** Makes the namespace, with the Secrets and volumes that an operator provides. All releases share one directory of backups. */
   async prepare(): Promise<void> {
     const { namespace } = this;
     const { folder } = this.scene.cluster;

@@ -40,13 +40,13 @@ function startJoining({ members }: MemberSite, name: string, through: string): v
   members.start(name);
 }
 
-/** Lets m2 and m3 join the only founder. */
+/** Lets m2 and m3 join the only initial member. */
 async function grow(site: MemberSite): Promise<void> {
   for (const name of ["m2", "m3"]) startJoining(site, name, "m1");
   await site.operator.untilWhole(site.names);
 }
 
-describe("the only founder of a grown cluster", () => {
+describe("the only initial member of a grown cluster", () => {
   walk(
     "starts without its volume: both clusters report each other, and no gateway mixes them",
     { founders: 1, flags: HEALING },

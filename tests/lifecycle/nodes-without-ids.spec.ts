@@ -36,9 +36,9 @@ describe("raft-nodes without ids in their flags", () => {
     expect(await read(nodes)).toBe("first");
   });
 
-  it("take in a founder that was left out and a member that was added, but neither after the loss of its disk", async () => {
+  it("take in an initial member that was left out and a member that was added, but neither after the loss of its disk", async () => {
     await using nodes = await NamedNodes.start();
-    // One founder never comes.
+    // One initial member never comes.
     const five = `${FOUNDERS},n5,n6`;
     for (const name of ["n1", "n2", "n5"]) nodes.start(name, five, "--initial-cluster-without=n3,n6");
     await write(nodes, "first");

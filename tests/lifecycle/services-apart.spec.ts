@@ -32,7 +32,7 @@ describe("services apart", () => {
       const fronts = [...names.map((name) => site.gatewayOf(name)), "fanout1"];
       const ofGrown = await operator.write("n1");
       await site.kill(...names, ...fronts);
-      // This is the command line of a founder to which the others were added later.
+      // This is the command line of an initial member to which the others were added later.
       site.setFlag("n1", "--initial-cluster", `n1=${cluster.process("n1").memberId}`);
       site.setFlag("n1", "--initial-cluster-state", "new");
       renameSync(site.diskOf("n1"), `${site.diskOf("n1")}.unmounted`);

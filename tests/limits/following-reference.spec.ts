@@ -38,7 +38,7 @@ function build(settled: () => void = () => undefined) {
     quorate: quorate.ask,
     settled: () => Promise.resolve(settled()),
   });
-  /** Puts `key`; its client gets `outcome` in place of the answer. */
+  /** Puts `key`; its client gets `outcome` in place of the response. */
   const write = async (key: string, outcome?: Outcome): Promise<void> => {
     const answer = await quorate.ask(putOf(key));
     reference.note(putOf(key), outcome ?? answer);
@@ -79,7 +79,7 @@ describe("the order of revisions that etcd gets", () => {
     await expect(reference.followAll()).rejects.toThrow("No request explains revision 3");
   });
 
-  it("waits for an answer that comes after that of a later put", async () => {
+  it("waits for a response that comes after that of a later put", async () => {
     const late: Outcome[] = [];
     const { reference, quorate, etcd, write } = build(() => reference.note(putOf("a"), late[0]!));
     late.push(await quorate.ask(putOf("a")));

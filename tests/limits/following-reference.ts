@@ -23,7 +23,7 @@ interface Write {
 }
 
 /**
- * Sends Quorate's writes to etcd in the order of their revisions. Whole answers can then be compared, revisions included,
+ * Sends Quorate's writes to etcd in the order of their revisions. Whole responses can then be compared, revisions included,
  * although Quorate serves many clients at once.
  *
  * Each revision must belong to one write. A write with an unknown outcome may have made a revision, or may make one later; a
@@ -58,8 +58,8 @@ export class FollowingReference {
   }
 
   /**
-   * Compares Quorate's answer to `request` with etcd's answer at the same revision. An unknown outcome is only noted. Other
-   * clients' writes up to the revision of the answer must have been noted.
+   * Compares Quorate's response to `request` with etcd's response at the same revision. An unknown outcome is only noted. Other
+   * clients' writes up to the revision of the response must have been noted.
    *
    * @throws {UnknownOutcomeError} For a lease or a compaction.
    */
@@ -101,9 +101,9 @@ export class FollowingReference {
     return [];
   }
 
-  /** Finds the write of a revision that no answer has named. */
+  /** Finds the write of a revision that no response has named. */
   async #findWrite(revision: number): Promise<Write> {
-    await this.dependencies.settled(); // its answer may still be on the way
+    await this.dependencies.settled(); // its response may still be on the way
     const noted = this.#writes.get(revision);
     if (noted !== undefined) return noted;
     const changed = await this.#changedAt(revision);

@@ -10,7 +10,7 @@ const HEAD_SHOWN = 8;
 const ITEMS_SHOWN = 3;
 
 /**
- * Shortens a request or an answer for people: long keys and values to their length, long lists to their first items.
+ * Shortens a request or a response for people: long keys and values to their length, long lists to their first items.
  */
 export function inShort(value: unknown): string {
   if (value instanceof Uint8Array) return bytesInShort(value);
@@ -41,7 +41,7 @@ export function requestInShort({ method, request }: KvRequest): string {
 }
 
 /**
- * A request and the difference between its answers. Errors are shown in full, answers only by their first difference.
+ * A request and the difference between its responses. Errors are shown in full, answers only by their first difference.
  */
 export function differenceInShort({ request, reference, subject }: Difference): string {
   const isError = reference.kind === "error" || subject.kind === "error";
@@ -55,7 +55,7 @@ function outcomeInShort(outcome: Outcome): string {
   return outcome.kind === "error" ? `the error ${outcome.code}, "${outcome.text}"` : inShort(outcome.body);
 }
 
-/** Describes the first difference between two answers. `undefined` if they are equal. */
+/** Describes the first difference between two responses. `undefined` if they are equal. */
 function firstDifference(one: unknown, other: unknown, path = ""): string | undefined {
   if (one === other) return undefined;
   if (one === null || other === null || typeof one !== "object" || typeof other !== "object")

@@ -87,9 +87,9 @@ export class LimitsRun implements AsyncDisposable {
   }
 
   /**
-   * Sends the requests of `step` to both servers, compares the answers and waits for the events.
+   * Sends the requests of `step` to both servers, compares the responses and waits for the events.
    *
-   * @param learn Called with each compared request and etcd's answer.
+   * @param learn Called with each compared request and etcd's response.
    * @throws {LimitsFault}
    * @throws {UnknownOutcomeError} The run can't go on.
    */
@@ -133,7 +133,7 @@ export class LimitsRun implements AsyncDisposable {
     }
   }
 
-  /** @returns The revision in Quorate's answer. */
+  /** @returns The revision in Quorate's response. */
   async #askOne(request: KvRequest, learn: (request: KvRequest, answer: Outcome) => void): Promise<number> {
     const outcome = await this.#quorate(request);
     this.#count([outcome]);
@@ -153,7 +153,7 @@ export class LimitsRun implements AsyncDisposable {
     const isWrite = ({ request, outcome }: (typeof asked)[number]): boolean =>
       request.method === "put" && (outcome.kind === "answer" || isUnknown(outcome));
     for (const { request, outcome } of asked.filter(isWrite)) this.#reference.note(request, outcome);
-    // The other requests change no key. They are compared at the revision of their answer.
+    // The other requests change no key. They are compared at the revision of their response.
     const others = Map.groupBy(
       asked.filter((one) => !isWrite(one)),
       ({ outcome }) => (outcome.kind === "answer" ? outcome.revision : Infinity),

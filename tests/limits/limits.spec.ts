@@ -21,7 +21,7 @@ whereEtcdIsInstalled("requests around every limit", () => {
     afterAll(discard);
 
     it.each(Object.keys(smallCases))(
-      "get the answers of etcd and don't hold up other clients: %s",
+      "get the responses of etcd and don't hold up other clients: %s",
       async (name) => {
         run ??= await LimitsRun.start();
         try {
@@ -39,7 +39,7 @@ whereEtcdIsInstalled("requests around every limit", () => {
   });
 
   it(
-    "get the answers of etcd and don't hold up other clients: requests drawn from seeds",
+    "get the responses of etcd and don't hold up other clients: requests drawn from seeds",
     async () => {
       const reports: SeedReport[] = [];
       for (const seed of SEEDS) {

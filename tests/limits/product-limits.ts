@@ -20,7 +20,7 @@ export interface ProductLimits {
   readonly counts: readonly ProductLimit[];
 }
 
-/** The packages that handle a request, its answer or its events. */
+/** The packages that handle a request, its response or its events. */
 const PASSED = [
   ...["base", "lease", "mvcc", "raft", "state-machine", "storage", "storage-rocksdb"],
   ...["transport", "transport-nats", "watch", "wire", "client", "grpc"],

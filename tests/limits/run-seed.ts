@@ -15,7 +15,7 @@ export interface SeedOptions {
 
 export interface SeedReport extends RunCounts {
   readonly options: SeedOptions;
-  /** How many requests of each class got equal answers. */
+  /** How many requests of each class got equal responses. */
   readonly byClass: Readonly<Partial<Record<StepClass, number>>>;
   /** How often each class was played while calls ended without a definite answer. */
   readonly disturbed: Readonly<Partial<Record<StepClass, number>>>;

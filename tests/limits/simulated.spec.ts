@@ -30,7 +30,7 @@ const CLASSES: readonly StepClass[] = [
 
 whereEtcdIsInstalled("requests around every limit, to simulated members", () => {
   it.each(SEEDS)(
-    "get the answers of etcd: seed %i",
+    "get the responses of etcd: seed %i",
     async (seed) => {
       await using etcd = await EtcdServer.start(1);
       const client = new EtcdClient({ address: etcd.address });

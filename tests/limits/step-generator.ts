@@ -64,7 +64,7 @@ export class StepGenerator {
     this.#everyday = new RequestGenerator(prng);
   }
 
-  /** Tells the generator the answer to a request, so that it knows the revisions that exist. */
+  /** Tells the generator the response to a request, so that it knows the revisions that exist. */
   readonly learn = ({ method, request }: KvRequest, outcome: Outcome): void => {
     if (outcome.kind === "error") return;
     this.#revision = Math.max(this.#revision, outcome.revision);
@@ -307,7 +307,7 @@ export class StepGenerator {
 }
 
 /**
- * Whether etcd's answer is the only right one. A member that lags behind may answer a transaction without operations.
+ * Whether etcd's response is the only right one. A member that lags behind may answer a transaction without operations.
  * etcd also adds a few bytes to a request before it checks the size, and their number varies.
  */
 function isDecidable({ method, request }: KvRequest): boolean {

@@ -4,7 +4,7 @@ import { limitNamed } from "./product-limits";
 
 export const OPERATIONS_MAX = limitNamed("TXN_OPS_MAX");
 
-/** Requests for both servers. The next step begins after their answers. */
+/** Requests for both servers. The next step begins after their responses. */
 export type Step =
   | { readonly kind: "one by one"; readonly requests: readonly KvRequest[] }
   | { readonly kind: "at once"; readonly requests: readonly KvRequest[] }

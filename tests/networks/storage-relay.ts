@@ -9,7 +9,7 @@ import type { Host } from "./test-network";
 
 /** Lets a host of a test network stand for an S3 server that runs on this machine's loopback address. */
 export interface StorageRelay extends AsyncDisposable {
-  /** Each answer is held back so long. */
+  /** Each response is held back so long. */
   delayMs: number;
   /** The requests so far. */
   requests: number;
@@ -29,7 +29,7 @@ export async function relayStorage(host: Host, endpoint: string): Promise<Storag
       (data) => (relay.requests += data.toString("latin1").split(" HTTP/1.1\r\n").length - 1),
     );
     client.once("close", () => storage.destroy()).pipe(storage);
-    // The server may close the connection while its last answer is still held back.
+    // The server may close the connection while its last response is still held back.
     const delayed = async function* (answers: AsyncIterable<Buffer>): AsyncIterable<Buffer> {
       for await (const data of answers) yield await pause(relay.delayMs, data);
     };

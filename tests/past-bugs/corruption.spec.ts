@@ -106,7 +106,7 @@ describe("members that differ", () => {
     expect(verdicts).toEqual([{ kind: "minority", members: [C] }]);
   });
 
-  it("nats-server #7556: a member with damaged data fences itself, and the others continue with theirs", async () => {
+  it("nats-server #7556: a member with corrupt data fences itself, and the others continue with theirs", async () => {
     const cluster = new SmallCluster(1);
     const key = utf8("k");
     expect(await cluster.write(3, key)).toBe(3);

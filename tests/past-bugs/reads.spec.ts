@@ -14,12 +14,12 @@ function established(voters = 3): LoneMember {
 }
 
 describe("linearizable reads", () => {
-  it("etcd #20418, etcd-io/raft #397: late answers to the first round of a read don't confirm its repetition", () => {
+  it("etcd #20418, etcd-io/raft #397: late responses to the first round of a read don't confirm its repetition", () => {
     const one = established();
     const ask = { kind: "read-index", id: 7 } as const;
     one.step(ask);
     const first = one.sent("heartbeat").at(-1)!.message.round;
-    one.step(ask); // repeated under the same id, while the answers are on the way
+    one.step(ask); // repeated under the same id, while the responses are on the way
     one.receive(2, answer(1, first));
     expect(one.did("read-ready")).toMatchObject([{ ids: [7] }]); // answers to the first round
     const second = one.sent("heartbeat").at(-1)!.message.round;
@@ -32,7 +32,7 @@ describe("linearizable reads", () => {
 
   it("etcd #20418: a paused leader answers no read while another one leads, despite earlier confirmations", () => {
     const scene = new RaftScene("add-nodes 3", "campaign n1", "stabilize");
-    scene.play("tick n1", "deliver to=n2,n3 kind=heartbeat"); // the answers are delayed, and n1 pauses
+    scene.play("tick n1", "deliver to=n2,n3 kind=heartbeat"); // the responses are delayed, and n1 pauses
     scene.play("campaign n2", "stabilize n2 n3", "propose n2 newer", "stabilize n2 n3");
     expect(scene.status("n2")).toContain("leader term=2");
     const lines = scene.play("read n1 1", "deliver to=n1 kind=heartbeat-response count=2");
@@ -108,7 +108,7 @@ describe("linearizable reads", () => {
     expect(one.did("read-ready")).toMatchObject([{ ids: [id], index: 4 }]);
   });
 
-  it("etcd #21375: an answer of the former leader doesn't count once another one leads", () => {
+  it("etcd #21375: a response of the former leader doesn't count once another one leads", () => {
     const one = new LoneMember({ terms: [1], term: 1, commit: 1 });
     one.receive(2, { kind: "heartbeat", term: term(1), round: 1, commit: at(1) });
     const id = one.read();

@@ -32,7 +32,7 @@ describe("replication", () => {
     expect(one.sent("heartbeat-response")).toMatchObject([{ to: 3, message: { term: 2, round: 0 } }]);
   });
 
-  it("nats-server #5689: an answer of a higher term changes the term and leaves the log as it is", () => {
+  it("nats-server #5689: a response of a higher term changes the term and leaves the log as it is", () => {
     const one = new LoneMember({ terms: [1, 1] });
     one.elect(2);
     one.acknowledge(2, 3);
@@ -135,7 +135,7 @@ describe("replication", () => {
     one.receive(3, append(logOf([1, 3]), 1, 2, { term: 3, commit: 1 })); // deposed, and its entries are replaced
     const outcome = { kind: "accepted", match: at(3) } as const;
     one.receive(2, { kind: "append-response", term: term(2), round: 0, outcome }); // the awaited entry, too late
-    expect(one.did("proposed")).toMatchObject([{ index: 3, term: 2 }]); // the index that the answer waits for
+    expect(one.did("proposed")).toMatchObject([{ index: 3, term: 2 }]); // the index that the response waits for
     expect(one.status).toMatchObject({ last: { term: 3, index: 2 }, commit: 1 });
     expect(one.did("apply").flatMap(({ entries }) => entries)).toMatchObject([{ index: 1 }]);
   });

@@ -94,10 +94,10 @@ describe("snapshots", () => {
     expect(one.did("apply").flatMap(({ entries }) => entries.map(({ index }) => index))).toEqual([6]);
   });
 
-  it("nats-server #7556: a member with a damaged state asks for a snapshot, and doesn't lead before it has one", () => {
+  it("nats-server #7556: a member with a corrupt state asks for a snapshot, and doesn't lead before it has one", () => {
     const scene = new RaftScene("add-nodes 3 keep-entries=1 heartbeat=5", "campaign n1", "stabilize");
     scene.play("propose n1 a b c d", "stabilize", "sync-state n2", "snapshot-work n2", "stabilize");
-    scene.play("crash n2 applied=0", "restart n2"); // its log is complete, and begins after its damaged state
+    scene.play("crash n2 applied=0", "restart n2"); // its log is complete, and begins after its corrupt state
     expect(scene.status("n2")).toContain("state-not-whole");
     expect(linesWith(scene.play("tick n2 count=40", "timeout-now n1 n2 term=1"), "vote")).toEqual([]);
     expect(linesWith(scene.play("tick n1 count=5", "stabilize n1 n2"), "needs-snapshot")).not.toEqual([]);

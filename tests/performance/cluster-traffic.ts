@@ -95,7 +95,7 @@ export class ClusterTraffic implements Disposable {
   }
 
   /**
-   * Sends the traffic for some time, and waits for the answers. The next run goes on where this one ends.
+   * Sends the traffic for some time, and waits for the responses. The next run goes on where this one ends.
    *
    * @param speed Seconds of traffic that are sent in each second.
    */

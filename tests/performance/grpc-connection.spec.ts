@@ -59,7 +59,7 @@ describe("GrpcConnection", () => {
     stream.respond({ ":status": 200, "grpc-status": "5" }, { endStream: true });
   }
 
-  it("gives each call its answer", async () => {
+  it("gives each call its response", async () => {
     await serve({}, echo);
     const messages = Array.from({ length: 1000 }, (_, at) => Buffer.from(`message ${at}`));
     expect(await Promise.all(messages.map((message) => call(message)))).toEqual(messages);
@@ -81,7 +81,7 @@ describe("GrpcConnection", () => {
     expect(openMost).toBeLessThanOrEqual(7);
   });
 
-  it("takes long answers", async () => {
+  it("takes long responses", async () => {
     const long = Buffer.alloc(3_000_000, "long");
     await serve({}, (stream) => echo(stream, frame(long)));
     const answers = await Promise.all([1, 2, 3].map(() => call("")));
@@ -118,7 +118,7 @@ describe("GrpcConnection", () => {
     expect(messages).toEqual(answers);
   });
 
-  it("fails a call without an answer, and no other", async () => {
+  it("fails a call without a response, and no other", async () => {
     await serve({}, (stream, body) => {
       if (body.includes("refuse")) refuse(stream);
       else if (body.includes("reset")) stream.close(2);

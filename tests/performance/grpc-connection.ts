@@ -66,7 +66,7 @@ export class GrpcConnection {
 
   /**
    * @param address `host:port`.
-   * @param login The token of a user who has logged in, and the folder with the certificates. Default: no user and no TLS.
+   * @param login The token of a user who has logged in, and the directory with the certificates. Default: no user and no TLS.
    */
   constructor(
     address: string,

@@ -19,7 +19,7 @@ const KEYS_OF_TXN = [3, 1, 2];
 
 /** The address of a target, in a form that can be sent to another process. */
 export type TargetAddress = Door & {
-  /** The folder with the certificates. Default: no TLS. */
+  /** The directory with the certificates. Default: no TLS. */
   readonly certificates?: string | undefined;
 };
 

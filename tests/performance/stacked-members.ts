@@ -13,7 +13,7 @@ export interface StackedMembers {
   readonly pids: () => readonly number[];
 }
 
-/** @param options `build`: the folder of another checkout, which is built. Default: this one. */
+/** @param options `build`: the directory of another checkout, which is built. Default: this one. */
 export async function startStackedMembers(
   cleanUp: AsyncDisposableStack,
   { build, ...options }: Omit<MemberClusterOptions, "program"> & { readonly build?: string | undefined },
@@ -28,7 +28,7 @@ export async function startStackedMembers(
 
 /** What clients need at members that are set up as in production. */
 export interface Secrets {
-  /** The folder with the certificates. */
+  /** The directory with the certificates. */
   readonly certificates: string;
   /** The secret of a NATS client. */
   readonly credentialsFile: string;

@@ -21,7 +21,7 @@ export interface StackedTarget {
   /** Returns the addresses of all members, the leader's first. */
   readonly addresses: () => Promise<readonly string[]>;
   readonly pids: () => readonly number[];
-  /** The folder with the certificates that its clients need. */
+  /** The directory with the certificates that its clients need. */
   readonly certificates?: string | undefined;
 }
 
@@ -33,7 +33,7 @@ export interface StackedTargetOptions {
   readonly witness?: string | undefined;
   /** The delay of the network between members. */
   readonly roundTripMs?: number;
-  /** The folders of other checkouts of Quorate, which are built. */
+  /** The directories of other checkouts of Quorate, which are built. */
   readonly builds: readonly string[];
   /** For a benchmark that needs no comparison, on a machine without etcd. */
   readonly omitsEtcd?: boolean;

@@ -192,7 +192,7 @@ describe("the recipes", () => {
     3 * RECOVERY_MS,
   );
 
-  // A call is repeated when its answer is lost. The second revoke then finds no lease.
+  // A call is repeated when its response is lost. The second revoke then finds no lease.
   it(
     "go on if the lease of a lock is already gone when they revoke it",
     async () => {
@@ -203,7 +203,7 @@ describe("the recipes", () => {
         const refusal = headers();
         refusal.set("Nats-Service-Error", "etcdserver: requested lease not found");
         refusal.set("Nats-Service-Error-Code", "5");
-        // The gateway still revokes the lease, but its answer comes later than this one.
+        // The gateway still revokes the lease, but its response comes later than this one.
         const revokes = broker.subscribe(`quorate.${cluster.name}.lease.revoke`, {
           callback: (_error, message) => void message.respond(undefined, { headers: refusal }),
         });

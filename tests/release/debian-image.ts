@@ -89,7 +89,7 @@ export function startSystemd(image: string, file: string, flags: readonly string
   });
 }
 
-/** Its answers are longer than what `succeed` keeps. */
+/** Its responses are longer than what `succeed` keeps. */
 async function packageQuery(...args: readonly string[]): Promise<string> {
   return (await promisify(execFile)("dpkg-query", args, { maxBuffer: 64 * 1024 * 1024 })).stdout;
 }

@@ -12,7 +12,7 @@ export const EMULATORS = {
 
 export interface EmulatedArchive {
   readonly folder: string;
-  /** The folder of the npm package `quorate` in it. */
+  /** The directory of the npm package `quorate` in it. */
   readonly program: string;
   readonly quorate: string;
   readonly node: string;

@@ -18,7 +18,7 @@ const PAGES_MS = 300_000;
 const TOOLS = ["jest", "@swc", ".bin/jest", "zod", "croner"];
 
 // Goal: the examples in the README and the user pages work for those who have installed the packages. Method: the packages are installed in
-// an empty folder, where their `quorate dev` runs a cluster. One shell for each page runs its examples in order: shell blocks, and
+// an empty directory, where their `quorate dev` runs a cluster. One shell for each page runs its examples in order: shell blocks, and
 // TypeScript programs. Nothing of this checkout is on the path.
 describe("the examples for users", () => {
   const names = readdirSync(join(repositoryRoot, CLIENTS)).filter((name) => name.endsWith(".md"));

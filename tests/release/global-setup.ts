@@ -8,7 +8,7 @@ import { whatIsMissing } from "../containers/docker-access";
 import { BUILD_MS, noteResult, offerRelease, releaseFolder, Stopwatch } from "./release-files";
 
 /**
- * Begins to build the release, once for all specs here, unless the environment names the folder of one. The specs of other folders run
+ * Begins to build the release, once for all specs here, unless the environment names the directory of one. The specs of other directories run
  * meanwhile, and those here wait for it.
  */
 export default async function setUp(): Promise<void> {

@@ -4,7 +4,7 @@ import { buildResult, isTemporary, notedTimes, releaseFolder } from "./release-f
 
 /** Runs once after all specs here, also after failures. */
 export default async function tearDown(): Promise<void> {
-  // A build may still write to the folder if its specs were not run.
+  // A build may still write to the directory if its specs were not run.
   if (isTemporary()) await buildResult();
   process.stderr.write(`\nInstalled and used:\n${notedTimes()}\n`);
   if (isTemporary()) await rm(releaseFolder(), { recursive: true, force: true });

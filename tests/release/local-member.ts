@@ -20,7 +20,7 @@ export async function install(command: CommandLine, cwd?: string): Promise<strin
   return stdout;
 }
 
-/** A member of a program that was installed in a folder. */
+/** A member of a program that was installed in a directory. */
 export class LocalMember implements InstalledMember, AsyncDisposable {
   readonly environment = CLEAN_ENVIRONMENT;
   readonly endpoint: string;

@@ -125,7 +125,7 @@ describe("a release on other processors", () => {
     }
   });
 
-  it("has equal hashes in a mixed cluster, and after folders and a backup have changed their architecture", async () => {
+  it("has equal hashes in a mixed cluster, and after directories and a backup have changed their architecture", async () => {
     await using cluster = await MemberCluster.plan({
       members: 3,
       flags: ["--election-timeout", "5000", "--heartbeat-interval", "500"],

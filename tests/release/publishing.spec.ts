@@ -16,7 +16,7 @@ interface Manifest {
 /** The scripts that npm runs by itself. */
 const LIFECYCLE = /^(?:pre|post)?(?:install|prepare|pack|publish|publishOnly)$/;
 
-// Goal: the npm packages can be published as they are, from a release and from their folders. Method: the usual linters check the files
+// Goal: the npm packages can be published as they are, from a release and from their directories. Method: the usual linters check the files
 // of the release, and a plain `npm pack` must choose the same files.
 describe.each([
   ["quorate", ".", /^quorate-[\d.]+\.tgz$/],
@@ -55,7 +55,7 @@ describe.each([
   });
 
   it(
-    "is the same after `npm pack` in its folder",
+    "is the same after `npm pack` in its directory",
     async () => {
       const path = join(repositoryRoot, folder);
       const output = await install(["npm", "pack", "--dry-run", "--json", "--silent"], path);

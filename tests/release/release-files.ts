@@ -3,9 +3,9 @@ import { join } from "node:path";
 
 import { eventually } from "../harness/eventually";
 
-/** The folder with the files of the release. Set by the global setup, or by people who have built one. */
+/** The directory with the files of the release. Set by the global setup, or by people who have built one. */
 const FOLDER_VARIABLE = "QUORATE_RELEASE_FOLDER";
-/** Set by the global setup if the folder is its own. */
+/** Set by the global setup if the directory is its own. */
 const TEMPORARY_VARIABLE = "QUORATE_RELEASE_TEMPORARY";
 /** The file that appears when the build has ended. It contains the error of a failed build, and is empty otherwise. */
 const RESULT = "result.txt";
@@ -23,7 +23,7 @@ export function isTemporary(): boolean {
   return process.env[TEMPORARY_VARIABLE] === "yes";
 }
 
-/** @param failure Lets every spec here fail. An error thrown by the global setup would end the specs of all other folders too. */
+/** @param failure Lets every spec here fail. An error thrown by the global setup would end the specs of all other directories too. */
 export function noteResult(failure = ""): void {
   const path = join(releaseFolder(), RESULT);
   writeFileSync(`${path}.new`, failure);

@@ -151,7 +151,7 @@ describe("an entry that only some members can apply", () => {
       await cluster.pass(8000);
       expect(planted.failures).toBeGreaterThanOrEqual(victims.length);
       expect((await cluster.keys("culprit")).size).toBe(1);
-      // A gateway that asked the failing leader gets no answer, so its writes may be there or not.
+      // A gateway that asked the failing leader gets no response, so its writes may be there or not.
       if (!isLeading) expect(beside.size).toBe(20);
       const later = cluster.writeMany("beside/later/", 20);
       await cluster.pass(2000);

@@ -2,7 +2,7 @@ import { isOk, isSerializable, type Operation } from "../checkers/history";
 import { HistoryViolation } from "../checkers/violation";
 
 /**
- * Checks that every answer includes all revisions that any member had reached when the request was sent. This is
+ * Checks that every response includes all revisions that any member had reached when the request was sent. This is
  * stricter than linearizability, which only includes acknowledged writes. It holds because a quorum confirms each
  * read.
  *

@@ -26,7 +26,7 @@ const RETRY_MS = 200;
 
 /** A machine that runs a member with --auto-heal. It imitates the start, so that real Raft nodes heal. `life/` runs the real start. */
 export class HealingHost {
-  /** The leader's last answer. */
+  /** The leader's last response. */
   verdict: Verdict | undefined;
   #process: object | undefined;
   #isAsking = false;

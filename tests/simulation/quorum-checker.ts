@@ -75,11 +75,11 @@ export class QuorumChecker {
     if (kind === undefined || reply === undefined) return;
     const { leader, term } = node!.status();
     if (leader !== id) return;
-    // A part belongs to an answer that has had its quorum.
+    // A part belongs to a response that has had its quorum.
     const read = kind === "read" ? decodeReadRequest(payload) : undefined;
     if (read !== undefined && (read.serializable || read.part !== undefined)) return;
     const key = `${id} ${reply}`;
-    // A request that is delivered twice gets two answers, and the first may belong to the first delivery.
+    // A request that is delivered twice gets two responses, and the first may belong to the first delivery.
     if (this.#requests.has(key)) return;
     const { now, commits } = this.dependencies;
     this.#requests.set(key, { kind, term, askedAt: now(), isQuorum: commits.isQuorum });

@@ -13,7 +13,7 @@ export interface Regression {
   readonly why: string;
 }
 
-/** The folder in `tests/simulation`, also when the compiled code in `dist` runs. */
+/** The directory in `tests/simulation`, also when the compiled code in `dist` runs. */
 const FOLDER = join(__dirname.replace(/([\\/]tests)[\\/]dist([\\/])/, "$1$2"), "regressions");
 
 export function regressionNames(): string[] {

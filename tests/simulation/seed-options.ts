@@ -23,7 +23,7 @@ export interface SeedOptions {
   /** True if an operator changes the membership. */
   readonly operated: boolean;
   readonly mixesBuilds: boolean;
-  /** True if a damaged disk may lose the end of a log. */
+  /** True if a corrupt disk may lose the end of a log. */
   readonly losesLogs: boolean;
   /** True if logs are so short that a member needs a snapshot after an outage. */
   readonly keepsLittle: boolean;

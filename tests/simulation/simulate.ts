@@ -20,7 +20,7 @@ interface SimulateOptions extends SeedFlags {
 }
 
 const PROGRESS_MS = 5000;
-/** In the same folder. Bundled if this file is bundled. */
+/** In the same directory. Bundled if this file is bundled. */
 const WORKER = join(__dirname, basename(__filename).replace("simulate", "seed-worker"));
 
 function optionsOf(argv: readonly string[]): SimulateOptions {

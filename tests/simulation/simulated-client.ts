@@ -15,7 +15,7 @@ import type { SimulatedGateway, SimulatedReadKind } from "./simulated-gateway";
 export interface SimulatedClientOptions {
   readonly number: number;
   readonly keys: readonly string[];
-  /** The maximum random pause between an answer and the next call, in milliseconds. */
+  /** The maximum random pause between a response and the next call, in milliseconds. */
   readonly thinkMsMax: number;
   readonly mix: Mix;
   /** Its transactions may use the margin beyond the space quota. */

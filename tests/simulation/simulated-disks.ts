@@ -9,13 +9,13 @@ import { MemoryHoldMarks } from "../../services/raft-node/testing/applier-stand-
 import type { SimulatedMemberOptions } from "./simulated-member-options";
 import { CrashingAnchorDisk } from "./crashing-anchor-disk";
 
-/** The maximum number of synced log writes that a damaged disk may lose. */
+/** The maximum number of synced log writes that a corrupt disk may lose. */
 const LOSSES_MAX = 20;
 /** The writes that create a log. They are never lost. */
 const FOUNDING_SYNCS = 4;
 
 /**
- * The disks of a member's host. They outlive its processes, and lose data in power failures, by damage and when they
+ * The disks of a member's host. They outlive its processes, and lose data in power failures, by corruption and when they
  * are full.
  */
 export class SimulatedDisks {

@@ -314,7 +314,7 @@ export class SimulatedMember implements CheckedMember {
     this.#isCalm = true;
   }
 
-  /** Changes a row of its state without an entry, to simulate damage. */
+  /** Changes a row of its state without an entry, to simulate corruption. */
   plant(column: StateColumn, key: Uint8Array, value: Uint8Array | undefined): void {
     const batch = this.state!.store.batch();
     if (value === undefined) batch.del(column, key);

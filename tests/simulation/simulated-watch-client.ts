@@ -40,7 +40,7 @@ export class SimulatedWatchClient {
   #stream: WatchStream | undefined;
   #epoch = 0;
   #watchedRanges: WatchedRange[] = [];
-  /** The answers to create requests must arrive in the order of the requests. */
+  /** The responses to create requests must arrive in the order of the requests. */
   #creates: (WatchedRange | "refused")[] = [];
   /** Cancelled watchers without a confirmation yet. Until then, events may arrive. */
   #leaving = new Map<bigint, WatchedRange>();

@@ -4,7 +4,7 @@ import { MemoryStore } from "../../libs/witness/testing/memory-store";
 import type { WitnessAccess } from "../../services/raft-node/src/witness/node-witness";
 
 /**
- * "slow": a request takes up to 12 s, which is longer than a member waits. "lossy": half of the answers are lost. "unmounted": the host
+ * "slow": a request takes up to 12 s, which is longer than a member waits. "lossy": half of the responses are lost. "unmounted": the host
  * finds a directory of its own at the address.
  */
 export const STORE_FAULTS = ["down", "slow", "lossy", "read-only", "unmounted"] as const;
@@ -54,7 +54,7 @@ export class SimulatedWitness {
     return this.#stores.get(store)?.get(name)?.kind === "open";
   }
 
-  /** A claim is a read and then a swap. So one may still come while an answer is under way, or its member has not run since. */
+  /** A claim is a read and then a swap. So one may still come while a response is under way, or its member has not run since. */
   get awaitsAnswers(): boolean {
     return this.time.now() <= this.#lastAnswerAt + REACTION_MS;
   }

@@ -11,7 +11,7 @@ import type { SimulatedMemberOptions } from "./simulated-member-options";
 const IDS = [11n, 12n, 13n] as MemberId[];
 
 /**
- * Three members and a gateway, for tests that damage one member on purpose. If damage is found in a member, it ends
+ * Three members and a gateway, for tests that corruption one member on purpose. If corruption is found in a member, it ends
  * like a real process.
  */
 export class SmallCluster {
@@ -44,7 +44,7 @@ export class SmallCluster {
             logSpeed: { turnMsMax: 4, stallChance: 0, stallMsMax: 0 },
             applySpeed: { turnMsMax: 4, stallChance: 0, stallMsMax: 0 },
             cacheBytesMax: 300,
-            state: { cacheBytesMax: 0 }, // a cache would hide damaged rows
+            state: { cacheBytesMax: 0 }, // a cache would hide corrupt rows
             autoCompaction: undefined,
             logKeepEntries: seed % 2 === 0 ? 5 : 5000, // so the member recovers by a snapshot, or from its own log
             logKeepBytesMax: 1024 * 1024,

@@ -12,13 +12,13 @@ describe("imports", () => {
     expect(cyclesIn(graph)).toEqual([]);
   });
 
-  it("have no cycles between the folders of a project", () => {
+  it("have no cycles between the directories of a project", () => {
     expect(cyclesIn(folderGraph(graph))).toEqual([]);
   });
 });
 
 describe("folderGraph", () => {
-  it("shows a cycle of folders whose files have none", () => {
+  it("shows a cycle of directories whose files have none", () => {
     const files = new Map([
       ["p/src/a/top.ts", ["p/src/b/deep/middle.ts"]],
       ["p/src/b/deep/middle.ts", ["p/src/a/bottom.ts"]],

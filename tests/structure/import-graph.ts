@@ -6,7 +6,7 @@ import { preProcessFile } from "typescript";
 export type ImportGraph = ReadonlyMap<string, readonly string[]>;
 
 /**
- * Reads the relative imports of all TypeScript files in some folders, including `import type`. Imports of packages are
+ * Reads the relative imports of all TypeScript files in some directories, including `import type`. Imports of packages are
  * left out, because the linter already keeps them in layers.
  *
  * @param folders Relative to `root`, as are the paths in the result.
@@ -36,7 +36,7 @@ function importsOf(root: string, file: string): string[] {
 }
 
 /**
- * Returns the imports between the folders and files that lie side by side in a project's `src`, at every depth. A folder imports what any
+ * Returns the imports between the directories and files that lie side by side in a project's `src`, at every depth. A directory imports what any
  * file in it imports. Specs are left out.
  */
 export function folderGraph(files: ImportGraph): ImportGraph {

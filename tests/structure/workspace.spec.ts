@@ -7,7 +7,7 @@ import { succeed } from "../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
 import { temporaryFolder } from "../harness/temporary-folder";
 
-describe("the folder proto", () => {
+describe("the directory proto", () => {
   const folder = join(repositoryRoot, "proto");
   const files = readdirSync(folder, { recursive: true, encoding: "utf8" }).filter((name) =>
     name.endsWith(".proto"),

@@ -3,7 +3,7 @@ import { EtcdWatch } from "../harness/etcd-watch";
 import { eventually } from "../harness/eventually";
 import { HttpCaller } from "../harness/http-caller";
 
-/** The answers of a cluster about its data, as JSON. They must be equal before and after an upgrade. */
+/** The responses of a cluster about its data, as JSON. They must be equal before and after an upgrade. */
 export interface Observation {
   readonly revision: number;
   readonly compactRevision: number;
@@ -46,7 +46,7 @@ export async function rootToken(address: string): Promise<string> {
   return token as string;
 }
 
-/** Calls an operation below `/v3/auth/`. @returns Its answer without the header. */
+/** Calls an operation below `/v3/auth/`. @returns Its response without the header. */
 export async function auth(
   address: string,
   path: string,

@@ -15,7 +15,7 @@ import { AS_STANDBY, letOneServeAlone, ownSite, startIn, switchTo } from "./topo
 
 /**
  * Makes the archives in `data/`: builds a commit, writes data with it, and packs the data directories with the expected
- * answers. Run it for each release, as the README here says, and commit the result.
+ * responses. Run it for each release, as the README here says, and commit the result.
  *
  * @param built A workspace in which that commit is built already.
  */
@@ -57,7 +57,7 @@ async function makeData(commit: string, built: string | undefined): Promise<void
   await archiveCluster("records", { members: 1 }, (cluster, kept) => writeRecords(cluster, build, kept));
 }
 
-/** Writes to a cluster, and may put files into the folder `kept`. @returns What a later build must answer. */
+/** Writes to a cluster, and may put files into the directory `kept`. @returns What a later build must answer. */
 type Scene = (cluster: QuorateCluster, kept: string) => Promise<object>;
 
 async function writeKeys(cluster: QuorateCluster): Promise<object> {

@@ -55,7 +55,7 @@ export function declareOpening(name: string): void {
     await cluster?.[Symbol.asyncDispose]();
   }, 30_000);
 
-  it("gives the same answers: keys at every revision, events, leases, members, users", async () => {
+  it("gives the same responses: keys at every revision, events, leases, members, users", async () => {
     expect(await observe(client, cluster.address(), expected)).toEqual(expected);
     expect(await errorOfPast(client, expected.compactRevision - 1)).toBe(
       "etcdserver: mvcc: required revision has been compacted",

@@ -11,7 +11,7 @@ import { SecuredMembers } from "../harness/secured-members";
 import { ReleasedBuild, start } from "./released-build";
 import { lastCommit } from "../harness/earlier-build";
 
-// Goal: this build finishes the recovery, healing or takeover that a release has begun. The folders of members hold their addresses, so the
+// Goal: this build finishes the recovery, healing or takeover that a release has begun. The directories of members hold their addresses, so the
 // release writes them during the test.
 
 const ALL = ["m1", "m2", "m3"];
@@ -23,7 +23,7 @@ function planRelease(members: number, ...flags: readonly string[]): Promise<Secu
   return SecuredMembers.plan({ members, flags, program: release.program });
 }
 
-describe("this build opens folders of 10c51d1d", () => {
+describe("this build opens directories of 10c51d1d", () => {
   release.scenario(
     "after a recovery: the survivor, a former member, and one that has set its data aside",
     async () => {
@@ -99,13 +99,13 @@ describe("this build opens folders of 10c51d1d", () => {
 describe.each([
   ["10c51d1d", release],
   ["the last release", lastRelease],
-])("with folders of %s", (_name, build) => {
+])("with directories of %s", (_name, build) => {
   const plan = (members: number, ...flags: readonly string[]): Promise<SecuredMembers> =>
     SecuredMembers.plan({ members, flags, program: build.program });
 
   for (const moment of ["data set aside", "data set aside half-way", "admission asked", "admission granted"])
     build.scenario(`this build finishes a healing: ${moment}`, async () => {
-      // With direct connections, members of 10c51d1d can lose each other's answers.
+      // With direct connections, members of 10c51d1d can lose each other's responses.
       await using cluster = await plan(3, "--auto-heal", "--direct-connections", "off");
       const { members, operator } = cluster;
       const path = (...parts: readonly string[]): string => cluster.pathOf("m3", "member", ...parts);
@@ -187,7 +187,7 @@ describe.each([
   });
 });
 
-/** Kills `quorate recover` of 10c51d1d after it has written its order. The folder's lock keeps it from going further. */
+/** Kills `quorate recover` of 10c51d1d after it has written its order. The directory's lock keeps it from going further. */
 async function leaveOrder(cluster: SecuredMembers, name: string): Promise<void> {
   await using cleanUp = new AsyncDisposableStack();
   const holder = spawn("flock", ["--no-fork", cluster.pathOf(name, "recovery.lock"), "cat"]);

@@ -106,7 +106,7 @@ export class ClusterHistory implements AsyncDisposable {
     const told = Math.min(...this.#watchers.map(({ revision }) => revision));
     const revision = told - COMPACTION_MARGIN;
     if (revision <= this.#compactRevision) return 0;
-    // Noted before the call, which may succeed without an answer.
+    // Noted before the call, which may succeed without a response.
     this.#compactRevision = revision;
     const client = new EtcdClient({ address: this.cluster.address(), deadlineMs: this.options.timeoutMs });
     try {

@@ -6,7 +6,7 @@ import { elementsOf, listText } from "../checkers/list-append/list-transactions"
 /** Requests for one key at a time, for several keys, or transactions on lists. */
 export type Mix = "register" | "txn" | "list-append";
 
-/** A client's knowledge of the store: the last answer for each key. */
+/** A client's knowledge of the store: the last response for each key. */
 export type Seen = ReadonlyMap<string, Version | undefined>;
 
 /** Makes the values of a call unique. */

@@ -57,7 +57,7 @@ export function encodeStoreRequest(request: StoreRequest): {
   }
 }
 
-/** Decodes the answer to `request` into the result of a history. */
+/** Decodes the response to `request` into the result of a history. */
 export function decodeStoreAnswer(
   request: StoreRequest,
   bytes: Uint8Array,

@@ -117,7 +117,7 @@ export class BackupCatalog {
     this.#set(manifest.id, { record: recordOf(manifest), written });
   }
 
-  /** Notes that reading a backup has shown damage which no listing shows. */
+  /** Notes that reading a backup has shown corruption which no listing shows. */
   distrust(record: BackupRecord, error: Problem["error"]): void {
     const entry = this.#entries.get(record.id);
     if (entry !== undefined)

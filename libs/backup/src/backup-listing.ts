@@ -50,7 +50,7 @@ export async function listCluster(store: BlobStore, cluster: string): Promise<Cl
   const notesOf = (name: string): BlobInfo[] => open.getOrInsert(name.split("/")[2]!, []);
   for await (const blob of store.list(`${cluster}/${OPEN}/`, (refusal) => notesOf(refusal.blob)))
     notesOf(blob.name).push(blob);
-  // Where it costs nothing, a folder is found even if its notes are lost.
+  // Where it costs nothing, a directory is found even if its notes are lost.
   if (store.hasNoMarkers === true)
     for await (const { name } of store.list(`${cluster}/${PIECES}/`, (refusal) => notesOf(refusal.blob)))
       if (partsOfName(name) !== undefined) notesOf(name);
@@ -62,7 +62,7 @@ export async function listCluster(store: BlobStore, cluster: string): Promise<Cl
   const folders = [...(await listAll(false)), ...(await listAll(true))];
   const lasting = await inParallel(ID_PREFIXES, (prefix) => listBackups(store, `${cluster}/${prefix}`));
   const backups = new Map<string, ListedBackup>();
-  // A person may have copied a piece out of its folder.
+  // A person may have copied a piece out of its directory.
   for (const backup of [...lasting.flat(), ...folders.flatMap((folder) => folder.backups)])
     if (backups.get(backup.id)?.manifest === undefined) backups.set(backup.id, backup);
   return { backups, folders };
@@ -118,8 +118,8 @@ export function signatureOf(listed: ListedBackup): string {
 /**
  * Names the clusters that have backups in a store, in order.
  *
- * @param skipped Is told of each folder that can't be read, and that may be another cluster's.
- * @throws {BlobStoreError} Also if such a folder is all that there is.
+ * @param skipped Is told of each directory that can't be read, and that may be another cluster's.
+ * @throws {BlobStoreError} Also if such a directory is all that there is.
  */
 export async function clustersIn(
   store: BlobStore,

@@ -1,10 +1,10 @@
 /**
- * The names of a cluster's blobs. `piece-folders.ts` explains the folders.
+ * The names of a cluster's blobs. `piece-folders.ts` explains the directories.
  *
  *   CLUSTER/ID/PART                     a backup that stays until retention removes it
  *   CLUSTER/pieces/FOLDER/NNNN-ID/PART  a backup that waits for a merge
- *   CLUSTER/pieces/FOLDER/floor-NNNN    the folder has no backup with a lower number any more
- *   CLUSTER/open/FOLDER/1 and 2         the folder may have backups
+ *   CLUSTER/pieces/FOLDER/floor-NNNN    the directory has no backup with a lower number any more
+ *   CLUSTER/open/FOLDER/1 and 2         the directory may have backups
  */
 import { isBackupId } from "./manifest";
 
@@ -27,7 +27,7 @@ export interface BackupName {
   readonly id: string;
   /** The backup's directory below that of the cluster. */
   readonly path: string;
-  /** Its place in a folder of pieces. */
+  /** Its place in a directory of pieces. */
   readonly number: number | undefined;
   readonly part: Part | undefined;
 }
@@ -40,7 +40,7 @@ export function partsOfName(name: string): BackupName | undefined {
   return { cluster, id, path, number: number === undefined ? undefined : Number(number), part };
 }
 
-/** The path of a folder of pieces, with a slash at its end. */
+/** The path of a directory of pieces, with a slash at its end. */
 export function folderPath(folder: string): string {
   return `${PIECES}/${folder}/`;
 }

@@ -68,7 +68,7 @@ export interface RepositoryContents {
   readonly problems: readonly RepositoryProblem[];
   /** The ids of data without a manifest: of a backup that is being written or removed, has failed, or has lost its manifest. */
   readonly unfinished: readonly string[];
-  /** The folders that were opened for a piece, and show no trace of one. */
+  /** The directories that were opened for a piece, and show no trace of one. */
   readonly emptyFolders?: readonly string[] | undefined;
 }
 
@@ -76,7 +76,7 @@ export interface RepositoryContents {
 export interface Storing {
   /** A small backup is not read back, so it takes only two requests. The caller must read it later. It implies `awaitsMerge`. */
   readonly isUrgent?: boolean;
-  /** It will soon be merged and removed, so it goes into a folder of pieces. */
+  /** It will soon be merged and removed, so it goes into a directory of pieces. */
   readonly awaitsMerge?: boolean;
   /** Names the key for it. Default: the first one. */
   readonly encryption?: Manifest["encryption"];
@@ -106,7 +106,7 @@ export class BackupRepository {
   /** May be replaced while no call is running. */
   key: BackupKey | undefined;
   readonly #folders: PieceFolders;
-  /** The last backup that could not be written into a folder. Its writer knows no path with which to remove it. */
+  /** The last backup that could not be written into a directory. Its writer knows no path with which to remove it. */
   #failed: Located | undefined;
 
   constructor(
@@ -267,7 +267,7 @@ export class BackupRepository {
    * Reads a manifest with all its marks.
    *
    * @param backup An id alone takes a listing.
-   * @throws {NoSuchBackupError} Also throws the errors of a damaged or unreadable manifest.
+   * @throws {NoSuchBackupError} Also throws the errors of a corrupt or unreadable manifest.
    */
   async find(backup: Located | string): Promise<Manifest> {
     const id = typeof backup === "string" ? backup : backup.id;

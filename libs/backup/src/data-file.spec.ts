@@ -143,7 +143,7 @@ describe.each([
     expect(chunks).toBe(1000);
   });
 
-  it("closes its source at the end, after damage, and if the reader stops", async () => {
+  it("closes its source at the end, after corruption, and if the reader stops", async () => {
     const file = await encoded(ID, key);
     let closed = 0;
     async function* source(content: Buffer): AsyncGenerator<Uint8Array> {

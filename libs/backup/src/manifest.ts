@@ -142,7 +142,7 @@ export function partsOfId(text: string): { readonly time: number; readonly revis
   return isBackupId(text) ? { time: secondOfName(text), revision: Number(text.split("-")[1]) } : undefined;
 }
 
-/** The time with which an id, or the name of a folder of pieces, begins. In milliseconds since 1970. */
+/** The time with which an id, or the name of a directory of pieces, begins. In milliseconds since 1970. */
 export function secondOfName(name: string): number {
   return Date.parse(name.replace(/^(....)(..)(..)t(..)(..)(..)z.*/, "$1-$2-$3T$4:$5:$6Z"));
 }

@@ -17,7 +17,7 @@ export function parseMemoryQuery(json: string): MemoryQuery {
   return parsed(QUERY, json) ?? {};
 }
 
-/** @returns `undefined` if the answer is missing or malformed. */
+/** @returns `undefined` if the response is missing or malformed. */
 export function parseMemberMemory(json: string | undefined): MemberMemory | undefined {
   return json === undefined ? undefined : parsed(MEMORY, json);
 }

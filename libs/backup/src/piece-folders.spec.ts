@@ -60,7 +60,7 @@ async function begun(): Promise<Scene> {
   return scene;
 }
 
-describe("the folders of pieces", () => {
+describe("the directories of pieces", () => {
   it("let no listing pass the delete markers of merged pieces, also of those that were merged twice", async () => {
     const scene = await begun();
     const { store, stream, reader } = scene;

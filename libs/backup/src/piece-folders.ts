@@ -2,12 +2,12 @@
  * Keeps the backups that wait for a merge out of the way of listings.
  *
  * A bucket with versioning keeps a delete marker for each removed object, and the server passes every marker in the range of a listing.
- * Merged pieces leave 173,000 markers a day. So such backups lie in folders, each with about an hour of writes. Only one process writes into
- * a folder, and it numbers the backups. After a removal it notes a floor there, and listings start at that number. An empty folder is closed,
+ * Merged pieces leave 173,000 markers a day. So such backups lie in directories, each with about an hour of writes. Only one process writes into
+ * a directory, and it numbers the backups. After a removal it notes a floor there, and listings start at that number. An empty directory is closed,
  * and never listed again. `backup-names.ts` has the names.
  *
  * Listings could also start after the last merged backup, without any notes. But they would miss what lies before it: pieces that wait for their
- * removal, corrupt ones, and those of other streams. Here a piece that can't be merged only holds back the floor of its own folder.
+ * removal, corrupt ones, and those of other streams. Here a piece that can't be merged only holds back the floor of its own directory.
  */
 import { EMPTY_BYTES, maxOf } from "@quorate/base";
 import { listCluster, listFolder, type ClusterListing, type ListedFolder } from "./backup-listing";
@@ -17,7 +17,7 @@ import { BlobExistsError } from "./blobs/errors";
 import { inParallel } from "./in-parallel";
 import type { BackupHead } from "./manifest";
 
-/** Merged backups live longer than pieces, so they have folders of their own. */
+/** Merged backups live longer than pieces, so they have directories of their own. */
 type Kind = "single" | "merged";
 
 interface OwnFolder {
@@ -30,23 +30,23 @@ interface OwnFolder {
 }
 
 const FOLDER_PIECES = 3600;
-/** After a failed write, a folder with so many pieces is left. Unfinished data may stay for a day, and would hold back its floor. */
+/** After a failed write, a directory with so many pieces is left. Unfinished data may stay for a day, and would hold back its floor. */
 const LEFT_PIECES_MIN = 60;
-/** Two blobs say that a folder is open, so that the loss of one hides no backup. */
+/** Two blobs say that a directory is open, so that the loss of one hides no backup. */
 const OPEN_NOTES = ["1", "2"];
 /**
- * An empty folder is closed after this many milliseconds without a note, and only when so many calls of `tidy` have found it so. Agents call that
+ * An empty directory is closed after this many milliseconds without a note, and only when so many calls of `tidy` have found it so. Agents call that
  * at most once a minute, so its writer has seen it empty by then, and has left it. Times alone don't do, because clocks jump.
  */
 const CLOSE = { ms: 60 * 60 * 1000, rounds: 4 };
 
 export class PieceFolders {
   readonly #own = new Map<Kind, OwnFolder>();
-  /** The folders in which a backup is being written. */
+  /** The directories in which a backup is being written. */
   readonly #busy = new Set<string>();
   /** From the last listing, without what this process has removed since. */
   #listed = new Map<string, { readonly folder: ListedFolder; readonly left: Set<string>; floor: number }>();
-  /** How often each folder was found ready to be closed. */
+  /** How often each directory was found ready to be closed. */
   readonly #idleRounds = new Map<string, number>();
 
   constructor(
@@ -64,7 +64,7 @@ export class PieceFolders {
         { folder, left: new Set(folder.backups.map(({ path }) => path)), floor: folder.floor },
       ]),
     );
-    // Another agent may have closed a folder that has never got a piece.
+    // Another agent may have closed a directory that has never got a piece.
     for (const own of this.#own.values()) own.isOpen &&= this.#listed.has(own.name);
     for (const { name } of used) if (!this.#listed.get(name)?.left.size) this.#leave(name);
     return listing;
@@ -96,9 +96,9 @@ export class PieceFolders {
   }
 
   /**
-   * Raises the floors past what was removed, and closes the folders that are long empty.
+   * Raises the floors past what was removed, and closes the directories that are long empty.
    *
-   * @param today By the store's clock, in milliseconds since 1970. Default: the time of the newest blob in the folders.
+   * @param today By the store's clock, in milliseconds since 1970. Default: the time of the newest blob in the directories.
    * @throws {BlobStoreError}
    */
   async tidy(
@@ -118,7 +118,7 @@ export class PieceFolders {
     });
   }
 
-  /** A floor is right only if the backups of a folder are written one after the other. So a busy folder takes no second one. */
+  /** A floor is right only if the backups of a directory are written one after the other. So a busy directory takes no second one. */
   #folderFor(kind: Kind, id: string): OwnFolder {
     const own = this.#own.get(kind);
     if (own && Math.max(own.pieces, own.next) < FOLDER_PIECES && !this.#busy.has(own.name)) return own;

@@ -35,7 +35,7 @@ type Reading = (chunks: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
  *
  * @param parts From `planMerge`.
  * @param random 8 hexadecimal digits.
- * @throws {BackupDamagedError} A part is damaged.
+ * @throws {BackupDamagedError} A part is corrupt.
  * @throws As {@link BackupRepository.write} does.
  */
 export async function mergeBackups(

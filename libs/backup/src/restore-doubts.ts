@@ -15,7 +15,7 @@ export interface TargetEvidence extends TargetContents<Manifest> {
   })[];
   /** The ids of data without a manifest. */
   readonly unfinished?: readonly string[];
-  /** The names of folders without their pieces. Like an id, each begins with the time of the first one. */
+  /** The names of directories without their pieces. Like an id, each begins with the time of the first one. */
   readonly emptyFolders?: readonly string[] | undefined;
 }
 

@@ -110,7 +110,7 @@ describe("a stream of backups", () => {
     expect(await stream.restore(point)).toBe(written[4]!.appliedIndex);
   });
 
-  it("fails a restore if a piece is removed without a merge, or if the end of a merged backup is damaged", async () => {
+  it("fails a restore if a piece is removed without a merge, or if the end of a merged backup is corrupt", async () => {
     const { store, stream, repository, written, listed, merge } = await build(4);
     const [first, newest] = [
       chainTo(await listed(), { revision: written[0]!.revision }),

@@ -47,7 +47,7 @@ export class MemoryBlobStore implements BlobStore {
     return 0; // unfinished blobs are not stored
   }
 
-  /** Changes a stored blob, to test damage. */
+  /** Changes a stored blob, to test corruption. */
   tamper(name: string, change: (bytes: Uint8Array) => Uint8Array): void {
     const blob = this.#blobs.get(name);
     if (blob === undefined) throw new BlobMissingError(name);

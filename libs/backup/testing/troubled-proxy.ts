@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { createServer, request, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 
-/** What happens to a request. `lost` does what it asks, and then breaks the connection; `cut` breaks it in the middle of the answer. */
+/** What happens to a request. `lost` does what it asks, and then breaks the connection; `cut` breaks it in the middle of the response. */
 export type Trouble = "hang" | "reset" | "busy" | "failing" | "lost" | "cut";
 export const TROUBLES: readonly Trouble[] = ["hang", "reset", "busy", "failing", "lost", "cut"];
 

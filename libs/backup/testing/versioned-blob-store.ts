@@ -11,7 +11,7 @@ export class VersionedBlobStore extends MemoryBlobStore {
     this.markers.add(name);
   }
 
-  /** Like S3, it reports a folder at its first blob, and skips the rest of it. */
+  /** Like S3, it reports a directory at its first blob, and skips the rest of it. */
   override async *list(...[prefix, , hints = {}]: Parameters<BlobStore["list"]>): AsyncGenerator<BlobInfo> {
     const { startAfter = "", foundFolder } = hints;
     const blobs = new Map<string, BlobInfo>();

@@ -3,7 +3,7 @@ type TakeBack = (memory: ArrayBuffer) => void;
 const lenders = new WeakMap<ArrayBufferLike, TakeBack>();
 
 /**
- * Notes who can use the memory of `bytes` again. New memory for each large answer costs more: the system must clear it, and V8 collects
+ * Notes who can use the memory of `bytes` again. New memory for each large response costs more: the system must clear it, and V8 collects
  * garbage more often.
  *
  * @param takeBack Called at most once. It is not called if the memory is never returned, which does no harm.

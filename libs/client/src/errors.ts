@@ -31,14 +31,14 @@ const CODES = [
  * - `NOT_FOUND`: there is no such lease or member. A put with this lease wrote nothing.
  * - `OUT_OF_RANGE`: the revision was compacted or doesn't exist yet, or a TTL is too long. Read the current state.
  * - `FAILED_PRECONDITION`: the cluster's state forbids it, such as a lease id that is taken or a learner that lags.
- * - `RESOURCE_EXHAUSTED`: a quota refuses it (`QuotaError`), the store is full, the answer would be too large (use `limit` or `list`), or too many calls are pending.
+ * - `RESOURCE_EXHAUSTED`: a quota refuses it (`QuotaError`), the store is full, the response would be too large (use `limit` or `list`), or too many calls are pending.
  * - `UNAVAILABLE`: there is no connection, gateway or leader. Reads were repeated until their timeout.
- * - `DEADLINE_EXCEEDED`: no answer came in time.
+ * - `DEADLINE_EXCEEDED`: no response came in time.
  * - `CANCELLED`: the signal was aborted, or the client was closed.
  * - `PERMISSION_DENIED`, `UNAUTHENTICATED`: the cluster refuses this client.
  * - `DATA_LOSS`: a member found corrupt data, so changes are refused. See `alarms`.
  * - `UNIMPLEMENTED`: the cluster is older than the library.
- * - `INTERNAL`, `UNKNOWN`: a fault in the cluster or in the library, or an answer that can't be read.
+ * - `INTERNAL`, `UNKNOWN`: a fault in the cluster or in the library, or a response that can't be read.
  *
  * For `UNAVAILABLE`, `DEADLINE_EXCEEDED` and `CANCELLED`, look at `outcome` before a write is repeated.
  */

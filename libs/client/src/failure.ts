@@ -15,7 +15,7 @@ const RENAMED = {
 /**
  * The name of a failure, which tells apart errors with the same `code`. The most frequent ones are `compacted`, `future-revision`,
  * `lease-not-found`, `lease-exists`, `no-space`, `quota-exceeded`, `too-large`, `too-many-operations`, `too-many-requests`, `no-leader`,
- * `timeout`, `permission-denied` and `invalid-password`. `answers-lost` means that the broker takes requests, but no answer reaches this client.
+ * `timeout`, `permission-denied` and `invalid-password`. `answers-lost` means that the broker takes requests, but no response reaches this client.
  */
 export type Failure =
   Exclude<FailureName, keyof typeof RENAMED | "deadline-exceeded"> | "invalid-password" | "answers-lost";

@@ -828,7 +828,7 @@ export class QuorateClient implements AsyncDisposable {
    * ```
    *
    * The writes take effect at one revision, if nothing has changed that the function has read. Otherwise the function is called
-   * again, so it should do nothing else that counts. A write whose answer is lost is found out about, and happens once.
+   * again, so it should do nothing else that counts. A write whose response is lost is found out about, and happens once.
    *
    * @returns What the function has returned.
    * @throws {QuorateError} ABORTED: others changed what the function reads until the time or the attempts were used up.

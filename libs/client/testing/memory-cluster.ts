@@ -109,7 +109,7 @@ export class MemoryCluster {
     this.#end(id);
   }
 
-  /** Applies the late batches. Nobody waits for their answers any more. */
+  /** Applies the late batches. Nobody waits for their responses any more. */
   deliverLate(): void {
     for (const call of this.#late.splice(0).flat()) this.#call(call);
   }

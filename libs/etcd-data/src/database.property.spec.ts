@@ -43,7 +43,7 @@ describe("a database", () => {
     expect(readRows(writtenDatabase(rows))).toEqual(rows);
   });
 
-  it("with damage is read to the end, or refused with a clear error", async () => {
+  it("with corruption is read to the end, or refused with a clear error", async () => {
     const damage = fc.array(fc.tuple(fc.nat(), fc.oneof(fc.nat(255), fc.constantFrom(0, 1, 2, 16, 255))), {
       minLength: 1,
       maxLength: 8,
@@ -51,7 +51,7 @@ describe("a database", () => {
     await fc.assert(
       fc.property(buckets, damage, fc.nat(), (rows, bites, cut) => {
         const file = writtenDatabase(rows);
-        // Only the meta pages have checksums, so the damage is after them.
+        // Only the meta pages have checksums, so the corruption is after them.
         for (const [at, byte] of bites) file[1024 + (at % (file.length - 1024))] = byte;
         const shortened = cut % 4 === 0 ? file.subarray(0, cut % file.length) : file;
         try {
@@ -64,7 +64,7 @@ describe("a database", () => {
     );
   });
 
-  it("is read with its second meta page if the first is damaged", () => {
+  it("is read with its second meta page if the first is corrupt", () => {
     const rows: Rows = { bucket: [[Uint8Array.of(1), Uint8Array.of(2)]] };
     const file = writtenDatabase(rows);
     file[20] = 0;

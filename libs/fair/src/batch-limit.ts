@@ -6,7 +6,7 @@ export const BATCH_COST = { min: 128 * 1024, max: 2 * 1024 * 1024 };
 export const BATCH_TARGET_MS = 40;
 /** Where even the least batches take longer, as with a slow disk or distant members, the target is this multiple of their time. */
 const SLOW_FACTOR = 1.5;
-/** The least batches are timed over this many answers. */
+/** The least batches are timed over this many responses. */
 const PROBES = 16;
 /** A gateway that has told of no backlog for this long has none. */
 const BACKLOG_MS = 1000;

@@ -256,7 +256,7 @@ describe("a connection to a client address", () => {
     expect(status).toMatchObject({ code: GrpcCode.DEADLINE_EXCEEDED });
   });
 
-  it("keeps a silent stream while the server answers pings, and ends it 16 seconds after the last answer", async () => {
+  it("keeps a silent stream while the server answers pings, and ends it 16 seconds after the last response", async () => {
     const server = createServer().on("stream", (stream: ServerHttp2Stream, { token }) => {
       if (token !== "silent") void echo(stream);
       stream.on("error", () => undefined);

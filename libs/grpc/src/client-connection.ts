@@ -150,7 +150,7 @@ export class GrpcConnection implements Disposable {
     return !this.session.closed && !this.session.destroyed;
   }
 
-  /** Sends one message and takes one as the answer. A stream of the API works this way, too. */
+  /** Sends one message and takes one as the response. A stream of the API works this way, too. */
   call(
     path: string,
     request: Uint8Array,
@@ -259,7 +259,7 @@ export class GrpcConnection implements Disposable {
       }
     };
     stream.on("data", readData);
-    // A server or proxy may end its answer while this side is still open.
+    // A server or proxy may end its response while this side is still open.
     stream.on("end", () => stream.close());
     stream.on("error", (error: Error) => (failure = `: ${messageOf(error)}`));
     stream.on("close", () => {

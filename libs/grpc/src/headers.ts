@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 import { ACCEPTED_ENCODINGS } from "./messages";
 import { type GrpcStatus, GrpcCode } from "./status";
 
-/** The headers of every answer. All answers share this object, so don't change it. */
+/** The headers of every response. All answers share this object, so don't change it. */
 export const RESPONSE_HEADERS: OutgoingHttpHeaders = {
   ":status": 200,
   "content-type": "application/grpc",
@@ -14,7 +14,7 @@ const DETAILS = "quorate-error-details";
 
 const OK_TRAILERS: OutgoingHttpHeaders = { "grpc-status": "0" };
 
-/** Returns the trailers of an answer. Most answers share one object, so don't change it. */
+/** Returns the trailers of a response. Most answers share one object, so don't change it. */
 export function trailersOf(status: GrpcStatus): OutgoingHttpHeaders {
   const { code, message, retryMs } = status;
   if (code === GrpcCode.OK && message === "") return OK_TRAILERS;
@@ -49,7 +49,7 @@ export function encodeStatusMessage(text: string): string {
     );
 }
 
-/** What the answers of proxies mean, by gRPC's specification. */
+/** What the responses of proxies mean, by gRPC's specification. */
 const CODE_OF_HTTP_STATUS: Readonly<Record<number, number>> = {
   400: GrpcCode.INTERNAL,
   401: GrpcCode.UNAUTHENTICATED,
@@ -61,7 +61,7 @@ const CODE_OF_HTTP_STATUS: Readonly<Record<number, number>> = {
   504: GrpcCode.UNAVAILABLE,
 };
 
-/** Reads the status in the headers or trailers of an answer. `undefined`: it comes later. */
+/** Reads the status in the headers or trailers of a response. `undefined`: it comes later. */
 export function statusIn(headers: IncomingHttpHeaders): GrpcStatus | undefined {
   const code = headers["grpc-status"];
   if (code !== undefined) {

@@ -30,7 +30,7 @@ export interface GrpcStatus {
   readonly retryMs?: number;
   /** True if the server has certainly not begun the call, so that even a write may be repeated. */
   readonly wasNotSent?: boolean;
-  /** The server has answered, but the answer was too large for this client. */
+  /** The server has answered, but the response was too large for this client. */
   readonly wasAnswered?: boolean;
 }
 

@@ -67,7 +67,7 @@ export class RawClient {
     this.connection.on("stream", serve);
   }
 
-  /** Sends the preface, empty settings and `frames`. @returns What the server answers, without the answer to the settings. */
+  /** Sends the preface, empty settings and `frames`. @returns What the server answers, without the response to the settings. */
   async begin(...frames: readonly Buffer[]): Promise<string[]> {
     const answers = await this.send(PREFACE, frame(FrameType.SETTINGS, 0, 0), ...frames);
     return answers.filter((answer) => !answer.startsWith("SETTINGS") && answer !== "WINDOW_UPDATE 0 134465");

@@ -22,7 +22,7 @@ export interface TimelineQuery {
   readonly since?: number | undefined;
   /** Asks for the times of these revisions. */
   readonly revisions?: readonly number[] | undefined;
-  /** Another member asks for all that is new since the answer with this cursor. */
+  /** Another member asks for all that is new since the response with this cursor. */
   readonly after?: TimelineCursor | undefined;
 }
 

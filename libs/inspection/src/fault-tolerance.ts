@@ -1,5 +1,5 @@
 // Clients need a quorum of voters, and also a gateway, a fan-out and a broker. So the cluster survives as many failures as the weakest of
-// these four parts does. The web UI, `quorate top` and `quorate doctor` all take their answer from here.
+// these four parts does. The web UI, `quorate top` and `quorate doctor` all take their response from here.
 import type { Problem } from "./advice";
 import type { BasicOverview, Overview } from "./overview";
 import type { ServiceCounts } from "./processes";
@@ -34,7 +34,7 @@ export function faultToleranceOf({
     parts.reduce((least, { running }) => Math.min(least, running - 1), spare),
   );
   const weakest = parts.filter(({ running }) => running - 1 <= failures);
-  // Unseen brokers matter only if more of them would change the answer, or remove a warning.
+  // Unseen brokers matter only if more of them would change the response, or remove a warning.
   const dependsOnBrokers = failures < spare && weakest.some(({ kind }) => kind === "broker");
   const caveat = dependsOnBrokers && !isDevelopment ? ". A broker that no service uses can't be seen" : "";
   const counts = weakest.map(({ kind, running }) => `${running} ${kind}${running === 1 ? "" : "s"}`);

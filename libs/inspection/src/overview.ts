@@ -117,7 +117,7 @@ export interface Lag {
 
 /**
  * Why a member acknowledges no writes.
- * - "unheard": the leader's Raft gets no answers from it.
+ * - "unheard": the leader's Raft gets no responses from it.
  * - "stalled": it answers heartbeats, but its log doesn't grow.
  * - "snapshot": it needs a snapshot first.
  */
@@ -155,7 +155,7 @@ export interface MemoryFacts {
 /** What a member knows about its process and its machine. */
 export interface MachineFacts {
   readonly process: ProcessFacts;
-  /** The time of its answer, by its own clock. */
+  /** The time of its response, by its own clock. */
   readonly time: number;
   readonly memoryBytes: number;
   /** Missing if the process has no memory limit. */

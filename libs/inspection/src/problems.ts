@@ -45,7 +45,7 @@ const FREE_BYTES_ENOUGH = 16 * 2 ** 30;
 /** A certificate that expires within this many days gets a warning. */
 export const CERTIFICATE_DAYS_MIN = 30;
 const WATCH_LAG_MAX = 10_000;
-/** The members' answers for one overview may be two seconds apart. */
+/** The members' responses for one overview may be two seconds apart. */
 const CLOCKS_APART_MS_MAX = 5000;
 
 export interface Verdict {

@@ -50,7 +50,7 @@ export interface RevisionTime {
   readonly latest: number;
 }
 
-/** The answer to a question about revisions. Those without a known time are missing. */
+/** The response to a question about revisions. Those without a known time are missing. */
 export interface RevisionTimes {
   readonly times: readonly RevisionTime[];
 }

@@ -26,7 +26,7 @@ export function sampleMachine(facts: Partial<Machine> = {}): Machine {
   };
 }
 
-/** Returns the answer of a member that is well, apart from these facts about its machine. */
+/** Returns the response of a member that is well, apart from these facts about its machine. */
 export function sampleState(facts: Partial<Machine> = {}): MemberState {
   const store = { clusterVersion: 12, revision: 1, lagEntries: 0, usedBytes: 0, quotaBytes: 0 };
   return { version: "1", ...store, machine: sampleMachine(facts) };

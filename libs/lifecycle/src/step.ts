@@ -22,7 +22,7 @@ export type Step =
  */
 export type QuarantinedPart = "state" | "data" | "member";
 
-/** The answers of other members are forgotten after a wait, and asked for again. */
+/** The responses of other members are forgotten after a wait, and asked for again. */
 export interface Wait {
   readonly kind: "wait";
   /** `undefined`: nothing is logged. */

@@ -66,7 +66,7 @@ export function dataUpTo(index: number): OwnData {
   return { last, committed: last, revision: index - 4, fromRevision: undefined, fork: FORK };
 }
 
-/** Returns the folder of a member that has run, with these changes in its record. */
+/** Returns the directory of a member that has run, with these changes in its record. */
 export function usedWith(more: Partial<MemberRecord>): Pick<Folder, "record"> {
   return { record: { ...RUN, ...more } };
 }

@@ -13,7 +13,7 @@ export function hasData(options: DirectoryOptions): boolean {
   try {
     return hasBegun(join(dataDir, "member")) || storedIn(options)?.hasRun === true;
   } catch {
-    return true; // the start reports the damage
+    return true; // the start reports the corruption
   }
 }
 
@@ -23,7 +23,7 @@ export function storedCluster(options: DirectoryOptions): string | undefined {
     const stored = storedIn(options);
     return stored?.hasRun === true ? stored.cluster : undefined;
   } catch {
-    return undefined; // the start reports the damage
+    return undefined; // the start reports the corruption
   }
 }
 

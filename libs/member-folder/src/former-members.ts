@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { INSIDE_ETCD } from "./member-directory";
 import { asideNames, freeAsideName } from "./node/aside";
 
-/** A whole member that gives way to a recovered or restored cluster is moved to `former-N` in its folder. */
+/** A whole member that gives way to a recovered or restored cluster is moved to `former-N` in its directory. */
 export const FORMER_PREFIX = "former-";
 
 /** Returns `former-N` with a higher number than all others. */

@@ -8,12 +8,12 @@ export interface DirectoryOptions {
   readonly dataDir?: string | undefined;
 }
 
-/** Quorate's directory inside a folder of etcd, which has its own files in `member/`. */
+/** Quorate's directory inside a directory of etcd, which has its own files in `member/`. */
 export const INSIDE_ETCD = "quorate";
 export const TAKEOVER_FILE = "takeover.json";
 
 /**
- * Returns the absolute path of a member's directory. This is `--data-dir`, except for a folder that etcd has left: there it is the
+ * Returns the absolute path of a member's directory. This is `--data-dir`, except for a directory that etcd has left: there it is the
  * directory `quorate` in it, so that no file of etcd is touched.
  */
 export function memberDirectory(options: DirectoryOptions): string {
@@ -24,7 +24,7 @@ export function ownDirectoryIn(folder: string): string {
   return hasTakenOver(folder) || isUntouchedEtcd(folder) ? join(folder, INSIDE_ETCD) : folder;
 }
 
-/** Returns the folder with etcd's files in which this member's directory is. `undefined`: etcd has never run there. */
+/** Returns the directory with etcd's files in which this member's directory is. `undefined`: etcd has never run there. */
 export function etcdDirectory(options: DirectoryOptions): string | undefined {
   const given = givenDirectory(options);
   return isEtcdFolder(given) && memberDirectory(options) !== given ? given : undefined;
@@ -45,7 +45,7 @@ export function hasTakenOver(folder: string): boolean {
   return [MEMBER_FILE, TAKEOVER_FILE].some((name) => existsSync(join(folder, INSIDE_ETCD, name)));
 }
 
-/** An etcd that was started by mistake in the folder of a member of Quorate leaves its files there, too. */
+/** An etcd that was started by mistake in the directory of a member of Quorate leaves its files there, too. */
 function isUntouchedEtcd(folder: string): boolean {
   return isEtcdFolder(folder) && !existsSync(join(folder, MEMBER_FILE));
 }

@@ -26,7 +26,7 @@ describe("the record of a recovered member", () => {
     expect(readMemberRecord(folder).lineage).toEqual(lineage);
   });
 
-  it("creates the folder of a reinstalled machine", async () => {
+  it("creates the directory of a reinstalled machine", async () => {
     await writeMemberRecord(join(folder, "new"), { ...NO_RECORD, addresses: { rejoin: ["http://m1:2380"] } });
     expect(readMemberRecord(join(folder, "new")).addresses.rejoin).toEqual(["http://m1:2380"]);
   });

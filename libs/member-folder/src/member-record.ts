@@ -12,7 +12,7 @@ import { withRecoveredFile, writeRecoveredFile } from "./record/recovered-file";
  * Returns the record of a `quorate member`. `member.json` and `recovered.json` have the parts that outlast a quarantine.
  *
  * @param folder `--data-dir`. After a takeover, the member's own directory is inside it.
- * @throws {StoredMemberError} A file is damaged.
+ * @throws {StoredMemberError} A file is corrupt.
  */
 export function readMemberRecord(folder: string): MemberRecord {
   const dataDir = ownDirectoryIn(folder);

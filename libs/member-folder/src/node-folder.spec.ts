@@ -45,7 +45,7 @@ describe("a raft-node's directory", () => {
     expect(readNodeFolder(dataDir).contents).toBe(contents);
   });
 
-  it("keeps the id that the other founders know", () => {
+  it("keeps the id that the other initial members know", () => {
     expect(directoryIdOf(join(dataDir, "new"))).toBe(directoryIdOf(join(dataDir, "new")));
   });
 });

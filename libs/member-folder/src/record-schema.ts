@@ -27,7 +27,7 @@ export const SUCCESSION = z.object({
   ...{ lineage: LINEAGE, isSource: z.boolean(), mayBeUnlisted: FLAG },
   ...{ sites: z.array(z.string()).optional(), peerUrls: URLS.optional(), formerPeers: URLS.optional() },
 });
-/** The fields of an agreement, as founders store it and tell it to each other. */
+/** The fields of an agreement, as initial members store it and tell it to each other. */
 export const AGREEMENT = z.object({
   clusterId: ID,
   hasInitialBackup: z.boolean().optional(),

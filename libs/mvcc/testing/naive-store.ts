@@ -28,7 +28,7 @@ interface Change {
   readonly put: { readonly value: Uint8Array; readonly lease: KeyValue["lease"] } | undefined;
 }
 
-/** An answer of the model, in the form of an outcome of the state machine. */
+/** A response of the model, in the form of an outcome of the state machine. */
 export type NaiveOutcome =
   | {
       readonly ok: true;

@@ -16,7 +16,7 @@ export function goTo(place: Place): void {
   readAddress();
 }
 
-/** Changes a detail of the present place, such as an open folder. The back button skips such steps. */
+/** Changes a detail of the present place, such as an open directory. The back button skips such steps. */
 export function adjustTo(place: Place): void {
   history.replaceState(null, "", linkTo(place));
   readAddress();

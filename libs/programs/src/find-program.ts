@@ -1,7 +1,7 @@
 import { accessSync, constants } from "node:fs";
 import { delimiter, dirname, join } from "node:path";
 
-/** Debian installs servers in folders that are not in the PATH of an ordinary user. */
+/** Debian installs servers in directories that are not in the PATH of an ordinary user. */
 const SERVER_FOLDERS = ["/usr/sbin", "/usr/local/sbin", "/opt/homebrew/bin"];
 
 export function pathFolders(path = process.env.PATH ?? ""): string[] {

@@ -12,7 +12,7 @@ const APPLIES_OUTSTANDING_MAX = 2;
 
 /**
  * Hands committed and durable entries to the state machine, each once and in order: applied <= handed <= commit. Hands
- * over nothing while the state is damaged or while a snapshot replaces it.
+ * over nothing while the state is corrupt or while a snapshot replaces it.
  */
 export class Applier {
   readonly #bytesMax: number;

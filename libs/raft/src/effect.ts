@@ -95,7 +95,7 @@ export type RaftEffect =
    * atomic and durable swap. Never create the object.
    */
   | { readonly kind: "ask-witness"; readonly object: string; readonly claim?: readonly MemberId[] }
-  /** The answer to `transfer-leadership`. */
+  /** The response to `transfer-leadership`. */
   | { readonly kind: "transfer-ended"; readonly id: number; readonly outcome: TransferOutcome };
 
 /** Only "done" means that the target leads. A failed transfer changes nothing in the log. */

@@ -15,7 +15,7 @@ export class ForwardedReads {
 
   /**
    * @param nextId Numbers the forwarded batches. A number must not repeat within a term, even after a restart: a late
-   *   answer to the earlier batch would give a new read an old index.
+   *   response to the earlier batch would give a new read an old index.
    */
   constructor(limits: ForwardLimits, dependencies: { readonly nextId: () => number }) {
     this.#limits = limits;
@@ -50,7 +50,7 @@ export class ForwardedReads {
     return reads;
   }
 
-  /** Counts one tick. @returns The reads of a batch that got no answer in time. */
+  /** Counts one tick. @returns The reads of a batch that got no response in time. */
   tick(): readonly number[] {
     if (this.#outstanding === undefined) return [];
     this.#outstanding.ticks += 1;

@@ -77,7 +77,7 @@ export type RaftInput =
    */
   | { readonly kind: "compacted"; readonly at: EntryId; readonly chain: number }
   /**
-   * The answer to `open-snapshot`: the view shows the state after entry `at`, with the configuration at that point.
+   * The response to `open-snapshot`: the view shows the state after entry `at`, with the configuration at that point.
    */
   | {
       readonly kind: "snapshot-opened";
@@ -90,17 +90,17 @@ export type RaftInput =
    * `open-snapshot`.
    */
   | { readonly kind: "snapshot-closed"; readonly to: MemberId; readonly transfer: number }
-  /** The answer to `fetch-snapshot`: the whole snapshot is here, verified and durable, but not in use yet. */
+  /** The response to `fetch-snapshot`: the whole snapshot is here, verified and durable, but not in use yet. */
   | { readonly kind: "snapshot-staged"; readonly transfer: number }
   /**
    * The negative answer to `fetch-snapshot`: it is not available or not what was offered. A later offer starts again.
    */
   | { readonly kind: "snapshot-failed"; readonly transfer: number }
-  /** The answer to `install-snapshot`: the snapshot has replaced the state, durably. */
+  /** The response to `install-snapshot`: the snapshot has replaced the state, durably. */
   | { readonly kind: "snapshot-installed"; readonly index: LogIndex }
-  /** The answer to `fetch`: consecutive entries starting at `from`, or none if they can't be read. */
+  /** The response to `fetch`: consecutive entries starting at `from`, or none if they can't be read. */
   | { readonly kind: "fetched"; readonly from: LogIndex; readonly entries: readonly Entry[] }
-  /** The answer to `ask-witness`. Answers may be late, repeated or out of order. A claim is reported only once it is durable. */
+  /** The response to `ask-witness`. Answers may be late, repeated or out of order. A claim is reported only once it is durable. */
   | {
       readonly kind: "witness-answered";
       readonly object: string;

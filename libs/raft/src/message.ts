@@ -4,8 +4,8 @@ import type { Entry, EntryId, LogIndex, MemberId, SnapshotHead, Term } from "./t
  * Messages between members. Each kind has only its own fields. `term` is the sender's term. In a pre-vote it is the
  * term that the sender would campaign in, and a granted answer repeats that term.
  *
- * `round` numbers are assigned by the leader, rise within its term, and are repeated in answers. They tell *when the
- * request was sent*. Check-quorum and ReadIndex count that time, never the time at which an answer arrived.
+ * `round` numbers are assigned by the leader, rise within its term, and are repeated in responses. They tell *when the
+ * request was sent*. Check-quorum and ReadIndex count that time, never the time at which a response arrived.
  */
 export type Message =
   | {
@@ -39,7 +39,7 @@ export type Message =
       readonly kind: "heartbeat-response";
       readonly term: Term;
       readonly round: number;
-      /** The sender's state is damaged. It needs a snapshot, even if its log is complete. */
+      /** The sender's state is corrupt. It needs a snapshot, even if its log is complete. */
       readonly needsSnapshot: boolean;
     }
   /** The leader transfers its leadership: the receiver must campaign at once (thesis §3.10). */

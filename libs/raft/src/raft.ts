@@ -262,7 +262,7 @@ export class Raft {
 
   /**
    * Answers a message of an older term, which changes nothing here. The sender learns the new term: a deposed leader
-   * resigns, and a member stuck in an old term can continue. A vote request gets no answer. Its sender may be a
+   * resigns, and a member stuck in an old term can continue. A vote request gets no response. Its sender may be a
    * candidate of the current term by now and would count the refusal; its next pre-vote tells it the term.
    */
   #answerOutdated(from: MemberId, message: Message): void {

@@ -8,11 +8,11 @@
  * anything when the round began. The noted index is then the *read index*: any state that has applied it may answer the read.
  *
  * Only a round that *began after* the arrival of a read proves this. There is one round for reads at a time, and all reads that arrive
- * meanwhile share the next one. For example, a read that arrives while round 8 is under way isn't confirmed by the answers to round 8, even
+ * meanwhile share the next one. For example, a read that arrives while round 8 is under way isn't confirmed by the responses to round 8, even
  * if they arrive after it. It waits for the next round.
  *
  * Rounds have the leader's own numbers, which rise within a term. etcd's Raft marks the heartbeats with an id that the requester has made.
- * If such an id is repeated, a late answer to an old request can confirm a new one. The thesis has two more ways: writing each read to the
+ * If such an id is repeated, a late response to an old request can confirm a new one. The thesis has two more ways: writing each read to the
  * log, which costs a sync, and a lease for the leader, which is safe only as long as the clocks are.
  */
 import type { LogIndex, MemberId } from "./types";

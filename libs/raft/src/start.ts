@@ -17,7 +17,7 @@ export interface RaftStart {
   readonly tail: readonly Entry[];
   /**
    * The applied index of the state machine; `apply` continues after it. If it is below `compacted`, the state is
-   * damaged: the entries in between are gone. The member then follows and votes, but neither campaigns nor applies
+   * corrupt: the entries in between are gone. The member then follows and votes, but neither campaigns nor applies
    * entries until a snapshot has replaced its state.
    */
   readonly applied: LogIndex;

@@ -18,7 +18,7 @@ export interface RaftStatus {
   /** The newest entry that this member may call committed to others. */
   readonly committed: EntryId;
   readonly applied: LogIndex;
-  /** False: the applied state is damaged or being replaced, and must not be read. */
+  /** False: the applied state is corrupt or being replaced, and must not be read. */
   readonly stateIsWhole: boolean;
   /** The newest entry that the log has lost. The member is in repair mode until its log is as complete as before. */
   readonly repairUntil: EntryId | undefined;
@@ -26,7 +26,7 @@ export interface RaftStatus {
   readonly configuration: Configuration;
   /** Leader only: the target of a transfer in progress. */
   readonly transferee: MemberId | undefined;
-  /** Reads that wait for a round or for the leader's answer. */
+  /** Reads that wait for a round or for the leader's response. */
   readonly pendingReads: number;
   /** The number of appends that were dropped because an entry did not match its chain hash. */
   readonly damagedAppends: number;
@@ -57,7 +57,7 @@ export interface PeerStatus {
   readonly state: Progress["state"];
   readonly match: LogIndex;
   readonly next: LogIndex;
-  /** True if nothing can be sent until an answer to a probe arrives or until the window has room. */
+  /** True if nothing can be sent until a response to a probe arrives or until the window has room. */
   readonly paused: boolean;
   readonly inflight: number;
   /** True if the member has answered a message that was sent within the last election timeout. */

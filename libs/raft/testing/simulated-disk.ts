@@ -8,7 +8,7 @@ import { configurationAfter } from "./configuration-data";
 export type PersistEffect = Extract<RaftEffect, { kind: "persist" }>;
 
 /**
- * The durable data of a simulated member: only completed writes survive a crash, and damage may lose some of them too.
+ * The durable data of a simulated member: only completed writes survive a crash, and corruption may lose some of them too.
  */
 export class SimulatedDisk {
   #compacted: SnapshotHead;
@@ -91,7 +91,7 @@ export class SimulatedDisk {
   }
 
   /**
-   * Drops the last `count` entries, as a damaged write-ahead log would. Term and vote are stored elsewhere and stay.
+   * Drops the last `count` entries, as a corrupt write-ahead log would. Term and vote are stored elsewhere and stay.
    *
    * @param noticed True if the next start detects the loss.
    */

@@ -25,7 +25,7 @@ export class TimedCluster {
   readonly stalled = new Set<number>();
   /** The time until a request reaches the store. After `Infinity`, the shell reports a failure at once. */
   storeTicks = 0;
-  /** What the shell says with each answer. */
+  /** What the shell says with each response. */
   headStartTicks: number | undefined;
   isCut: (from: number, to: number) => boolean = () => false;
   #now = 0;

@@ -102,7 +102,7 @@ export class Alarms {
 }
 
 /**
- * True if the damaged members are known and a majority of sound ones is left. Damaged members are fenced and take no part, so
+ * True if the corrupt members are known and a majority of sound ones is left. Corrupt members are fenced and take no part, so
  * writes are as safe as if these members were down. An alarm without a member id says that no majority agrees on the state. Removed
  * members don't count. With a witness, a sound half is enough.
  */

@@ -11,7 +11,7 @@ function applied(state: StateFixture, ...commands: readonly Command[]): readonly
 
 const put = (key: string): Command => ({ kind: "put", request: putRequest(key, "x".repeat(400)) });
 
-/** A store with "a", "b" and "c", whose values together exceed the limit of an answer. */
+/** A store with "a", "b" and "c", whose values together exceed the limit of a response. */
 function prepared(clusterVersion: number): StateFixture {
   const state = new StateFixture();
   const members = [{ id: 1n as MemberId, name: "", peerUrls: ["http://n1"], clientUrls: [] }];
@@ -39,7 +39,7 @@ const mixed: Command = {
 };
 const TOO_LARGE = { ok: false, error: { code: "answer-too-large" } };
 
-describe("a write whose answer is too large", () => {
+describe("a write whose response is too large", () => {
   it("is refused and changes nothing", () => {
     const state = prepared(3);
     const { revision } = state.machine.position;

@@ -156,11 +156,11 @@ describe("the cost of a batch", () => {
     return state.apply(entriesOf(state, Array.from({ length: N }, () => commands).flat()), options);
   }
 
-  it.each(READING)("has no answers that nobody waits for: %s", (_what, commands) => {
+  it.each(READING)("has no responses that nobody waits for: %s", (_what, commands) => {
     expect(heldBytes(firstBatch(commands, { answered: new Set() }).outcomes)).toBe(0);
   });
 
-  it.each(READING)("ends it when its answers hold enough: %s", (_what, commands) => {
+  it.each(READING)("ends it when its responses hold enough: %s", (_what, commands) => {
     const { outcomes } = firstBatch(commands, { costMax: { rows: Infinity, bytes: 3 * VALUE.length } });
     expect(heldBytes(outcomes)).toBeGreaterThan(VALUE.length);
     expect(heldBytes(outcomes)).toBeLessThan(4 * VALUE.length);

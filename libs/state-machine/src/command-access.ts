@@ -50,7 +50,7 @@ export function refusalOfCommand(by: CallerAccess, command: Command): AuthError 
 }
 
 /**
- * Returns why the caller may not get the answer to a read, while authentication is on.
+ * Returns why the caller may not get the response to a read, while authentication is on.
  *
  * @param leases Lists all leases.
  */

@@ -34,7 +34,7 @@ class OffersBench {
   caller: Caller | undefined;
   /** The rows that the last request has read. */
   rows = 0;
-  /** The values of the last answer. */
+  /** The values of the last response. */
   values: string[] = [];
   readonly #rows = new MemoryKeyValueStore<StateColumn>(STATE_COLUMNS);
   store = new StateMachine({}, { view: this.#rows });

@@ -6,7 +6,7 @@
  *
  * Offers are only advice, and no part of the replicated state. A take is still the worker's own transaction, which compares the job's
  * key. So a new leader, a forgotten offer or a worker that doesn't ask can only make a take fail. A command that takes "the oldest job"
- * would save the question. But after a lost answer, its worker wouldn't know which job to look for.
+ * would save the question. But after a lost response, its worker wouldn't know which job to look for.
  */
 import { binaryString, bytesOfBinaryString, equalBytes, invariant, successorOf, utf8 } from "@quorate/base";
 import {

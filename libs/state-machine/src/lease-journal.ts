@@ -41,7 +41,7 @@ export class LeaseJournal {
     if (index < this.knownAfter) return undefined;
     const later = this.#changes.slice(this.#changes.findLastIndex((change) => change.index <= index) + 1);
     const keys = [...new Set(later.map(({ id }) => id))].map(recordKey);
-    // A copy, because a store may reuse the memory of its answer.
+    // A copy, because a store may reuse the memory of its response.
     const values = keys.map((key) => Uint8Array.from(view.get("lease", key) ?? EMPTY_BYTES));
     return { column: CHANGED_LEASES, keys, values };
   }

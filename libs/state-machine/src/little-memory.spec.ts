@@ -114,7 +114,7 @@ const fullLogs = fc
 
 // Goal: memory limits change nothing that a client or another member can see. Method: a twin without limits applies the same log.
 describe("a member with little memory", () => {
-  it("has the same rows, hashes and answers, also if it reads the answers much later", async () => {
+  it("has the same rows, hashes and answers, also if it reads the responses much later", async () => {
     let [steps, unread] = [0, 0];
     await fc.assert(
       fc.property(

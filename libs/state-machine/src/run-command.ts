@@ -39,7 +39,7 @@ export interface CommandStore extends LeaseStore {
   /** At least the bytes of all keys and values that the session can read. */
   readonly storedBytes: () => number;
   entry: CommittedEntry;
-  /** Set if somebody waits for the answer. Whether a command fails must not depend on this. */
+  /** Set if somebody waits for the response. Whether a command fails must not depend on this. */
   room: AnswerRoom | undefined;
   costs: Map<CommandOutcome, CommandCost> | undefined;
 }
@@ -49,7 +49,7 @@ const ROW_COST = 256;
 /** Gateways estimate lower costs well enough from the request. */
 const UNREPORTED_COST_MAX = 16 * 1024;
 
-/** Runs a command, and measures its cost if somebody waits for the answer. */
+/** Runs a command, and measures its cost if somebody waits for the response. */
 export function runCommand(store: CommandStore, command: Command): CommandOutcome {
   const { session, room } = store;
   if (room === undefined) return run(store, command);
@@ -159,7 +159,7 @@ function runDeleteRange(store: CommandStore, request: DeleteRangeRequest): Comma
   return { ok: true, response: { kind: "delete-range", response } };
 }
 
-/** All members refuse a command whose answer exceeds these limits. */
+/** All members refuse a command whose response exceeds these limits. */
 function answerLimitsOf({ session, membership, storedBytes }: CommandStore): AnswerLimits {
   const { limitsResponses } = rulesAt(membership.membership.clusterVersion);
   return {

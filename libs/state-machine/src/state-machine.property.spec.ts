@@ -192,7 +192,7 @@ describe("StateMachine", () => {
     );
   });
 
-  it("reaches the same state and effect hashes without answers, wherever its cost ends a batch", async () => {
+  it("reaches the same state and effect hashes without responses, wherever its cost ends a batch", async () => {
     const logs = fc.array(fc.array(commands, { maxLength: 3 }), { minLength: 1, maxLength: 12 });
     await fc.assert(
       fc.property(

@@ -52,7 +52,7 @@ export type CommandOfKind =
   /** Replaces a request in the entry at `index` that no member can apply; see `ApplyReports`. */
   | { readonly kind: "voided"; readonly request: { readonly index: number } };
 
-/** "no-space": the quota is used up. "corrupt": the data of a member is damaged, or its state differs from the others. */
+/** "no-space": the quota is used up. "corrupt": the data of a member is corrupt, or its state differs from the others. */
 export type AlarmType = "no-space" | "corrupt";
 
 /** A problem of a member, or of the whole cluster. */
@@ -178,7 +178,7 @@ export interface LastRevisionError {
   readonly code: "no-revision-left";
 }
 
-/** The answer to a delete or transaction would exceed `ANSWER_BYTES_MAX`, so nothing was changed. */
+/** The response to a delete or transaction would exceed `ANSWER_BYTES_MAX`, so nothing was changed. */
 export interface AnswerTooLargeError {
   readonly code: "answer-too-large";
 }
@@ -196,9 +196,9 @@ export type CommandOutcome =
 export interface ApplyOptions {
   /** The batch ends after the entry with which it reaches one of these. Default: it takes all entries. */
   readonly costMax?: Readonly<BatchCost>;
-  /** The indexes of the entries whose answers somebody waits for. The outcomes of others hold no key-values. Default: all. */
+  /** The indexes of the entries whose responses somebody waits for. The outcomes of others hold no key-values. Default: all. */
   readonly answered?: ReadonlySet<number>;
-  /** The bytes of key-values that the batch reads for its answers. Further ones are left unread. Default: no limit. */
+  /** The bytes of key-values that the batch reads for its responses. Further ones are left unread. Default: no limit. */
   readonly answerBytesMax?: number | undefined;
   /** The bytes of key-values that answers of earlier batches still hold. Many of them leave less room for this batch. */
   readonly unsentAnswerBytes?: number | undefined;
@@ -215,7 +215,7 @@ export interface ApplySteps {
 
 /** What a command has made the store do. */
 export interface CommandCost {
-  /** The bytes that it has read, written or asked for in its answer, and a fixed amount for each row. */
+  /** The bytes that it has read, written or asked for in its response, and a fixed amount for each row. */
   readonly bytes: number;
   readonly keptValues: readonly KeptValue[];
 }
@@ -284,7 +284,7 @@ export type ReadOfKind =
   | { readonly kind: "page"; readonly request: RangeRequest }
   /** As much of a range as the budget allows. */
   | { readonly kind: "slice"; readonly request: RangeRequest }
-  /** Only checks a range. Its key-values are read while the answer is sent. */
+  /** Only checks a range. Its key-values are read while the response is sent. */
   | { readonly kind: "unread"; readonly request: RangeRequest }
   | { readonly kind: "txn"; readonly request: TxnRequest }
   /** All lease ids in the order of their grants. */

@@ -20,7 +20,7 @@ interface Link {
   readonly chunks?: number;
   readonly chunkBytes?: number;
   readonly roundTripMs?: number;
-  /** The time that the sender needs for each answer. */
+  /** The time that the sender needs for each response. */
   readonly readingMs?: number;
   readonly isLost?: (now: number, request: number) => boolean;
 }
@@ -89,7 +89,7 @@ describe("ChunkFetcher", () => {
     expect(seen.queueMs).toBeLessThan(QUEUE_MS_MAX);
   });
 
-  it("sends little twice over a link whose smallest window takes longer than an answer should", () => {
+  it("sends little twice over a link whose smallest window takes longer than a response should", () => {
     const seen = fetchOver({ megabits: () => 0.05, chunks: 3 });
     expect(seen.arrived).toBe(3);
     expect(seen.overhead).toBeLessThan(1.05);

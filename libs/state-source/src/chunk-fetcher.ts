@@ -19,7 +19,7 @@ export interface ChunkFetcherOptions {
   readonly answerMs: number;
   /** The sender counts as silent after this many milliseconds in which nothing has arrived. */
   readonly giveUpMs: number;
-  /** If set, the sender must be there from the start, and must give its first answer within this many milliseconds. */
+  /** If set, the sender must be there from the start, and must give its first response within this many milliseconds. */
   readonly firstAnswerMs?: number;
 }
 
@@ -28,7 +28,7 @@ export interface FetchedChunk extends SnapshotChunk {
   readonly encoded: Uint8Array;
 }
 
-/** "gone": the sender has no such view. "silent": it doesn't answer. "malformed": this build can't read its answer. */
+/** "gone": the sender has no such view. "silent": it doesn't answer. "malformed": this build can't read its response. */
 export type ChunkOutcome = FetchedChunk | "gone" | "silent" | "malformed";
 
 interface WantedChunk {
@@ -112,7 +112,7 @@ export class ChunkFetcher {
     const requestedAt = (part.requestedAt = clock.now());
     this.#checkLater(part);
     const payload = request(part.chunk.sequence, { offset: part.offset, bytes: part.bytes });
-    // A late answer still counts, also after the request was repeated.
+    // A late response still counts, also after the request was repeated.
     transport.request(subject, payload, { timeoutMs: giveUpMs }, (result) => {
       if (!this.#open.has(part)) return;
       if (result.kind === "answer") this.#answered(part, result, clock.now() - requestedAt);
@@ -176,7 +176,7 @@ export class ChunkFetcher {
     this.#settle(chunk, { ...decoded, encoded });
   }
 
-  /** Requests for chunks behind the last one get no answer, and would take the room in the window. */
+  /** Requests for chunks behind the last one get no response, and would take the room in the window. */
   #endWith({ sequence }: WantedChunk): void {
     this.#lastSequence = sequence;
     for (const chunk of this.#wanted) if (chunk.sequence > sequence) this.#drop(chunk);

@@ -38,7 +38,7 @@ export class LinkWindow {
     this.#resize(this.#bytes + bytes * (factor - 1));
   }
 
-  /** An answer is missing. The link may have become slower. */
+  /** A response is missing. The link may have become slower. */
   lost(): void {
     this.#resize(this.#bytes / 2);
   }

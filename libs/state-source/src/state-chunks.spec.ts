@@ -23,7 +23,7 @@ const MEMBER_IDLE_MS = 30_000;
 
 interface Reading {
   readonly bytesPerSecondMax?: number;
-  /** The time that the member needs for each answer, in milliseconds. */
+  /** The time that the member needs for each response, in milliseconds. */
   readonly answerMs?: number;
   /** The time that the reader needs for each chunk, in milliseconds. */
   readonly storeMs?: number;
@@ -109,7 +109,7 @@ describe("StateChunks", () => {
     expect(await timesAsked({ leaves: true })).toHaveLength(5);
   });
 
-  it("uses late answers", async () => {
+  it("uses late responses", async () => {
     expect(await timesAsked({ answerMs: 2500 })).toHaveLength(CHUNKS);
   });
 });

@@ -30,13 +30,13 @@ export interface StateChunksOptions {
 
 /** Shorter pauses would cost more than they help. */
 const PAUSE_MS_MIN = 5;
-/** The first answer may take this many times longer, because the member must create a view of its state and may be busy. */
+/** The first response may take this many times longer, because the member must create a view of its state and may be busy. */
 const OPEN_ANSWERS = 3;
 /** A member closes a view that isn't read for 30 s. This interval in milliseconds keeps it open. */
 const KEEP_MS = 10_000;
 /** After this many intervals without a chunk the member may close the view, because an open view keeps old data on its disk. */
 const KEEPS_MAX = 60;
-/** No chunk has this number, so the answer is short. */
+/** No chunk has this number, so the response is short. */
 const NO_SEQUENCE = 2 ** 31 - 1;
 
 /** Some rows, decoded and as the member encoded them. */
@@ -95,7 +95,7 @@ export class StateChunks implements Disposable {
   /**
    * All rows, ordered by column and key. `open` must have returned "open".
    *
-   * @throws {StateLostError} The rest can't be read or is damaged.
+   * @throws {StateLostError} The rest can't be read or is corrupt.
    */
   async *chunks(): AsyncGenerator<StateChunk> {
     const { windowChunks } = this.options;

@@ -31,7 +31,7 @@ export interface HeldState extends Disposable {
   readonly chunks: StateChunks;
 }
 
-/** How long to wait for answers to a request to all members. */
+/** How long to wait for responses to a request to all members. */
 const CALL_MS = 300;
 const CALLS_MAX = 10;
 const STATUS_MS = 1000;

@@ -13,7 +13,7 @@ import { processorLevel } from "./portable/processor";
 export { compiledEngine };
 
 const CHOICE = "quorate.engine-file";
-/** The root of the checkout or of the package `quorate`, or the folder of the programs in an image. */
+/** The root of the checkout or of the package `quorate`, or the directory of the programs in an image. */
 const PROGRAM_FOLDER = __dirname.replace(/(?:\/(?:libs|services)\/[^/]+\/(?:src|dist))?(?:\/threads)?$/, "");
 
 /**

@@ -71,7 +71,7 @@ export class ManifestReader implements Manifest {
   }
 }
 
-/** @returns `undefined` if the file is damaged. */
+/** @returns `undefined` if the file is corrupt. */
 export function manifestOf(file: Buffer): Manifest | undefined {
   const manifest = new ManifestReader();
   for (const edit of recordsOf(file) ?? []) manifest.apply(edit);
@@ -84,10 +84,10 @@ const SEQUENCE_BYTES = 8;
 /**
  * Returns the sequence number of a log's first write, and the one after its last write. Both are 0 for a log without writes.
  *
- * @returns `undefined` if the file is damaged.
+ * @returns `undefined` if the file is corrupt.
  */
 export function sequencesOf(log: Buffer): { readonly first: number; readonly next: number } | undefined {
-  // An open that finds a damaged log writes an empty batch, whose sequence number may go back.
+  // An open that finds a corrupt log writes an empty batch, whose sequence number may go back.
   const batches = recordsOf(log)?.filter((batch) => batch.readUInt32LE(SEQUENCE_BYTES) > 0);
   if (batches === undefined) return undefined;
   const [first, last] = [batches[0], batches.at(-1)];

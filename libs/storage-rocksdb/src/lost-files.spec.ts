@@ -255,7 +255,7 @@ describe("a database whose files another program changes", () => {
     expect(new NeededFiles(directory).missing()).toMatch(/\.sst$/);
   }, 60_000);
 
-  it("counts the size of a log once, and not at all if it is set aside", () => {
+  it("counts the size of a log once, and not at all if it is quarantined", () => {
     fs.writeFileSync(join(directory, "after-gap-000003.log"), new Uint8Array(600_000));
     expect(store.sizeBytes()).toBeLessThan(600_000);
   });

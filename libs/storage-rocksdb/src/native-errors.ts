@@ -38,7 +38,7 @@ export function openErrorOf(directory: string, cause: unknown): StorageError {
     );
   }
   if (DISK_FULL.test(text)) return fullErrorOf(what, cause);
-  // Opening also writes, so a failing disk doesn't mean that the stored data is damaged.
+  // Opening also writes, so a failing disk doesn't mean that the stored data is corrupt.
   if (/(sync|append|write).*(input\/output error|EIO)/is.test(text)) {
     return new StorageWriteError(
       `${what}: the disk failed. Start again; if it goes on failing, replace it and this member. (${text})`,

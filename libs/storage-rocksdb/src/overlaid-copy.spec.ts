@@ -114,7 +114,7 @@ describe("a database over which an earlier copy was copied", () => {
     expect(await keys()).toBe(expected);
   });
 
-  it("doesn't get a log back that an earlier repair has set aside", async () => {
+  it("doesn't get a log back that an earlier repair has quarantined", async () => {
     fillMemtable();
     put("d");
     await copyBack();

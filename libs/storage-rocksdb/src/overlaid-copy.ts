@@ -95,7 +95,7 @@ function setLogsAfterGapAside(
   let expected = manifest.lastSequence + 1;
   for (const [at, name] of logs.entries()) {
     const batches = sequencesOf(readFileSync(join(directory, name)));
-    if (batches === undefined) return undefined; // RocksDB itself stops at a damaged record
+    if (batches === undefined) return undefined; // RocksDB itself stops at a corrupt record
     const isJudged = numberOf(name) >= manifest.nextFile && batches.next > 0;
     if (isJudged && batches.first < expected) return FOREIGN;
     if (isJudged && batches.first > expected) {

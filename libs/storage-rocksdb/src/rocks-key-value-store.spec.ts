@@ -111,7 +111,7 @@ describe("RocksKeyValueStore", () => {
     });
   });
 
-  it("refuses a damaged database and leaves it unlocked", async () => {
+  it("refuses a corrupt database and leaves it unlocked", async () => {
     const directory = newDirectory();
     await (await open(directory))[Symbol.asyncDispose]();
     const manifest = join(
@@ -130,7 +130,7 @@ describe("RocksKeyValueStore", () => {
     await (await open(directory))[Symbol.asyncDispose]();
   });
 
-  it("reports a damaged table as corruption, for reads and scans", async () => {
+  it("reports a corrupt table as corruption, for reads and scans", async () => {
     const directory = newDirectory();
     const filled = await open(directory);
     const batch = filled.batch();

@@ -55,7 +55,7 @@ export const RocksLogStorage = {
    * @param expected The expected owner of the log; not checked if missing.
    * @throws {StorageIdentityError} The directory holds no member, or another one.
    * @throws {StorageFormatError} A newer version wrote the log. Nothing was changed.
-   * @throws {StorageCorruptionError} Files or rows are missing or damaged.
+   * @throws {StorageCorruptionError} Files or rows are missing or corrupt.
    */
   async open(options: RocksLogStorageOptions, expected?: LogExpectation): Promise<LogStorage> {
     const { directory } = options;

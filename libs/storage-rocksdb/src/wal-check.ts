@@ -3,16 +3,16 @@ import { crc32c } from "@quorate/base";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** A place where a write-ahead log is damaged. */
+/** A place where a write-ahead log is corrupt. */
 export interface WalDamage {
   readonly file: string;
   readonly offset: number;
   /**
-   * "rot": sound records follow, so the damaged record was once complete. "torn": none follow, as after a crash during a write. A log
+   * "rot": sound records follow, so the corrupt record was once complete. "torn": none follow, as after a crash during a write. A log
    * that has lost its end looks the same.
    */
   readonly kind: "rot" | "torn";
-  /** Sound records after a damaged one. RocksDB silently drops them all when it opens the database. */
+  /** Sound records after a corrupt one. RocksDB silently drops them all when it opens the database. */
   readonly soundAfter: number;
 }
 
@@ -31,7 +31,7 @@ const MASK_DELTA = 0xa282ead8;
 
 /**
  * Reads the write-ahead logs of a closed database, oldest first, and finds records with a wrong checksum. Must be called before the
- * database is opened, because opening silently drops everything after the first damaged record.
+ * database is opened, because opening silently drops everything after the first corrupt record.
  *
  * @returns An empty list if all records are sound.
  */
@@ -54,7 +54,7 @@ export const PART = { whole: 1, first: 2, middle: 3, last: 4 } as const;
 /**
  * Returns the payloads in a write-ahead log or a manifest, which have the same format. Like RocksDB, it ignores a torn record at the end.
  *
- * @returns `undefined` if sound records follow a damaged one.
+ * @returns `undefined` if sound records follow a corrupt one.
  */
 export function recordsOf(bytes: Buffer): Buffer[] | undefined {
   const records: Buffer[] = [];
@@ -72,7 +72,7 @@ export function recordsOf(bytes: Buffer): Buffer[] | undefined {
 interface Scan {
   /** The number of sound records. */
   readonly sound: number;
-  /** The start of the first damaged record. */
+  /** The start of the first corrupt record. */
   readonly badAt: number | undefined;
   readonly soundAfter: number;
 }

@@ -35,7 +35,7 @@ describe("An anchor slot", () => {
     expect(decodeAnchorSlot(slot)).toEqual({ kind: "record", sequence: 8, record });
   });
 
-  it("is damaged if it is too short, and empty if it has only zeros", () => {
+  it("is corrupt if it is too short, and empty if it has only zeros", () => {
     const slot = encodeAnchorSlot(8, record);
 
     expect(decodeAnchorSlot(slot.subarray(0, 100))).toEqual({ kind: "damaged" });
@@ -43,7 +43,7 @@ describe("An anchor slot", () => {
     expect(decodeAnchorSlot(new Uint8Array(ANCHOR_SLOT_BYTES))).toEqual({ kind: "empty" });
   });
 
-  it("of a newer version is refused and not overwritten like a damaged one", () => {
+  it("of a newer version is refused and not overwritten like a corrupt one", () => {
     const slot = encodeAnchorSlot(8, record);
     writeUint32(slot, 8, 2);
     writeUint32(slot, ANCHOR_SLOT_BYTES - 4, crc32c(slot.subarray(0, ANCHOR_SLOT_BYTES - 4)));

@@ -2,7 +2,7 @@ import { crc32c, readUint32, readUint64, textOf, utf8, writeUint32, writeUint64 
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type { AnchorRecord } from "./anchor";
 
-/** The block size of most disks, so a torn write to one slot can't damage the other. */
+/** The block size of most disks, so a torn write to one slot can't corrupt the other. */
 export const ANCHOR_SLOT_BYTES = 4096;
 
 /**

@@ -24,7 +24,7 @@ export interface AnchorRecord {
 export interface Anchor extends Disposable {
   /** The newest readable record when the anchor was opened; `undefined` if there was none. */
   readonly found: AnchorRecord | undefined;
-  /** The number of damaged slots. A crash during a write damages one. */
+  /** The number of corrupt slots. A crash during a write corrupts one. */
   readonly damagedSlots: number;
   /**
    * The record is durable when this returns.

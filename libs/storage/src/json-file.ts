@@ -27,7 +27,7 @@ export function readJsonFile<T>(path: string, kind: JsonFormat<T>): T | undefine
   return text === undefined ? undefined : parseStoredJson(text, kind, path);
 }
 
-/** For a file that a member can do without. @returns `undefined` if it is missing, unreadable, damaged or of a newer build. */
+/** For a file that a member can do without. @returns `undefined` if it is missing, unreadable, corrupt or of a newer build. */
 export function readJsonFileIfWhole<T>(path: string, kind: JsonFormat<T>): T | undefined {
   try {
     return readJsonFile(path, kind);
@@ -36,7 +36,7 @@ export function readJsonFileIfWhole<T>(path: string, kind: JsonFormat<T>): T | u
   }
 }
 
-/** @returns `undefined` if the file is missing or damaged. @throws {StorageFormatError} A newer build wrote it. */
+/** @returns `undefined` if the file is missing or corrupt. @throws {StorageFormatError} A newer build wrote it. */
 export function readJsonFileUnlessDamaged<T>(path: string, kind: JsonFormat<T>): T | undefined {
   try {
     return readJsonFile(path, kind);

@@ -122,7 +122,7 @@ export class KeyValueLogStorage implements LogStorage {
    *
    * @throws {StorageIdentityError} The store holds no member, or not the expected one.
    * @throws {StorageFormatError} A newer version wrote the log. Nothing was changed.
-   * @throws {StorageCorruptionError} A row is missing or damaged.
+   * @throws {StorageCorruptionError} A row is missing or corrupt.
    */
   static open(
     options: KeyValueLogStorageOptions,

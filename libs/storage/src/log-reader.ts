@@ -27,7 +27,7 @@ export interface LogReaderOptions {
   readonly tailBytesMax: number;
 }
 
-/** Reads and checks the rows of a log. A missing, damaged or misplaced row is an error. */
+/** Reads and checks the rows of a log. A missing, corrupt or misplaced row is an error. */
 export class LogReader {
   readonly #options: LogReaderOptions;
   readonly #store: KeyValueStore<LogColumn>;

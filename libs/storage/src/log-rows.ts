@@ -43,7 +43,7 @@ export const LOG_COLUMNS: readonly LogColumn[] = [...ENTRY_COLUMNS, "meta"];
  *   meta    "term-run/" index (8)             term (8): entries from this index on have it
  * ```
  *
- * Numbers are big endian. The checksum covers the key too, so a row in the wrong place counts as damaged.
+ * Numbers are big endian. The checksum covers the key too, so a row in the wrong place counts as corrupt.
  */
 export const LOG_FORMAT = 2;
 
@@ -87,7 +87,7 @@ export function entryRow(key: Uint8Array, entry: Entry, scratch?: Uint8Array): U
   return sealRow(key, row);
 }
 
-/** @returns `undefined` if the row is damaged. `data` is a view into `row`. */
+/** @returns `undefined` if the row is corrupt. `data` is a view into `row`. */
 export function entryOf(key: Uint8Array, row: Uint8Array): Entry | undefined {
   const body = openRow(key, row);
   if (body === undefined || body.length < ENTRY_HEADER_BYTES || key.length !== 8) return undefined;
@@ -108,7 +108,7 @@ export function numbersRow(key: Uint8Array, numbers: readonly number[]): Uint8Ar
   return sealRow(key, row);
 }
 
-/** @returns `undefined` if the row is damaged or doesn't hold `count` numbers. */
+/** @returns `undefined` if the row is corrupt or doesn't hold `count` numbers. */
 export function numbersOf(key: Uint8Array, row: Uint8Array, count: number): readonly number[] | undefined {
   const body = openRow(key, row);
   if (body?.length !== 8 * count) return undefined;

@@ -27,7 +27,7 @@ export interface LogStart {
   readonly termRuns: readonly EntryId[];
   /** The newest entries up to `tailBytesMax`, and all uncommitted ones, without gaps. Their checksums were verified. */
   readonly tail: readonly Entry[];
-  /** True if this log has an anchor, so that a missing one means damage. The oldest logs have none. */
+  /** True if this log has an anchor, so that a missing one means corruption. The oldest logs have none. */
   readonly anchored: boolean;
 }
 
@@ -60,7 +60,7 @@ export type LogCompacted = LogPosition;
 /**
  * The Raft log and hard state of one member. It is synchronous and belongs to the log-writer thread.
  *
- * Every stored entry has its own crc32. A damaged entry causes an error and is never returned.
+ * Every stored entry has its own crc32. A corrupt entry causes an error and is never returned.
  */
 export interface LogStorage extends AsyncDisposable {
   readonly start: LogStart;
@@ -98,7 +98,7 @@ export interface LogStorage extends AsyncDisposable {
    * Consecutive entries from `from` to `to` (both included). Stops after `bytesMax` bytes of data, but returns at least one entry.
    * Empty if `from` was already removed.
    *
-   * @throws {StorageCorruptionError} An entry is missing or damaged.
+   * @throws {StorageCorruptionError} An entry is missing or corrupt.
    */
   read(from: LogIndex, to: LogIndex, bytesMax: number): Entry[];
 }

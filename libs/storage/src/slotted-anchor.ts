@@ -21,7 +21,7 @@ export interface AnchorMedium extends Disposable {
 const SLOTS = [0, 1] as const;
 
 /**
- * An {@link Anchor} of two slots that are written in turn. A crash during a write damages the older slot, and the newer one still
+ * An {@link Anchor} of two slots that are written in turn. A crash during a write corrupts the older slot, and the newer one still
  * holds the last record that others could rely on.
  */
 export class SlottedAnchor implements Anchor {

@@ -63,7 +63,7 @@ export function anchorContract(name: string, newPlace: () => Promise<AnchorPlace
     });
 
     it.each([0, 50, 100, 4000, ANCHOR_SLOT_BYTES - 1])(
-      "returns the record before if byte %i of the newest slot is damaged, and then overwrites the damage",
+      "returns the record before if byte %i of the newest slot is corrupt, and then overwrites the corruption",
       async (offset) => {
         write(record(1), record(2), record(3)); // the third is in the first slot
         await place.flip(offset);
@@ -77,7 +77,7 @@ export function anchorContract(name: string, newPlace: () => Promise<AnchorPlace
       },
     );
 
-    it("ignores damage to the older slot", async () => {
+    it("ignores corruption to the older slot", async () => {
       write(record(1), record(2), record(3));
       await place.flip(ANCHOR_SLOT_BYTES + 20);
 
@@ -85,7 +85,7 @@ export function anchorContract(name: string, newPlace: () => Promise<AnchorPlace
       expect(damagedSlots()).toBe(1);
     });
 
-    it("has no record but reports damage if both slots are damaged", async () => {
+    it("has no record but reports corruption if both slots are corrupt", async () => {
       write(record(1), record(2));
       await place.flip(30);
       await place.flip(ANCHOR_SLOT_BYTES + 30);

@@ -442,7 +442,7 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
       });
     });
 
-    describe("damage", () => {
+    describe("corruption", () => {
       const entries = "log";
 
       beforeEach(async () => {

@@ -88,9 +88,9 @@ export function readTlsFile<Content>(
 }
 
 /**
- * Returns all certificates, whatever stands around them. OpenSSL would skip a damaged one, so a half written file would lock clients out.
+ * Returns all certificates, whatever stands around them. OpenSSL would skip a corrupt one, so a half written file would lock clients out.
  *
- * @throws {Error} The file has no certificate in PEM, or a damaged one.
+ * @throws {Error} The file has no certificate in PEM, or a corrupt one.
  */
 export function certificatesIn(file: Buffer): X509Certificate[] {
   const blocks = file

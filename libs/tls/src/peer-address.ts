@@ -2,7 +2,7 @@ import type { X509Certificate } from "node:crypto";
 import { lookup, lookupService } from "node:dns/promises";
 import { isForHost } from "./host-names";
 
-/** The system's resolver, which also reads /etc/hosts. Both functions reject if there is no answer. */
+/** The system's resolver, which also reads /etc/hosts. Both functions reject if there is no response. */
 export interface NameLookups {
   addressesOf(name: string): Promise<readonly string[]>;
   nameOf(address: string): Promise<string>;

@@ -12,7 +12,7 @@ export interface WatcherQuotasDependencies {
   readonly clock: Clock;
   /** Counts the open watchers of this process, by user. */
   readonly held: () => ReadonlyMap<string, number>;
-  /** The limits by user. A fan-out has none: it learns them from the answers of gateways. */
+  /** The limits by user. A fan-out has none: it learns them from the responses of gateways. */
   readonly limits?: () => ReadonlyMap<string, number>;
 }
 
@@ -26,7 +26,7 @@ interface Claim {
 interface Round {
   readonly number: number;
   readonly claims: Set<Claim>;
-  /** The processes whose answer is missing. */
+  /** The processes whose response is missing. */
   readonly awaited: Set<string>;
   readonly toldLimits: Map<string, number>;
   readonly timer: Timer;

@@ -24,7 +24,7 @@ export interface BrokerInfo {
  *
  * @param url `nats://HOST:PORT`, as for services.
  * @param settings For a broker that greets only after the TLS handshake.
- * @throws {BrokerUnreachableError} There was no answer within `timeoutMs`, or it was no INFO.
+ * @throws {BrokerUnreachableError} There was no response within `timeoutMs`, or it was no INFO.
  */
 export async function askBroker(
   url: string,

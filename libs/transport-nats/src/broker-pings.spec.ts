@@ -19,7 +19,7 @@ function start(time: VirtualTime, shared = new BrokerPings({}, time)) {
   return { broker, pings: { stop: () => shared.remove(connection) } };
 }
 
-/** Lets the answers arrive. */
+/** Lets the responses arrive. */
 const answersArrive = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 describe("BrokerPings", () => {
@@ -80,7 +80,7 @@ describe("BrokerPings", () => {
     expect(broker.stale).toBe(1);
   });
 
-  it("gives a connection up after two pings without an answer", async () => {
+  it("gives a connection up after two pings without a response", async () => {
     const time = new VirtualTime();
     const { broker, pings } = start(time);
     for (let beat = 0; beat < 10; beat += 1) {

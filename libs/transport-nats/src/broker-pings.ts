@@ -8,7 +8,7 @@ export interface BrokerPingsOptions {
 
 export interface PingedConnection {
   readonly isConnected: () => boolean;
-  /** Resolves with the broker's answer. Rejects if the connection has ended. */
+  /** Resolves with the broker's response. Rejects if the connection has ended. */
   readonly ping: () => Promise<void>;
   /** Counts the bytes that have come from the broker. */
   readonly receivedBytes: () => number;
@@ -17,7 +17,7 @@ export interface PingedConnection {
 
 interface PingState {
   readonly connection: PingedConnection;
-  /** Pings without an answer, in a row. */
+  /** Pings without a response, in a row. */
   unanswered: number;
   receivedBytes: number;
 }
@@ -29,7 +29,7 @@ const TURN_INTERVALS = 3;
 
 /**
  * Finds out whether a broker still answers. The library can do this too, but each connection would wake the process at moments of its
- * own, and a member has six. Connections to one broker take turns, until one of them misses an answer.
+ * own, and a member has six. Connections to one broker take turns, until one of them misses a response.
  */
 export class BrokerPings {
   #states: PingState[] = [];
@@ -66,7 +66,7 @@ export class BrokerPings {
   #next(): void {
     for (const state of this.#states) {
       const bytes = state.connection.receivedBytes();
-      // On a slow link, an answer waits behind a large message. So any byte shows that the broker lives.
+      // On a slow link, a response waits behind a large message. So any byte shows that the broker lives.
       if (bytes !== state.receivedBytes || !state.connection.isConnected()) state.unanswered = 0;
       state.receivedBytes = bytes;
     }
@@ -88,6 +88,6 @@ export class BrokerPings {
       return state.connection.stale();
     }
     state.unanswered += 1;
-    state.connection.ping().then(forget, forget); // without a connection, no answer is missing
+    state.connection.ping().then(forget, forget); // without a connection, no response is missing
   }
 }

@@ -119,7 +119,7 @@ export interface BrokerNeeds {
   readonly probes: readonly string[];
 }
 
-/** The subscription for answers. After a renewal it may be that of another user than `needs` names. */
+/** The subscription for responses. After a renewal it may be that of another user than `needs` names. */
 const OWN_INBOX = /\.inbox\.[^.]+\.[^.]+\.\*\.\*$/;
 
 type Denial = Extract<TransportNotice, { readonly kind: "permission-denied" }>;

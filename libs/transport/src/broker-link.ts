@@ -27,7 +27,7 @@ export interface BrokerLink {
   readonly isEncrypted?: boolean;
   /**
    * Called once, before anything else. `statusChanged` is then called synchronously on each change of the connection.
-   * `answerersLost` is called if messages to these subjects took a way that broke: requests may have no answer.
+   * `answerersLost` is called if messages to these subjects took a way that broke: requests may have no response.
    */
   attach(
     statusChanged: (status: TransportStatus) => void,

@@ -33,8 +33,8 @@ export const TAKES_PARTS: Headers = { [HEADER]: "true" };
 const REPLY_OF_TRANSPORT = /\.(?:service-)?[0-9A-Z]{22}\.r\.[0-9a-z]{1,11}$/;
 
 /**
- * True if the sender of `request` joins an answer in parts. To any other client, each part would look like a whole
- * answer. The client library of 0.4.0 opens watches without the header, so the reply subject of its transport counts too.
+ * True if the sender of `request` joins a response in parts. To any other client, each part would look like a whole
+ * response. The client library of 0.4.0 opens watches without the header, so the reply subject of its transport counts too.
  */
 export function takesParts({ reply, headers }: Pick<InboundMessage, "reply" | "headers">): boolean {
   return (

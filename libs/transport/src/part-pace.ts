@@ -38,7 +38,7 @@ export class PartPace {
       if (result.kind === "answer" || (result.kind === "no-answer" && result.why === "timeout")) {
         const tookMs = clock.now() - askedAt;
         this.window = Math.min(options.windowMax, Math.max(1, Math.round((window * WINDOW_MS) / tookMs)));
-        // Silence may mean an outage, whose end must be noticed soon. Only an answer proves that the link is slow.
+        // Silence may mean an outage, whose end must be noticed soon. Only a response proves that the link is slow.
         const limitMs =
           result.kind === "answer" ? TIMEOUT_MS_MAX : Math.max(timeoutMs, 2 * options.timeoutMsMin);
         this.timeoutMs = Math.min(limitMs, Math.max(options.timeoutMsMin, 2 * tookMs));

@@ -23,7 +23,7 @@ interface Registration {
 }
 
 /**
- * Connects services in the same process. Messages to subjects that only this process subscribes to, and their answers,
+ * Connects services in the same process. Messages to subjects that only this process subscribes to, and their responses,
  * don't go through the broker. This saves both hops and the copies, and for a parcel also the encoding.
  *
  * A service that has lost the broker can't send here either. So it is either connected to all others or to none.

@@ -21,7 +21,7 @@ export interface Transport extends AsyncDisposable {
   /**
    * Sends a message at most once. While disconnected, the message is dropped and not sent later, because a late Raft
    * message is worse than none. `payload` may be reused after the call. Payloads above the broker's limit are
-   * fragmented. One above `MESSAGE_BYTES_MAX` is only possible for an answer and must not change any more, since the
+   * fragmented. One above `MESSAGE_BYTES_MAX` is only possible for a response and must not change any more, since the
    * requester fetches it in parts.
    *
    * @returns False if the message was certainly dropped (disconnected, or too large). True doesn't mean that it
@@ -30,7 +30,7 @@ export interface Transport extends AsyncDisposable {
   publish(subject: string, payload: Uint8Array, options?: PublishOptions): boolean;
 
   /**
-   * Like `publish`, for a large answer: it is sent only as fast as it leaves this process. `payload` must not change meanwhile.
+   * Like `publish`, for a large response: it is sent only as fast as it leaves this process. `payload` must not change meanwhile.
    *
    * @param sent Called once unless this returns false, possibly before it returns. `isUnused` is false if `payload` is above
    *   `MESSAGE_BYTES_MAX`, because the requester has yet to fetch it.
@@ -43,7 +43,7 @@ export interface Transport extends AsyncDisposable {
   ): boolean;
 
   /**
-   * Sends an answer that is read from `stream` while the requester fetches it. Closes the stream in the end, unless this returns false.
+   * Sends a response that is read from `stream` while the requester fetches it. Closes the stream in the end, unless this returns false.
    */
   publishStream?(subject: string, stream: AnswerStream, options: Pick<PublishOptions, "headers">): boolean;
 
@@ -58,7 +58,7 @@ export interface Transport extends AsyncDisposable {
   openInbox(handler: (message: InboundMessage) => void): Inbox;
 
   /**
-   * Sends a request. Calls back exactly once, and never before this returns, with the first answer or the reason why
+   * Sends a request. Calls back exactly once, and never before this returns, with the first response or the reason why
    * there is none. Large requests and answers are fragmented, and this also works with queue groups. (A large
    * `publish` only reaches plain subscriptions.)
    *
@@ -94,7 +94,7 @@ export interface Transport extends AsyncDisposable {
   flush(): Promise<void>;
 }
 
-/** An answer that is never in memory as a whole. */
+/** A response that is never in memory as a whole. */
 export interface AnswerStream {
   readonly length: number;
   /** Reads the next piece, which must not change any more. @param done Called possibly at once, and never if the rest is lost. */
@@ -159,7 +159,7 @@ export interface InboundMessage {
   /** Borrowed: a view into a shared receive buffer, valid until the handler returns. Copy it to keep it. */
   readonly payload: Uint8Array;
   readonly headers: Headers | undefined;
-  /** The subject for an answer, if one is expected. It stays valid after the handler has returned. */
+  /** The subject for a response, if one is expected. It stays valid after the handler has returned. */
   readonly reply: string | undefined;
   /** True if the payload never changes, so that it needs no copy. */
   readonly isLasting?: boolean | undefined;
@@ -250,7 +250,7 @@ export function lastingPayload(
   return isLasting ? payload : (arena?.copy(payload) ?? copyOf(payload));
 }
 
-/** Sends a request. Resolves with a copy of the answer's payload, or with `undefined` if no answer comes. */
+/** Sends a request. Resolves with a copy of the response's payload, or with `undefined` if no response comes. */
 export function answerTo(
   transport: Pick<Transport, "request">,
   subject: string,

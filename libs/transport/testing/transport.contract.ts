@@ -164,7 +164,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
     });
 
     describe("request", () => {
-      it("returns to each request its own answer", async () => {
+      it("returns to each request its own response", async () => {
         const [receiver, sender] = await pair();
         receiver.subscribe(subject, (message) =>
           receiver.publish(message.reply!, utf8(`re ${textOf(message.payload)}`)),
@@ -176,7 +176,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         expect(answers.every(({ headers }) => headers === undefined)).toBe(true);
       });
 
-      it("accepts an answer that is sent long after the handler returned", async () => {
+      it("accepts a response that is sent long after the handler returned", async () => {
         const [receiver, sender] = await pair();
         const replies: string[] = [];
         const inbox = new Inbox();
@@ -192,7 +192,7 @@ export function transportContract(name: string, start: () => Promise<TransportCo
         expect(await answer).toMatchObject({ kind: "answer", text: "now", headers: { Kind: "late" } });
       });
 
-      it("calls back once, after it returned, with the first of several answers", async () => {
+      it("calls back once, after it returned, with the first of several responses", async () => {
         const [receiver, sender] = await pair();
         receiver.subscribe(subject, ({ reply }) => {
           receiver.publish(reply!, utf8("first"));
@@ -352,7 +352,7 @@ interface RequestOutcome {
   readonly headers?: unknown;
 }
 
-/** Copies the answer, because its payload is borrowed. */
+/** Copies the response, because its payload is borrowed. */
 function ask(
   transport: Transport,
   subject: string,

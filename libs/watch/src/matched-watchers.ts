@@ -28,7 +28,7 @@ export class MatchedWatchers {
     if (group !== undefined) group.watchers.push(watcher.number);
     else if (stream.queue.isFull) this.blocked.push(watcher);
     else {
-      // All streams get the same list, so that a gateway can encode their answer once.
+      // All streams get the same list, so that a gateway can encode their response once.
       const [first] = groups.values();
       const events = first?.events ?? [watcher.bytesOf(this.event)];
       groups.set(stream, { stream, watchers: [watcher.number], events });

@@ -371,7 +371,7 @@ export class WatchHub {
     return { from, withPrevious, roomBytes, ...(wasSynced && { wasSynced }), ...(ranges && { ranges }) };
   }
 
-  /** Takes the answer to {@link nextHistoryQuery} and serves every unsynced watcher that it fits. */
+  /** Takes the response to {@link nextHistoryQuery} and serves every unsynced watcher that it fits. */
   history(chunk: HistoryChunk): void {
     const { events, next, skipped = 0 } = chunk;
     this.#historyTurns.served(events.length + skipped);

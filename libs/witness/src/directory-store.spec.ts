@@ -19,12 +19,12 @@ describe("a directory of a witness", () => {
   it.each([
     [["1.open"], { kind: "open" }],
     [["1.claimed-a1-00000000000000b2"], { kind: "claimed", half: [0xa1n, 0xb2n] }],
-    // A backup was copied over the folder.
+    // A backup was copied over the directory.
     [["1.open", "1.claimed-a1"], { kind: "claimed", half: [0xa1n] }],
     [["1.claimed-a1", "1.claimed-b2"], { kind: "missing" }],
     [[], { kind: "missing" }],
     [["2.open"], { kind: "missing" }],
-  ])("reads a folder with the files %j as %p", async (files, expected) => {
+  ])("reads a directory with the files %j as %p", async (files, expected) => {
     const directory = newDirectory();
     mkdirSync(join(directory, "object"));
     for (const file of files) writeFileSync(join(directory, "object", file), "");
@@ -58,7 +58,7 @@ describe("a directory of a witness", () => {
     await store.swap("object", "1.open", [1n], NEVER);
     const claimed = await store.read("object", NEVER);
     const changedAt = (): number => statSync(join(directory, "object")).ctimeMs;
-    // File times are coarse, so one note may not move the folder's time.
+    // File times are coarse, so one note may not move the directory's time.
     for (const before = changedAt(); changedAt() < before + 2;)
       await store.writeNote("object", 1n, "text", NEVER);
     expect(claimed).toHaveProperty("claimedAt", expect.any(Number));

@@ -1,9 +1,9 @@
 /**
  * Keeps the objects of a witness in a directory that all voters share.
  *
- * An object is a folder with one empty file, whose name is its state. A claim renames the file `1.open` to `1.claimed-ID-ID`. The file
+ * An object is a directory with one empty file, whose name is its state. A claim renames the file `1.open` to `1.claimed-ID-ID`. The file
  * server does a rename whole or not at all, and only one rename finds the file. A lock file would be simpler, but its deletion would open the
- * object again. Here, deleting anything in any order only makes the object missing. The voters' notes are further files in the folder.
+ * object again. Here, deleting anything in any order only makes the object missing. The voters' notes are further files in the directory.
  */
 import { chmod, chown, mkdir, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -64,7 +64,7 @@ export class DirectoryStore implements WitnessStore {
   }
 
   delete(name: string, signal: AbortSignal): Promise<void> {
-    // Another voter may add a note just before the emptied folder is removed.
+    // Another voter may add a note just before the emptied directory is removed.
     const options = { recursive: true, force: true, maxRetries: 3 };
     return this.#inTurn(signal, () => rm(join(this.directory, name), options));
   }
@@ -97,7 +97,7 @@ export class DirectoryStore implements WitnessStore {
   async [Symbol.asyncDispose](): Promise<void> {}
 
   /**
-   * Gives a new file or folder the group and the permissions of the directory, whatever the umask. The voters may run under different
+   * Gives a new file or directory the group and the permissions of the directory, whatever the umask. The voters may run under different
    * user ids. Many shares have no owners and refuse this. If it was needed, the test of the store fails.
    */
   async #share(path: string, modeMax: number): Promise<void> {

@@ -4,7 +4,7 @@
  * A half that claims an object asks nobody for a vote. So if its disk has gone back in time, nothing would stop it from leading with old
  * data. Therefore each voter keeps a note beside the object, with the last entry that it knows to be committed.
  *
- * A note can only forbid. One that is late, lost or damaged leaves the protocol as it is without notes. And it forbids nothing that
+ * A note can only forbid. One that is late, lost or corrupt leaves the protocol as it is without notes. And it forbids nothing that
  * could have worked with sound disks, because a member that lacks a committed entry can't win an election anyway.
  */
 import { hexId, parseHexId } from "@quorate/base";
@@ -49,7 +49,7 @@ export function writeNote(
   return store.writeNote(name, member, text, signal);
 }
 
-/** Leaves out the notes that are missing, damaged or of another format. @throws The store fails, so a note may be hidden. */
+/** Leaves out the notes that are missing, corrupt or of another format. @throws The store fails, so a note may be hidden. */
 export async function readNotes(
   store: WitnessStore,
   name: string,

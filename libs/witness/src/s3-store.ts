@@ -32,7 +32,7 @@ type Condition = { readonly IfMatch?: string; readonly IfNoneMatch?: "*" };
 const LIMITS = { idleMs: 10_000, firstPauseMs: 20 };
 /** The second attempt is for a connection that the server has closed while it was idle. Raft repeats what fails again. */
 const ATTEMPTS = 2;
-/** The answers to a condition that doesn't hold: the object is missing, another write is under way, or the object has changed. */
+/** The responses to a condition that doesn't hold: the object is missing, another write is under way, or the object has changed. */
 const CONDITION_FAILED: readonly unknown[] = [404, 409, 412];
 
 /** Cloudflare R2 takes one write a second to each key, and answers the others with 429. Amazon answers "SlowDown". */

@@ -7,7 +7,7 @@ const NOTES = new WeakMap<object, Map<string, string>>();
 export class MemoryStore implements WitnessStore {
   readonly #notes: Map<string, string>;
 
-  /** @param travel Runs the effect of a request at some time, or never, and may lose its answer. */
+  /** @param travel Runs the effect of a request at some time, or never, and may lose its response. */
   constructor(
     readonly objects = new Map<string, StoredObject>(),
     private readonly travel: <T>(effect: () => T, isRead?: true) => Promise<T> = async (effect) => effect(),

@@ -83,7 +83,7 @@ export function describeWitnessStore(
       expect(await other.create("object", NEVER)).toBe(true);
     });
 
-    it("reads a note of format 1, and ignores those that are damaged or of another format", async () => {
+    it("reads a note of format 1, and ignores those that are corrupt or of another format", async () => {
       const ignored = [
         "",
         "null",

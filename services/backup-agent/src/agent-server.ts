@@ -26,7 +26,7 @@ interface Receiver {
   readonly whole: boolean;
 }
 
-/** gRPC's status codes, as in the answers of the gateway. */
+/** gRPC's status codes, as in the responses of the gateway. */
 const INVALID_ARGUMENT = 3;
 const UNIMPLEMENTED = 12;
 const REQUEST_BYTES_MAX = 1024;

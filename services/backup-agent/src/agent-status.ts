@@ -27,7 +27,7 @@ interface Agent {
   readonly startedAt: number;
 }
 
-/** The answer to `quorate.<cluster>.backup.status`. Times are milliseconds since 1970. */
+/** The response to `quorate.<cluster>.backup.status`. Times are milliseconds since 1970. */
 export interface AgentStatus extends Pick<
   BackupFacts,
   "unconfirmed" | "loss" | "lastVerification" | "histories" | "unusable"

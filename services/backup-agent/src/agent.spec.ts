@@ -257,7 +257,7 @@ describe("BackupAgent", () => {
       expect(backups).toEqual(["full at 10", "full at 9"]);
     });
 
-    it("makes a full backup if the last one is damaged", async () => {
+    it("makes a full backup if the last one is corrupt", async () => {
       const backups = await after(async (bed) => {
         const [last] = await bed.manifests();
         bed.store.tamper(`${CLUSTER}/${last!.id}/data`, (whole) => whole.subarray(0, 100));

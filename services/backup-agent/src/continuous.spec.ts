@@ -103,7 +103,7 @@ describe("a continuous backup", () => {
   it("needs two requests to a bucket for a piece, and asks no member for a hash", async () => {
     const bed = new ContinuousBed();
     await bed.begin({ targetAddress: "s3://backups", isUnencrypted: true });
-    await bed.write(1); // opens the folder
+    await bed.write(1); // opens the directory
     await bed.pass(2 * SECOND);
     const counts = bed.countRequests();
     await bed.write(10);
@@ -366,7 +366,7 @@ describe("a continuous backup", () => {
   it("stops in seconds although a piece hangs", async () => {
     const bed = new ContinuousBed();
     const agent = await bed.begin();
-    await bed.write(1); // opens the folder
+    await bed.write(1); // opens the directory
     await bed.pass(2 * SECOND);
     jest.spyOn(bed.store, "write").mockImplementation(() => pause(1e9, bed.time) as Promise<never>);
     await bed.write(30);

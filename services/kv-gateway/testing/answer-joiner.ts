@@ -1,11 +1,11 @@
 import { concatBytes, invariant } from "@quorate/base";
 
-/** Joins the parts of a stream's answers as a gRPC client does, and checks that they have the announced size. */
+/** Joins the parts of a stream's responses as a gRPC client does, and checks that they have the announced size. */
 export class AnswerJoiner {
   readonly #parts: Uint8Array[] = [];
   #missingBytes = 0;
 
-  /** @returns The answer if it is complete. */
+  /** @returns The response if it is complete. */
   add(bytes: Uint8Array, followingBytes = 0): Uint8Array | undefined {
     const isAnnounced = this.#parts.length === 0 || this.#missingBytes === bytes.length + followingBytes;
     invariant(isAnnounced, "the parts of an answer have the announced size");

@@ -1,6 +1,6 @@
 import { connect, type Socket } from "node:net";
 
-/** An HTTP/1 connection on which a spec writes any text, and waits for the answer that it expects. */
+/** An HTTP/1 connection on which a spec writes any text, and waits for the response that it expects. */
 export class RawConnection {
   readonly socket: Socket;
   #received = "";

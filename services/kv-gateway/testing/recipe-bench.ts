@@ -63,7 +63,7 @@ export class RecipeBench {
     return asked;
   }
 
-  /** Returns the answer. @throws {Error} There is none within 30 ms. */
+  /** Returns the response. @throws {Error} There is none within 30 ms. */
   async answered<Response>(asked: Asked<Response>): Promise<Response> {
     await this.pass();
     if (asked.answer === undefined) throw new Error(`no answer: ${asked.failure ?? "it waits"}`);

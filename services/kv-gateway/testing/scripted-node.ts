@@ -50,7 +50,7 @@ export interface SeenLeaseAsk {
   readonly queries: readonly LeaseQuery[];
 }
 
-/** Returns the node's answer to a request; `undefined`: it does not answer. */
+/** Returns the node's response to a request; `undefined`: it does not answer. */
 export type ProposalScript = (proposal: SeenProposal) => NodeAnswer | undefined;
 export type OrderScript = (order: MembershipChangeRequest) => NodeAnswer | undefined;
 export type LeaseScript = (ask: SeenLeaseAsk) => NodeAnswer | undefined;
@@ -86,14 +86,14 @@ export class ScriptedNode {
   lease: LeaseScript = ({ queries }) => acceptAll(queries.length);
   maintenance: MaintenanceScript = () => acceptAll(1);
   order: OrderScript = () => acceptAll(1);
-  /** The parts of large answers after their headers, by the ids of the answers. */
+  /** The parts of large responses after their headers, by the ids of the responses. */
   readonly largeAnswers = new Map<bigint, Uint8Array>();
   /** The bytes of the parts that it has sent. */
   sentPartBytes = 0;
-  /** What each proposal has told of waiting calls, and the headers of the answers. */
+  /** What each proposal has told of waiting calls, and the headers of the responses. */
   readonly backlogs: (string | undefined)[] = [];
   proposalHeaders: Headers | undefined;
-  /** False: requests for the status get no answer. */
+  /** False: requests for the status get no response. */
   tellsStatus = true;
   /** The active alarms in its status. */
   alarms: NodeStatus["alarms"] = [];
@@ -228,7 +228,7 @@ export class ScriptedNode {
   }
 }
 
-/** Returns an answer with a distinct response for each command: a PutResponse with the revision `first`, `first` + 1, … */
+/** Returns a response with a distinct response for each command: a PutResponse with the revision `first`, `first` + 1, … */
 export function acceptAll(count: number, first = 2): NodeAnswer {
   const results = Array.from({ length: count }, (_, at) => ({
     ok: true as const,
@@ -237,7 +237,7 @@ export function acceptAll(count: number, first = 2): NodeAnswer {
   return { kind: "results", results };
 }
 
-/** Returns the answer to a delete that returns `count` values of 1 MiB. The values are a large answer with the id 7. */
+/** Returns the response to a delete that returns `count` values of 1 MiB. The values are a large response with the id 7. */
 export function largeDeletion(node: ScriptedNode, count: number): NodeAnswer {
   const { DeleteRangeResponse } = etcdserverpb;
   const prevKvs = Array.from({ length: count }, (_, at) => ({

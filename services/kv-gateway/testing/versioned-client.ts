@@ -12,7 +12,7 @@ export type HttpVersion = "HTTP/1.1" | "HTTP/2";
 /** A request whose body is written piece by piece. */
 export interface RunningRequest {
   readonly body: Writable;
-  /** Waits for the headers of the answer. */
+  /** Waits for the headers of the response. */
   answered(): Promise<{
     readonly status: number;
     readonly headers: Readonly<Record<string, unknown>>;
@@ -52,7 +52,7 @@ export class VersionedClient implements Disposable {
     };
   }
 
-  /** Sends a whole request, and reads the whole answer. */
+  /** Sends a whole request, and reads the whole response. */
   async ask(
     method: string,
     path: string,

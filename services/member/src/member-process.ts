@@ -62,7 +62,7 @@ export class MemberProcess {
     this.#host = new MemberHost(options, { ...dependencies, revoked: () => this.#direct?.renew() });
   }
 
-  /** The current options. The host replaces them during the start, because some depend on the data folder. */
+  /** The current options. The host replaces them during the start, because some depend on the data directory. */
   private get options(): MemberOptions {
     return this.#host.given;
   }
@@ -72,7 +72,7 @@ export class MemberProcess {
   }
 
   /**
-   * Finds out which member this is, and starts its broker. Waits for the other founders of a new cluster.
+   * Finds out which member this is, and starts its broker. Waits for the other initial members of a new cluster.
    *
    * @returns The raft-node, not yet started. Its `run` also starts the fan-out and the gateway, and ends the process when the member ends.
    */
@@ -104,7 +104,7 @@ export class MemberProcess {
     const tracing = startTracing({ service: "quorate", instance: instanceId(name) }, process.env);
     const logger = this.#logger.child({ service: "raft-node" });
     const { memberId } = identity;
-    // The answers of this process's fan-out stay in the process. Its watch events must stay too, or the answers would overtake them.
+    // The responses of this process's fan-out stay in the process. Its watch events must stay too, or the responses would overtake them.
     const isOwn = (subject: string): boolean => answererOf(subject) === memberId || isWatchStream(subject);
     // Delivers in a microtask. Waiting for the next event loop turn would add two turns to every put.
     const exchange = new ProcessExchange({ isOwn }, { scheduler: promptScheduler });

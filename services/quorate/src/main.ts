@@ -25,7 +25,7 @@ async function main(): Promise<void> {
   else commands.runCommandLine();
 }
 
-/** Node's default folder is in /tmp, where another user could plant code. Without a writable home, commands are only slower. */
+/** Node's default directory is in /tmp, where another user could plant code. Without a writable home, commands are only slower. */
 function cacheCompiledCode(): void {
   const { XDG_CACHE_HOME, HOME } = process.env;
   const caches = XDG_CACHE_HOME || (HOME && join(HOME, ".cache"));

@@ -18,7 +18,7 @@ import type { ApplierMessage, ApplierReport } from "../src/messages/applier-mess
 import { SnapshotHandler } from "../src/snapshots/snapshot-handler";
 
 /**
- * Measures the applier on RocksDB, from the bytes of a request to those of its answer: its own processor time, that of the other threads,
+ * Measures the applier on RocksDB, from the bytes of a request to those of its response: its own processor time, that of the other threads,
  * which mostly flush and merge, and the bytes written to disk. Run the compiled file with node. Arguments: names of loads; default: all.
  */
 interface Load {
@@ -137,7 +137,7 @@ function applierOn(state: AppliedState, directory: string): ApplierActor {
   const reports = {
     tell(report: ApplierReport): void {
       if (report.kind === "answer-failed" || report.kind === "apply-failed") throw new Error(report.why);
-      // The main thread returns the memory of large answers in the same way.
+      // The main thread returns the memory of large responses in the same way.
       if (report.kind === "read-answer" && report.bytes.length > MIB)
         applier.receive({ kind: "memory", memory: report.bytes.buffer as ArrayBuffer });
     },

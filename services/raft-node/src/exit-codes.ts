@@ -11,9 +11,9 @@ export const EXIT = {
   storageFailed: 70,
   /** A bug broke a rule on which the safety of the replica depends. */
   invariantBroken: 71,
-  /** The data directory belongs to another member, is damaged, or can't be opened. A restart does not help. */
+  /** The data directory belongs to another member, is corrupt, or can't be opened. A restart does not help. */
   dataDirectory: 73,
-  /** The data are damaged, and the member has fenced itself. It does not start until an operator has acted. */
+  /** The data are corrupt, and the member has fenced itself. It does not start until an operator has acted. */
   fenced: 74,
   /** Another process uses this member's id or directory. */
   alreadyRunning: 75,

@@ -55,7 +55,7 @@ export class NodeParts {
     for (const part of this.parts) part.stopServing?.();
   }
 
-  /** A request without an answer then has an unknown outcome for its sender. */
+  /** A request without a response then has an unknown outcome for its sender. */
   stop(): void {
     this.stopServing();
     for (const part of this.parts.toReversed()) part.stop?.();

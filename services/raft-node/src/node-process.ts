@@ -76,7 +76,7 @@ export class NodeProcess {
   #pages: PageServer | undefined;
   #isStopping = false;
   #isFencing = false;
-  /** Tells the other members of damage that is found before the node is up. */
+  /** Tells the other members of corruption that is found before the node is up. */
   #announce: ((why: string) => Promise<void>) | undefined;
 
   constructor(
@@ -142,7 +142,7 @@ export class NodeProcess {
         denied: (error) => this.denied(error),
       });
       if (this.#isFencing) return; // the process ends once the other members have been told
-      await host[Symbol.asyncDispose](); // from now on the raft-node answers the other founders
+      await host[Symbol.asyncDispose](); // from now on the raft-node answers the other initial members
       tuneV8(options.memoryLimit);
       logger.info("member is up", {
         member: hexId(decided.memberId),
@@ -183,7 +183,7 @@ export class NodeProcess {
     });
   }
 
-  /** The member's id for logs and marks. Damage may be found before the id is known. */
+  /** The member's id for logs and marks. Corruption may be found before the id is known. */
   get #shownId(): string {
     const ids = this.#decided ?? this.dependencies.decided?.run.identity ?? this.options.givenIds;
     return ids === undefined ? "unknown" : hexId(ids.memberId);
@@ -306,7 +306,7 @@ export class NodeProcess {
   }
 
   /**
-   * The fence is written before anything else, so that after a restart the member neither serves the damaged data nor
+   * The fence is written before anything else, so that after a restart the member neither serves the corrupt data nor
    * votes with them.
    */
   #damaged({ part, why }: FoundDamage): void {
@@ -342,7 +342,7 @@ export class NodeProcess {
     process.exit(code);
   }
 
-  /** Never throws. The disk that can't store the mark may be the damaged one, and the process must end in any case. */
+  /** Never throws. The disk that can't store the mark may be the corrupt one, and the process must end in any case. */
   #fence({ part, why }: FoundDamage, isOnlyCopy: boolean): FenceMark {
     const { dataDir, name } = this.options;
     const at = new Date().toISOString();

@@ -102,7 +102,7 @@ export interface RaftNodeDependencies
     ReturnType<NodeServerDependencies["machine"]>,
     "space" | "spares" | "absences" | "sites" | "standbys"
   >;
-  /** Another connection to the broker, for fan-outs, snapshots and large answers, so that they don't hold up Raft. */
+  /** Another connection to the broker, for fan-outs, snapshots and large responses, so that they don't hold up Raft. */
   readonly feedTransport: Transport;
   /** This member was removed, and no election needs its vote: the process must end. May be called again before the end. */
   readonly removed: (why: string) => void;
@@ -142,10 +142,10 @@ const SNAPSHOT_TIMES = { answerMs: 2000, giveUpMs: 25_000 };
  * One member: the actors of a raft-node, with the transport, disk and clock that it is given. Requests take these
  * paths:
  * - Put: `NodeServer` gives the proposal to `Consensus`, where the log writer and the other members store the entry.
- *   Once it is committed the applier applies it. Its answer comes back through `reports` to `Consensus`, which sends
+ *   Once it is committed the applier applies it. Its response comes back through `reports` to `Consensus`, which sends
  *   it.
  * - Read: `NodeServer` gives the request to `Consensus`, where a quorum confirms the leadership. The applier reads the
- *   state, and its answer takes the same way back.
+ *   state, and its response takes the same way back.
  * - Lease: a grant and a revocation are proposals, like a put. `NodeServer` gives renewals and queries to the lessor.
  *   It answers once `Consensus` has confirmed the leadership.
  * - Watch: a fan-out asks `FeedServer` for the feed. The applier then reports the events of each batch through
@@ -444,7 +444,7 @@ export class RaftNode {
   }
 
   /**
-   * Called before a stop because of damage. Closes all servers, tells the other members the reason so that the leader
+   * Called before a stop because of corruption. Closes all servers, tells the other members the reason so that the leader
    * raises the alarm, and transfers the leadership if it can.
    */
   async leaveDamaged(why: string, withinMs: number): Promise<void> {
@@ -543,7 +543,7 @@ export class RaftNode {
     };
   }
 
-  /** Each part stands here once. The Raft loop hears a report last, so that all others know of it before its answers leave. */
+  /** Each part stands here once. The Raft loop hears a report last, so that all others know of it before its responses leave. */
   #listParts(raft: ActorRef<RaftMessage>, view: () => NodeView): NodePart[] {
     const { clock, scheduler, logger, tracer, timeline } = this.dependencies;
     const { autoCompaction } = this.options;
@@ -582,7 +582,7 @@ export class RaftNode {
         reports: {
           feed: toFeed,
           "history-answer": toFeed,
-          // The next feed report holds the events of these proposals. Their traces end when Raft handles the answers.
+          // The next feed report holds the events of these proposals. Their traces end when Raft handles the responses.
           answers: ({ answers }) => {
             if (tracer.enabled) this.#feed.nextTrace = consensus.loop.traceOf(answers);
           },

@@ -5,7 +5,7 @@ const parse = (...flags: string[]) =>
 const idWith = (...flags: string[]) => parse(...flags).initialCluster.find(({ name }) => name === "n3")!.id;
 
 describe("the start of a raft-node", () => {
-  it("gives a founder the id that the others expect only if it has their list", () => {
+  it("gives an initial member the id that the others expect only if it has their list", () => {
     const expected = idWith("--initial-cluster=n1,n2,n3");
     expect(idWith("--initial-cluster=n3,n1,n2")).toBe(expected);
     expect([idWith(), idWith("--initial-cluster=n1,n3")]).not.toContain(expected);

@@ -118,10 +118,10 @@ export function hasGivenId(part: string): boolean {
   return /=[0-9a-fA-F]+$/.test(part);
 }
 
-/** Reads the `--initial-cluster` of a raft-node. A founder with peer URLs gets the id that `quorate member` would give it. */
+/** Reads the `--initial-cluster` of a raft-node. An initial member with peer URLs gets the id that `quorate member` would give it. */
 export function initialMembersOf(parts: readonly string[], cluster: string): InitialMember[] {
   const withUrls = parts.filter((part) => part.includes("://"));
-  // Founders with different lists get different ids, so that none counts another for its own cluster.
+  // Initial members with different lists get different ids, so that none counts another for its own cluster.
   const list = parts.toSorted().join();
   const others = parts
     .filter((part) => !withUrls.includes(part))

@@ -112,7 +112,7 @@ export interface RunningNode extends MeasuredNode, Pick<RaftNode, "offerNote"> {
   retire(hasOwnWrites: boolean): Promise<void>;
   /** See {@link RaftNode.isOnlyCopy}. */
   isOnlyCopy(): boolean;
-  /** Tells the other members why this process ends, and transfers the leadership. Closes nothing: open files may be damaged. */
+  /** Tells the other members why this process ends, and transfers the leadership. Closes nothing: open files may be corrupted. */
   leaveDamaged(why: string): Promise<void>;
 }
 
@@ -124,7 +124,7 @@ export interface NodeEnvironment
     Pick<RaftNodeDependencies, "rolledBack"> {
   readonly logger: Logger;
   readonly tracer: Tracer;
-  /** This member's data are damaged, and the process must end. May be called again before the end. */
+  /** This member's data are corrupt, and the process must end. May be called again before the end. */
   readonly damaged: (damage: FoundDamage) => void;
   /** The cluster has removed this member: the process must end. */
   readonly removed: (why: string) => void;
@@ -135,7 +135,7 @@ export interface NodeEnvironment
 }
 
 const TICKS_PER_ELECTION = 10;
-/** The answer to the operator may pass through this process and its broker, which the restart ends. */
+/** The response to the operator may pass through this process and its broker, which the restart ends. */
 const FAILOVER_ANSWER_MS = 300;
 /** A recovery that is older than this has not just found the former cluster without a leader. */
 const FRESH_ORDER_MS = 60_000;

@@ -99,7 +99,7 @@ function record(fields: Partial<LeaseRecord>): LeaseRecord {
   return { id: LEASE, ttlSeconds: TTL_MS / 1000, sequence: 4, remainingSeconds: 0, ...fields };
 }
 
-/** Returns the answer to a renewal: the TTL in seconds, or the reason of a refusal. `undefined`: no answer yet. */
+/** Returns the response to a renewal: the TTL in seconds, or the reason of a refusal. `undefined`: no response yet. */
 export function ttlOf({ answer }: { answer: NodeAnswer | undefined }): number | string | undefined {
   if (answer === undefined) return undefined;
   if (answer.kind === "refused") return answer.refusal.reason;

@@ -356,7 +356,7 @@ export class Fanout {
     );
   }
 
-  /** The answer to a flush proves that the broker has received everything published before it. */
+  /** The response to a flush proves that the broker has received everything published before it. */
   #flush(): void {
     const tell = (arrived: boolean): void => this.#mailbox.tell({ kind: "flushed", arrived });
     this.dependencies.transport.flush().then(

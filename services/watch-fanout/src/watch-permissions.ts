@@ -22,7 +22,7 @@ export interface Application {
   readonly service?: string | undefined;
 }
 
-/** A node's answer to the question for the users and roles. */
+/** A node's response to the question for the users and roles. */
 export interface ToldUsers {
   readonly users: Uint8Array;
   /** True if the node had applied everything that the cluster had acknowledged. */

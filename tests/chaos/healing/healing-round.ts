@@ -21,7 +21,7 @@ const HEALED_WITHIN_MS = 120_000;
 const PATIENCE_MS = 30_000;
 /** Answers to each load between two injuries, so that each has new writes to lose. */
 const ANSWERS_BETWEEN = 20;
-/** A member may end when it finds damage or is replaced (docs/reference/formats.md). Never with 71, a broken invariant. */
+/** A member may end when it finds corruption or is replaced (docs/reference/formats.md). Never with 71, a broken invariant. */
 const ALLOWED_EXITS: readonly (number | null)[] = [69, 70, 73, 74, 75, 77];
 
 /** Runs one round in which disks and brokers fail under load, and nobody helps. */

@@ -3,7 +3,7 @@ import { INJURIES } from "./injuries";
 
 // Goal: with --auto-heal nobody has to get up at night. Method: each fault once, under the checked load. `npm run chaos --
 // --auto-heal` does the same for longer. QUORATE_SEED repeats the draws.
-it("a cluster gets over a wiped disk, damaged files and a hung broker by itself, and loses nothing", async () => {
+it("a cluster gets over a wiped disk, corrupt files and a hung broker by itself, and loses nothing", async () => {
   const seed = Number(process.env["QUORATE_SEED"] ?? Date.now() % 1_000_000);
   const { kind, text } = await runHealingRound(
     {

@@ -37,7 +37,7 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
     return KeptMembers.keep(await MemberCluster.plan({ members, flags: [...HEALING, ...flags] }));
   }
 
-  /** Starts the founders of any plan. @param placed Returns the command that runs a member's command where it belongs. */
+  /** Starts the initial members of any plan. @param placed Returns the command that runs a member's command where it belongs. */
   static keep(plan: MemberCluster, placed = (_name: string, command: string[]) => command): KeptMembers {
     const cluster = new KeptMembers(plan);
     for (const name of cluster.members) {
@@ -66,7 +66,7 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
     return this.plan.founders;
   }
 
-  /** The folder with all data directories and logs. */
+  /** The directory with all data directories and logs. */
   get dataDir(): string {
     return dirname(this.memberDir(this.members[0]!));
   }
@@ -144,7 +144,7 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
     await this.plan[Symbol.asyncDispose]();
   }
 
-  /** A hash reads all of a member's state, so it also finds damage that nothing else has touched yet. */
+  /** A hash reads all of a member's state, so it also finds corruption that nothing else has touched yet. */
   async #compareHashes(): Promise<void> {
     const revision = Number((await this.ask(this.members[0]!, (client) => client.status())).header?.revision);
     const hashes = new Set<number>();

@@ -46,7 +46,7 @@ export function membership({ cluster }: Scene): Nemesis {
       await joining;
       const client = new EtcdClient({ address: cluster.address(), deadlineMs: CALL_MS });
       try {
-        // This includes members that were added by a call without an answer and never ran.
+        // This includes members that were added by a call without a response and never ran.
         await eventually(
           "who joined to be removed",
           { withinMs: SETTLED_WITHIN_MS, everyMs: 200 },

@@ -14,10 +14,10 @@ import { victims, type Nemesis, type Scene } from "../nemesis";
 
 const HEALED_WITHIN_MS = 90_000;
 const LOOK_MS = 2000;
-/** Writes before the damage, so that the log has entries to lose. */
+/** Writes before the corruption, so that the log has entries to lose. */
 const WRITES_MS = 500;
 
-/** How a member recovers: by itself, or, if only its state is damaged, by `quorate member recover`. */
+/** How a member recovers: by itself, or, if only its state is corrupt, by `quorate member recover`. */
 const DAMAGES: Readonly<Record<string, Damage>> = {
   "a bit of its log": damage.logWalFlip,
   "a bit near the end of its log": damage.logWalFlipNearEnd,
@@ -32,7 +32,7 @@ const DAMAGES: Readonly<Record<string, Damage>> = {
     writeFileSync(join(memberDir, "state", "CURRENT"), "MANIFEST-that-is-not-there\n"),
 };
 
-/** Damages files of one member. The next member may be damaged only after this one has all data again. */
+/** Corrupts files of one member. The next member may be corrupted only after this one has all data again. */
 export function corruption(scene: Scene): Nemesis {
   const { cluster, prng } = scene;
   let victim: string | undefined;
@@ -40,7 +40,7 @@ export function corruption(scene: Scene): Nemesis {
     async start() {
       [victim] = await victims(scene, randomPick(prng, ["one", "leader"] as const));
       await cluster.tell("kill", victim!);
-      // The restart moves write-ahead logs into tables. Without it a damaged log would take the member's identity, and
+      // The restart moves write-ahead logs into tables. Without it a corrupt log would take the member's identity, and
       // the member would have to be replaced.
       await recovered(scene, victim!);
       await pause(WRITES_MS);
@@ -56,11 +56,11 @@ export function corruption(scene: Scene): Nemesis {
   };
 }
 
-/** @returns Whether there was a file to damage. */
+/** @returns Whether there was a file to corrupt. */
 function hurt(how: Damage, memberDir: string): boolean {
   try {
     how(memberDir);
-    // The damage is on the disk itself, so a power loss doesn't undo it.
+    // The corruption is on the disk itself, so a power loss doesn't undo it.
     takeForDurable(memberDir);
     return true;
   } catch (error) {

@@ -210,7 +210,7 @@ describe("checkLinearizable", () => {
     );
   });
 
-  it("doesn't decide if a transaction compares a revision that no answer explains", () => {
+  it("doesn't decide if a transaction compares a revision that no response explains", () => {
     expect(() => checkLinearizable([unknown(1, 0, swapRequest("a", "1", 7))])).toThrow(NotCheckedError);
   });
 

@@ -52,7 +52,7 @@ export interface LinearizabilityFacts {
 }
 
 /**
- * Checks that one order of all operations explains every answer and agrees with real time ("checker B"). Does not
+ * Checks that one order of all operations explains every response and agrees with real time ("checker B"). Does not
  * assume that revisions are this order. Ignores serializable reads.
  *
  * @param expiries Needed for each lease whose keys were read or written after its expiry.

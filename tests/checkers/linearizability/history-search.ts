@@ -3,7 +3,7 @@ import { VisitedStates } from "./visited-states";
 /** The model of a store that executes one operation after the other. */
 export interface SearchModel<Operation, State> {
   /**
-   * Returns the state after `operation`, or `undefined` if the operation can't have this answer in `state`. Doesn't
+   * Returns the state after `operation`, or `undefined` if the operation can't have this response in `state`. Doesn't
    * change `state`.
    */
   step(state: State, operation: Operation): State | undefined;
@@ -31,7 +31,7 @@ export interface SearchEntry<Operation> {
 }
 
 /**
- * The result of searching one piece, from which the next one can start. All operations with an answer are in order,
+ * The result of searching one piece, from which the next one can start. All operations with a response are in order,
  * and some unknown ones.
  */
 export interface SearchEnd<Operation, State> {
@@ -138,7 +138,7 @@ export class HistorySearch<Operation, State> {
   }
 
   /**
-   * Returns an order of all operations with an answer that the model accepts, and another one with each call.
+   * Returns an order of all operations with a response that the model accepts, and another one with each call.
    * `undefined` if there are no more.
    */
   next(): SearchEnd<Operation, State> | undefined {

@@ -24,7 +24,7 @@ export interface PiecewiseOptions {
 const OPERATIONS_MIN = 64;
 
 /**
- * Cuts the history at idle moments, when no operation with an answer was in progress. There, all later operations
+ * Cuts the history at idle moments, when no operation with a response was in progress. There, all later operations
  * follow all earlier ones in every possible order. The pieces are searched one after another. If a piece has no
  * solution, the search goes back to the one before. Unused writes with an unknown outcome are passed on to the next
  * piece.

@@ -2,7 +2,7 @@ import { carriedOut, isOk, type Operation } from "../history";
 import { violated } from "../violation";
 
 /**
- * Collects from the answers which value had which mod revision, and when written values were first seen. If a
+ * Collects from the responses which value had which mod revision, and when written values were first seen. If a
  * transaction compares a mod revision, it means the version that was read with it.
  */
 export class VersionIdentities {
@@ -30,7 +30,7 @@ export class VersionIdentities {
     }
   }
 
-  /** `undefined` if no answer contains it. */
+  /** `undefined` if no response contains it. */
   revisionOf(key: string, value: string): number | undefined {
     return this.#revisions.get(nameOf(key, value));
   }
@@ -40,7 +40,7 @@ export class VersionIdentities {
     return this.#observedAt.get(nameOf(key, value)) ?? Infinity;
   }
 
-  /** True if an answer contains a version of `key` with this revision. */
+  /** True if a response contains a version of `key` with this revision. */
   knows(key: string, revision: number): boolean {
     return this.#known.has(nameOf(key, revision));
   }

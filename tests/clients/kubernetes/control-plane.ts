@@ -92,7 +92,7 @@ export class ControlPlane implements AsyncDisposable {
   }
 
   /**
-   * An API server's answer to a GET of this path. @throws {Error} The status was not 200; the message has the answer.
+   * An API server's response to a GET of this path. @throws {Error} The status was not 200; the message has the response.
    */
   async get(server: number, path: string): Promise<string> {
     const { status, body } = await this.send(server, "GET", path);

@@ -111,7 +111,7 @@ interface List {
       const notes = await list(1 - writer, "/api/v1/namespaces/shop/configmaps");
       expect(notes.items.map(({ metadata }) => metadata.name)).toContain(`note-${i}`);
     }
-    // The answer must come from the watch caches, which ask the store for its revision, and not from a full list.
+    // The response must come from the watch caches, which ask the store for its revision, and not from a full list.
     for (const server of [0, 1]) {
       const metrics = (await plane.get(server, "/metrics")).split("\n");
       const consistentReads = metrics.filter((line) => line.includes("consistent_read_total{"));

@@ -21,7 +21,7 @@ export function missingForPatroni(): readonly string[] {
   return missing;
 }
 
-/** Debian keeps PostgreSQL's server in a folder for each version, off the PATH. */
+/** Debian keeps PostgreSQL's server in a directory for each version, off the PATH. */
 function postgresPrograms(): string | undefined {
   try {
     const [version] = readdirSync(DEBIAN_POSTGRES).sort((a, b) => Number(b) - Number(a));
@@ -107,7 +107,7 @@ export class PatroniNode {
     return ((await this.#api.get("/cluster")).json as { members: PatroniMember[] }).members;
   }
 
-  /** @throws {Error} PostgreSQL refused the statement; the message has its answer. */
+  /** @throws {Error} PostgreSQL refused the statement; the message has its response. */
   async sql(statement: string): Promise<string> {
     const { postgres } = this.ports;
     const place = ["--host=127.0.0.1", `--port=${postgres}`, `--username=${USER}`, "--no-psqlrc"];

@@ -51,7 +51,7 @@ describeWithPatroni("two servers of PostgreSQL under Patroni", () => {
     cluster = await QuorateCluster.start({ members: 3, gateways: 2 });
     await enableUsers(cluster.address(), "/service/");
     folder = await temporaryFolder("patroni");
-    await chmod(folder.path, 0o755); // PostgreSQL's user needs access to this folder.
+    await chmod(folder.path, 0o755); // PostgreSQL's user needs access to this directory.
     const gateways = ["gateway1", "gateway2"].map((name) => cluster.address(name));
     nodes = await Promise.all(["a", "b"].map((name) => PatroniNode.create(folder.path, name, gateways)));
     for (const node of nodes) node.start();

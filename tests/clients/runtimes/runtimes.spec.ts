@@ -26,7 +26,7 @@ const RUNTIMES: readonly (readonly [string, CommandLine])[] = [
   ["Deno", [deno!, "run", "--no-prompt", "--allow-net", "--allow-read"]],
 ];
 
-// Goal: the library works wherever applications run it. Method: it is packed and installed in an empty folder. There the real bundlers
+// Goal: the library works wherever applications run it. Method: it is packed and installed in an empty directory. There the real bundlers
 // and runtimes get one application, which uses a member over mutual TLS.
 (isInstalled ? describe : describe.skip)("the packed client library", () => {
   const stack = new AsyncDisposableStack();

@@ -31,7 +31,7 @@ export class AnyCaller {
     if (token !== "") this.#metadata.set("token", token);
   }
 
-  /** Returns the first answer or the error. A stream is then left. */
+  /** Returns the first response or the error. A stream is then left. */
   call(operation: string, request: object): Promise<Outcome> {
     const schema = rpcSchemaOf(operation);
     const [sent, received] = [messageType(schema.request), messageType(schema.response)];

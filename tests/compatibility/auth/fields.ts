@@ -1,7 +1,7 @@
 import { fieldsByMessage, rpcSchemaOf } from "@quorate/protocol";
 import { CASES } from "./requests";
 
-/** Fields that never decide who may do something. Values of keys, and how an answer looks. */
+/** Fields that never decide who may do something. Values of keys, and how a response looks. */
 const WITHOUT_INFLUENCE: ReadonlySet<string> = new Set([
   ...["limit", "revision", "sortOrder", "sortTarget", "serializable", "keysOnly", "countOnly"],
   ...["minModRevision", "maxModRevision", "minCreateRevision", "maxCreateRevision"],

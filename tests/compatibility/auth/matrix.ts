@@ -147,7 +147,7 @@ function casesOf({ sends }: CallerKind): readonly AuthCase[] {
   );
 }
 
-/** Whether the answer says that the caller may not do this. */
+/** Whether the response says that the caller may not do this. */
 function isRefused(outcome: Outcome): boolean {
   const text = outcome.kind === "error" ? outcome.text : (outcome.body as Fields)["cancelReason"];
   return typeof text === "string" && REFUSAL.test(text);

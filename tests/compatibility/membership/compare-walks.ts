@@ -27,7 +27,7 @@ export function compareWalks(plans: readonly WalkPlan[]): void {
           return Object.fromEntries(await new Walk(cluster, options).run());
         };
         const walks = [walk("etcd"), walk("quorate")] as const;
-        await Promise.allSettled(walks); // no process may outlive the folder
+        await Promise.allSettled(walks); // no process may outlive the directory
         const [etcd, quorate] = await Promise.all(walks);
 
         for (const cell of SAFE_ADDITIONS.filter((name) => name in etcd))

@@ -36,7 +36,7 @@ export interface WalkOptions {
 
 /** Takes one cluster through all cells, because a start of a member costs much more than a change. */
 export class Walk {
-  /** The answers in each cell. The name of a cell comes from the state of the cluster, not from the plan of the walk. */
+  /** The responses in each cell. The name of a cell comes from the state of the cluster, not from the plan of the walk. */
   readonly #answers = new Map<string, Answer[]>();
   #step = "the start";
 
@@ -124,7 +124,7 @@ export class Walk {
     });
   }
 
-  /** Makes a change whose answer is compared. */
+  /** Makes a change whose response is compared. */
   async #cell(change: Change, make: () => Promise<Answer>): Promise<Answer> {
     const { cluster } = this;
     const down = cluster.members.filter((member) => !isRunning(member)).length;

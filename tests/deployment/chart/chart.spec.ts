@@ -268,7 +268,7 @@ describe("the members of the chart", () => {
     ]);
   });
 
-  it("have settings for the pods that kubectl scale adds, unless there is only one founder", () => {
+  it("have settings for the pods that kubectl scale adds, unless there is only one initial member", () => {
     expect(filesOf(PLAIN, "-settings")).toEqual(settingsOf({ ...PLAIN, members: { replicas: 9 } }));
     expect(
       Object.keys(filesOf({ ...PLAIN, members: { founders: 1, replicas: 1 } }, "-settings")),
@@ -295,7 +295,7 @@ describe("the members of the chart", () => {
     expect([first!.options.witness, ...first!.warnings, ...problemsOf(values)]).toEqual([address]);
   });
 
-  it("restore a backup only as founders", async () => {
+  it("restore a backup only as initial members", async () => {
     const pods = (await optionsOfPods(RESTORING)).map(({ options }) => options);
     expect(pods.filter(({ initialBackup }) => initialBackup === "some-id")).toEqual(pods.slice(0, 3));
     expect(pods[0]).toMatchObject({ initialBackupFrom: "/backups", initialBackupKeyFile: "/encryption/key" });
@@ -373,7 +373,7 @@ describe("the processes beside members, in the external topology,", () => {
     expect(all.map(({ brokerWaitMs }) => brokerWaitMs)).toEqual([600_000, 600_000, 600_000]);
   });
 
-  it("have a folder in which a gateway can make a snapshot", () => {
+  it("have a directory in which a gateway can make a snapshot", () => {
     const gateway = containerNamed(podsOf(renderChart(EXTERNAL)), "gateway");
     expect(gateway.volumeMounts).toContainEqual({ name: "tmp", mountPath: "/tmp" });
   });

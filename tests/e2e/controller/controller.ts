@@ -128,7 +128,7 @@ export class Controller implements AsyncDisposable {
     return true;
   }
 
-  /** Performs a step, then waits until the informers are as new as its answer. */
+  /** Performs a step, then waits until the informers are as new as its response. */
   async #take(
     { what, conditions, operation: write }: Step,
     leadership: Lead,

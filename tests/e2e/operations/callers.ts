@@ -29,7 +29,7 @@ export interface Target {
   readonly secrets: Readonly<Record<"client" | "admin", string>>;
 }
 
-/** An answer in etcd's JSON, with the fields that later calls need. */
+/** A response in etcd's JSON, with the fields that later calls need. */
 export interface Answer {
   readonly header?: { readonly revision?: string };
   readonly member?: { readonly ID: string };
@@ -42,14 +42,14 @@ export interface Request {
   /** In etcd's JSON. */
   readonly body: object;
   readonly metadata: Readonly<Record<string, string>>;
-  /** True for a stream that never ends by itself. The caller leaves after the first answer. */
+  /** True for a stream that never ends by itself. The caller leaves after the first response. */
   readonly isEndless?: boolean | undefined;
 }
 
 /** Calls any operation over one protocol. */
 export interface Caller {
   serves(name: OperationName): boolean;
-  /** @returns The last answer. @throws {Error} The call has failed. */
+  /** @returns The last response. @throws {Error} The call has failed. */
   call(target: Target, request: Request): Promise<Answer>;
 }
 

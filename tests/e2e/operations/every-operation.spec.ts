@@ -20,7 +20,7 @@ import { CALLS, type Call, type Scenario } from "./calls";
 const STEP_MS = 180_000;
 const CALLERS_SPAN = "b7ad6b7169203331";
 const NAMES = Object.keys(CALLS) as OperationName[];
-/** Their entries are not made from an answer, so they have no revision. */
+/** Their entries are not made from a response, so they have no revision. */
 const WITHOUT_REVISION = ["Watch", "Observe", "Snapshot"];
 
 jest.setTimeout(STEP_MS);

@@ -31,7 +31,7 @@ export function natsSession(prng: Prng, cluster: string): Session {
   return [latin1(`CONNECT ${login}\r\n`), latin1("SUB _INBOX.f.* 1\r\n"), ...times(prng, 12, command)];
 }
 
-/** A subject that a client may choose: for an answer, for deliveries, or to subscribe to. */
+/** A subject that a client may choose: for a response, for deliveries, or to subscribe to. */
 function chosenSubject(prng: Prng, cluster: string): string {
   const prefixes = [
     "_INBOX",

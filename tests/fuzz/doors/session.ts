@@ -6,7 +6,7 @@ import { broken } from "../hostile/hostile-requests";
 /** All that a client sends on one connection. Each part is a line, a request or a frame. */
 export type Session = readonly Uint8Array[];
 
-/** A server may stop reading, if its answers are not read or a large request must wait. */
+/** A server may stop reading, if its responses are not read or a large request must wait. */
 const SENDING_MS_MAX = 1500;
 
 export const latin1 = (text: string): Buffer => Buffer.from(text, "latin1");
@@ -24,7 +24,7 @@ export function mostly<T>(prng: Prng, usual: T, odd: readonly T[], chance = 0.15
  * Sends a session with a few mutations, in pieces of any size.
  *
  * @param served Resolves when the server has served another client. By then it has probably read the session, however slow the machine is.
- * @returns The beginning of the server's answers.
+ * @returns The beginning of the server's responses.
  */
 export async function play(
   port: number,

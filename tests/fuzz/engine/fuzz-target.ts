@@ -4,7 +4,7 @@ export type ErrorClass = abstract new (...parameters: never) => Error;
 
 /** A decoder and its promises for any input. */
 export interface FuzzTarget<Value = unknown> {
-  /** The name of its folder in the corpus, and on the command line. */
+  /** The name of its directory in the corpus, and on the command line. */
   readonly name: string;
   /** Throws only the declared errors. It may also refuse an input by a value such as `undefined`. */
   decode(input: Uint8Array): Value;

@@ -127,7 +127,7 @@ export function watchMessages(prng: Prng): Uint8Array[] {
   });
 }
 
-/** @param chance The probability of damage. A damaged put or deletion may hit any key, so these are rare. */
+/** @param chance The probability of corruption. A corrupt put or deletion may hit any key, so these are rare. */
 export function broken(message: Uint8Array, prng: Prng, chance: number): Uint8Array {
   if (!randomChance(prng, chance)) return message;
   return mutated(message, prng, { dictionary: [], pick: () => message });

@@ -6,7 +6,7 @@ import { samplesOf } from "../targets/message-sample";
 const raft = "quorate.raft.v1.";
 const internal = "quorate.internal.v1.";
 
-/** Publishes messages on a cluster's subjects that no client should send, without waiting for answers. */
+/** Publishes messages on a cluster's subjects that no client should send, without waiting for responses. */
 export class NatsAttacker implements AsyncDisposable {
   readonly #connection: NatsConnection;
   readonly #prng: Prng;
@@ -36,7 +36,7 @@ export class NatsAttacker implements AsyncDisposable {
     });
   }
 
-  /** Publishes like a client that expects an answer. */
+  /** Publishes like a client that expects a response. */
   ask(subject: string, data: Uint8Array): void {
     this.#connection.publish(subject, data, { reply: "_INBOX.answers" });
   }
@@ -73,7 +73,7 @@ export class NatsAttacker implements AsyncDisposable {
   }
 }
 
-/** Internal subjects of members, gateways and fan-outs, with real or damaged messages. */
+/** Internal subjects of members, gateways and fan-outs, with real or corrupt messages. */
 export function innerMessage(
   cluster: string,
   member: string,

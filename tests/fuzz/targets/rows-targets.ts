@@ -151,7 +151,7 @@ function manifestBody(): Uint8Array {
 }
 
 /**
- * The reader of the log checks its rows. For other rows the storage engine does, so a damaged one is a broken
+ * The reader of the log checks its rows. For other rows the storage engine does, so a corrupt one is a broken
  * invariant.
  */
 export const rowsTargets: readonly FuzzTarget[] = [

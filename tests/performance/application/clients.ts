@@ -7,7 +7,7 @@ import { AckPolicy, connect, RetentionPolicy, StorageType } from "nats";
 import { clientFiles, clientPaths, natsTls } from "../../harness/certificate-folder";
 import { JETSTREAM_LOGIN } from "../../harness/jetstream-bucket";
 
-/** In a form that can be sent to another process. All use the certificates of this folder. */
+/** In a form that can be sent to another process. All use the certificates of this directory. */
 export type Address = { readonly certificates: string; readonly queue?: string } & (
   | {
       readonly kind: "quorate";

@@ -21,7 +21,7 @@ async function main({ flood, door, connections, warmUpSeconds, victimSeconds }: 
         await call();
         counts.answered += 1;
       } catch (error) {
-        // A wrong answer ends the benchmark.
+        // A wrong response ends the benchmark.
         if (error instanceof RangeError) throw error;
         counts.refused += 1;
         await pause(AFTER_REFUSAL_MS);

@@ -9,7 +9,7 @@ import type { Door } from "./connection";
 export interface Target {
   readonly name: string;
   readonly isEtcd: boolean;
-  /** The folder of another checkout of Quorate. */
+  /** The directory of another checkout of Quorate. */
   readonly build?: string;
 }
 
@@ -18,7 +18,7 @@ export interface Store {
   /** Returns the door of the current leader, or of a follower. */
   readonly door: (way: Door["way"], member?: "leader" | "follower") => Promise<Door>;
   readonly leader: () => Promise<string>;
-  /** The folder with the certificates that its clients need. */
+  /** The directory with the certificates that its clients need. */
   readonly certificates: string;
   readonly pids: () => readonly number[];
   /** Returns the log of the first member of Quorate. */

@@ -1,7 +1,7 @@
 import type { DataSet } from "./data-set";
 import type { Run } from "./run";
 
-/** What is timed. It rejects if an answer is wrong. If it returns milliseconds, they are the row's figure in place of its duration. */
+/** What is timed. It rejects if a response is wrong. If it returns milliseconds, they are the row's figure in place of its duration. */
 export type Job = () => Promise<number | void>;
 
 /** Does the part of a measurement that isn't timed. */

@@ -51,7 +51,7 @@ describe("a take", () => {
       void busy.queue("q").work((job) => begun.push(Number(job.text)), { concurrency });
     await bench.pass(10_000);
     expect(begun).toHaveLength(600);
-    // The answers to takes that are under way together may overtake each other.
+    // The responses to takes that are under way together may overtake each other.
     expect(Math.max(...begun.map((added, place) => added - place))).toBeLessThan(workers * concurrency);
   });
 

@@ -11,7 +11,7 @@ import { isSameData, type Life } from "./truth";
 import { Violation } from "./violation";
 import type { World } from "./world";
 
-/** A date is taken when the members' answers have arrived, so a backup may lack a write of just before it. */
+/** A date is taken when the members' responses have arrived, so a backup may lack a write of just before it. */
 const ANSWER_MS = 2 * SECOND;
 /** As the manual states it. */
 const PRECISION_MS = 2 * SECOND;

@@ -16,7 +16,7 @@ const MERGED_MS = 30 * SECOND;
 export function checkDeletion(world: World, agent: AgentFacts, name: string, isOwner: boolean): void {
   const { target, ledger } = world;
   const { id, part } = partsOfName(name) ?? {};
-  // The notes of a folder of pieces hold no data. If they go too early, a restore shows it.
+  // The notes of a directory of pieces hold no data. If they go too early, a restore shows it.
   if (id === undefined) return;
   if (part === "manifest") return checkRemoval(world, agent, ledger.backups.get(id)!);
   if (target.blobs.has(`${folderOf(name)}/manifest`))
@@ -53,7 +53,7 @@ function checkRemoval(world: World, agent: AgentFacts, backup: TrueBackup): void
     .map(({ life }) => life);
   if (!isMerged(backup, stored) && !lives.some((life) => life.inherits(backup.state)))
     return world.report(`${name} deletes ${backup.id}, which is of another history`);
-  // No agent can know of damage that has come after its last listing.
+  // No agent can know of corruption that has come after its last listing.
   if (world.damagedAt >= access.listedAt && now - world.damagedAt <= NOTICE_MS) return;
   const [before, after] = [restorableOf(usable), restorableOf(usable.filter((other) => other !== backup))];
   for (const other of before) {

@@ -54,7 +54,7 @@ export class RetentionChecks {
     });
   }
 
-  /** @returns `undefined` if the target has damage, or backups of other histories. */
+  /** @returns `undefined` if the target has corruption, or backups of other histories. */
   #expired({ site, settings }: AgentFacts): string[] | undefined {
     const { ledger } = this.world;
     const { stored } = ledger;

@@ -42,7 +42,7 @@ export class Site implements MemberViews, SiteFacts {
   /** Set while the share is not mounted: the directory below the mount point. */
   belowMount: Target | undefined;
   readonly busy = new Set<MemberId>();
-  /** The operator has given `--begin-anew`, and has no answer yet. */
+  /** The operator has given `--begin-anew`, and has no response yet. */
   isBeginningAnew = false;
   incarnation = 1;
   /** The state at which all members are while they replay their logs. */

@@ -10,7 +10,7 @@ import type { World } from "./world";
 
 /** The manual's time for noticing the loss of the leader, or of all members. */
 const BLIND_MS = 10 * SECOND;
-/** An agent asks the members once a second, and waits for their answers. The lag doesn't count a write before that. */
+/** An agent asks the members once a second, and waits for their responses. The lag doesn't count a write before that. */
 const SURVEY_MS = 2 * SECOND;
 /** A request that is retried for so long must have been reported. */
 const STALL_MS = 15 * SECOND;

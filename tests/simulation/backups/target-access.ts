@@ -25,7 +25,7 @@ const NEVER = new Promise<never>(() => undefined);
 /** One agent's way to the target: requests take time, fail in an outage, and end with the process. */
 export class TargetAccess implements BlobStore {
   readonly place: string;
-  /** When its last complete listing began. It can't know of later damage. */
+  /** When its last complete listing began. It can't know of later corruption. */
   listedAt = -Infinity;
   /** When each request that is being retried began. */
   readonly retried = new Set<{ readonly at: number }>();

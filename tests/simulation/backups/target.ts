@@ -15,11 +15,11 @@ export interface Blob {
   readonly rottedAt?: number;
 }
 
-/** The target that all clusters share, with its damage. Its requests take no time: `target-access.ts` adds that for the agents. */
+/** The target that all clusters share, with its corruption. Its requests take no time: `target-access.ts` adds that for the agents. */
 export class Target implements BlobStore {
   readonly place = "the target";
   readonly blobs = new Map<string, Blob>();
-  /** Blobs that can't be read, and folders that can't be listed. */
+  /** Blobs that can't be read, and directories that can't be listed. */
   readonly refused = new Set<string>();
   /** Blobs that a listing calls unreadable, though they can be read. */
   readonly suspected = new Set<string>();

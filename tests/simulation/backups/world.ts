@@ -57,7 +57,7 @@ export class World<Site extends SiteFacts = SiteFacts> {
         if (site.isServing && randomChance(this.prng, site.writeChance)) this.write(site.life);
       for (const site of this.sites)
         if (site.isServing && randomChance(this.prng, site.accessChance)) this.changeAccess(site.life);
-      // No listing shows rot. So for the agents it stays as new as damage that they have not listed yet.
+      // No listing shows rot. So for the agents it stays as new as corruption that they have not listed yet.
       if (this.ledger.hasRot(this.target)) this.damagedAt = this.time.now();
     });
   }

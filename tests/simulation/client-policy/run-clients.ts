@@ -199,7 +199,7 @@ class Run {
     return Array.from({ length: size }, (_, at) => machines.at((first + at) % machines.length)!);
   }
 
-  /** Each client must get an answer to a new put soon after the majority has a leader. */
+  /** Each client must get a response to a new put soon after the majority has a leader. */
   async #expectWrites(isCutOff: (machine: Machine) => boolean): Promise<void> {
     const { world } = this;
     const since = world.now;

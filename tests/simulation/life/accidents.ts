@@ -299,7 +299,7 @@ export class Accidents {
     world.addMachine({ mustJoin: true, requestedRole, ...contactFlags(contact) }, address).start();
   }
 
-  /** `etcdutl snapshot restore` on these founders, or `quorate restore` for raft-nodes. It needs a majority of them. */
+  /** `etcdutl snapshot restore` on these initial members, or `quorate restore` for raft-nodes. It needs a majority of them. */
   #restore(machines: readonly Machine[]): void {
     const { world } = this;
     const members = world.membersOf(world.founders);

@@ -30,7 +30,7 @@ export class Chronicle {
   changedAt = 0;
   /** Until then, members that start again because of a recovery may be killed between two steps. */
   interruptsUntil = 0;
-  /** A founder whose disk goes back to before its first start begins the same cluster again. */
+  /** An initial member whose disk goes back to before its first start begins the same cluster again. */
   hasCopiedEmptyDisk = false;
   /** The newest one. All clusters of a seed share their store of backups. */
   backup: Holder | undefined;
@@ -99,7 +99,7 @@ export class Chronicle {
     return this.origins.filter(({ identity }) => identity?.clusterId === clusterId && identity.mark === mark);
   }
 
-  /** Returns what each founder of this cluster creates. */
+  /** Returns what each initial member of this cluster creates. */
   foundingOf({ clusterId, mark }: ClusterIdentity, { founders }: Flags): Pick<Data, "origin" | "log"> {
     const key = `${clusterId} ${mark}`;
     const founding = this.#foundings.get(key) ?? {

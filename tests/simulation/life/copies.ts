@@ -2,7 +2,7 @@ import { ACTIVE_RECORD, BACKUP, lineageOf, recordedFacts, type FoundData } from 
 import { appliedOf, endOf, lastOf, type Data, type Disk, type Holder } from "./data";
 import type { Node } from "./node";
 
-/** How much `quorate recover` sees of a copy: a folder with all revisions, a compacted folder, or the status of a running member. */
+/** How much `quorate recover` sees of a copy: a directory with all revisions, a compacted directory, or the status of a running member. */
 export const SIGHTS = ["whole", "compacted", "running"] as const;
 export type Sight = (typeof SIGHTS)[number];
 const KEPT_REVISIONS = 2;
@@ -20,7 +20,7 @@ export function backupOf({ data, lineage, machine }: Node): Holder {
   };
 }
 
-/** Returns what a folder has quarantined, once its present data are among that. */
+/** Returns what a directory has quarantined, once its present data are among that. */
 export function quarantining(disk: Disk): Disk[] {
   const { quarantined = [], record, data } = disk;
   return hasCopy({ disk }) ? [...quarantined, { record, data: { ...data! } }] : [...quarantined];

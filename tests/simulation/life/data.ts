@@ -66,7 +66,7 @@ export interface Origin {
   isSound: boolean;
 }
 
-/** A data folder. */
+/** A data directory. */
 export interface Disk {
   record: MemberRecord;
   data?: Data | undefined;
@@ -83,7 +83,7 @@ export interface Disk {
     { readonly member: NonNullable<Folder["etcd"]>; readonly mark: number; readonly data: Data } | undefined;
 }
 
-/** A member's folder, a backup, or quarantined data. */
+/** A member's directory, a backup, or quarantined data. */
 export interface Holder {
   readonly name: string;
   readonly disk: Disk;

@@ -47,7 +47,7 @@ export async function followAdvice(world: World): Promise<void> {
   const all: Done[] = [];
   // An added machine that is lost for good takes one command, which removes it.
   const lost = world.lostNames.filter((name) => !world.founders.some((one) => one.name === name)).length;
-  // So does a lost founder. The bound allows three for each founder already, but an added machine in its place may need all of those.
+  // So does a lost initial member. The bound allows three for each initial member already, but an added machine in its place may need all of those.
   const left = world.founders.filter(({ name }) => world.machines.some((one) => one.name === name)).length;
   const replaced = Math.min(world.founders.length, world.machines.length) - left;
   const commandsMax =

@@ -57,7 +57,7 @@ class GatewayApart {
   memory!: GatewayMemory;
   #binding!: ClusterBinding;
   #served: Origin | undefined;
-  /** The served cluster was gone when the gateway last asked. It goes by those answers, although they are up to 2 s old. */
+  /** The served cluster was gone when the gateway last asked. It goes by those responses, although they are up to 2 s old. */
   #wasGoneAtQuestion = false;
   #timer: { readonly at: number; readonly run: () => void } | undefined;
   #next: ClusterIdentity | undefined;

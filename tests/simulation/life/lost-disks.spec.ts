@@ -194,7 +194,7 @@ describe("a restore", () => {
         wipe(world.machines);
         const { name } = restore(world, [restored], 5);
         await startInAnyOrder(world);
-        // A supervisor starts a member again whose `--join` got no answer in time.
+        // A supervisor starts a member again whose `--join` got no response in time.
         if (world.machines.length > world.founders.length) await startAll(world);
         expect(new Set(served(world))).toEqual(new Set([name]));
       },

@@ -10,7 +10,7 @@ import { check } from "./violation";
 /** Files are slow, so a process tries only one record of each shape. */
 const shapes = new Set<string>();
 
-/** A record comes back from its files as it was written, also on a machine that has no data folder yet. */
+/** A record comes back from its files as it was written, also on a machine that has no data directory yet. */
 export async function checkRecordFiles(record: MemberRecord, isSeparateNode: boolean): Promise<void> {
   const shape = `${isSeparateNode} ${jsonWithIds(record).replace(/[\da-f]*\d[\da-f]*|\["[^\]]*\]|"directories":\{.*?\}/g, "")}`;
   if (shapes.has(shape)) return;

@@ -16,7 +16,7 @@ export function checkFounding(founder: Place, { agreement }: MemberRecord, met: 
   const { world, flags, name } = founder;
   const isFollowing = world.machines.some(({ disk }) => disk.record.agreement === agreement);
   if (agreement === undefined || isFollowing) return;
-  // A clone has the name of a founder that says it is empty.
+  // A clone has the name of an initial member that says it is empty.
   const isOnlyHolder = (one: Place): boolean =>
     one.disk.data !== undefined && !world.machines.some((other) => other !== one && other.name === one.name);
   const known =

@@ -11,7 +11,7 @@ const PAUSES_MS: Readonly<Record<Pause, readonly number[]>> = {
   laterWitness: [1.5 * NOTE_MS],
 };
 
-/** The runs of `quorate recover` that wait for the operator's answer, or for their next look. Some can't read the backups. */
+/** The runs of `quorate recover` that wait for the operator's response, or for their next look. Some can't read the backups. */
 export class SlowRecoveries {
   readonly #resumeAt = new Map<RecoverCommand, number>();
 

@@ -62,7 +62,7 @@ export class StartHost implements LifecycleHost {
   network: Network | undefined;
   /** A new broker has heard no calls yet. */
   connectedAt: number | undefined;
-  /** The founder as which this process answers, once it has asked the others. */
+  /** The initial member as which this process answers, once it has asked the others. */
   founderId: bigint | undefined;
   /** It listens for calls at its peer URL, although it has no broker yet. */
   isListening = false;

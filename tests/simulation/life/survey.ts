@@ -31,7 +31,7 @@ export function surveyFrom(machine: Machine, local: readonly Holder[]): SurveyWi
   const own = local[0]!.disk.data!;
   const node = local[0] === machine ? machine.node : undefined;
   const listed = node?.membership ?? lastOf(own).membership;
-  // A member that runs asks the others through its broker, and the list of the fullest copy counts.
+  // A member that runs asks the others through its broker, and the list of the most up-to-date copy counts.
   const heard =
     node?.peers().filter(({ id, data }) => data.commit > 0 && listed.members.some((one) => one.id === id)) ??
     [];

@@ -60,7 +60,7 @@ export class WitnessObjects {
     this.#objects.clear();
   }
 
-  /** Reads an object, or claims it for `half` unless `isForbidden`. `answer` gets `undefined` if the request or its answer is lost. */
+  /** Reads an object, or claims it for `half` unless `isForbidden`. `answer` gets `undefined` if the request or its response is lost. */
   ask(
     machine: object,
     object: string,

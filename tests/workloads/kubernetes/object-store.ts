@@ -30,7 +30,7 @@ export function prefixEnd(prefix: string): string {
 }
 
 /**
- * The storage layer of an API server. It sends the same requests as kube-apiserver and checks the answers as strictly
+ * The storage layer of an API server. It sends the same requests as kube-apiserver and checks the responses as strictly
  * (kubernetes: staging/src/k8s.io/apiserver/pkg/storage/etcd3/store.go; etcd: client/v3/kubernetes/client.go).
  */
 export class ObjectStore {
@@ -147,7 +147,7 @@ function unchanged(key: string, modRevision: number): etcdserverpb.Compare.$Prop
   return { key: Buffer.from(key), target: 2, result: 0, modRevision } as etcdserverpb.Compare.$Properties;
 }
 
-/** An API server treats an answer without a header as an error. */
+/** An API server treats a response without a header as an error. */
 function revisionOf(
   answer: { readonly header?: etcdserverpb.ResponseHeader.$Properties | null } | null | undefined,
 ): number {

@@ -22,7 +22,7 @@ export interface WriteOptions {
 export interface ListHints {
   /** Only the blobs with later names are needed. */
   readonly startAfter?: string | undefined;
-  /** May be told of a folder right below the prefix, in place of the blobs in it. */
+  /** May be told of a directory right below the prefix, in place of the blobs in it. */
   readonly foundFolder?: (folder: string) => void;
 }
 
@@ -62,7 +62,7 @@ export interface BlobStore extends AsyncDisposable {
   /**
    * All complete blobs with this prefix, ordered by the bytes of their names.
    *
-   * @param skipped Is told of each folder below the prefix that can't be listed. Without it, such a folder fails the listing.
+   * @param skipped Is told of each directory below the prefix that can't be listed. Without it, such a directory fails the listing.
    * @throws {BlobStoreError} The listing would be incomplete.
    */
   list(
@@ -75,10 +75,10 @@ export interface BlobStore extends AsyncDisposable {
   delete(name: string): Promise<void>;
 
   /**
-   * Deletes the unfinished blobs of dead writers in a folder if they are older than `ageMs`.
+   * Deletes the unfinished blobs of dead writers in a directory if they are older than `ageMs`.
    *
    * @param folder The first segment of their names.
-   * @param isOwn True if the caller makes a blob with this name, or with this name as its folder. Others are not touched.
+   * @param isOwn True if the caller makes a blob with this name, or with this name as its directory. Others are not touched.
    * @returns The number of deleted files.
    */
   sweep(ageMs: number, folder: string, isOwn: (name: string) => boolean): Promise<number>;

@@ -110,7 +110,7 @@ describe("DirectoryBlobStore", () => {
     expect(readdirSync(unfinished).toSorted()).toEqual(others.toSorted());
   });
 
-  it("deletes a folder with its last blob", async () => {
+  it("deletes a directory with its last blob", async () => {
     const path = fresh();
     await using store = await DirectoryBlobStore.open(path);
     await store.write("a/b/1", pieces(Buffer.from("x")));
@@ -121,7 +121,7 @@ describe("DirectoryBlobStore", () => {
     expect(readdirSync(join(path, "a"))).toEqual([]);
   });
 
-  it("sweeps only old empty folders with names of its caller", async () => {
+  it("sweeps only old empty directories with names of its caller", async () => {
     const path = fresh();
     await using store = await DirectoryBlobStore.open(path);
     for (const folder of ["a/own", "a/new", "a/other", "b/own"]) {

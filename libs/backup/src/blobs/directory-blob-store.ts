@@ -24,7 +24,7 @@ import { DirectoryListing } from "./directory-listing";
 import { giveTo, ownerFor, makeFolderFor, type Owner } from "./directory-owner";
 import { BlobExistsError, BlobMissingError, BlobStoreError, BlobUnreadableError } from "./errors";
 
-/** The folder of blobs that are being written. No blob name begins with a dot. */
+/** The directory of blobs that are being written. No blob name begins with a dot. */
 const UNFINISHED = ".unfinished";
 /** The file of an unfinished blob: the first segment of its name and a UUID. */
 const UNFINISHED_FILE = /^(?<folder>[^~]+)~[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
@@ -43,7 +43,7 @@ const NO_LINKS: readonly unknown[] = [
 const NO_DIRECTORY_SYNC: readonly unknown[] = [
   ...["EINVAL", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EBADF", "EISDIR", "EPERM", "EACCES"],
 ];
-/** Attempts to create a file in its folder, which a `delete` may remove meanwhile. */
+/** Attempts to create a file in its directory, which a `delete` may remove meanwhile. */
 const CREATE_ATTEMPTS = 10;
 
 /** Stores blobs as files of a directory. It doesn't follow symbolic links. */
@@ -136,7 +136,7 @@ export class DirectoryBlobStore implements BlobStore {
     await this.#withStoreError(async () => {
       await unlink(path).catch(absent);
       await syncDirectories(dirname(path), dirname(path)).catch(unlessDiskFull).catch(absent);
-      // Above the blob's own folder, the top folder stays: new blobs get its owner.
+      // Above the blob's own directory, the top directory stays: new blobs get its owner.
       let folder = dirname(name);
       while ((await removeIfEmpty(this.place, join(this.place, folder))) && dirname(folder).includes("/"))
         folder = dirname(folder);
@@ -152,7 +152,7 @@ export class DirectoryBlobStore implements BlobStore {
           continue;
         if (await unlink(path).then(() => true, passOver)) swept += 1;
       }
-      // A process that died may have left empty folders.
+      // A process that died may have left empty directories.
       for (const path of await this.#olderThan(ageMs, folder))
         if (isOwn(`${folder}/${basename(path)}`) && (await removeIfEmpty(this.place, path))) swept += 1;
       return swept;
@@ -203,7 +203,7 @@ export class DirectoryBlobStore implements BlobStore {
     return bytes;
   }
 
-  /** Creates a file in a folder. Until then the folder may be empty, so a `delete` may remove it. Then it is created again. */
+  /** Creates a file in a directory. Until then the directory may be empty, so a `delete` may remove it. Then it is created again. */
   async #intoFolder<T>(folder: string, owner: Owner | undefined, create: () => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt += 1) {
       try {
@@ -217,7 +217,7 @@ export class DirectoryBlobStore implements BlobStore {
     }
   }
 
-  /** Paths in a folder that are older than `ageMs`, as far as they can be read. */
+  /** Paths in a directory that are older than `ageMs`, as far as they can be read. */
   async #olderThan(ageMs: number, folder: string): Promise<string[]> {
     const old: string[] = [];
     for (const entry of (await readdir(join(this.place, folder)).catch(passOver)) ?? []) {
@@ -268,7 +268,7 @@ function reservationOf(name: string): string {
   return `${name.split("/")[0]}~${uuid.join("-")}`;
 }
 
-/** @returns True if it was an empty folder. An empty folder that stays does no harm. */
+/** @returns True if it was an empty directory. An empty directory that stays does no harm. */
 async function removeIfEmpty(place: string, folder: string): Promise<boolean> {
   if (folder === place) return false;
   return await rmdir(folder).then(
@@ -287,7 +287,7 @@ async function syncDirectories(top: string, folder: string): Promise<void> {
   }
 }
 
-/** For `catch`: goes on without a file or folder that is missing or can't be used. */
+/** For `catch`: goes on without a file or directory that is missing or can't be used. */
 function passOver(error: unknown): undefined {
   if (!isFaultOfItem(error)) throw error;
   return undefined;
@@ -298,7 +298,7 @@ function unlessDiskFull(error: unknown): void {
   if (!isDiskFull(error)) throw error;
 }
 
-/** Node says "no such file" if the disk is full or read-only. Making only the missing folder gets the system's reason. */
+/** Node says "no such file" if the disk is full or read-only. Making only the missing directory gets the system's reason. */
 async function makeFolder(path: string): Promise<void> {
   try {
     await mkdir(path, { recursive: true, mode: 0o700 });

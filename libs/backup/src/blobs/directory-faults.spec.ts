@@ -68,7 +68,7 @@ describe("the listing of a directory", () => {
     expect((await listed(store, "")).map(({ name }) => name)).toEqual(["a/1/data", "a/2/data", "a/3/data"]);
   });
 
-  it.each([0, 0o400])("names a folder with the mode %d as skipped, or else fails", async (mode) => {
+  it.each([0, 0o400])("names a directory with the mode %d as skipped, or else fails", async (mode) => {
     lock("a/2", mode);
     expect(await namesAndSkipped("a/")).toEqual([["a/1/data", "a/3/data"], ["a/2"]]);
     expect(await namesAndSkipped("a/2")).toEqual([[], ["a/2"]]);
@@ -81,12 +81,12 @@ describe("the listing of a directory", () => {
     ["a", 0, "a/"],
     ["a", 0o400, "a/"],
     ["a", 0, "a/1/"],
-  ])("fails if the folder %j has the mode %d and the prefix is %j", async (folder, mode, prefix) => {
+  ])("fails if the directory %j has the mode %d and the prefix is %j", async (folder, mode, prefix) => {
     lock(folder, mode);
     await expect(namesAndSkipped(prefix)).rejects.toMatchObject({ name: "BlobStoreError" });
   });
 
-  it("skips a folder for a fault of the disk, but not for one of the process", async () => {
+  it("skips a directory for a fault of the disk, but not for one of the process", async () => {
     const lstat = jest.spyOn(files, "lstat").mockRejectedValueOnce(errorWith("EIO"));
     expect(await namesAndSkipped("a/1")).toEqual([[], ["a/1"]]);
     lstat.mockRejectedValueOnce(errorWith("ENOMEM"));
@@ -129,7 +129,7 @@ describe("a read in a directory", () => {
 describe("the sweep of a directory", () => {
   const sweep = (): Promise<number> => store.sweep(-Infinity, "a", () => true);
 
-  it.each([0, 0o400, 0o500])("goes on if the folder of unfinished blobs has the mode %d", async (mode) => {
+  it.each([0, 0o400, 0o500])("goes on if the directory of unfinished blobs has the mode %d", async (mode) => {
     writeFileSync(join(path, ".unfinished", `a~${UUID}`), "");
     mkdirSync(join(path, "a/empty"));
     lock(".unfinished", mode);

@@ -7,7 +7,7 @@ const GENERAL_FAULTS: readonly unknown[] = [
   ...["ECONNABORTED", "ECONNREFUSED", "ECONNRESET"],
 ];
 
-/** True if the error may concern only one file or folder. File systems have too many codes for corruption to list those. */
+/** True if the error may concern only one file or directory. File systems have too many codes for corruption to list those. */
 export function isFaultOfItem(error: unknown): boolean {
   return codeOf(error) !== undefined && !hasErrorCode(error, GENERAL_FAULTS);
 }

@@ -34,7 +34,7 @@ export class DirectoryListing {
     const { place, prefix } = this;
     const blobs: BlobInfo[] = [];
     const folders: string[] = [];
-    // With the dot, a folder that may be read but not entered fails here. Otherwise each folder in it would take the blame.
+    // With the dot, a directory that may be read but not entered fails here. Otherwise each directory in it would take the blame.
     const entries = await readdir(`${join(place, folder)}/.`, { withFileTypes: true }).catch(absent);
     for (const entry of entries ?? []) {
       const name = folder === "" ? entry.name : `${folder}/${entry.name}`;

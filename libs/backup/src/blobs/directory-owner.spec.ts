@@ -54,7 +54,7 @@ const refusal = (): Promise<never> => Promise.reject(Object.assign(new Error("EP
     expect(ownersIn(path)).toEqual(allOf(OWNER));
   });
 
-  it("gets the owner of the cluster's folder, if that exists", async () => {
+  it("gets the owner of the cluster's directory, if that exists", async () => {
     give("a", OTHER);
     await writeBlob();
     expect(ownersIn(path)).toEqual(allOf(OTHER));
@@ -80,7 +80,7 @@ const refusal = (): Promise<never> => Promise.reject(Object.assign(new Error("EP
     expect(Object.values(ownersIn(path))).toEqual(Array(3 + 8).fill(OWNER));
   });
 
-  it("gets that owner on a share that can't rename folders", async () => {
+  it("gets that owner on a share that can't rename directories", async () => {
     jest.spyOn(files, "rename").mockImplementation(refusal);
     await writeBlob();
     expect(ownersIn(path)).toEqual(allOf(OWNER));

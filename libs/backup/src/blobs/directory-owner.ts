@@ -16,9 +16,9 @@ function isRoot(): boolean {
 }
 
 /**
- * Returns the owner for a new blob: that of its top folder, or else that of `place`. `undefined`: the blob stays this process's own.
+ * Returns the owner for a new blob: that of its top directory, or else that of `place`. `undefined`: the blob stays this process's own.
  *
- * @param unfinished The folder in which the blob is written before it gets its name.
+ * @param unfinished The directory in which the blob is written before it gets its name.
  */
 export async function ownerFor(place: string, name: string, unfinished: string): Promise<Owner | undefined> {
   if (!isRoot()) return undefined;
@@ -49,7 +49,7 @@ export async function makeFolderFor(owner: Owner, place: string, folder: string)
     try {
       await rename(draft, path);
     } catch {
-      // Another writer was faster, or the share can't rename folders.
+      // Another writer was faster, or the share can't rename directories.
       await rmdir(draft).catch(() => undefined);
       await makeOwnedFolder(owner, path).catch((error: unknown) => {
         if (codeOf(error) !== "EEXIST") throw error;

@@ -38,11 +38,11 @@ export class BlobStoreError extends Error {
   }
 }
 
-/** The store works, but refuses one blob or folder: for its permissions, its storage class or a fault of the disk. */
+/** The store works, but refuses one blob or directory: for its permissions, its storage class or a fault of the disk. */
 export class BlobUnreadableError extends BlobStoreError {
   override readonly name = "BlobUnreadableError";
 
-  /** @param blob The name of the blob, or of the folder without a slash at its end. */
+  /** @param blob The name of the blob, or of the directory without a slash at its end. */
   constructor(
     place: string,
     readonly blob: string,

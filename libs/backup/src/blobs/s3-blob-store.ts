@@ -241,7 +241,7 @@ export class S3BlobStore implements BlobStore {
       await this.bucket
         .send(new CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts } }))
         .catch(async (error: unknown) => {
-          // If the answer to a successful attempt was lost, the next one finds no upload. There was no such blob before.
+          // If the response to a successful attempt was lost, the next one finds no upload. There was no such blob before.
           if ((await this.#stat(name))?.bytes !== bytes) throw error;
         });
     } catch (error) {

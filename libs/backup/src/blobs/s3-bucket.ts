@@ -28,7 +28,7 @@ export interface S3Limits {
   readonly slowIdleMs: number;
   /** The pause after the first failure, in milliseconds. Each further one is up to twice as long. */
   readonly firstPauseMs: number;
-  /** A small urgent request is sent a second time if it has no answer after this time, in milliseconds. */
+  /** A small urgent request is sent a second time if it has no response after this time, in milliseconds. */
   readonly hedgeMs: number;
 }
 
@@ -42,7 +42,7 @@ const PAUSE_MS_MAX = 20_000;
 const OPEN_ATTEMPTS_MAX = 3;
 
 const MISSING = ["NoSuchKey", "NoSuchBucket", "NotFound"];
-/** Failures that pass, beside those that the SDK knows: statuses of proxies, damaged transfers and broken connections. */
+/** Failures that pass, beside those that the SDK knows: statuses of proxies, corrupt transfers and broken connections. */
 const TEMPORARY: readonly unknown[] = [
   ...[408, 425, 499, 509, 520, 521, 522, 523, 524, "BadDigest", "IncompleteBody"],
   ...["ECONNABORTED", "ENETDOWN", "ERR_PROXY_TUNNEL", "ERR_STREAM_PREMATURE_CLOSE"],
@@ -55,7 +55,7 @@ type Command<In extends ServiceInputTypes, Out extends ServiceOutputTypes> = $Co
   ServiceInputTypes,
   ServiceOutputTypes
 >;
-/** What the SDK throws: an answer of the server, or an error of the connection. */
+/** What the SDK throws: a response of the server, or an error of the connection. */
 export type Failure = S3ServiceException & { readonly code?: string; readonly cause?: Error };
 
 /** How a request is repeated. */
@@ -197,7 +197,7 @@ export class S3Bucket implements AsyncDisposable {
   }
 
   /**
-   * Like {@link send}, for a request that may arrive twice. If an attempt has no answer for a while, one more copy of the request is sent
+   * Like {@link send}, for a request that may arrive twice. If an attempt has no response for a while, one more copy of the request is sent
    * beside it. The first success counts, and the other copy is aborted. A failure waits for the other copy, because a server may refuse
    * one of two writes to the same key.
    *
@@ -390,7 +390,7 @@ export function bodyOf(content: Buffer): { Body: Buffer; ContentMD5: string } {
   return { Body: content, ContentMD5: createHash("md5").update(content).digest("base64") };
 }
 
-/** True if `error` is a `BlobStoreError` for an answer with one of these codes. */
+/** True if `error` is a `BlobStoreError` for a response with one of these codes. */
 export function hasCode(error: unknown, codes: readonly unknown[]): boolean {
   return codes.includes(((error as Error).cause as Failure | undefined)?.name);
 }
@@ -414,7 +414,7 @@ function reasonOf({ name, code, message, $response, $fault }: Failure, idleMs: n
   if ($response === undefined) return message;
   const status =
     `the server answers ${$response.statusCode} ${STATUS_CODES[$response.statusCode] ?? ""}`.trimEnd();
-  // An answer without a body has no code, and the SDK makes one up.
+  // A response without a body has no code, and the SDK makes one up.
   return $fault === undefined || /^(?:Unknown|\d+)$/.test(name) ? status : `${status}, ${name}: ${message}`;
 }
 
@@ -428,7 +428,7 @@ export async function hasObjects(open: () => Promise<S3Bucket>): Promise<boolean
       CommonPrefixes = [],
       IsTruncated = false,
     } = await bucket.send(new ListObjectsV2Command({ Bucket, Prefix, Delimiter: "/" }));
-    // Consoles mark a folder by an empty object.
+    // Consoles mark a directory by an empty object.
     return IsTruncated || CommonPrefixes.length > 0 || Contents.some(({ Key = "" }) => !Key.endsWith("/"));
   } catch (error) {
     // A user may have rights for only one of the two prefixes.

@@ -119,7 +119,7 @@ function textOf({ accessKeyId, secretAccessKey, sessionToken }: Keys): string {
   return [accessKeyId, secretAccessKey, sessionToken].join();
 }
 
-/** The answer to HEAD has no error code, so the status must do. An expired session token gets 400. */
+/** The response to HEAD has no error code, so the status must do. An expired session token gets 400. */
 function mayBeRefusal(error: unknown): boolean {
   const { name, $response } = error as Error & { readonly $response?: { readonly statusCode: number } };
   return name === "CredentialsProviderError" || [400, 401, 403].includes($response?.statusCode ?? 0);

@@ -302,7 +302,7 @@ describe("a listing", () => {
     expect(requests).toEqual(["GET /b/", "GET /b/a", "GET /b/a"]);
   });
 
-  it("lets the server skip names and folders", async () => {
+  it("lets the server skip names and directories", async () => {
     const [asked, folders] = [held(), new Array<string>()];
     const store = await open([asked.handler]);
     const blobs = listed(store, "", undefined, {

@@ -27,7 +27,7 @@ export interface ClusterAccount {
 
 /**
  * Returns what must pass between the accounts. Requests are streams too, and not services: the broker then keeps their reply subjects, so
- * an answer may have several parts and take any time. No subject may match one of the other direction, or the broker finds a cycle.
+ * a response may have several parts and take any time. No subject may match one of the other direction, or the broker finds a cycle.
  */
 export function accountStreams(own: ClusterAccount, other: ImportingAccount): AccountStream[] {
   const subjects = new Subjects(own.cluster);

@@ -102,7 +102,7 @@ describe("ApplicationConnection", () => {
   });
 
   it.each(["SUB _INBOX.a.1 1", "SUB _INBOX.a.* group 1"])(
-    "leaves an answer to the broker if an earlier %s gets it too",
+    "leaves a response to the broker if an earlier %s gets it too",
     async (earlier) => {
       const { client, broker } = connect();
       const sent = `${earlier}\r\n${INBOX}${put("first")}`;
@@ -118,7 +118,7 @@ describe("ApplicationConnection", () => {
       return connection;
     }
 
-    it("leaves the answer to the broker, which knows the user's other connections", async () => {
+    it("leaves the response to the broker, which knows the user's other connections", async () => {
       const { client, broker, calls } = await asking();
       await broker.sends("PONG\r\n");
       expect([calls[0]!.answer(Buffer.from("done")), await client.got()]).toEqual([false, ""]);
@@ -299,7 +299,7 @@ describe("ApplicationConnection", () => {
     );
   });
 
-  it("writes no answer into the middle of a message, or for an inbox that has ended", async () => {
+  it("writes no response into the middle of a message, or for an inbox that has ended", async () => {
     const { client, broker, answer } = await inUse();
     await broker.sends("MSG x 8 2\r\na");
     expect(answer(utf8("ok"))).toBe(false);
@@ -321,7 +321,7 @@ describe("ApplicationConnection", () => {
     expect((await client.got()).slice(-12)).toBe("PING\r\nPING\r\n");
   });
 
-  it("tells how much waits for the client that gets an answer", async () => {
+  it("tells how much waits for the client that gets a response", async () => {
     const shared = entrance();
     const { client, answer } = await inUse(shared);
     client.stopReading();

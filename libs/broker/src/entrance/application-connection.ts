@@ -1,9 +1,9 @@
 /**
  * Serves one NATS client at a member's entrance, the port that stands between applications and the broker.
  *
- * Through the broker, a request and its answer would cross six sockets, often only to reach the gateway in this very process. A subject
+ * Through the broker, a request and its response would cross six sockets, often only to reach the gateway in this very process. A subject
  * that keeps calls at the client's own member would gain little, because they would still cross the broker. So this connection reads the
- * NATS protocol itself. If the gateway of this process takes a request, it gets it directly, and the connection writes the answers to the
+ * NATS protocol itself. If the gateway of this process takes a request, it gets it directly, and the connection writes the responses to the
  * client's socket as the broker would. That takes two sockets. All else is passed on to the broker.
  *
  * The client must not notice the short way, which takes care in three places:
@@ -17,7 +17,7 @@
  *
  * Only the broker checks a secret. It answers no ping before it has accepted the login, so the wait for the first pong also waits for that
  * check. The short way then allows only what the broker allows every application: the gateway's open subjects, and the user's own inboxes.
- * Other connections of that user may subscribe to these inboxes, also at other members. So its answers go through the broker.
+ * Other connections of that user may subscribe to these inboxes, also at other members. So its responses go through the broker.
  */
 import type { Duplex } from "node:stream";
 import { EMPTY_BYTES, utf8, type Clock, type Scheduler } from "@quorate/base";
@@ -62,13 +62,13 @@ export interface ApplicationConnectionDependencies extends UploadLimits {
 /** A message of the client whose payload is being read. */
 interface Message {
   readonly command: Command;
-  /** The id of the client's subscription for the answer, if this is a request for the gateway. */
+  /** The id of the client's subscription for the response, if this is a request for the gateway. */
   readonly sid: string | undefined;
 }
 
 /** The broker's own limit for a line, `max_control_line`. */
 const LINE_BYTES_MAX = 4096;
-/** A client has one subscription for its answers, or a few. The broker delivers the answers to further ones. */
+/** A client has one subscription for its responses, or a few. The broker delivers the responses to further ones. */
 const INBOXES_MAX = 16;
 /** Gateways take requests of this size by default, even if the broker takes less. */
 const REQUEST_BYTES_MAX = 2 * 1024 * 1024;
@@ -84,7 +84,7 @@ const SIGN_OF_LIFE_MS = 1000;
 const UPLOAD_SIGN_MS = 250;
 /** How long a client may read what waits for it, after the broker has ended its connection. */
 const LAST_MESSAGES_MS = 10_000;
-/** NATS libraries have one subscription with a wildcard for all their answers. */
+/** NATS libraries have one subscription with a wildcard for all their responses. */
 const INBOX = /inbox\..*\.[*>]$/i;
 const BELOW_INBOX = /inbox\./i;
 const MESSAGE_LINE = /^H?MSG .* (\d+)\r\n$/s;
@@ -212,7 +212,7 @@ export class ApplicationConnection {
     this.#isBrokerBehind ||= verb === "SUB" || (reply !== undefined && !first.includes(".watch.stream."));
   }
 
-  /** Only the broker copies an answer to several subscriptions, or chooses one of a queue group. */
+  /** Only the broker copies a response to several subscriptions, or chooses one of a queue group. */
   #subscribed([subject = "", ...rest]: readonly string[]): void {
     this.usesQuorum ||= needsQuorum(subject);
     const overlaps = (other: string): boolean =>
@@ -230,7 +230,7 @@ export class ApplicationConnection {
     else others.add(subject);
   }
 
-  /** @returns `undefined` unless this is a request whose answer is for exactly one subscription of this client. */
+  /** @returns `undefined` unless this is a request whose response is for exactly one subscription of this client. */
   #sidForAnswer({ words: [subject = ""], reply }: Command): string | undefined {
     if (reply === undefined || !USUAL_SUBJECT.test(subject) || !USUAL_SUBJECT.test(reply)) return undefined;
     return this.#sidOf(reply);
@@ -242,7 +242,7 @@ export class ApplicationConnection {
   }
 
   /**
-   * A request must not overtake an earlier one, or a subscription for its event or its answer. So it waits until the broker has read
+   * A request must not overtake an earlier one, or a subscription for its event or its response. So it waits until the broker has read
    * those, and then until the gateway has read what the broker has for it.
    */
   #awaitBroker(): void {

@@ -15,17 +15,17 @@ import { brokerPermissions } from "@quorate/wire";
 import { needsQuorum } from "./lame-duck";
 import type { UnreadMessages } from "./unread-messages";
 
-/** Gives an answer to the client that asked. Returns false if the answer must go through the broker. */
+/** Gives a response to the client that asked. Returns false if the response must go through the broker. */
 export type AnswerWriter = (payload: Uint8Array, reply?: string, headers?: Headers) => boolean;
 
-/** A gateway drops some malformed requests without an answer. So at this many callers, all are forgotten: the broker finds them too. */
+/** A gateway drops some malformed requests without a response. So at this many callers, all are forgotten: the broker finds them too. */
 const CALLERS_MAX = 4096;
 
 /** A gateway's link to the broker, on which the gateway also gets requests from the entrance in its process. */
 export class GatewayLink extends LinkLayer implements BrokerLink {
   /** By the subject of their service, such as `quorate.<cluster>.kv.*`. */
   readonly #endpoints = new Map<string, LinkEndpoint>();
-  /** By the subject of the answer. */
+  /** By the subject of the response. */
   readonly #callers = new Map<string, AnswerWriter>();
   /** The subjects that every application may call. The broker checks who calls the others. */
   readonly #open: ReadonlySet<string>;

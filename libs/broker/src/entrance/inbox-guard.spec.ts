@@ -35,7 +35,7 @@ describe("guardedCommand", () => {
   );
 
   it.each(["q.c.raft.1.2", "q.c.inbox.U1.x.r.0", "quorate.c.inbox.U1.x.r.0", "quorate.c.event.put.a"])(
-    "has the broker refuse a request whose answer would go to %s",
+    "has the broker refuse a request whose response would go to %s",
     (reply) => {
       expect(passed(`PUB $SRV.PING ${reply} 0\r\n`)).toMatch(/^PUB not-your-inbox\./);
       expect(passed(`HPUB $SRV.PING ${reply} 2 2\r\n`)).toMatch(/^HPUB not-your-inbox\./);

@@ -3,7 +3,7 @@ import { loginOf } from "@quorate/transport-nats";
 import { REFUSED_PREFIX } from "../config/broker-users";
 
 export interface InboxGuardOptions {
-  /** Lets the client subscribe to all of `_INBOX`, and so hear the answers to other plain NATS clients. */
+  /** Lets the client subscribe to all of `_INBOX`, and so hear the responses to other plain NATS clients. */
   readonly sharesInboxes: boolean;
   /** The public key of the broker's only user with a secret. If it is set, a client with any other login counts as one without. */
   readonly onlyKey?: string | undefined;
@@ -74,7 +74,7 @@ function hearsOthers(subject: string, { sharesInboxes }: InboxGuardOptions): boo
   return wildcardAt < (group === "inbox" ? 5 : 3);
 }
 
-/** True if an answer to `reply` would reach a service, or an application with a secret. */
+/** True if a response to `reply` would reach a service, or an application with a secret. */
 function isForeignReply(reply: string, { onlyKey }: InboxGuardOptions): boolean {
   const [root, , group, user] = reply.split(".", 4);
   // A client names its inbox after its login, also if the entrance has ignored that.

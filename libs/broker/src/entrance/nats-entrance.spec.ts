@@ -142,14 +142,14 @@ describe("NatsEntrance", () => {
       expect(await answerers(admin, "quorate.c.kv.put")).toEqual(["other", "own"]);
     });
 
-    it("lets another connection of a user with a secret hear the answers", async () => {
+    it("lets another connection of a user with a secret hear the responses", async () => {
       const till = { ...settings(), natsUrl: [url.replace("//", "//till:right@")] };
       const listener = await open(till);
       const heard: string[] = [];
       listener.subscribe("quorate.c.inbox.till.>", ({ payload }) => heard.push(textOf(payload)));
       await listener.flush();
       const asker = await open(till);
-      // The broker has copied the first answer to all subscribers before it reads the second one.
+      // The broker has copied the first response to all subscribers before it reads the second one.
       for (const text of ["1", "2"]) await answerTo(asker, "quorate.c.kv.put", utf8(text), 10_000);
       await listener.flush();
       expect(heard[0]).toBe("own1");
@@ -200,7 +200,7 @@ describe("NatsEntrance", () => {
       expect(await answerTo(client, "quorate.c.maintenance.alarm", EMPTY_BYTES, 300)).toBeUndefined();
     });
 
-    it.each([1, 300_000, 3_000_000])("carries a first request and its answer of %d bytes", async (bytes) => {
+    it.each([1, 300_000, 3_000_000])("carries a first request and its response of %d bytes", async (bytes) => {
       const payload = randomBytes(bytes);
       const answer = await answerTo(await open(settings()), "quorate.c.kv.put", payload, 10_000);
       expect(Buffer.concat([utf8("own"), payload]).equals(answer!)).toBe(true);

@@ -201,7 +201,7 @@ export class NatsEntrance {
     broker.unpipe(client);
     const fields = fieldsOf(login, "CONNECT") ?? {};
     const inboxPrefix = hasSecret ? this.options.inboxes?.prefixOf(fields) : "";
-    // Only the broker confirms each command, takes the headers off an answer, or copies it to a shared inbox.
+    // Only the broker confirms each command, takes the headers off a response, or copies it to a shared inbox.
     const { verbose, headers } = fields;
     const needsBroker = verbose !== false || headers !== true || this.options.sharesInboxes;
     const gateway = (): GatewayLink | undefined => (needsBroker ? undefined : this.#gateway);

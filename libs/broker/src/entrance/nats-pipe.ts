@@ -63,7 +63,7 @@ export class NatsPipe {
     if (this.#payloadBytesLeft > 0 || !to.writable || to.writableLength + bytes > unsentBytesMax)
       return false;
     if (to.writableCorked === 0) {
-      to.cork(); // so that the answers of one batch share a system call
+      to.cork(); // so that the responses of one batch share a system call
       process.nextTick(() => to.uncork());
     }
     to.write(Buffer.concat(parts, bytes));

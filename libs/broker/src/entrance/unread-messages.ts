@@ -31,12 +31,12 @@ export class UnreadMessages {
     private readonly limitReached: () => void,
   ) {}
 
-  /** @param receives True for the subjects on which the client gets its answers. */
+  /** @param receives True for the subjects on which the client gets its responses. */
   register(client: Client, receives: (subject: string) => boolean): void {
     this.#receivers.set(client, receives);
   }
 
-  /** The backlog of the client that gets the answers on `subject`. */
+  /** The backlog of the client that gets the responses on `subject`. */
   bytesFor(subject: string): number {
     for (const client of this.#backlogs.keys())
       if (this.#receivers.get(client)?.(subject) === true) return client.writableLength;
@@ -61,7 +61,7 @@ export class UnreadMessages {
     this.#count(client, 0);
   }
 
-  /** By size alone, a healthy client that has just got a large answer would go before many stalled ones. So the wait counts too. */
+  /** By size alone, a healthy client that has just got a large response would go before many stalled ones. So the wait counts too. */
   #mostStalled(): Client {
     const now = this.clock.now();
     const weight = ({ bytes, since }: Backlog): number => bytes * (now - since + 1);

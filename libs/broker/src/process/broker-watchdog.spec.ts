@@ -35,7 +35,7 @@ function watched() {
 }
 
 describe("the watchdog of a broker", () => {
-  it.each([undefined, "refused" as const])("replaces one whose answer is %s for 5 rounds", async (answer) => {
+  it.each([undefined, "refused" as const])("replaces one whose response is %s for 5 rounds", async (answer) => {
     const { broker, rounds } = watched();
     broker.answer = answer;
     await rounds(5);

@@ -26,7 +26,7 @@ const CALM_ROUNDS = 10;
 const HUNG_ROUNDS = 5;
 /** A broker that waits for a processor gets this many rounds. */
 const STARVED_ROUNDS = 60;
-/** A broker that has used this much processor time without an answer is not starved: it spins. */
+/** A broker that has used this much processor time without a response is not starved: it spins. */
 const SPIN_MS = 3000;
 /** Rounds after the first kill, in which a new broker must have answered. */
 const REPLACEMENT_ROUNDS = 15;

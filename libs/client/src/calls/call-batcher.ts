@@ -40,7 +40,7 @@ const TRACE_BYTES = 57;
 
 /**
  * Sends the calls of one turn of the event loop in as few messages as the limits allow. A message costs the broker and the
- * gateway about as much as a call does. A batch doesn't wait for the answers to earlier batches.
+ * gateway about as much as a call does. A batch doesn't wait for the responses to earlier batches.
  */
 export class CallBatcher {
   #queue: QueuedCall[] = [];

@@ -15,7 +15,7 @@ export const CALL_OPTIONS = {
   timeoutMs: MILLISECONDS,
   /** Ends the wait. A write that was sent may still take effect: see the error's `outcome`. */
   signal: SIGNAL,
-  /** Gets the header of the answer, before the call resolves. Results that have a `header` return the same one. */
+  /** Gets the header of the response, before the call resolves. Results that have a `header` return the same one. */
   onHeader: callback<(header: ResponseHeader) => void>(),
 };
 export type CallOptions = OptionsOf<typeof CALL_OPTIONS>;
@@ -150,7 +150,7 @@ export class PendingCall<T> {
     this.#whyRepeated = { message: why };
   }
 
-  /** Called before the request is sent. From then on, the outcome of a write is unknown until the answer. */
+  /** Called before the request is sent. From then on, the outcome of a write is unknown until the response. */
   markSent(session: LoginSession = ANONYMOUS, stamp?: Stamp): void {
     this.#stamp = stamp;
     this.#sent = true;

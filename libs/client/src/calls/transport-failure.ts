@@ -36,7 +36,7 @@ const HEADER_MS_MAX = 99_999_999;
 
 function headersOfAttempt(ofSession: Headers, timeoutMs: number, stamp: Stamp | undefined): Headers {
   const headers: Record<string, string> = { ...ofSession };
-  // It tells the gateway when nobody waits for the answer any more.
+  // It tells the gateway when nobody waits for the response any more.
   if (timeoutMs <= HEADER_MS_MAX) headers["Grpc-Timeout"] = `${Math.ceil(timeoutMs)}m`;
   if (stamp !== undefined) headers[WRITE_STAMP_HEADER] = stamp.text;
   return headers;
@@ -82,7 +82,7 @@ export function answeringStreamOf(result: RequestResult): string | undefined {
   return ACKNOWLEDGEMENT.exec(textOf(result.payload.subarray(0, ACKNOWLEDGEMENT_BYTES_MAX)))?.[1];
 }
 
-/** Converts the result of a transport request, including errors in the headers of an answer. */
+/** Converts the result of a transport request, including errors in the headers of a response. */
 export function attemptResultOf(result: RequestResult, subject?: string): AttemptResult {
   const converted = plainResultOf(result, subject);
   if (converted.kind === "ok" || !("brokerError" in result)) return converted;

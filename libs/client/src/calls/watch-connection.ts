@@ -61,7 +61,7 @@ export interface WatchConnectionOptions {
   readonly heartbeatMs: number;
   /** Heartbeats are sent when the clock shows a multiple of this, together with those of other streams. Default: 1. */
   readonly heartbeatGridMs?: number;
-  /** The timeout of a heartbeat in milliseconds. After two missing answers another fan-out is used. */
+  /** The timeout of a heartbeat in milliseconds. After two missing responses another fan-out is used. */
   readonly answerMs: number;
 }
 
@@ -358,7 +358,7 @@ export class WatchConnection {
           outage?.failed(whyNotOpened(result));
           return this.#reopen();
         }
-        // The answer was lost, but a delivery has shown which fan-out serves the stream. It needs heartbeats, or it would
+        // The response was lost, but a delivery has shown which fan-out serves the stream. It needs heartbeats, or it would
         // close the stream after a while.
         return this.#sendHeartbeat();
       }

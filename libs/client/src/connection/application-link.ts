@@ -48,7 +48,7 @@ export class ApplicationLink implements BrokerLink {
   }
 
   get connected(): boolean {
-    // A connection that drains still sends, but takes no answers.
+    // A connection that drains still sends, but takes no responses.
     return (
       this.#status === "connected" &&
       isConnected(this.#connection) &&

@@ -14,7 +14,7 @@ export interface BrokerGreeting {
 export type PrivacyCheck = () => QuorateError | undefined;
 
 /**
- * Refuses secrets where another client of the broker could hear them, or the answers to them.
+ * Refuses secrets where another client of the broker could hear them, or the responses to them.
  *
  * @param hasOwnInbox Whether the connection logs in to the broker, and receives at the inbox of its user.
  */

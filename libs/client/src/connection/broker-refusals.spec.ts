@@ -52,7 +52,7 @@ describe("a broker at max_subscriptions", () => {
   it("ends the watch that it has refused, and no other", async () => {
     const { url: servers } = await startCluster(`max_subscriptions: ${LIMIT}`);
     await using client = await QuorateClient.connect({ servers, ...OPTIONS });
-    // The answers to calls take one subscription.
+    // The responses to calls take one subscription.
     const watches = Array.from({ length: LIMIT }, () => client.watch("k"));
 
     await expect(watches.pop()!.next()).rejects.toMatchObject({ code: "RESOURCE_EXHAUSTED", ...REFUSAL });
@@ -132,7 +132,7 @@ describe("a JetStream stream that covers the cluster's subjects", () => {
 
   async function connectBesideStream(): Promise<QuorateClient> {
     const directory = await temporaryDirectory();
-    // Without a gateway, the stream's acknowledgement is certainly the first answer.
+    // Without a gateway, the stream's acknowledgement is certainly the first response.
     const { url: servers } = await startBroker(`jetstream { store_dir: "${directory}" }`);
     const admin = cleanUp.adopt(await connect({ servers }), (connection) => connection.close());
     await (await admin.jetstreamManager()).streams.add({ name: "ALL", subjects: ["quorate.>"] });

@@ -38,7 +38,7 @@ export interface Connected {
   readonly brokerCluster: () => string | undefined;
 }
 
-/** Other brokers of the cluster may let everybody hear `_INBOX`. So the answers to a user go elsewhere. */
+/** Other brokers of the cluster may let everybody hear `_INBOX`. So the responses to a user go elsewhere. */
 function inboxOf(cluster: string | undefined, user: string | undefined, usual: string): string {
   return cluster === undefined || user === undefined
     ? usual

@@ -17,7 +17,7 @@ export class Denials {
   whyLoginFails: string | undefined;
   /** Returns true if it takes a denial as that of its own probe. The application didn't ask for those either. */
   takenByProbe: ((subject: string) => boolean) | undefined;
-  /** The broker's last error that names no subject, such as that of a limit. It holds until the next answer or connection. */
+  /** The broker's last error that names no subject, such as that of a limit. It holds until the next response or connection. */
   brokerError: string | undefined;
   /** Counts the subscriptions that the broker has refused at its limit. It doesn't tell which they were. */
   refusedSubscriptions = 0;

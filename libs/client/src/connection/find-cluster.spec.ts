@@ -95,7 +95,7 @@ describe("connect", () => {
     await expect(clusterFound({ servers: asNarrow() })).rejects.toThrow("doesn't let this connection ask");
   });
 
-  it("refuses a connection that could receive no answer", async () => {
+  it("refuses a connection that could receive no response", async () => {
     await expect(clusterFound({ servers: asNarrow(), cluster: "two" })).rejects.toThrow(
       'Is "two" the cluster',
     );

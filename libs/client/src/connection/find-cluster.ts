@@ -61,7 +61,7 @@ export async function connectToCluster(
 
 class ClusterSearch {
   readonly #denied = new Set<string>();
-  /** True if the broker has a gateway, whether or not its answer arrives. */
+  /** True if the broker has a gateway, whether or not its response arrives. */
   #hasGateway = false;
 
   constructor(
@@ -71,7 +71,7 @@ class ClusterSearch {
     connected.denials.collected = this.#denied;
   }
 
-  /** True if the broker has refused the subscription for answers. */
+  /** True if the broker has refused the subscription for responses. */
   get isInboxDenied(): boolean {
     const start = `${this.connected.inboxPrefix}.`;
     return [...this.#denied].some((subject) => subject.startsWith(start) && subject.endsWith(".*.*"));
@@ -99,7 +99,7 @@ class ClusterSearch {
     );
   }
 
-  /** Returns `cluster`, unless the name is wrong or no answer of it could arrive. */
+  /** Returns `cluster`, unless the name is wrong or no response of it could arrive. */
   async confirmed(cluster: string, { credentials, checkCluster }: AnyConnectOptions): Promise<string> {
     const calls = new PublicSubjects(parseClusterName(cluster)).api("kv", "batch");
     if ((await this.#mayBeHeardAt(calls)) && !this.isInboxDenied) return cluster;
@@ -111,7 +111,7 @@ class ClusterSearch {
     };
     if (clusters.length > 0 && !clusters.includes(cluster))
       reportMissing(`There were: ${clusters.join(", ")}`);
-    // Another account sends its answers only to inboxes with the right name, so the other clusters can't be listed.
+    // Another account sends its responses only to inboxes with the right name, so the other clusters can't be listed.
     const isUnheard = clusters.length === 0 && this.#hasGateway && this.#denied.size === 0;
     if (isUnheard && (await this.#hasOnlyOtherGateways(calls)))
       reportMissing("There was another, whose name this account can't ask for");

@@ -45,7 +45,7 @@ describe("the calls of a client", () => {
       });
   });
 
-  it("name the inbox if no answer has ever arrived there", async () => {
+  it("name the inbox if no response has ever arrived there", async () => {
     const { network, client, settled } = start();
     network.faults.cutOneWay("gateway", "client");
     expect(await settled(client.put("a", "1"))).toMatchObject({

@@ -25,7 +25,7 @@ const HOLD_MS = 1000;
 export class ServiceRequests implements Requests {
   readonly #instances: InstanceChoice;
   readonly #requests: Pick<Transport, "request">;
-  /** The inbox that an answer has reached. The next login may have another one. */
+  /** The inbox that a response has reached. The next login may have another one. */
   #provenInbox: string | undefined;
   #hasWaitedInVain = false;
   /** True if the last probe has come through a service import. */

@@ -15,7 +15,7 @@ interface KeyFields {
 
 type WireKeyValue = mvccpb.KeyValue.$Properties;
 
-/** The fields of answers and events that hold key-values. */
+/** The fields of responses and events that hold key-values. */
 interface Answer {
   readonly kv?: WireKeyValue | null;
   readonly kvs?: readonly WireKeyValue[] | null;

@@ -60,7 +60,7 @@ describe("a client whose member has lost the quorum", () => {
     expect(lease.lost.aborted).toBe(false);
   });
 
-  it("still gets the answers to its writes if the former member was only slow", async () => {
+  it("still gets the responses to its writes if the former member was only slow", async () => {
     const bench = new PolicyBench(2);
     bench.members[0].state = "stalled";
     bench.time.setTimer(2500, () => bench.members[0].recover());

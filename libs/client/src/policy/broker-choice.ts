@@ -67,7 +67,7 @@ interface Search<Connection> {
   readonly timers: Set<Timer>;
 }
 
-/** Calls that need a leader may wait so long without any answer, before the first health check. */
+/** Calls that need a leader may wait so long without any response, before the first health check. */
 const DOUBT_MS = 500;
 /** So long a health check may wait, before other brokers are tried. Most elections are over by then. */
 const SEARCH_AFTER_MS = 1000;
@@ -90,7 +90,7 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
   health: Health | undefined;
   #current: Connection;
   #search: Search<Connection> | undefined;
-  /** Since when calls have waited for a leader, without an answer to any of them. */
+  /** Since when calls have waited for a leader, without a response to any of them. */
   #waitingSince: number | undefined;
   #doubtTimer: Timer | undefined;
 

@@ -6,7 +6,7 @@
  * answers are slow, and rises while they are fast.
  *
  * The lane also tells a lost call from a slow one, as TCP does: a call is lost if a later one has been answered. Without such evidence
- * only one call a second is given up or sent beyond the limit, and its answer is the evidence for the others. So a cluster that stalls gets
+ * only one call a second is given up or sent beyond the limit, and its response is the evidence for the others. So a cluster that stalls gets
  * hardly any more requests.
  */
 import { Deque, type Clock, type Timer } from "@quorate/base";
@@ -48,7 +48,7 @@ const SLOW_MS = 500;
 const BEST_MS_MAX = 400;
 /** So few calls in flight cause no queue. */
 const LIGHT_CALLS = 8;
-/** The limit rises by a quarter for each round of answers. */
+/** The limit rises by a quarter for each round of responses. */
 const GROWTH = 1 / 4;
 /** The weight of one answer in the average latency. */
 const LATENCY_WEIGHT = 1 / 8;
@@ -140,12 +140,12 @@ export class Lane {
     if (flight.number < this.#newestAnswered) return true;
     if (now - this.#gaveUpAt < TRIAL_MS) return false;
     this.#gaveUpAt = now;
-    // If the cluster is only slow, no answer would ever come in time to tell the lane so.
+    // If the cluster is only slow, no response would ever come in time to tell the lane so.
     this.#latencyMs = Math.max(this.latencyMs, (now - flight.sentAt) / 2);
     return true;
   }
 
-  /** False if the answer to a call that has waited would probably come too late. */
+  /** False if the response to a call that has waited would probably come too late. */
   hasTimeFor({ remainingMs, timeoutMs }: LaneCall): boolean {
     return remainingMs >= Math.min(3 * this.latencyMs, timeoutMs / 2);
   }
@@ -209,7 +209,7 @@ export class Lane {
   }
 
   /**
-   * Ends the calls whose answer would come too late. Under lasting overload the oldest call is always about to time out, so without this
+   * Ends the calls whose response would come too late. Under lasting overload the oldest call is always about to time out, so without this
    * rule none would succeed.
    */
   #sendNext(): boolean {

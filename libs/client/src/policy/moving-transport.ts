@@ -50,7 +50,7 @@ class TrackedConnection {
   }
 }
 
-/** A connection that the client has left. It stays open for the answers to its writes. */
+/** A connection that the client has left. It stays open for the responses to its writes. */
 export type LeftConnection = Readonly<Pick<TrackedConnection, "isClosed" | "giveUp">>;
 
 const BROKEN: RequestResult = { kind: "no-answer", why: "disconnected" };

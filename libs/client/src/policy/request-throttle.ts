@@ -5,7 +5,7 @@ const UNANSWERED_MAX = 128;
 const PLACE_MS = 50;
 
 /**
- * Lets only a few requests be under way at once. If tens of thousands of watches sent theirs together, the answers would come after
+ * Lets only a few requests be under way at once. If tens of thousands of watches sent theirs together, the responses would come after
  * the timeout. Every watch would then ask again, and none would ever be served.
  */
 export class RequestThrottle {

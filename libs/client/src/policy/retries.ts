@@ -22,10 +22,10 @@ const LOST_MS_MAX = 5000;
 const STEP_MS = 10_000;
 
 /**
- * Returns the options of a *step*: a call that the library makes within a larger operation, and repeats if its answer is lost. A step doesn't
+ * Returns the options of a *step*: a call that the library makes within a larger operation, and repeats if its response is lost. A step doesn't
  * wait behind all of the application's calls. It ends before its timeout only if its lane takes it for lost, and not just for slow.
  *
- * @param attempts Which attempt this is, counted from 1. Later ones wait longer, because the answer may be large and the link slow.
+ * @param attempts Which attempt this is, counted from 1. Later ones wait longer, because the response may be large and the link slow.
  * @param timeoutMs The time that the operation has left.
  */
 export function step(attempts = 1, timeoutMs = STEP_MS): StepOptions {

@@ -237,7 +237,7 @@ describe("an attempt", () => {
     expect(await done(queue.get(id!))).toMatchObject({ state: "dead" });
   });
 
-  it("is not used by a take whose answer is lost after another worker got its job", async () => {
+  it("is not used by a take whose response is lost after another worker got its job", async () => {
     await add(2);
     const [one, other] = [worker("one"), worker("other")];
     let takes = 0;
@@ -254,7 +254,7 @@ describe("an attempt", () => {
     ]);
   });
 
-  it("is not used by a take whose answer is lost until another worker has given the job up", async () => {
+  it("is not used by a take whose response is lost until another worker has given the job up", async () => {
     const [id] = await add();
     const cut = worker("cut");
     bench.cluster.beforeBatch = ([call]) => {

@@ -49,7 +49,7 @@ export interface EndingWrites {
 }
 
 const CRASH_REASON = "its worker ended or froze";
-/** A worker repeats an excuse only until it has an answer, so few are under way for one job. */
+/** A worker repeats an excuse only until it has a response, so few are under way for one job. */
 const EXCUSED_REVISIONS_MAX = 16;
 
 /** @returns `undefined` if there is nothing to write, for example because an earlier call has written it. */

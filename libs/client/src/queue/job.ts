@@ -75,7 +75,7 @@ const NO_RESULT = (): undefined => undefined;
 export interface TakenKeys {
   readonly job: KeyValue;
   readonly excused: KeyValue | undefined;
-  /** The key in `names`. Also missing if the answer of the take was lost. */
+  /** The key in `names`. Also missing if the response of the take was lost. */
   readonly name?: KeyValue | undefined;
   /** The value of the job's key in `ready`. */
   readonly mark: string;
@@ -387,7 +387,7 @@ export class Job extends StoredJob implements AsyncDisposable {
     this.#timedOut.reject(error);
   }
 
-  /** `work` then ends the attempt as a failure, even if the handler hands the job back in answer to `lost`. */
+  /** `work` then ends the attempt as a failure, even if the handler hands the job back in response to `lost`. */
   get #isTimedOut(): boolean {
     return this.#state === "held" && this.lost.aborted;
   }

@@ -18,7 +18,7 @@ const WITHDRAW_MS = 1000;
 /** The offers that one queue object has got. */
 export class OfferedJobs {
   #worker: string | undefined;
-  /** The ids of the last offers that are still ready, as far as this worker knows. "unknown" while their answer is missing. */
+  /** The ids of the last offers that are still ready, as far as this worker knows. "unknown" while their response is missing. */
   #unused: Set<string> | "unknown" = new Set();
 
   constructor(private readonly context: QueueContext) {}

@@ -9,7 +9,7 @@ const JOBS = 60;
 const TTL_SECONDS = 2;
 const ATTEMPTS_MAX = 3;
 
-// Goal: only a job's own failures count. Method: workers in virtual time meet deployments, cuts, outages and lost answers, while an operator
+// Goal: only a job's own failures count. Method: workers in virtual time meet deployments, cuts, outages and lost responses, while an operator
 // cancels and reschedules jobs and pauses the queue. The handlers count their own failures, and nothing else may use an attempt or kill a job.
 describe("a queue whose workers are deployed and cut off", () => {
   collectWarnings(); // of the outages

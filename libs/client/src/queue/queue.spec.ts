@@ -114,7 +114,7 @@ describe("a queue", () => {
     expect(await done(queue.counts())).toEqual({ waiting: 0, taken: 1, dead: 0 });
   });
 
-  // Each batch of the whole way is lost in turn: its answer, or the batch itself, which then arrives late.
+  // Each batch of the whole way is lost in turn: its response, or the batch itself, which then arrives late.
   it.each(["unanswered", "late"] as const)(
     "adds, takes and finishes once if a batch is %s",
     async (fault) => {

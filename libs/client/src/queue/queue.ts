@@ -157,7 +157,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   }
 
   /**
-   * Adds a job at the end. It is added once, even if an answer is lost.
+   * Adds a job at the end. It is added once, even if a response is lost.
    *
    * @param options.timeoutMs Default: 30,000.
    * @returns Its id. With `details: true`, also whether this call has added it.

@@ -87,7 +87,7 @@ export class ReadyWatch {
       return;
     }
     this.#readIn(read.dueInMs);
-    // Events may overtake an answer.
+    // Events may overtake a response.
     if (read.revision < this.#revision) return;
     this.#revision = this.#readRevision = read.revision;
     this.#ready = new Map(read.ready.map((job) => [job.id, job]));

@@ -1,7 +1,7 @@
 /**
  * Takes one job. Each take is a transaction of its own, because its revision is the job's fencing token.
  *
- * A take needs no marker. It compares the revision of the job's key in `ready`, and nothing brings that revision back. So if its answer is
+ * A take needs no marker. It compares the revision of the job's key in `ready`, and nothing brings that revision back. So if its response is
  * lost, the worker writes that key again, after which the take can't happen any more. Then it looks whether its own lease has got the job.
  */
 import { hasHadNoEffect, isBusy, isExhausted } from "../calls/refusals";
@@ -21,7 +21,7 @@ export interface Taken {
   readonly job?: Job;
   /** True if the job isn't ready any more, as it was read. */
   readonly isGone: boolean;
-  /** True if its answer was lost. If the job is still ready, it has a new revision then. */
+  /** True if its response was lost. If the job is still ready, it has a new revision then. */
   readonly wasLost?: true;
   readonly isPaused?: true;
   /** Why the take has failed. */
@@ -80,7 +80,7 @@ async function afterRefusal(
   return answer?.succeeded === true ? { isGone: true } : { isGone: false, error };
 }
 
-/** Finds out whether a take whose answer was lost has got its job. */
+/** Finds out whether a take whose response was lost has got its job. */
 async function findTake(
   job: ReadyJob,
   lease: WorkerLease,

@@ -356,7 +356,7 @@ export class Takers {
 
   async #liveLease(signal: AbortSignal): Promise<WorkerLease> {
     if (this.#lease?.isAlive === true) return this.#lease;
-    // It is safe to repeat: a lease whose answer was lost has no keys and expires.
+    // It is safe to repeat: a lease whose response was lost has no keys and expires.
     const granted = await this.context.client.lease(this.context.ttlSeconds, { signal, ...step() });
     granted.lost.addEventListener("abort", this.#noteOutage);
     return (this.#lease = new WorkerLease(granted, this.context));

@@ -63,7 +63,7 @@ async function acquire(
     const { key, createRevision } = contender;
     const first = isFirst ? header : await queue.untilFirst(joined);
     if (first === undefined) throw new ClaimLostError(key, "its key was deleted before it was had");
-    // The answer may be old if this process was frozen, so the clock decides whether the lease still counts.
+    // The response may be old if this process was frozen, so the clock decides whether the lease still counts.
     if (lease.remainingMs === 0) throw new ClaimLostError(key, "its lease ended before it was had");
     return { key, createRevision, revision: first.revision, lease };
   } catch (error) {
@@ -92,7 +92,7 @@ async function revoke(lease: ClaimLease, { clock }: RecipeDependencies): Promise
 const GRANT_MS = 5000;
 
 /**
- * Gives each claim a lease of its own. So a call whose answer was lost can be repeated: the second attempt finds the key of the
+ * Gives each claim a lease of its own. So a call whose response was lost can be repeated: the second attempt finds the key of the
  * first one. A first attempt that arrives after the claim has ended fails, because its lease was revoked.
  */
 class OwnLeases implements ClaimSource {
@@ -100,7 +100,7 @@ class OwnLeases implements ClaimSource {
 
   async start({ ttlSeconds, signal }: ClaimOptions): Promise<ClaimStart> {
     const { client, clock } = this.dependencies;
-    // It is safe to repeat: a lease whose answer was lost has no keys and expires.
+    // It is safe to repeat: a lease whose response was lost has no keys and expires.
     const grant = (): Promise<Lease> => client.lease(ttlSeconds, { signal });
     const lease = await repeat(grant, { clock, signal, forMs: GRANT_MS });
     return {

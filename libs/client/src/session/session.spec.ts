@@ -70,7 +70,7 @@ describe("Session", () => {
     expect(lock.isHeld).toBe(false);
   });
 
-  it("leaves no contender behind whose answers were lost, or that gave up", async () => {
+  it("leaves no contender behind whose responses were lost, or that gave up", async () => {
     const bench = new RecipeBench();
     const client = bench.client("a");
     const session = await bench.settled(client.session());

@@ -1,11 +1,11 @@
 /**
- * Commits a transaction, and finds out what became of it if the answer is lost.
+ * Commits a transaction, and finds out what became of it if the response is lost.
  *
- * Without an answer, a transaction may have taken effect, may have been dropped, or may still be on its way. Sending it again could apply
+ * Without a response, a transaction may have taken effect, may have been dropped, or may still be on its way. Sending it again could apply
  * it twice. Reading its keys doesn't settle the question: others may have changed them since, and the transaction may arrive just after the
  * read. The cluster could recognize repeated requests by an id, but every member would have to store these ids, and etcd's API has none.
  *
- * So the transaction also writes a *marker*, a key of this client, on the condition that the marker is unchanged. After a lost answer, the
+ * So the transaction also writes a *marker*, a key of this client, on the condition that the marker is unchanged. After a lost response, the
  * client sends a second transaction with the same condition. With a marker that was last changed at revision 7:
  *
  *    first    if (the caller's conditions, and marker at 7)  then (the caller's writes, and put marker = "ID")
@@ -55,9 +55,9 @@ export interface CommitDependencies {
 
 /** What became of a transaction. */
 export type Decision =
-  /** The conditions were compared, and the answer came. */
+  /** The conditions were compared, and the response came. */
   | { readonly kind: "answered"; readonly result: TransactionResult }
-  /** The answer was lost, but the conditions were met and the writes took effect, at the revision of `header`. */
+  /** The response was lost, but the conditions were met and the writes took effect, at the revision of `header`. */
   | { readonly kind: "applied"; readonly header: ResponseHeader }
   /** It has had no effect and never will. The conditions may be met or not. */
   | { readonly kind: "never" };
@@ -70,11 +70,11 @@ export interface CommitOptions extends Pick<CallOptions, "signal"> {
    * it is still unknown whether the transaction took effect, but it can't do so any more.
    */
   readonly decideMs?: number | undefined;
-  /** Called if the answer is lost. Returns the signal that ends the search for the outcome. Default: `signal` ends that too. */
+  /** Called if the response is lost. Returns the signal that ends the search for the outcome. Default: `signal` ends that too. */
   readonly unanswered?: () => AbortSignal;
 }
 
-/** Makes a transaction just before it is sent. @param proof Holds once this transaction has taken effect, until its answer has come. */
+/** Makes a transaction just before it is sent. @param proof Holds once this transaction has taken effect, until its response has come. */
 export type PlanOf = (marker: Marker, proof: Condition) => TransactionPlan;
 
 const DECIDE_MS = 20_000;

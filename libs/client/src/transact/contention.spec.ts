@@ -86,7 +86,7 @@ describe("a call that loses to another writer", () => {
     const { bench, pausesOf } = await unluckyClient();
     const calls = ["a", "b", "c"].map((key) => pausesOf({ heldMs: 900, key }, { attemptsMax: 2 }));
     const pauses = (await bench.settled(Promise.all(calls))).flat();
-    // 16 commits of 20 ms, and the answer's way.
+    // 16 commits of 20 ms, and the response's way.
     expect(pauses.map((ms) => ms > 320 && ms < 400)).toEqual([true, true, true]);
   });
 

@@ -8,7 +8,7 @@ import type { LeaseGrant, LeaseRenewal, TransactionResult } from "../values/resu
 import { untilAborted } from "../calls/abort";
 
 /**
- * A key that a transaction changes together with the caller's keys. If the answer is lost, it tells whether the transaction
+ * A key that a transaction changes together with the caller's keys. If the response is lost, it tells whether the transaction
  * took effect. One transaction at a time uses it.
  */
 export interface Marker {
@@ -180,7 +180,7 @@ export class Markers {
   async #grant(): Promise<void> {
     const grant = async (attempts: number): Promise<void> => {
       const sentAt = this.clock.now();
-      // It is safe to repeat: a lease whose answer was lost has no keys and expires.
+      // It is safe to repeat: a lease whose response was lost has no keys and expires.
       let revision = 0;
       const { id, ttlSeconds } = await this.client().grantLease(TTL_SECONDS, {
         ...step(attempts),

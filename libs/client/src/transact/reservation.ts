@@ -62,7 +62,7 @@ export class Reservation {
     };
   }
 
-  /** Takes the answer of a commit that has failed. @returns The milliseconds that other calls have asked for. */
+  /** Takes the response of a commit that has failed. @returns The milliseconds that other calls have asked for. */
   failed({ results, revision }: TransactionResult): number {
     const found = results.flatMap((result) => (result.kind === "range" ? result.keyValues : []));
     const fresh = found.filter(({ modRevision }) => modRevision > this.#knownRevision);

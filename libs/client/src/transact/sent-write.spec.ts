@@ -91,7 +91,7 @@ describe("calls of one client on a busy key", () => {
       const before = warmUp(client);
       const stored = async () => (await bench.settled(other.get("n")))!.text;
       await bench.settled(before[2]!);
-      // The last of them is committed, but its answer is lost.
+      // The last of them is committed, but its response is lost.
       bench.cluster.unanswered = 1;
       const last = client.transact(increment);
       await bench.pass(250);
@@ -136,7 +136,7 @@ describe("calls of one client on a busy key", () => {
   });
 
   // Goal: serializability. Method: each call appends its name to the key's value, and returns what it has read. Other writers replace the
-  // value and recreate the key, so that versions repeat. Batches overtake each other, come late and lose their answers.
+  // value and recreate the key, so that versions repeat. Batches overtake each other, come late and lose their responses.
   it.each(times(SEEDS, (at) => at + 1))("each write on what they have read, once (seed %i)", async (seed) => {
     const [prng, bench] = [seededPrng(seed), new RecipeBench()];
     bench.network.faults.setEverywhere({ delayMs: { min: 1, max: randomPick(prng, [3, 40]) } });

@@ -1,7 +1,7 @@
 /**
- * Lets the calls on a busy key send their commits without waiting for each other's answers.
+ * Lets the calls on a busy key send their commits without waiting for each other's responses.
  *
- * A call that reads after its predecessor's answer costs two round trips, and the key takes nothing else meanwhile. But the client knows
+ * A call that reads after its predecessor's response costs two round trips, and the key takes nothing else meanwhile. But the client knows
  * what the predecessor writes. So the next function runs at once on a *forecast* of the key, and its commit follows right behind.
  *
  * The revision of that write isn't known yet, so the commit can't compare it. It compares the predecessor's marker, which proves that the

@@ -2,7 +2,7 @@
  * Lets the adds or the finishes of a queue that are ready at the same moment share one transaction, and so one marker and one revision.
  *
  * The shared transaction has the conditions and the writes of all its parts. So it takes effect as a whole or not at all, and its one marker
- * tells the outcome of each part. If a condition fails, or the cluster refuses it, each part goes alone and gets its own answer.
+ * tells the outcome of each part. If a condition fails, or the cluster refuses it, each part goes alone and gets its own response.
  *
  * A part depends on no key that it doesn't write, and no two parts write the same key. So the result is that of one part after the other.
  */

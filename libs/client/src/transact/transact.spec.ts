@@ -52,7 +52,7 @@ describe("transact", () => {
     { marker: "new", harm: "overwrites", outcome: "unknown" },
     { marker: "new", harm: "deletes and compacts", outcome: "unknown" },
   ])(
-    "never runs twice if its answer is lost, and a neighbour $harm its $marker marker",
+    "never runs twice if its response is lost, and a neighbour $harm its $marker marker",
     async ({ marker, harm, outcome }) => {
       const bench = new RecipeBench();
       const [client, neighbour] = [bench.client("a"), bench.client("b")];

@@ -13,7 +13,7 @@ import { KeyValue } from "./key-value";
 import { withJson } from "../json";
 
 /**
- * The header of an answer. `memberId` is the member that the gateway represents, or else the leader: another member may have
+ * The header of a response. `memberId` is the member that the gateway represents, or else the leader: another member may have
  * answered. In the results of a transaction's operations, all fields but the revision are 0.
  */
 export interface ResponseHeader {
@@ -263,7 +263,7 @@ function answered(answer: Answer): { readonly revision: number; readonly header:
   return { revision: header.revision, header };
 }
 
-/** Reads only the header of an answer. All messages have it in the same place. */
+/** Reads only the header of a response. All messages have it in the same place. */
 export function headerOf(response: Uint8Array): ResponseHeader {
   return responseHeader(decodeMessage("header", etcdserverpb.LeaseRevokeResponse, response));
 }

@@ -62,7 +62,7 @@ export function newWatchConnection(ports: WatchPorts, listener: WatchListener): 
   return span === undefined ? connect(ports, listener) : connectIn(span, ports, listener);
 }
 
-/** The span ends with the first answer. Watchers that replace the first ones later are not in its trace. */
+/** The span ends with the first response. Watchers that replace the first ones later are not in its trace. */
 function connectIn(span: ClientSpan, ports: WatchPorts, listener: WatchListener): WatchStream {
   let headers: Headers | undefined = { traceparent: span.traceparent };
   const stream = connect(ports, {

@@ -13,7 +13,7 @@ import type { ResponseHeader } from "../values/results";
 
 /** What a client and all its watches know of the store. */
 export class KnownStore {
-  /** From the last answer. It need not be the newest, but the store has reached it. */
+  /** From the last response. It need not be the newest, but the store has reached it. */
   last: Pick<ResponseHeader, "clusterId" | "revision"> | undefined;
   /** The read that isn't sent yet, so that more watches can share it. */
   #next: Promise<number> | undefined;

@@ -81,7 +81,7 @@ describe("QuorateClient.watch", () => {
     expect((await bench.settled(waiting)).value).toMatchObject({ revision: 13, previous: undefined });
   });
 
-  it("has only a few requests under way for thousands of watches, also if no answer comes", async () => {
+  it("has only a few requests under way for thousands of watches, also if no response comes", async () => {
     const bench = new Bench();
     const fanout = bench.fanout(1, 10);
     [fanout.answersOpen, fanout.deliversLate] = [false, true];

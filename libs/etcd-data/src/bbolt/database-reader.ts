@@ -6,7 +6,7 @@ import { BUCKET_FLAG, BUCKET_HEADER_BYTES, PAGE_HEADER_BYTES, readWord, viewOf }
 import type { ReadAt } from "../file/read-at";
 
 export interface DatabaseReaderOptions {
-  /** The largest page that is read into memory, including its overflow pages. A larger one counts as damage. */
+  /** The largest page that is read into memory, including its overflow pages. A larger one counts as corruption. */
   readonly largestPageBytes: number;
 }
 
@@ -25,7 +25,7 @@ const BRANCHES_KEPT = 8192;
 
 /**
  * Reads a bbolt database. Keeps only some branch pages and one leaf in memory, whatever the size of the file. Any
- * damage ends in a {@link DamagedDatabaseError}, never in an endless loop.
+ * corruption ends in a {@link DamagedDatabaseError}, never in an endless loop.
  */
 export class DatabaseReader {
   readonly meta: Meta;

@@ -61,7 +61,7 @@ export function readMeta(readAt: ReadAt): Meta {
   return newest;
 }
 
-/** Tells a database, even a damaged one, from a file of another kind. */
+/** Tells a database, even a corrupt one, from a file of another kind. */
 export function isDatabase(readAt: ReadAt): boolean {
   for (let offset = 0; offset <= PAGE_BYTES_MAX; offset = Math.max(PAGE_BYTES_MIN, offset * 2)) {
     const bytes = readAt(offset + PAGE_HEADER_BYTES, 4);

@@ -12,7 +12,7 @@ export class DamagedDatabaseError extends Error {
   }
 }
 
-/** A file of etcd's log is damaged or missing. etcd doesn't start from such a log either. */
+/** A file of etcd's log is corrupt or missing. etcd doesn't start from such a log either. */
 export class DamagedLogError extends Error {
   override readonly name = "DamagedLogError";
   readonly code = "damaged-log";

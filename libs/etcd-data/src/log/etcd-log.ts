@@ -79,7 +79,7 @@ const SNAPSHOTS_KEPT = 100;
 const NAME = /^([0-9a-f]{16})-[0-9a-f]{16}\.wal$/;
 const NOTHING: LoggedEntry["content"] = { kind: "other", request: { kind: "nothing" } };
 
-/** Whether a file of this name belongs to a log. etcd also keeps files that it prepares, and copies of damaged ones. */
+/** Whether a file of this name belongs to a log. etcd also keeps files that it prepares, and copies of corrupt ones. */
 export function isLogFileName(name: string): boolean {
   return NAME.test(name);
 }
@@ -101,7 +101,7 @@ export class EtcdLog {
   /**
    * @param files In any order.
    * @param from Reading begins there, so its cost doesn't depend on the log before it.
-   * @throws {DamagedLogError} A file is missing or damaged, or the bookmark is not in this log.
+   * @throws {DamagedLogError} A file is missing or corrupt, or the bookmark is not in this log.
    */
   constructor(
     private readonly files: readonly EtcdLogFile[],

@@ -126,7 +126,7 @@ function recordIn(
 
 /**
  * Whether a sector that the frame covers holds only zeros. Disks write whole sectors, so a crash leaves those that were not written
- * as they were allocated. Any other difference is damage.
+ * as they were allocated. Any other difference is corruption.
  */
 function hasEmptySector(
   file: Uint8Array,

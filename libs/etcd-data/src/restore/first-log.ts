@@ -12,7 +12,7 @@ export interface RestoredMember {
 /** The new cluster that begins with the data of a snapshot. */
 export interface RestoredCluster {
   readonly clusterId: bigint;
-  /** The member whose folder is written. */
+  /** The member whose directory is written. */
   readonly memberId: bigint;
   /** In the order of their ids, so that all members write the same log. */
   readonly members: readonly RestoredMember[];

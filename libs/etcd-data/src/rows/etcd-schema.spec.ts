@@ -39,7 +39,7 @@ describe("leases", () => {
     expect(decodeLeaseRow(encodeLeaseRow(lease))).toEqual(lease);
   });
 
-  it("are damaged if they are truncated or have impossible fields", () => {
+  it("are corrupt if they are truncated or have impossible fields", () => {
     expect(() => decodeLeaseRow(Uint8Array.of(8))).toThrow(DamagedDatabaseError);
     expect(() => decodeLeaseRow(Uint8Array.of(10, 1, 0))).toThrow(DamagedDatabaseError);
     expect(() => decodeLeaseRow(new Uint8Array(20).fill(0x88))).toThrow(DamagedDatabaseError);

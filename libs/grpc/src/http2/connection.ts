@@ -50,7 +50,7 @@ export interface Http2ConnectionDependencies {
 /** How long new requests are still accepted after `close`, if the client doesn't answer earlier that it knows. */
 const LAST_REQUESTS_MS = 500;
 /**
- * The time between an answer and the reset of a request that isn't complete. Some clients, such as curl 7.88, lose an answer that arrives
+ * The time between a response and the reset of a request that isn't complete. Some clients, such as curl 7.88, lose a response that arrives
  * together with the reset.
  */
 const ANSWER_READ_MS = 50;
@@ -143,19 +143,19 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     return this.#streams.size;
   }
 
-  /** Bytes of answers that wait for the client. */
+  /** Bytes of responses that wait for the client. */
   get unsentBytes(): number {
     let bytes = this.#socket.writableLength;
     for (const stream of this.#blocked) bytes += stream.writableLength;
     return bytes;
   }
 
-  /** The bytes of answers that flow control has let pass. */
+  /** The bytes of responses that flow control has let pass. */
   get sentBytes(): number {
     return this.#sentBytes;
   }
 
-  /** The number of frames that were sent for answers. */
+  /** The number of frames that were sent for responses. */
   get answerFrames(): number {
     return this.#answerFrames;
   }
@@ -266,7 +266,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.#lastMoment ??= this.dependencies.clock.setTimer(CLOSE_SOON_MS, () => this.destroy());
   }
 
-  /** The rest of a request isn't needed after the answer (RFC 9113, section 8.1). */
+  /** The rest of a request isn't needed after the response (RFC 9113, section 8.1). */
   #stopClient(id: number): void {
     this.#endedEarly.add(id);
     this.dependencies.clock.setTimer(ANSWER_READ_MS, () => {
@@ -363,14 +363,14 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     return id % 2 === 0 || (id > this.#lastStream && !this.#isClosing);
   }
 
-  /** @throws {ConnectionError} The client sends too many of them, or doesn't read the answers. */
+  /** @throws {ConnectionError} The client sends too many of them, or doesn't read the responses. */
   #countCostlyFrame(): void {
     this.#checkReading();
     if (this.#limit.take("", this.dependencies.clock.now()) > 0)
       throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "too many costly frames", "control-frames");
   }
 
-  /** @throws {ConnectionError} The client doesn't read its answers. */
+  /** @throws {ConnectionError} The client doesn't read its responses. */
   #checkReading(): void {
     if (this.#output.isStuck)
       throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "answers are not read", "unread-answers");

@@ -35,7 +35,7 @@ const FORMATS: readonly FrameFormat[] = [
 ];
 const SETTING_BYTES = 6;
 const PRIORITY_BYTES = 5;
-/** The encoded headers of one request, in all their frames. It is more than a decoder accepts, so that most clients get an answer. */
+/** The encoded headers of one request, in all their frames. It is more than a decoder accepts, so that most clients get a response. */
 const BLOCK_BYTES_MAX = 256 * 1024;
 const EMPTY = Buffer.alloc(0);
 

@@ -87,7 +87,7 @@ describe("encodeHeaders", () => {
     });
   });
 
-  it("RFC 9113, 8.1.1: leaves out the body of the answer to HEAD", async () => {
+  it("RFC 9113, 8.1.1: leaves out the body of the response to HEAD", async () => {
     answer = { ":status": 200, "content-length": 4 };
     const [headers, body] = await get(client(), "HEAD");
     expect([headers, body]).toEqual([expect.objectContaining({ "content-length": "4" }), ""]);

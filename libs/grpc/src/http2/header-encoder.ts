@@ -7,7 +7,7 @@ const LITERAL_FIELD = 0;
 const LENGTH_MASK = 0x7f;
 
 /**
- * Sets the dynamic table to 0 bytes. Sent once, before the first header block: a client may allow any size later without an answer to
+ * Sets the dynamic table to 0 bytes. Sent once, before the first header block: a client may allow any size later without a response to
  * that (RFC 7541, section 4.2).
  */
 export const NO_TABLE = Buffer.of(0x20);

@@ -336,7 +336,7 @@ describe("Http2Connection and RFC 9113", () => {
     await client.closed();
   });
 
-  it("6.9.1 sends no more than both windows allow, and ends an answer without a window", async () => {
+  it("6.9.1 sends no more than both windows allow, and ends a response without a window", async () => {
     const client = new RawClient((stream) => {
       stream.respond({ ":status": 200 });
       stream.end(Buffer.alloc(70_000));
@@ -355,7 +355,7 @@ describe("Http2Connection and RFC 9113", () => {
     ]);
   });
 
-  it("8.1 asks a client to stop sending, when it had time to read the answer", async () => {
+  it("8.1 asks a client to stop sending, when it had time to read the response", async () => {
     const client = new RawClient((stream) => stream.respond({ ":status": 413 }, { endStream: true }));
     expect(await client.begin(OPEN)).toEqual(["HEADERS 1 413 end"]);
     client.time.advance(100);

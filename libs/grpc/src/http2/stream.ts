@@ -49,7 +49,7 @@ export class Http2Stream extends EventEmitter {
   contentLeft: number | undefined = undefined;
   /** While it is true, the client gets no more window, although its bytes are read. Other streams go on. */
   holdsWindow = false;
-  /** True for HEAD: the answer has no body. */
+  /** True for HEAD: the response has no body. */
   isHead = false;
   readonly #queue: { readonly bytes: Uint8Array; readonly sent: Sent | undefined }[] = [];
   /** Bytes already sent of the first entry in the queue. */
@@ -104,7 +104,7 @@ export class Http2Stream extends EventEmitter {
   }
 
   /**
-   * Sends a part of the body, which is dropped in the answer to a HEAD request.
+   * Sends a part of the body, which is dropped in the response to a HEAD request.
    *
    * @param sent Called when the memory of `bytes` may be reused. If it gets an error, the socket may still read that memory.
    * @returns false if the caller should wait for "drain".
@@ -155,7 +155,7 @@ export class Http2Stream extends EventEmitter {
     if (!this.closed && !this.#clientHasEnded) this.connection.widen(this, bytes);
   }
 
-  /** Breaks off the request and its answer. No-op on a closed stream. @param code One of RFC 9113, section 7. */
+  /** Breaks off the request and its response. No-op on a closed stream. @param code One of RFC 9113, section 7. */
   reset(code: number): void {
     if (this.closed) return;
     this.connection.sendReset(this, code);

@@ -1,6 +1,6 @@
 import type { FolderChange, FolderProblem } from "../data-directory";
 
-/** The data folder, its directory `member`, and Quorate's own directory after a takeover. */
+/** The data directory, its directory `member`, and Quorate's own directory after a takeover. */
 export type FolderPaths = Readonly<Record<"folder" | "member" | "own", string>>;
 
 export const FOLDER_CHANGE_TEXTS: Readonly<Record<FolderChange, string>> = {

@@ -25,7 +25,7 @@ export type RefusalReason =
   | { readonly kind: "log-lost"; readonly memberId: bigint | undefined }
   | { readonly kind: "emptied"; readonly memberId: bigint }
   | { readonly kind: "empty-but-existing" }
-  // The cluster's answer
+  // The cluster's response
   | { readonly kind: "has-run-before"; readonly memberId: bigint }
   | { readonly kind: "not-listed" }
   | { readonly kind: "name-in-use" }

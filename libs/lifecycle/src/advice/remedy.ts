@@ -70,7 +70,7 @@ export type Remedy =
   /** A split brain after a recovery. `at` is a member of the side that tells of it. */
   | { readonly kind: "keep-side"; readonly at?: MemberPlace | undefined }
   | { readonly kind: "await-cancel" }
-  /** Empty founders wait for these founders. `mayLeaveOut`: the flag `--initial-cluster-without` exists here. */
+  /** Empty initial members wait for these initial members. `mayLeaveOut`: the flag `--initial-cluster-without` exists here. */
   | { readonly kind: "start-founders"; readonly members: readonly string[]; readonly mayLeaveOut: boolean }
   /** The member must not come back under its id, which is in hexadecimal. */
   | {

@@ -45,7 +45,7 @@ export type AdmissionDelay =
 export interface WaitDescription {
   readonly text: string;
   readonly remedy?: Remedy | undefined;
-  /** The wait is usual at first, as for founders, which rarely start at the same moment. */
+  /** The wait is usual at first, as for initial members, which rarely start at the same moment. */
   readonly isUsual?: boolean;
 }
 

@@ -16,7 +16,7 @@ const empty = (directoryId: string, ...without: bigint[]): FounderAnswer => ({
   without,
 });
 
-/** @param known The directories of the founders when the cluster began. */
+/** @param known The directories of the initial members when the cluster began. */
 function begun(known: Readonly<Record<string, string>> | undefined, revision = 6): FounderAnswer {
   const directories = new Map(Object.entries(known ?? {}).map(([id, directory]) => [BigInt(id), directory]));
   return {
@@ -38,13 +38,13 @@ function decide(
   return decideFounding({ self, directoryId: `${NAMES.get(self)}1`, without, others, clusterIdOf });
 }
 
-describe("a founder with an empty disk", () => {
-  it("agrees on a cluster with a backup if any founder has one", () => {
+describe("an initial member with an empty disk", () => {
+  it("agrees on a cluster with a backup if any initial member has one", () => {
     const c = { kind: "empty", directoryId: "c1", without: [], hasInitialBackup: true } as const;
     expect(decide({ b: empty("b1"), c })).toMatchObject({ agreement: { hasInitialBackup: true } });
   });
 
-  it("begins when every other founder has answered that it is empty", () => {
+  it("begins when every other initial member has answered that it is empty", () => {
     expect(decide({ b: empty("b1"), c: empty("c1") })).toEqual({
       kind: "begin",
       agreement: {
@@ -59,16 +59,16 @@ describe("a founder with an empty disk", () => {
     });
   });
 
-  it("waits for founders that have not answered, even if a majority is empty", () => {
+  it("waits for initial members that have not answered, even if a majority is empty", () => {
     expect(decide({ b: empty("b1") })).toEqual({ kind: "wait", missing: ["c"] });
     expect(decide({})).toEqual({ kind: "wait", missing: ["b", "c"] });
   });
 
-  it("leaves the decision to the founder with the lowest id", () => {
+  it("leaves the decision to the initial member with the lowest id", () => {
     expect(decide({ a: empty("a1"), c: empty("c1") }, { self: B })).toEqual({ kind: "wait", missing: [] });
   });
 
-  it("follows a founder that has begun with this very disk, even if others are away", () => {
+  it("follows an initial member that has begun with this very disk, even if others are away", () => {
     const answer = begun({ 1: "a1", 2: "b1", 3: "c1" });
     expect(decide({ c: answer })).toEqual({
       kind: "begin",
@@ -89,7 +89,7 @@ describe("a founder with an empty disk", () => {
     expect(decide({ b: empty("b2"), c: begun({ 2: "b1", 3: "c1" }) })).toMatchObject({ hasLostData: false });
   });
 
-  it("begins without a founder that any of them was told to leave out, but never without a majority", () => {
+  it("begins without an initial member that any of them was told to leave out, but never without a majority", () => {
     const without = { without: [C] };
     expect(decide({ b: empty("b1") }, without)).toMatchObject({
       kind: "begin",
@@ -108,7 +108,7 @@ describe("a founder with an empty disk", () => {
   });
 });
 
-it("a founder says that it is empty until it has agreed, or knows who it is", () => {
+it("an initial member says that it is empty until it has agreed, or knows who it is", () => {
   const flags = { without: [3n], hasInitialBackup: true };
   const record = { ...NO_RECORD, directoryId: "d" };
   const agreement = { clusterId: 8n, directories: new Map() };

@@ -1,19 +1,19 @@
 /**
- * Decides whether founders with empty disks may begin a new cluster. The founders are the members in `--initial-cluster`.
+ * Decides whether initial members with empty disks may begin a new cluster. The initial members are the members in `--initial-cluster`.
  *
  * An empty disk looks the same before the first start and after a loss, and the flags are the same too. In etcd, a majority of empty
- * founders can begin. Suppose that A and B lose their disks while C is down. They then begin an empty cluster and serve it, although C
+ * initial members can begin. Suppose that A and B lose their disks while C is down. They then begin an empty cluster and serve it, although C
  * still has the data.
  *
- * Here a cluster begins only when *every* founder has said that it is empty. The price is that the first start waits for all of them. An
+ * Here a cluster begins only when *every* initial member has said that it is empty. The price is that the first start waits for all of them. An
  * operator can leave some out with `--initial-cluster-without`, as long as a majority is present.
  *
- * Founders don't begin at the same moment, so an empty founder may find that others have begun. It must then tell whether it is only late,
- * or has run and lost its disk. For this, each data directory gets a random id, and the founders store an *agreement* that lists these ids.
- * A founder that finds its present id in an agreement is only late, and begins too. One that is listed with another id has lost its disk,
+ * Initial members don't begin at the same moment, so an empty initial member may find that others have begun. It must then tell whether it is only late,
+ * or has run and lost its disk. For this, each data directory gets a random id, and the initial members store an *agreement* that lists these ids.
+ * An initial member that finds its present id in an agreement is only late, and begins too. One that is listed with another id has lost its disk,
  * and must never vote under its old identity.
  *
- * The founder with the lowest member id makes the agreement, and the others copy it. So all of them give the cluster the same id.
+ * The initial member with the lowest member id makes the agreement, and the others copy it. So all of them give the cluster the same id.
  */
 import { isMajority } from "@quorate/quorum";
 import type { AskedFounder, Flags, FounderAnswer } from "../facts";
@@ -23,9 +23,9 @@ import { checkTarget, type BackupFindings } from "./backup-target";
 
 export interface FoundingSituation {
   readonly self: bigint;
-  /** The id of this founder's data directory, which is empty. */
+  /** The id of this initial member's data directory, which is empty. */
   readonly directoryId: string;
-  /** The founders in `--initial-cluster-without`. This founder may begin although they do not answer. */
+  /** The initial members in `--initial-cluster-without`. This initial member may begin although they do not answer. */
   readonly without: readonly bigint[];
   readonly hasInitialBackup?: boolean | undefined;
   readonly others: readonly AskedFounder[];
@@ -33,13 +33,13 @@ export interface FoundingSituation {
 }
 
 export type FoundingDecision =
-  /** `isNew`: no founder has begun yet. */
+  /** `isNew`: no initial member has begun yet. */
   | { readonly kind: "begin"; readonly agreement: Agreement; readonly isNew: boolean }
-  /** `missing` founders have not answered. Empty while another founder is about to begin. */
+  /** `missing` initial members have not answered. Empty while another initial member is about to begin. */
   | { readonly kind: "wait"; readonly missing: readonly string[] }
   | ({ readonly kind: "has-run" } & ClusterHasRun);
 
-/** Decides whether a founder with an empty disk may begin. It may if the cluster began with this disk, or if every founder is empty. */
+/** Decides whether an initial member with an empty disk may begin. It may if the cluster began with this disk, or if every initial member is empty. */
 export function decideFounding(situation: FoundingSituation): FoundingDecision {
   const { self, directoryId, others, clusterIdOf } = situation;
   const begun = others.flatMap(({ name, answer }) => (answer?.kind === "begun" ? [{ name, ...answer }] : []));
@@ -52,7 +52,7 @@ export function decideFounding(situation: FoundingSituation): FoundingDecision {
   }
 
   const present = [{ ...situation, id: self }, ...others.flatMap(emptyOne)];
-  // The flag of any one founder counts for all.
+  // The flag of any one initial member counts for all.
   const leftOut = new Set(present.flatMap(({ without }) => without));
   const silent = others.filter(({ answer }) => answer === undefined);
   const missing = isMajority(present.length, others.length + 1)
@@ -71,7 +71,7 @@ export function decideFounding(situation: FoundingSituation): FoundingDecision {
   };
 }
 
-/** Returns what a founder says before it runs. */
+/** Returns what an initial member says before it runs. */
 export function founderAnswer(
   { directoryId = "", agreement, identity }: MemberRecord,
   flags: Pick<Flags, "without" | "hasInitialBackup" | "backupTarget" | "ignoreBackupsUntil">,

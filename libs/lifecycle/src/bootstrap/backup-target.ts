@@ -17,13 +17,13 @@ export function areBackupsGivenUp({ last, listedAt }: ListedBackups, until: numb
   );
 }
 
-/** What a founder has found out about backups. */
+/** What an initial member has found out about backups. */
 export type BackupFindings = { readonly [Name in "backups" | "initialBackup"]?: Answers[Name] | undefined };
 
 /**
- * This comes before the agreement, which binds every later start. A refused founder must still be able to join a cluster that comes back.
+ * This comes before the agreement, which binds every later start. A refused initial member must still be able to join a cluster that comes back.
  *
- * @returns `undefined` if this founder's initial backup and its target allow a new cluster.
+ * @returns `undefined` if this initial member's initial backup and its target allow a new cluster.
  */
 export function checkTarget(
   flags: Pick<Flags, "hasInitialBackup" | "backupTarget" | "ignoreBackupsUntil">,

@@ -16,7 +16,7 @@ import type { Answers, Facts, Flags } from "../facts";
 import { lineageMarkOf } from "../lineage";
 import { NO_RECORD } from "../record";
 
-describe("the only founder", () => {
+describe("the only initial member", () => {
   it("begins a cluster if it hears nobody", () => {
     expect(next({}, EMPTY)).toMatchObject({ record: { agreement: { clusterId: 8n } } });
   });
@@ -30,7 +30,7 @@ describe("the only founder", () => {
   });
 });
 
-describe("an empty founder", () => {
+describe("an empty initial member", () => {
   it("gives its directory an id, asks the others, agrees with them, and stores who it is", () => {
     expect(next({ founders: FOUNDERS }, UNUSED)).toEqual({
       kind: "write",
@@ -91,7 +91,7 @@ describe("an empty founder", () => {
     });
   });
 
-  it("names the founders that are missing, and waits in silence for the one that decides", () => {
+  it("names the initial members that are missing, and waits in silence for the one that decides", () => {
     const reason = { kind: "founders-missing", names: ["m3"], mayLeaveOut: true };
     const remedy = { kind: "start-founders", members: ["m3"], mayLeaveOut: true };
     expect(founderStep(answering(EMPTY_ANSWER, undefined))).toMatchObject({
@@ -126,7 +126,7 @@ describe("an empty founder", () => {
   });
 });
 
-describe("an empty founder with a backup target", () => {
+describe("an empty initial member with a backup target", () => {
   const flags = { backupTarget: "/backups" };
   const allEmpty = answering(EMPTY_ANSWER, EMPTY_ANSWER);
   const backups = {
@@ -135,7 +135,7 @@ describe("an empty founder with a backup target", () => {
     listedAt: 9000,
   };
 
-  it("looks there only when all founders are empty", () => {
+  it("looks there only when all initial members are empty", () => {
     expect(founderStep(allEmpty, flags)).toEqual(asks("backups"));
     expect(founderStep(answering(EMPTY_ANSWER, undefined), flags)).toHaveProperty(
       "reason.kind",
@@ -168,7 +168,7 @@ describe("an empty founder with a backup target", () => {
     );
   });
 
-  it("judges --initial-backup before any founder agrees", () => {
+  it("judges --initial-backup before any initial member agrees", () => {
     const restoring = { hasInitialBackup: true };
     const old = { kind: "old-initial-backup", named: "b1", newest: "b7", last: backups.last };
     expect(founderStep(allEmpty, restoring)).toEqual(asks("initialBackup"));

@@ -7,7 +7,7 @@ import { ask, refuse, wait, write, type Step } from "../step";
 import { decideFounding, type FoundingDecision } from "./agreement";
 import { checkTarget } from "./backup-target";
 
-/** Decides for a founder with an empty directory. It begins a cluster only if every founder is empty, and there is no sign of an earlier one. */
+/** Decides for an initial member with an empty directory. It begins a cluster only if every initial member is empty, and there is no sign of an earlier one. */
 export function bootstrap(facts: Facts): Step {
   const { flags, folder, heard, drawn } = facts;
   const { record } = folder;
@@ -23,18 +23,18 @@ export function bootstrap(facts: Facts): Step {
   if (decision.kind === "begin" && !decision.isNew) return agree(facts, decision.agreement);
   const missing = decision.kind === "wait" ? decision.missing : [];
   const objection = checkTarget(flags, heard);
-  // Another founder is about to make the agreement.
+  // Another initial member is about to make the agreement.
   if (decision.kind === "wait" && missing.length === 0 && objection === undefined) return wait();
-  // The founders that answer may all be empty, while healed ones and members that joined later have the data.
+  // The initial members that answer may all be empty, while healed ones and members that joined later have the data.
   if (heard.notices === undefined) return ask({ about: "notices" });
   const found = findEarlierRun(facts, self, decision, heard.founders, heard.notices);
   if (found !== undefined) return joinAsLateFounder(facts, self, found);
   if (missing.length > 0)
     return wait({ kind: "founders-missing", names: missing, mayLeaveOut: flags.givenIds === undefined });
-  // The target comes last. A missing founder may have been restored from those backups, and then needs this one.
+  // The target comes last. A missing initial member may have been restored from those backups, and then needs this one.
   if (objection !== undefined) return objection;
   if (decision.kind !== "begin") return wait();
-  // Each machine may have a target of its own, so every founder must have looked.
+  // Each machine may have a target of its own, so every initial member must have looked.
   const names = heard.founders.flatMap(({ name, answer }) =>
     answer?.kind === "empty" && answer.awaitsTarget === true ? name : [],
   );
@@ -42,8 +42,8 @@ export function bootstrap(facts: Facts): Step {
 }
 
 /**
- * Members that joined later may have the data that all founders have lost. The flags don't name them, so only their calls show them. A
- * broker calls once a second, and founders that start together would agree sooner than that. So no founder says that it is empty before it
+ * Members that joined later may have the data that all initial members have lost. The flags don't name them, so only their calls show them. A
+ * broker calls once a second, and initial members that start together would agree sooner than that. So no initial member says that it is empty before it
  * has listened for that long.
  */
 function listenForCalls(facts: Facts): Step | undefined {
@@ -61,7 +61,7 @@ function findEarlierRun(
   founders: readonly AskedFounder[],
   notices: readonly Notice[],
 ): ClusterHasRun | undefined {
-  // No founder is asked about its own id. After a swap of volumes, the member with this id may run on another machine.
+  // No initial member is asked about its own id. After a swap of volumes, the member with this id may run on another machine.
   const runsElsewhere = notices.some(({ sender }) => sender === self);
   if (decision.kind === "has-run") return { ...decision, hasLostData: decision.hasLostData || runsElsewhere };
   // A member that was heard a while ago may only be restarting, unless it says that it is empty, or the operator says that it is gone.
@@ -84,7 +84,7 @@ function agree({ flags, folder: { record } }: Facts, agreement: Agreement): Step
 
 function beginAsAgreed(facts: Facts, memberId: bigint, { clusterId, hasInitialBackup }: Agreement): Step {
   if (hasInitialBackup !== true) return firstRun(facts, { memberId, clusterId, origin: "founder" });
-  // Only a directory that the agreement names is filled. So a founder that loses its disk later heals, and never restores again.
+  // Only a directory that the agreement names is filled. So an initial member that loses its disk later heals, and never restores again.
   return facts.flags.hasInitialBackup === true
     ? { kind: "finish", work: "initial-backup" }
     : refuse({ kind: "needs-initial-backup" });

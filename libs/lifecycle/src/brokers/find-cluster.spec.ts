@@ -45,10 +45,10 @@ function find(
   );
 }
 
-describe("an empty founder", () => {
+describe("an empty initial member", () => {
   const own = { kind: "connect", network: on().network };
 
-  it("listens to the other founders and for callers, and then connects under its own name", () => {
+  it("listens to the other initial members and for callers, and then connects under its own name", () => {
     expect(find({}, { greetings: undefined })).toEqual(asks("greetings", { urls: PEERS, purpose: "check" }));
     expect(find({}, { callers: undefined })).toEqual(asks("callers"));
     expect(find({})).toEqual(own);

@@ -68,12 +68,12 @@ function search(facts: Facts, rejoin: readonly string[] | undefined): Step | und
   const recovered = greetings.filter(
     ({ brokerCluster, ancestors }) => ancestors.length > 0 && brokerCluster === newest.brokerCluster,
   );
-  // From now on this founder begins no cluster, even if the recovered one is down at its next start.
+  // From now on this initial member begins no cluster, even if the recovered one is down at its next start.
   if (isFounder && recovered.length > 0)
     return write(withAddresses(folder.record, { rejoin: recovered.map(({ url }) => url) }));
   const gain = generationOf(newest) - generationOf(present);
   if (gain > 0) return connectTo(networkAt(newest, urls), network);
-  // At older brokers, a founder could begin an empty cluster, and a former member could join the cluster that was replaced.
+  // At older brokers, an initial member could begin an empty cluster, and a former member could join the cluster that was replaced.
   const mayLeave = gain === 0 || (!isFounder && !isRejoining);
   if (!mayLeave || heardOf.some(({ brokerCluster }) => brokerCluster === present.brokerCluster))
     return connectTo(present, network);

@@ -7,11 +7,11 @@ export type Contents = "nothing" | "etcd" | "quorate" | "other";
 type Ids = Pick<Identity, "memberId" | "clusterId">;
 
 /**
- * What is in a data folder. Operators replace or remove its directory `member` as they do for etcd. After a takeover, `member` has etcd's
+ * What is in a data directory. Operators replace or remove its directory `member` as they do for etcd. After a takeover, `member` has etcd's
  * files, and Quorate's directory lies beside it.
  *
- * Some facts are costly or can't be read in every folder, so each may be read only when it is needed. Times are milliseconds since 1970.
- * A wrong clock or a copy falsifies them, so they decide only in folders without marks.
+ * Some facts are costly or can't be read in every directory, so each may be read only when it is needed. Times are milliseconds since 1970.
+ * A wrong clock or a copy falsifies them, so they decide only in directories without marks.
  */
 export interface FolderFacts {
   /** The directory into which a restore did not finish. */
@@ -23,11 +23,11 @@ export interface FolderFacts {
   readonly stored: (Ids & Pick<Identity, "hasRun">) | undefined;
   /** Whose log is in `member`, if it is one of Quorate. */
   readonly anchored: Ids | undefined;
-  /** When `member` came into the folder. */
+  /** When `member` came into the directory. */
   readonly arrivedAt: number;
-  /** When Quorate last ran in `member`. `undefined`: the folder is a copy with new times. */
+  /** When Quorate last ran in `member`. `undefined`: the directory is a copy with new times. */
   readonly ranAt: number | undefined;
-  /** The last start has marked etcd's restored database, if the folder had one. So a database without that mark has come since. */
+  /** The last start has marked etcd's restored database, if the directory had one. So a database without that mark has come since. */
   readonly marksRestores: boolean;
   readonly etcd: EtcdFiles;
   /** `undefined`: no takeover has begun here. */
@@ -56,7 +56,7 @@ export interface EtcdFiles {
   readonly placedAt: number;
 }
 
-/** Quorate's directory in a folder that it takes over. */
+/** Quorate's directory in a directory that it takes over. */
 export interface OwnDirectory {
   /** Whether `member` has the mark of this directory. */
   readonly isMarked: boolean;
@@ -72,7 +72,7 @@ export interface OwnDirectory {
   readonly hasPromised: boolean;
   /** That vote has a result. */
   readonly isChosen: boolean;
-  /** The ends of etcd's logs in those directories of the folder that have the mark. */
+  /** The ends of etcd's logs in those directories of the directory that have the mark. */
   readonly markedLogs: readonly LogEnd[];
   readonly ranAt: number;
   /** False for a copy with new times. */

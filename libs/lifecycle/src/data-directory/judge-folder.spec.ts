@@ -56,7 +56,7 @@ function judged({ etcd, own, ...scene }: Scene): string {
 const [UNCHANGED, REMOVED, REPLACED] = [/^unchanged$/, /^outdated: .*removed$/, /^outdated: .*replaced$/];
 const MIXED = /^refused: Files were written into f.member over/;
 
-describe("a folder that Quorate began", () => {
+describe("a directory that Quorate began", () => {
   const restore = { log: logTo(RESTORED) };
   const earlier = { marksRestores: false };
 
@@ -102,7 +102,7 @@ describe("a folder that Quorate began", () => {
   });
 });
 
-describe("a folder that was taken over", () => {
+describe("a directory that was taken over", () => {
   const taken = (scene: Scene): string =>
     judged({
       contents: "etcd",
@@ -253,7 +253,7 @@ describe("a folder that was taken over", () => {
   });
 });
 
-it("judges a folder of this build alike, whatever the clocks were when its files were written", () => {
+it("judges a directory of this build alike, whatever the clocks were when its files were written", () => {
   const verdicts = new Set<string>();
   for (let seed = 1; seed <= 2000; seed += 1) {
     const prng = seededPrng(seed);

@@ -5,7 +5,7 @@ import { hasIgnoredReplacement, isRenamedOnAdvice } from "../migrations";
 /** What has happened to `member` since the last start. As for etcd, it decides which data the member has. */
 export type FolderVerdict =
   | { readonly kind: "unchanged" }
-  /** The rest of the folder is out of date, and goes into quarantine. */
+  /** The rest of the directory is out of date, and goes into quarantine. */
   | { readonly kind: "outdated"; readonly change: FolderChange }
   /** It was replaced, but the member has gone on with the former data since. */
   | { readonly kind: "ignored" }
@@ -47,7 +47,7 @@ export function judgeFolder(facts: FolderFacts, flags: FolderFlags): FolderVerdi
   return own === undefined ? judgeOwn(facts, flags) : judgeTakenOver(facts, own, flags);
 }
 
-/** In a folder that Quorate began, `member` holds the data, and `member.json` beside it says whose they are. */
+/** In a directory that Quorate began, `member` holds the data, and `member.json` beside it says whose they are. */
 function judgeOwn(facts: FolderFacts, { forceNewCluster }: FolderFlags): FolderVerdict {
   const { stored, contents } = facts;
   if (stored === undefined || contents === "other") return UNCHANGED;
@@ -64,7 +64,7 @@ function judgeOwn(facts: FolderFacts, { forceNewCluster }: FolderFlags): FolderV
   return isSame ? UNCHANGED : REPLACED;
 }
 
-/** In a folder that was taken over, the data are in Quorate's directory. They count as long as `member` has their mark. */
+/** In a directory that was taken over, the data are in Quorate's directory. They count as long as `member` has their mark. */
 function judgeTakenOver(facts: FolderFacts, own: OwnDirectory, flags: FolderFlags): FolderVerdict {
   const { contents } = facts;
   if (contents === "nothing" || contents === "other") return judgeWithoutData(facts, own, flags);

@@ -13,7 +13,7 @@ export interface AdmissionRequest {
   readonly committed?: LogEnd | undefined;
 }
 
-/** The leader's answer. `why` is a text for people. */
+/** The leader's response. `why` is a text for people. */
 export type Verdict =
   /** `lacksEntry`: the leader lacks the entry that the asking member knows to be committed. */
   | { readonly kind: "granted"; readonly clusterId: bigint; readonly lacksEntry?: boolean }

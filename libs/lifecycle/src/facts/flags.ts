@@ -22,11 +22,11 @@ export interface Flags {
   readonly isSeparateNode: boolean;
   /** `--member-id` and `--cluster-id`, which only a separate raft-node takes. Without them it finds its ids out, as a member does. */
   readonly givenIds: Pick<Identity, "memberId" | "clusterId"> | undefined;
-  /** What an empty directory means: a founder, a member that a person has added, or lost data. */
+  /** What an empty directory means: an initial member, a member that a person has added, or lost data. */
   readonly whenEmpty: "found" | "added" | "lost";
   /** The members in `--initial-cluster`, with this one. */
   readonly founders: readonly { readonly id: bigint; readonly name: string }[];
-  /** The ids of the founders in `--initial-cluster-without`. */
+  /** The ids of the initial members in `--initial-cluster-without`. */
   readonly without: readonly bigint[];
   /** The peer URLs of other members that the flags name. */
   readonly givenPeers: readonly string[];
@@ -43,11 +43,11 @@ export interface Flags {
   readonly forceNewCluster: boolean;
   /** False: the members share brokers that run by themselves. In this library, only `observations/` and `brokers/` read it. */
   readonly hasOwnBroker: boolean;
-  /** How long an empty founder listens for a call of members that joined later, in milliseconds. */
+  /** How long an empty initial member listens for a call of members that joined later, in milliseconds. */
   readonly callWaitMs: number;
-  /** How long `--join` waits for the first answer, in milliseconds. */
+  /** How long `--join` waits for the first response, in milliseconds. */
   readonly joinWaitMs: number;
-  /** Returns the id of the cluster that these founders begin. */
+  /** Returns the id of the cluster that these initial members begin. */
   readonly clusterIdOf: (directories: Agreement["directories"]) => bigint;
   /** Returns the name by which the brokers of a cluster know each other. */
   readonly brokersOf: (cluster: string, clusterId: bigint) => string;

@@ -4,7 +4,7 @@ import type { Identity, MemberRecord } from "../record";
  * Work that a start must finish before it may look at the data.
  * - "settling": an operator may have replaced `member/`.
  * - "quarantine": a kill has interrupted the move of old data.
- * - "initial-backup": the founders have agreed on a new cluster, and this one has not restored its first data yet.
+ * - "initial-backup": the initial members have agreed on a new cluster, and this one has not restored its first data yet.
  * - "recovery-in-place": the data go on under the id of a recovered cluster.
  * - "recovery-by-restore": `quorate recover` has restored a copy beside the data, which it replaces.
  */

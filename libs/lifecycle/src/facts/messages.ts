@@ -127,12 +127,12 @@ export interface CopyStatus extends ClusterIdentity {
   readonly hasLeader: boolean;
 }
 
-/** The answer of a founder to another one. */
+/** The response of an initial member to another one. */
 export type FounderAnswer =
   | {
       readonly kind: "empty";
       readonly directoryId: string;
-      /** The founders in its `--initial-cluster-without`. */
+      /** The initial members in its `--initial-cluster-without`. */
       readonly without: readonly bigint[];
       readonly hasInitialBackup?: boolean | undefined;
       /** It has a backup target, and has not found it free of backups yet. */
@@ -146,7 +146,7 @@ export type FounderAnswer =
       readonly copy: CopyStatus | undefined;
     };
 
-/** A founder and its answer. `undefined`: it has not answered. */
+/** An initial member and its response. `undefined`: it has not answered. */
 export interface AskedFounder {
   readonly id: bigint;
   readonly name: string;

@@ -5,7 +5,7 @@ import type { AdmissionRequest, Verdict } from "./admission";
 import type { Corruption } from "./folder";
 import type { AskedFounder, BrokerName, Greeting, NoGreeting, Notice, SideReport } from "./messages";
 
-/** A question costs time, so it is asked only when a decision needs its answer. That has the same name in {@link Answers}. */
+/** A question costs time, so it is asked only when a decision needs its response. That has the same name in {@link Answers}. */
 export type Question =
   | {
       readonly about: "greetings";
@@ -50,7 +50,7 @@ export interface Answers {
   /** The members as each running member has applied them. */
   readonly reports: readonly MemberReport[];
   /**
-   * Whether this member has run before. "has-founded": the log doesn't say so, but the founders have agreed on a directory of it.
+   * Whether this member has run before. "has-founded": the log doesn't say so, but the initial members have agreed on a directory of it.
    * "unknown": no asked member lists it.
    */
   readonly past: "has-run" | "has-founded" | "never-ran" | "unknown";

@@ -27,11 +27,11 @@ export interface RunningMember {
 
 /** Everything on which one review of a running member depends. */
 export interface RunningFacts extends RunningMember {
-  /** `quorate recover` has left an order in the folder. */
+  /** `quorate recover` has left an order in the directory. */
   readonly hasOrder?: boolean;
   /** A clone of its cluster has called lately, to say that it exists. */
   readonly isCalledByClone?: boolean | undefined;
-  /** `founders` has the answers of the other voters. They are asked only while this member has no leader. */
+  /** `founders` has the responses of the other voters. They are asked only while this member has no leader. */
   readonly heard: Partial<Pick<Answers, "founders" | "notices" | "greetings" | "callers" | "sideReports">>;
   /** The `otherRestores` of the last review. */
   readonly otherRestores?: readonly Notice[] | undefined;

@@ -8,7 +8,7 @@ import type { Answers } from "./questions";
 export interface Facts {
   readonly flags: Flags;
   readonly folder: Folder;
-  /** The answers to the questions of this round. A missing answer has not been asked for. */
+  /** The responses to the questions of this round. A missing response has not been asked for. */
   readonly heard: Partial<Answers>;
   /** The names of all members that this process has heard running, in any round. */
   readonly met: readonly string[];

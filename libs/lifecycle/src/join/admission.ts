@@ -24,7 +24,7 @@ export function hasLeftFormerId({ folder: { hasQuarantined, record } }: Facts): 
 /**
  * Draws a member id, and asks the leader until it has admitted that as a learner.
  *
- * @param clusterId The cluster in which a member has run in this folder.
+ * @param clusterId The cluster in which a member has run in this directory.
  */
 export function joinUnderNewId(facts: Facts, clusterId = facts.flags.givenIds?.clusterId): Step {
   const { folder, drawn } = facts;

@@ -11,7 +11,7 @@ type Ids = Pick<Identity, "memberId" | "clusterId" | "origin">;
 /**
  * Lets a member without data run under these ids. First it stores who it is, with the lineage that it learns from its peers.
  *
- * @param how "admitted": the leader has just granted the id. "listed": it comes from the founders, the flags, etcd or the list of members.
+ * @param how "admitted": the leader has just granted the id. "listed": it comes from the initial members, the flags, etcd or the list of members.
  */
 export function firstRun(facts: Facts, ids: Ids, how: "admitted" | "listed" = "listed"): Step {
   const { flags, folder } = facts;
@@ -53,7 +53,7 @@ function storeIdentity(facts: Facts, ids: Ids, isAdmitted: boolean): Step {
     identity: { name: flags.name, cluster: network?.cluster ?? flags.cluster, ...ids, hasRun, peers },
     lineage: lineageOf(record, clusterId),
   };
-  // A founder has its lineage from the agreement.
+  // An initial member has its lineage from the agreement.
   if (record.agreement !== undefined && !isAdmitted) return write(stored);
 
   if (heard.notices === undefined) return ask({ about: "notices" });

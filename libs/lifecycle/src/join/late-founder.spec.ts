@@ -18,7 +18,7 @@ import type { Facts } from "../facts";
 import { NO_RECORD } from "../record";
 import { decide } from "../start";
 
-describe("an empty founder", () => {
+describe("an empty initial member", () => {
   it("says where the data are while the cluster doesn't serve", () => {
     const copy = { revision: 5, lastIndex: 9 };
     expect(
@@ -88,7 +88,7 @@ describe("an empty founder", () => {
   });
 });
 
-describe("an empty founder that a recovered cluster has called", () => {
+describe("an empty initial member that a recovered cluster has called", () => {
   it("asks again if the brokers have connected only after its question for the notices", () => {
     const founders = [1n, 2n, 3n].map((id) => ({ id, name: `m${id}` }));
     const flags = { name: "m2", cluster: "c", whenEmpty: "found", hasOwnBroker: true, founders };
@@ -108,14 +108,14 @@ describe("an empty founder that a recovered cluster has called", () => {
 });
 
 describe("a raft-node without data and ids", () => {
-  it("waits for the answer of a founder that runs", () => {
+  it("waits for the response of an initial member that runs", () => {
     const founders = [{ id: LEADER.sender, name: LEADER.name, answer: undefined }];
     expect(next(NODE_WITHOUT_IDS, EMPTY, { notices: [LEADER], founders, reports: undefined })).toMatchObject({
       kind: "wait",
     });
   });
 
-  it("takes its id as a late founder only if it has never run", () => {
+  it("takes its id as a late initial member only if it has never run", () => {
     const reports = [{ clusterId: 8n, members: [{ id: 1n, peerUrls: [] }] }];
     const after = (past: string) => advised(NODE_WITHOUT_IDS, EMPTY, { notices: [LEADER], reports, past });
     expect(after("unknown")).toMatchObject({ kind: "wait" });

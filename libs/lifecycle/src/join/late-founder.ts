@@ -4,14 +4,14 @@ import { firstRun } from "./first-run";
 import { askForMembers, findOwnId, hasOwnUrls, hasRun, healOrRefuse } from "./listed-member";
 import { takeRestoredPlace } from "./restored-cluster";
 
-/** The cluster has run without this founder's directory. */
+/** The cluster has run without this initial member's directory. */
 export interface ClusterHasRun {
-  /** True: this founder was part of it, and has lost its disk. False: that is unknown, and only the list of members tells. */
+  /** True: this initial member was part of it, and has lost its disk. False: that is unknown, and only the list of members tells. */
   readonly hasLostData: boolean;
   readonly copies: readonly FoundCopy[];
 }
 
-/** Decides for an empty founder that finds its cluster running. */
+/** Decides for an empty initial member that finds its cluster running. */
 export function joinAsLateFounder(facts: Facts, memberId: bigint, found: ClusterHasRun): Step {
   const { hasLostData, copies } = found;
   const step =
@@ -21,19 +21,19 @@ export function joinAsLateFounder(facts: Facts, memberId: bigint, found: Cluster
 }
 
 function joinAsMember(facts: Facts, memberId: bigint, { hasLostData }: ClusterHasRun): Step | undefined {
-  // A founder that has lost its data never votes, even if the majority needs it.
+  // An initial member that has lost its data never votes, even if the majority needs it.
   const list = askForMembers(
     facts,
     (member) => !hasRun(member) && (member.id === memberId ? !hasLostData : hasOwnUrls(facts, member)),
   );
   if (list === undefined || "kind" in list) return list;
   const founder = list.members.find(({ id }) => id === memberId);
-  // The founder may have been removed and added again, which gave it a new id.
+  // The initial member may have been removed and added again, which gave it a new id.
   const self = founder ?? list.members.find((member) => hasOwnUrls(facts, member));
   if (self === undefined || hasRun(self) || (founder !== undefined && hasLostData))
     return healOrRefuse(facts, self?.id);
-  // This founder has never run, but it starts as a joining member. If two empty members started as founders, they could elect one of
-  // themselves, although the third founder has restored data.
+  // This initial member has never run, but it starts as a joining member. If two empty members started as initial members, they could elect one of
+  // themselves, although the third initial member has restored data.
   return firstRun(facts, { memberId: self.id, clusterId: list.clusterId, origin: "joined" });
 }
 
@@ -48,7 +48,7 @@ function joinAsNode(
     notices.some(({ leader }) => leader !== undefined) || copies.some(({ copy }) => copy?.hasLeader);
   if (!hasLeader) return undefined;
   if (hasLostData || facts.flags.givenIds !== undefined) return healOrRefuse(facts, memberId);
-  // No agreement names this founder, so it may have been left out, or removed and added again. But a founder that runs and was slow to
+  // No agreement names this initial member, so it may have been left out, or removed and added again. But an initial member that runs and was slow to
   // answer may know that this directory is the agreed one.
   const isAnswerLate = founders.some(
     ({ id, answer }) => answer === undefined && notices.some(({ sender }) => sender === id),

@@ -133,7 +133,7 @@ describe("an empty member that a person has added", () => {
       });
     });
 
-    it("begins if the founders may have agreed on this directory", () => {
+    it("begins if the initial members may have agreed on this directory", () => {
       expect(next(node, EMPTY, { notices: [LEADER], past: "has-founded" })).toMatchObject(joinsAs(1n));
       expect(advised(node, UNUSED, { notices: [LEADER], past: "has-run" })).toMatchObject({
         reason: { kind: "has-run-before", memberId: 1n },

@@ -1,5 +1,5 @@
 /**
- * Decides for an empty directory whose member may be in the cluster's list already, because a person has added it or it is a late founder.
+ * Decides for an empty directory whose member may be in the cluster's list already, because a person has added it or it is a late initial member.
  *
  * Its flags stay the same at later starts. So an empty directory may mean its first start or lost data, and its peers must tell which. A
  * member that has run before has forgotten its votes, and must not come back under its id.
@@ -51,7 +51,7 @@ function joinById(facts: Facts, { memberId, clusterId }: Pick<Identity, "memberI
     });
   if (past === undefined)
     return ask({ about: "past", self: memberId, asked: peers, clusterIdentity: { clusterId } });
-  // A founder gives its directory an id before the others agree on it. So a directory without one is not the agreed one.
+  // An initial member gives its directory an id before the others agree on it. So a directory without one is not the agreed one.
   const hasLostDirectory = past === "has-founded" && folder.record.directoryId === undefined;
   if (past === "has-run" || hasLostDirectory) return healOrRefuse(facts, memberId);
   // Without a leader, the majority may need this member.
@@ -63,7 +63,7 @@ function joinById(facts: Facts, { memberId, clusterId }: Pick<Identity, "memberI
   return outcome.kind === "granted" ? joinUnderNewId(facts) : keepId();
 }
 
-/** A raft-node that was not told its id finds itself in the list of members: as a founder, or by the peer URL of `member add`. */
+/** A raft-node that was not told its id finds itself in the list of members: as an initial member, or by the peer URL of `member add`. */
 export function findOwnId(facts: Facts, founderId?: bigint): Step {
   const { flags, heard } = facts;
   const { notices, reports, past } = heard;

@@ -16,7 +16,7 @@ export const KEEP_GRACE_MS = 60_000;
  * Returns the clusters that a recovered cluster replaces, the newest first.
  *
  * @param source The cluster of the chosen copy, which ends at `fork`.
- * @param others The clusters of the other copies, and of the folder.
+ * @param others The clusters of the other copies, and of the directory.
  * @param replacedAt The time of this recovery.
  */
 export function ancestorsOf(

@@ -148,7 +148,7 @@ export function lossIndexOf({ restoredIndex, ancestors: [source] }: Omit<Lineage
   return restoredIndex ?? (source?.nextRevision === undefined ? 0 : (source.fork?.index ?? 0));
 }
 
-/** Derives a cluster's mark from its founders' random directory ids, by FNV-1a. So all founders get the same mark without a vote. */
+/** Derives a cluster's mark from its initial members' random directory ids, by FNV-1a. So all initial members get the same mark without a vote. */
 export function lineageMarkOf(directories: ReadonlyMap<bigint, string>): number {
   let hash = 0x811c9dc5;
   for (const character of [...directories.values()].sort().join())

@@ -1,4 +1,4 @@
-// The first builds that took over from etcd left no mark in its directory `member`. These two rules judge the folders that they have left.
+// The first builds that took over from etcd left no mark in its directory `member`. These two rules judge the directories that they have left.
 import { compareLogEnds, type LogEnd } from "../lineage";
 
 /**
@@ -21,6 +21,6 @@ export function hasIgnoredReplacement(
   folder: { readonly arrivedAt: number; readonly stored: object | undefined },
   own: { readonly hasTrueTimes: boolean; readonly ranAt: number },
 ): boolean {
-  // `quorate restore` of a whole folder brings `member.json`, too.
+  // `quorate restore` of a whole directory brings `member.json`, too.
   return own.hasTrueTimes && own.ranAt > folder.arrivedAt && folder.stored === undefined;
 }

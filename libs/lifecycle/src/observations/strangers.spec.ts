@@ -8,7 +8,7 @@ describe("a forced member", () => {
     [5, ["m2", "m3"], true],
     [5, ["m2", "m3", "m4"], false],
     [1, ["m2"], true],
-  ])("of %i founders takes %p for a minority: %p", (founders, names, mayBeIdle) => {
+  ])("of %i initial members takes %p for a minority: %p", (founders, names, mayBeIdle) => {
     const greetings = names.map((name) => greeting(name));
     expect(reviewed({ heard: { greetings } }, founders).otherCluster).toMatchObject({ mayBeIdle });
   });

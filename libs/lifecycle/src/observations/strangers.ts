@@ -54,7 +54,7 @@ function identify(
   const { flags, cluster, lineage, record } = facts;
   const isThatCluster = (clusterId: bigint): boolean =>
     flags.brokersOf(cluster, clusterId) === name.brokerCluster;
-  // A predecessor reports only to the members that it knows. One that has joined later learns of it from a peer's answer.
+  // A predecessor reports only to the members that it knows. One that has joined later learns of it from a peer's response.
   const isAnswered = peerNotices(facts).some(
     ({ sideReport }) => sideReport?.state === "used" && isThatCluster(sideReport.about),
   );

@@ -3,14 +3,14 @@ import type { RunningFacts } from "../facts";
 import { ACTIVE_RECORD } from "../record";
 import { observeVoters } from "./voters";
 
-describe("a founder that has restored the initial backup", () => {
+describe("an initial member that has restored the initial backup", () => {
   const agreement = { clusterId: 4n, directories: new Map([[2n, "second"]]) };
   const empty = { clusterId: 4n, revision: 1, lastIndex: 1, appliedIndex: 1, hasLeader: false };
 
   it.each([
     ["still restores it for one of its cluster", undefined, 0],
     ["has begun without it for one of another cluster", empty, 1],
-  ])("takes a founder that %s", (_, copy, others) => {
+  ])("takes an initial member that %s", (_, copy, others) => {
     const founders = [{ id: 2n, name: "m2", answer: { kind: "begun", agreement, copy } }] as const;
     const facts = runningFactsOf({ heard: { founders }, record: { ...ACTIVE_RECORD, agreement } });
     expect(observeVoters(facts).inOtherCluster).toHaveLength(others);
@@ -32,7 +32,7 @@ describe("a member without a leader", () => {
       RunningFacts["heard"]["founders"]
     >;
 
-  it("sorts the other voters by their answers", () => {
+  it("sorts the other voters by their responses", () => {
     const empty = { kind: "empty" };
     const starting = (agreement?: object) => ({ kind: "begun", agreement });
     const founders = asked(

@@ -34,7 +34,7 @@ function isOfOtherCluster(
   { copy, agreement: theirs }: Extract<FounderAnswer, { kind: "begun" }>,
   { lineage, record: { agreement } }: RunningFacts,
 ): boolean {
-  // A founder that still restores the initial backup knows only the agreement, whose id is not that of the restored cluster.
+  // An initial member that still restores the initial backup knows only the agreement, whose id is not that of the restored cluster.
   const clusterIdentity = copy ?? (theirs?.clusterId === agreement?.clusterId ? undefined : theirs);
   // A state from before a recovery still lists the former voters, and it is they who must give way.
   if (clusterIdentity !== undefined && ancestorIn(lineage, clusterIdentity) !== undefined) return false;

@@ -146,7 +146,7 @@ describe("healing", () => {
     expect(next(heal, moved, GRANTED, { network })).toEqual({ kind: "write", record: RUN });
   });
 
-  it("is refused without --auto-heal, with the advice for each kind of damage", () => {
+  it("is refused without --auto-heal, with the advice for each kind of corruption", () => {
     const remedy = { kind: "replace-member", id: "1" };
     expect(advised({}, { corruption: CORRUPTION })).toMatchObject({
       reason: { kind: "corrupt" },

@@ -53,7 +53,7 @@ function quarantineLog(facts: Facts, identity: Identity, unfitness: Unfitness): 
   if (outcome.kind === "pending") return outcome.step;
   if (outcome.kind === "refused")
     return refuse({ kind: "healing-refused", verdict: outcome.verdict, unfitness });
-  // The identity outlasts the quarantine, and `hasRun` tells later starts that the empty folder means lost data. The vacated addresses
+  // The identity outlasts the quarantine, and `hasRun` tells later starts that the empty directory means lost data. The vacated addresses
   // don't outlast it, so the peers that they have ruled out must go now.
   const peers = identity.peers.filter((url) => network?.avoided?.includes(url) !== true);
   if (flags.givenIds === undefined && (!identity.hasRun || peers.length < identity.peers.length))

@@ -5,9 +5,9 @@ export interface Identity {
   readonly clusterId: bigint;
   /** The name of the cluster. */
   readonly cluster: string;
-  /** Decides how the first start creates the data. A *founder* is a member in the first `--initial-cluster`. */
+  /** Decides how the first start creates the data. A *initial member* is a member in the first `--initial-cluster`. */
   readonly origin: "founder" | "joined";
-  /** Whether a member has run in this folder. From then on, missing data are lost data. */
+  /** Whether a member has run in this directory. From then on, missing data are lost data. */
   readonly hasRun: boolean;
   /** The last known peer URLs of the other members. */
   readonly peers: readonly string[];
@@ -18,11 +18,11 @@ export interface Identity {
   readonly forced?: { readonly clusterId: bigint; readonly token?: string | undefined } | undefined;
 }
 
-/** What the founders have agreed on before the cluster began. */
+/** What the initial members have agreed on before the cluster began. */
 export interface Agreement {
   readonly clusterId: bigint;
-  /** The id of each founder's data directory, by member id. A founder with another directory has lost its disk since then. */
+  /** The id of each initial member's data directory, by member id. An initial member with another directory has lost its disk since then. */
   readonly directories: ReadonlyMap<bigint, string>;
-  /** A founder had `--initial-backup`, so none may begin without data. */
+  /** An initial member had `--initial-backup`, so none may begin without data. */
   readonly hasInitialBackup?: boolean | undefined;
 }

@@ -26,11 +26,11 @@ export interface MemberRecord {
 
   /** A random id, drawn at the first start. It may be missing, as in the directory of a restore. */
   readonly directoryId?: string | undefined;
-  /** `undefined`: the founders or the cluster have not said yet who this member is. */
+  /** `undefined`: the initial members or the cluster have not said yet who this member is. */
   readonly identity?: Identity | undefined;
   /** Read it with {@link lineageOf}. */
   readonly lineage?: Lineage | undefined;
-  /** Only for a founder. */
+  /** Only for an initial member. */
   readonly agreement?: Agreement | undefined;
   readonly addresses: Addresses;
   /** A successor that the running member has met on shared brokers. Its next start could not find that one by an address. */
@@ -40,11 +40,11 @@ export interface MemberRecord {
   readonly etcdRestore: EtcdRestore;
 }
 
-/** What a member knows about a restore with etcd's tools into its folder. */
+/** What a member knows about a restore with etcd's tools into its directory. */
 export interface EtcdRestore {
   /** Set if the restore has brought back a cluster id that a recovery had replaced. These data are here on purpose, and don't give way. */
   readonly revivedClusterId?: bigint | undefined;
-  /** The last start has marked the restored database, if the folder had one. So a database without the mark has come since. */
+  /** The last start has marked the restored database, if the directory had one. So a database without the mark has come since. */
   readonly isMarked?: boolean | undefined;
   /** When that database was written, in milliseconds. A backup from before the mark has the same time, and is no new restore. */
   readonly writtenAt?: number | undefined;

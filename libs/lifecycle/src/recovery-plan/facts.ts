@@ -9,7 +9,7 @@ export interface RecoveryFacts {
   readonly directories: readonly RecoveryDirectory[];
   /** The plan that the operator has confirmed at the prompt. */
   readonly confirmed?: Plan | undefined;
-  /** The answers to the planner's questions. A confirmation clears them, because the prompt may have been open for long. */
+  /** The responses to the planner's questions. A confirmation clears them, because the prompt may have been open for long. */
   readonly answers: RecoveryAnswers;
   /** Returns the revision to which a cluster would jump now, if `newest` is the highest one that is known. */
   readonly revisionAfter: (newest: number) => number;

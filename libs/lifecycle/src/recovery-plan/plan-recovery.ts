@@ -17,7 +17,7 @@ import { ask, refuse, type RecoveryStep } from "./steps";
 import { harmlessStops, judgeWitness, provesLoss, type WitnessFinding } from "./witness-finding";
 import { isFullyRead, mayBeAlive, newNote, type WitnessReading } from "./witness-reading";
 
-/** Returns the next step. If a decision needs a fact that is missing, the step is a question, and the host calls again with the answer. */
+/** Returns the next step. If a decision needs a fact that is missing, the step is a question, and the host calls again with the response. */
 export function planRecovery(facts: RecoveryFacts): RecoveryStep {
   const { directories, options, confirmed } = facts;
   const side = directories.map(sideIn).find((one) => one !== undefined);

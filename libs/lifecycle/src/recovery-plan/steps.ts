@@ -14,7 +14,7 @@ export type RecoveryStep = { readonly survey?: Survey; readonly plan?: Plan } & 
   | { readonly kind: "order"; readonly plan: Plan }
 );
 
-/** `about` names the field of `RecoveryAnswers` that takes the answer. */
+/** `about` names the field of `RecoveryAnswers` that takes the response. */
 export type RecoveryQuestion =
   | { readonly about: "survey" | "laterSurvey" }
   | (WitnessQuestion & { readonly about: "witness" })

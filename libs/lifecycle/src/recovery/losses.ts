@@ -2,7 +2,7 @@
  * Works out what one copy has, and a recovery from another copy would lose.
  *
  * The copy with the newest log is not always enough. Disks that went back in time leave copies that each have acknowledged writes of their
- * own, and a backup may be of another cluster than the folders beside it. So the chosen copy is compared with every other one. The result
+ * own, and a backup may be of another cluster than the directories beside it. So the chosen copy is compared with every other one. The result
  * names revisions only as far as they are proven, and says so where they can't be known.
  */
 import {

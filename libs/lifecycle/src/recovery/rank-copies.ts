@@ -6,7 +6,7 @@ import type { FoundData } from "./survey";
  * write that any of them has. A recovered cluster comes before the one that it has replaced.
  *
  * Where the comparison gives no order, the members' own cluster comes first, and quarantined data come last. Among equal copies, a
- * folder on this machine comes first.
+ * directory on this machine comes first.
  */
 export function mostUpToDateFirst(copies: readonly FoundData[]): FoundData[] {
   const own = copies.find(

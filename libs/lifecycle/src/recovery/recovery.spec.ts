@@ -20,7 +20,7 @@ const recovered = {
   clusterId: 2n,
   ancestors: [{ clusterId: 1n, fork: { term: 2, index: 10, revision: 10 } }],
 };
-/** A stopped folder, with one letter for the changes of each revision from 2 on. All of them are committed, unless `more` says otherwise. */
+/** A stopped directory, with one letter for the changes of each revision from 2 on. All of them are committed, unless `more` says otherwise. */
 const folder = (name: string, term: number, changes: string, more: Partial<FoundData> = {}): FoundData =>
   copy(name, term, changes.length + 1, {
     changes: { fromRevision: 2, hashes: Array.from(changes, (letter) => letter.charCodeAt(0)) },
@@ -190,7 +190,7 @@ describe("the copies of a cluster", () => {
     );
   });
 
-  it("name the committed entries of an older term that the fullest copy lacks", () => {
+  it("name the committed entries of an older term that the most up-to-date copy lacks", () => {
     const copies = [copy("m1", 3, 10), copy("m2", 2, 12, { committed: { index: 12 } })];
     expect(printed(copies[0]!, { ...left, copies })[0]).toMatch(/^LOST: what m2 has/);
   });
@@ -217,7 +217,7 @@ it.each<[Partial<Retired> | undefined, object]>([
   });
 });
 
-describe("data that were set aside", () => {
+describe("data that were quarantined", () => {
   const marked = { lineage: { clusterId: 1n, mark: 5, ancestors: [] } };
 
   it.each<[string, Partial<FoundData>, Partial<FoundData>, boolean]>([

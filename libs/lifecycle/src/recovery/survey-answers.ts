@@ -4,7 +4,7 @@ import { isSameCluster } from "../lineage";
 import { mostUpToDateFirst } from "./rank-copies";
 import type { FoundData, Gap, KnownMember, Survey } from "./survey";
 
-/** The answer of one folder, member or store of backups. */
+/** The response of one directory, member or store of backups. */
 export interface SurveyAnswer {
   readonly copy?: FoundData;
   readonly gap?: Gap;
@@ -71,7 +71,7 @@ function hasAnswered({ id }: KnownMember, { inUse }: SurveyAnswers): boolean {
   return inUse.some((answer) => idOf(answer) === id);
 }
 
-/** A running member may have been heard through several brokers. But each stopped folder counts, since a member may have left several. */
+/** A running member may have been heard through several brokers. But each stopped directory counts, since a member may have left several. */
 function eachOnce(answers: readonly SurveyAnswer[]): SurveyAnswer[] {
   const keyOf = (answer: SurveyAnswer): string | bigint | undefined =>
     (answer.isRunning === undefined ? answer.copy?.folder : undefined) ?? idOf(answer);

@@ -36,11 +36,11 @@ function findPredecessor({ lineage }: RunningMember, { reports }: Observations):
   return current.find(({ state }) => state === "outlived") ?? current[0];
 }
 
-/** The answer "used" fences the predecessor. It also tells peers that have joined later, and get no report, that they may stay ready. */
+/** The response "used" fences the predecessor. It also tells peers that have joined later, and get no report, that they may stay ready. */
 function answer({ lineage }: RunningMember, predecessor: HeardReport, isUnused: boolean): Reaction["tells"] {
   const report = { state: "used", from: lineage.clusterId, about: predecessor.from, orderedAt: 0 } as const;
   if (!isUnused) return { report, urls: predecessor.urls };
-  // An unused cluster must not fence its predecessor. So it puts the answer only into its leader notices, for its peers. Even that is left
+  // An unused cluster must not fence its predecessor. So it puts the response only into its leader notices, for its peers. Even that is left
   // out if the predecessor gets those notices too, or still serves.
   const tellsPeers = predecessor.state !== "outlived" && !predecessor.readsNotices;
   return tellsPeers ? { report, urls: [] } : undefined;

@@ -28,7 +28,7 @@ export type PredecessorVerdict =
   | "follow"
   /** Its data will be quarantined, and it joins the successor under a new id. */
   | "retire"
-  /** It serves on, and tells the successor to cancel. If that has taken writes, its answer fences this side. */
+  /** It serves on, and tells the successor to cancel. If that has taken writes, its response fences this side. */
   | "outlive"
   | "fence";
 

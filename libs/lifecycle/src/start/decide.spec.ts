@@ -5,7 +5,7 @@ import { afterRecovery } from "../recovery";
 it.each([
   ["half-restored", /a restore into it was interrupted/],
   ["half-taken-over", /a takeover into dir did not finish/],
-] as const)("no member starts in a folder that is %s", (contents, text) => {
+] as const)("no member starts in a directory that is %s", (contents, text) => {
   expect(advised({}, { contents })).toMatchObject({
     kind: "refuse",
     reason: { kind: contents },

@@ -12,7 +12,7 @@ import { decideWithoutData } from "./without-data";
  * etcd, the member's own data, a running cluster. Only without any of them is a new cluster founded.
  *
  * Each call returns only one step. If a decision needs a fact that is missing, the step is a question, and the host calls again with the
- * answer. So a former member takes several calls to leave: look for a successor, measure the data, write the retirement, ask the leader,
+ * response. So a former member takes several calls to leave: look for a successor, measure the data, write the retirement, ask the leader,
  * quarantine. A start that is killed in between goes on from what is on the disk.
  */
 export function decide(given: Facts): Step {

@@ -1,5 +1,5 @@
 /**
- * Decides the next step of a starting member whose folder has been used before.
+ * Decides the next step of a starting member whose directory has been used before.
  *
  * The obvious way is to open the data and take part in Raft. But the data may no longer be fit to vote with: they may be corrupt, be a clone
  * of a member that still runs, or belong to a cluster that `quorate recover` has replaced. A single vote with such data can lose
@@ -91,7 +91,7 @@ function confirmPlace(facts: Facts, identity: Identity): Step | undefined {
   }
 }
 
-/** A member has run in this folder, and its data are quarantined or gone. */
+/** A member has run in this directory, and its data are quarantined or gone. */
 function replaceLostData(facts: Facts, identity: Identity): Step {
   const mayHeal = needsNewId(facts) || (facts.flags.autoHeal && identity.peers.length > 0);
   if (!mayHeal) return refuse({ kind: "emptied", memberId: identity.memberId });

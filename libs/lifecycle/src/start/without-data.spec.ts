@@ -33,7 +33,7 @@ describe("a first start", () => {
     expect(next(flags, { ...EMPTY, contents: "other-files" }).kind === "refuse").toBe(isRefused);
   });
 
-  it("refuses another token only for a founder whose id depends on it", () => {
+  it("refuses another token only for an initial member whose id depends on it", () => {
     const identity = { ...IDENTITY, hasRun: false, cluster: "d" };
     expect(advised({}, emptyWith({ identity }))).toMatchObject({
       reason: { kind: "other-cluster-name", stored: "d" },

@@ -5,7 +5,7 @@ import type { Facts } from "../facts";
 import { hasLeftFormerId, joinAsAdded, joinUnderNewId, needsNewId, takeRestoredPlace } from "../join";
 import { refuse, type Step } from "../step";
 
-/** Decides for a folder in which no member has run. */
+/** Decides for a directory in which no member has run. */
 export function decideWithoutData(facts: Facts): Step {
   const { givenIds, whenEmpty, autoHeal } = facts.flags;
   const { identity, agreement } = facts.folder.record;
@@ -22,7 +22,7 @@ export function decideWithoutData(facts: Facts): Step {
   return whenEmpty === "added" || identity?.origin === "joined" ? joinAsAdded(facts) : bootstrap(facts);
 }
 
-/** Whether this folder has never had a place in a cluster. It may have asked for one. */
+/** Whether this directory has never had a place in a cluster. It may have asked for one. */
 function isUnused({ folder: { hasQuarantined, record } }: Facts): boolean {
   return (
     hasQuarantined !== true && record.addresses.rejoin === undefined && record.membership.state !== "admitted"
@@ -37,12 +37,12 @@ function findMistake(facts: Facts): RefusalReason | undefined {
   const isJoining = needsNewId(facts);
   if (flags.forceNewCluster && !isJoining && (givenIds !== undefined || whenEmpty === "found"))
     return { kind: "force-needs-data" };
-  // The files may be the folder of `quorate member`, which a raft-node with `--join` would replace as if its data were lost.
+  // The files may be the directory of `quorate member`, which a raft-node with `--join` would replace as if its data were lost.
   const mayHaveOtherFiles = flags.isSeparateNode
     ? hasLeftFormerId(facts)
     : isJoining || whenEmpty === "found";
   if (folder.contents === "other-files" && !mayHaveOtherFiles) return { kind: "other-files" };
-  // A founder's id depends on the token, and the other founders may know it already.
+  // An initial member's id depends on the token, and the other initial members may know it already.
   if (givenIds === undefined && identity?.origin === "founder" && identity.cluster !== flags.cluster)
     return { kind: "other-cluster-name", stored: identity.cluster };
   if (whenEmpty === "lost" && !isJoining && !flags.autoHeal && directoryId === undefined)

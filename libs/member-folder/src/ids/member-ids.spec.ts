@@ -1,6 +1,6 @@
 import { foundedClusterId, founderId, parseInitialCluster } from "./member-ids";
 
-describe("the ids of founders", () => {
+describe("the ids of initial members", () => {
   it("are the same as in etcd", () => {
     // The ids of an etcd that is started without flags.
     const id = founderId(["http://localhost:2380"], "etcd-cluster");

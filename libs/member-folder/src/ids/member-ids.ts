@@ -10,7 +10,7 @@ export interface FounderIdentity extends Founder {
   readonly id: bigint;
 }
 
-/** Derives the id of a founder from its peer URLs and the cluster's token, as etcd does. So all founders know all ids from the start. */
+/** Derives the id of an initial member from its peer URLs and the cluster's token, as etcd does. So all initial members know all ids from the start. */
 export function founderId(peerUrls: readonly string[], token: string): bigint {
   return firstEight([...peerUrls].sort().join("") + token);
 }
@@ -20,9 +20,9 @@ export function foundersOf(founders: readonly Founder[], token: string): Founder
 }
 
 /**
- * Derives the id of a new cluster from its founders.
+ * Derives the id of a new cluster from its initial members.
  *
- * @param directories Ids of the founders' data directories. They make sure that founders with new disks get a new cluster id.
+ * @param directories Ids of the initial members' data directories. They make sure that initial members with new disks get a new cluster id.
  *   Without them, the id is the same as in etcd.
  */
 export function foundedClusterId(

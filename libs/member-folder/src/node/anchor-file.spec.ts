@@ -56,7 +56,7 @@ describe("AnchorFile", () => {
     expect(reopened.found).toMatchObject({ incarnation: 2 });
   });
 
-  it("counts a truncated newest slot as damaged, and uses the other one", () => {
+  it("counts a truncated newest slot as corrupt, and uses the other one", () => {
     const path = newPath();
     {
       using anchor = SlottedAnchor.open(new AnchorFile(path));

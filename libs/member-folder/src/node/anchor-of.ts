@@ -11,7 +11,7 @@ export const LOG_DIRECTORY = "raft";
  * Returns a member's ids and the end of its log without opening its databases, so the member need not run. After a crash
  * the log may hold up to 1000 more entries.
  *
- * @returns `undefined` if the directory holds no member, or its anchor is damaged.
+ * @returns `undefined` if the directory holds no member, or its anchor is corrupt.
  */
 export function anchorOf(dataDir: string): AnchorRecord | undefined {
   const path = join(dataDir, ANCHOR_FILE);

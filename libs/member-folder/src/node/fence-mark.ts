@@ -1,4 +1,4 @@
-/* eslint-disable quorate/no-blocking-calls -- read at the start, and written before a damaged member does anything else */
+/* eslint-disable quorate/no-blocking-calls -- read at the start, and written before a corrupt member does anything else */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import * as z from "zod";
@@ -10,7 +10,7 @@ export type DamagedPart = "state" | "log";
 /** Why a member must not run with its data. The mark is a file beside the data, and only an operator's command removes it. */
 export interface FenceMark {
   readonly part: DamagedPart;
-  /** The damage, as a text for people. */
+  /** The corruption, as a text for people. */
   readonly why: string;
   /** ISO 8601. */
   readonly at: string;
@@ -41,7 +41,7 @@ export function fenceOf(dataDir: string): FenceMark | undefined {
   return markOf(readFileSync(path, "utf8"));
 }
 
-/** Fences the member in `dataDir`, durably. An existing mark stays, because the first damage matters most. */
+/** Fences the member in `dataDir`, durably. An existing mark stays, because the first corruption matters most. */
 export function putFence(dataDir: string, mark: FenceMark): void {
   const path = join(dataDir, FENCE_FILE);
   if (existsSync(path)) return;
@@ -74,7 +74,7 @@ export function explainFence(dataDir: string, mark: FenceMark): string {
   }
 }
 
-/** An unreadable mark counts as a damaged log, which is the worse of the two cases. */
+/** An unreadable mark counts as a corrupt log, which is the worse of the two cases. */
 export function markOf(text: string): FenceMark {
   try {
     return parseStoredJson(text, FENCE_JSON, FENCE_FILE);

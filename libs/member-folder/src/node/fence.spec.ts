@@ -34,7 +34,7 @@ describe("the fence of a member", () => {
 
   afterEach(() => rmSync(dataDir, { recursive: true, force: true }));
 
-  it("is missing until it is written, and then holds the first damage", () => {
+  it("is missing until it is written, and then holds the first corruption", () => {
     expect(fenceOf(dataDir)).toBeUndefined();
     putFence(dataDir, MARK);
     putFence(dataDir, { ...MARK, why: "something that followed from it" });

@@ -16,7 +16,7 @@ describe("setting a member's data aside", () => {
 
   afterEach(() => rmSync(dataDir, { recursive: true }));
 
-  it("goes on after a crash, and keeps what was set aside before", () => {
+  it("goes on after a crash, and keeps what was quarantined before", () => {
     mkdirSync(join(dataDir, "set-aside-9"));
     mkdirSync(join(dataDir, "setting-aside"));
     renameSync(join(dataDir, "raft"), join(dataDir, "setting-aside", "raft"));
@@ -32,7 +32,7 @@ describe("setting a member's data aside", () => {
     expect(readdirSync(dataDir)).toContain("sources.json");
   });
 
-  it("needs room for a second copy of the damaged part", () => {
+  it("needs room for a second copy of the corrupt part", () => {
     const given = (freeBytes: number) => ({ perHourMax: 2, now: Date.now(), freeBytes });
     expect(hindranceOnDisk(dataDir, "log", given(1999))).toContain("no room");
     expect(hindranceOnDisk(dataDir, "log", given(2000))).toBeUndefined();

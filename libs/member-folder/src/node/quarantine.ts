@@ -40,7 +40,7 @@ export function quarantinedIn(dataDir: string): string[] {
   return asideNames(dataDir, PREFIX).map((name) => join(dataDir, name));
 }
 
-/** Returns why the damaged part must not be quarantined and fetched again now. */
+/** Returns why the corrupt part must not be quarantined and fetched again now. */
 export function hindranceOnDisk(
   dataDir: string,
   part: DamagedPart,

@@ -12,19 +12,19 @@ export class RecoveryRefusedError extends Error {
 
 const STATE = "state";
 export const DAMAGED_STATE_PREFIX = "state.damaged-";
-/** An empty file in a damaged state has this name and the time. It needs no room on the disk, and a copy keeps it. */
+/** An empty file in a corrupt state has this name and the time. It needs no room on the disk, and a copy keeps it. */
 const SET_ASIDE_AT = "set-aside-at-";
 /** A raft-node's record of the writes that its state may have lost. Without this file it may have lost any. */
 export const BOOT_FILE = "state-boot.json";
 
 /**
- * Moves the damaged state of a fenced member aside and lifts the fence. Log, vote and identity stay. At its next start the member
+ * Moves the corrupt state of a fenced member aside and lifts the fence. Log, vote and identity stay. At its next start the member
  * builds a new state from its log or from another member's snapshot. Nothing is deleted.
  *
  * Every step can be repeated after a crash, because the fence is removed last.
  *
- * @returns The new path of the damaged state; `undefined` if there was none.
- * @throws {RecoveryRefusedError} The member is not fenced, its log is damaged, or no other member has its data.
+ * @returns The new path of the corrupt state; `undefined` if there was none.
+ * @throws {RecoveryRefusedError} The member is not fenced, its log is corrupt, or no other member has its data.
  */
 export function recoverMember(dataDir: string): string | undefined {
   const mark = existsSync(join(dataDir, "raft")) ? fenceOf(dataDir) : undefined;
@@ -39,7 +39,7 @@ export function recoverMember(dataDir: string): string | undefined {
   const aside = join(dataDir, freeAsideName(dataDir, DAMAGED_STATE_PREFIX));
   const hasState = existsSync(join(dataDir, STATE));
   if (hasState) renameSync(join(dataDir, STATE), aside);
-  syncDirectory(dataDir); // first, so that a crash can't leave a damaged state without its fence
+  syncDirectory(dataDir); // first, so that a crash can't leave a corrupt state without its fence
   if (hasState && lstatSync(aside).isDirectory())
     writeFileSync(join(aside, `${SET_ASIDE_AT}${Date.now()}`), "");
   rmSync(join(dataDir, BOOT_FILE), { force: true });

@@ -33,7 +33,7 @@ describe("member.json", () => {
     ["half of it", (text: string) => text.slice(0, text.length / 2)],
     ["another id", (text: string) => text.replace("fffffffffffffff0", "somebody")],
     ["nothing", () => ""],
-  ])("with %s is reported as damaged, not as missing", async (_what, damage) => {
+  ])("with %s is reported as corrupt, not as missing", async (_what, damage) => {
     await writeMember(dataDir, MEMBER);
     const path = join(dataDir, "member.json");
     writeFileSync(path, damage(readFileSync(path, "utf8")));

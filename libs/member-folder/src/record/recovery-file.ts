@@ -9,7 +9,7 @@ export const RECOVERY_FORMAT = 1;
  *
  * @returns `undefined` if it is missing.
  * @throws {StorageFormatError} A newer build wrote it.
- * @throws {StoredMemberError} It is damaged.
+ * @throws {StoredMemberError} It is corrupt.
  */
 export function readRecoveryFile<T>(path: string, kind: JsonFormat<T>): T | undefined {
   try {

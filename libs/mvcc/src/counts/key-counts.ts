@@ -1,7 +1,7 @@
 /**
  * Counts the keys of a range without reading all of them each time.
  *
- * The answer to a range has the number of all its keys, even if a limit lets it return only a few. A client that lists a million keys in
+ * The response to a range has the number of all its keys, even if a limit lets it return only a few. A client that lists a million keys in
  * pages of 500 gets such a count with each page. etcd counts in its index, which holds every key in memory. Here the keys are on disk, and
  * scanning the rest of the range for each page would take time in the square of the range's size.
  *

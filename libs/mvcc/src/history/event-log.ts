@@ -101,6 +101,6 @@ export function previousKeyValues(
 function hasPrevious({ kind, kv, main, supersededRevision }: Event, compactRevision: Revision): boolean {
   // As in etcd: a transaction that deletes a key and puts it again creates the key.
   if (supersededRevision === 0 || (kind === "put" && kv.createRevision === main)) return false;
-  // The version was last visible at main - 1. The answer must not depend on whether this member has deleted the row already.
+  // The version was last visible at main - 1. The response must not depend on whether this member has deleted the row already.
   return main - 1 >= compactRevision;
 }

@@ -9,7 +9,7 @@ export type MvccError =
   | { readonly code: "lease-not-found" };
 
 /**
- * The answer to a range that is not in key order would need too much memory. Only reads get this error, so it isn't replicated.
+ * The response to a range that is not in key order would need too much memory. Only reads get this error, so it isn't replicated.
  */
 export interface RangeTooLargeError {
   readonly code: "range-too-large";

@@ -2,7 +2,7 @@ import type { KeyValue, LeaseId, Revision } from "./types";
 
 /**
  * A key-value whose key and value lie in a larger buffer. A view of either takes longer to make than the rest of a listed key's way into
- * its answer. So `key` and `value` are made only when they are read, and an encoder copies straight from `memory`.
+ * its response. So `key` and `value` are made only when they are read, and an encoder copies straight from `memory`.
  */
 export class PackedKeyValue implements KeyValue {
   constructor(

@@ -6,7 +6,7 @@ import { isLimitedFirst } from "./sorting";
 import type { RangeRequest, Revision } from "../model/types";
 import type { ReadView } from "../model/view";
 
-/** Each command has at least this part of the room, so that a small answer needn't wait because the ones before it were large. */
+/** Each command has at least this part of the room, so that a small response needn't wait because the ones before it were large. */
 const OWN_PART = 1 / 256;
 /** All answers that wait for their clients may together hold this multiple of `bytesMax`. */
 const UNSENT_ROOMS = 4;
@@ -16,7 +16,7 @@ const SCANNED_PART = 1 / 16;
 const LAST_ROWS_MAX = 10_000;
 
 /**
- * Limits the bytes of key-values that a group of commands, such as an apply batch, reads into memory for its answers. This limit is the
+ * Limits the bytes of key-values that a group of commands, such as an apply batch, reads into memory for its responses. This limit is the
  * *room*. A range that exceeds it becomes an `UnreadRange`, and is read later.
  */
 export class AnswerRoom {
@@ -24,7 +24,7 @@ export class AnswerRoom {
   askedBytes = 0;
   #leftBytes: number;
 
-  /** @param unsentBytes The key-values that earlier answers still hold, because their clients haven't fetched them. */
+  /** @param unsentBytes The key-values that earlier responses still hold, because their clients haven't fetched them. */
   constructor(
     readonly bytesMax: number,
     unsentBytes = 0,

@@ -3,7 +3,7 @@ import type { KeyValue, RangeRequest, StoredVersion } from "../model/types";
 import type { ReadView } from "../model/view";
 import { withoutValue, withValues } from "../rows/stored-version";
 
-/** Maximum bytes of a key-value in an answer, without its key and value. It decides whether a command runs, so it must not change. */
+/** Maximum bytes of a key-value in a response, without its key and value. It decides whether a command runs, so it must not change. */
 export const KEY_VALUE_BYTES = 64;
 
 export function isFiltered(request: RangeRequest): boolean {
@@ -28,7 +28,7 @@ export function bytesOf(version: StoredVersion): number {
   return sizeOf(version, false);
 }
 
-/** The most bytes of a key-value in an answer. */
+/** The most bytes of a key-value in a response. */
 export function sizeOf(version: StoredVersion, keysOnly: boolean): number {
   return keyLengthOf(version) + (keysOnly ? 0 : valueLengthOf(version)) + KEY_VALUE_BYTES;
 }

@@ -52,7 +52,7 @@ describe("SortedRange", () => {
     },
   );
 
-  it("limits the memory for the answer, not the number of rows read", () => {
+  it("limits the memory for the response, not the number of rows read", () => {
     const store = filled(["x".repeat(500), "x".repeat(500), "x".repeat(500)]);
     const answer = (limit: number): unknown => {
       const request = rangeRequest(END, END, { ...newest, limit });

@@ -8,7 +8,7 @@ import type { KeyValue, RangeRequest, RangeResponse, Revision, StoredVersion } f
 import type { ReadView } from "../model/view";
 import { inOwnMemory, withoutValue } from "../rows/stored-version";
 
-/** Limits the answer to a range that is not in key order, because it must be in memory as a whole. */
+/** Limits the response to a range that is not in key order, because it must be in memory as a whole. */
 export const SORTED_BYTES_MAX = 32 * 1024 * 1024;
 /** Compactions may make a read in steps start again this often. Then it is read in one step. */
 export const RESTARTS_MAX = 2;
@@ -20,7 +20,7 @@ export interface SortedRangeSource {
   readonly view: ReadView;
   /** Returns the revisions of the view, which may rise between two steps. */
   readonly revisions: () => { readonly revision: Revision; readonly compactRevision: Revision };
-  /** Maximum size of the answer. Default {@link SORTED_BYTES_MAX}. */
+  /** Maximum size of the response. Default {@link SORTED_BYTES_MAX}. */
   readonly bytesMax?: number;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Reads the key-values of an answer that is too large for memory, while the answer is being sent.
+ * Reads the key-values of a response that is too large for memory, while the response is being sent.
  *
  * A transaction of 100 bytes may return a gigabyte. etcd builds the whole response in memory. Here that would break the member's memory
  * limit, and would hold up the entries behind the transaction until all is read.
@@ -66,7 +66,7 @@ export class UnreadRanges {
     private readonly limits: UnreadRangeLimits,
   ) {}
 
-  /** Yields the key-values of the answer in any order, and without reading large values. That is enough to compute its size. */
+  /** Yields the key-values of the response in any order, and without reading large values. That is enough to compute its size. */
   *measure(range: UnreadRange): Chunks<StoredVersion, Pick<RangeResponse, "more" | "count">> {
     const { request } = range;
     if (request.countOnly) return { more: false, count: yield* this.#count(range) };
@@ -79,7 +79,7 @@ export class UnreadRanges {
     return { more, count: more || isFiltered(request) ? yield* this.#count(range) : returned };
   }
 
-  /** Yields the key-values of the answer. */
+  /** Yields the key-values of the response. */
   *read(range: UnreadRange): Chunks<KeyValue> {
     const { limit, keysOnly, countOnly } = range.request;
     if (countOnly) return;
@@ -88,7 +88,7 @@ export class UnreadRanges {
     );
   }
 
-  /** The versions that pass the filters, in the order of the answer. */
+  /** The versions that pass the filters, in the order of the response. */
   *#ordered(range: UnreadRange): Chunks<StoredVersion> {
     const sorting = sortingOf(range.request);
     if (sorting === undefined) return yield* this.#passing(range);

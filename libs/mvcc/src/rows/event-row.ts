@@ -200,7 +200,7 @@ export function tombstone(key: Uint8Array, main: Revision): Event["kv"] {
   };
 }
 
-/** A newer version wrote the row, or it is damaged. This member must not use the store any more. */
+/** A newer version wrote the row, or it is corrupt. This member must not use the store any more. */
 export class EventFormatError extends Error {
   override readonly name = "EventFormatError";
   readonly code = "event-format";

@@ -4,7 +4,7 @@ import { deleteRequest, putRequest, rangeRequest, txnRequest } from "../../testi
 import { choosePath } from "./txn";
 import type { DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest } from "../model/types";
 
-/** The size of one key-value in an answer: key, value and the rest. */
+/** The size of one key-value in a response: key, value and the rest. */
 const KEY_VALUE = 1 + 100 + 64;
 
 const get = (rest: Partial<RangeRequest> = {}): RequestOp => ({
@@ -30,7 +30,7 @@ function prepared(): MvccFixture {
   return store;
 }
 
-/** The smallest limit that allows the answer. */
+/** The smallest limit that allows the response. */
 function smallestLimit(isTooLarge: (measure: AnswerLimits) => boolean, storedBytes = 1e9): number {
   let found = -1;
   prepared().write(({ view, revision }) => {
@@ -49,7 +49,7 @@ const ofTxn = (parts: Partial<TxnRequest>, storedBytes?: number): number => {
   );
 };
 
-describe("the limit of an answer", () => {
+describe("the limit of a response", () => {
   it("allows a deletion to return exactly this much, and not one byte more", () => {
     expect(smallestLimit((measure) => isDeletionTooLarge(measure, deleteRequest("a", "z")))).toBe(
       4 * KEY_VALUE,
@@ -76,7 +76,7 @@ describe("the limit of an answer", () => {
     expect(ofTxn({ success: [put()], failure: [get()] })).toBe(0);
   });
 
-  it("reads nothing if the store is too small for a large answer", () => {
+  it("reads nothing if the store is too small for a large response", () => {
     const storedBytes = 4 * (1 + 32 + 100);
     expect(ofTxn({ success: [get()] }, storedBytes)).toBe(4 * KEY_VALUE);
     const unreadable = {} as AnswerLimits["view"];

@@ -19,12 +19,12 @@ export interface AnswerLimits {
   readonly answerBytesMax: number;
 }
 
-/** True if an answer with all key-values in `keys` would be too large. */
+/** True if a response with all key-values in `keys` would be too large. */
 export function isDeletionTooLarge(measure: AnswerLimits, keys: KeyRange): boolean {
   return isTooLarge(measure, [{ keys }], 0);
 }
 
-/** True if the answer to a transaction along `path` would be too large. */
+/** True if the response to a transaction along `path` would be too large. */
 export function isTxnTooLarge(measure: AnswerLimits, txn: TxnRequest, path: TxnPath): boolean {
   const returned: Returned[] = [];
   let putBytes = 0;
@@ -49,7 +49,7 @@ interface Returned {
 
 function isTooLarge(measure: AnswerLimits, returned: readonly Returned[], putBytes: number): boolean {
   const { storedBytes, keyValueBytesMax, answerBytesMax } = measure;
-  // A row has 32 bytes besides key and value, so an answer never needs more than twice the size of the store.
+  // A row has 32 bytes besides key and value, so a response never needs more than twice the size of the store.
   const all = 2 * storedBytes;
   let atMost = putBytes;
   for (const { keys } of returned) atMost += isSingleKey(keys) ? Math.min(all, keyValueBytesMax) : all;

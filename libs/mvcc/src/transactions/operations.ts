@@ -32,7 +32,7 @@ export interface TxnStore {
 
 const UNSET = 0 as Revision;
 
-/** Runs the operations of one command whose answer somebody waits for. Key-values that exceed the room are left unread. */
+/** Runs the operations of one command whose response somebody waits for. Key-values that exceed the room are left unread. */
 export class Operations {
   readonly #before: Revision;
   readonly #changed: KeyRange[] = [];
@@ -92,7 +92,7 @@ export class Operations {
       const version =
         isSingleKey(change) && rangeContains(keys, change.key) ? currentVersion(view, change.key) : undefined;
       if (version === undefined) continue;
-      // Compaction keeps the event row until this answer is sent. But the second change of the key removes a value in `history`.
+      // Compaction keeps the event row until this response is sent. But the second change of the key removes a value in `history`.
       const isInEvent = version.value instanceof UnreadValue && version.value.column === "event";
       if (!copies.has(change)) copies.set(change, isInEvent ? version : withValue(view, version));
       found.set(binaryString(change.key), copies.get(change)!);

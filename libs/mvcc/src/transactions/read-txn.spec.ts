@@ -107,7 +107,7 @@ describe("ReadTxn", () => {
     expect(result).toMatchObject({ error: { code: "compacted" } });
   });
 
-  it("leaves the ranges unread for which the answer has no room", () => {
+  it("leaves the ranges unread for which the response has no room", () => {
     const txn = txnRequest({ success: Array.from({ length: 5 }, () => opOf()) });
     const result = begin(filled(10), txn, 1000).step({ bytes: 1e6, rows: 1e6 });
     const read = { response: { count: 10 } };

@@ -26,7 +26,7 @@ export interface ReadTxnSource {
   readonly view: ReadView;
   /** Returns the revisions of the view, which may rise between two steps. */
   readonly revisions: () => StoreRevisions;
-  /** Once the answer has so many bytes, its further ranges are left unread. */
+  /** Once the response has so many bytes, its further ranges are left unread. */
   readonly answerBytesMax: number;
 }
 
@@ -126,7 +126,7 @@ export class ReadTxn implements Disposable {
     }
   }
 
-  /** @returns `undefined` if the answer has no room for the range. */
+  /** @returns `undefined` if the response has no room for the range. */
   *#range(request: RangeRequest): Steps<RangeResponse | undefined> {
     const { limit } = request;
     const kvs: KeyValue[] = [];

@@ -98,7 +98,7 @@ class PathCheck {
 /**
  * Runs a checked transaction along `path`. Each operation sees the changes of earlier ones.
  *
- * @param room `undefined`: nobody waits for the answer. Nothing is read for it, and it has no responses of operations.
+ * @param room `undefined`: nobody waits for the response. Nothing is read for it, and it has no responses of operations.
  */
 export function runTxn(
   store: TxnStore,

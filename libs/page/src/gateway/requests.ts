@@ -48,7 +48,7 @@ export class RefusedError extends Error {
   }
 }
 
-/** No answer of the gateway has arrived, so it may or may not have got the request. */
+/** No response of the gateway has arrived, so it may or may not have got the request. */
 export class NoAnswerError extends Error {
   constructor(detail = "doesn't answer") {
     super(`${location.host} ${detail}`);

@@ -42,7 +42,7 @@ export function KeyTree({ prefix }: { readonly prefix: string }): VNode {
 function ownEntries({ entries, next }: Usage): readonly UsageEntry[] {
   if (next === undefined) return entries;
   const end = keyRange(next).start;
-  // `next` may be the first key of a folder, whose own name comes before it.
+  // `next` may be the first key of a directory, whose own name comes before it.
   const isLater = ({ name, isPrefix }: UsageEntry): boolean => {
     const { start } = keyRange(name);
     return start >= end || (isPrefix && end.startsWith(start));

@@ -39,7 +39,7 @@ describe("the address of a place", () => {
     ]);
   });
 
-  it("opens the folders around a key, until the user closes them", () => {
+  it("opens the directories around a key, until the user closes them", () => {
     expect(openFolders(parsePlace("#keys?key=/a/b/c"))).toEqual(["/a/", "/a/b/"]);
     expect(openFolders(parsePlace("#keys?key=/a/b/c&open="))).toEqual([]);
   });

@@ -3,7 +3,7 @@ export interface Place {
   readonly view: string;
   readonly prefix?: string | undefined;
   readonly key?: string | undefined;
-  /** The open folders of the tree of keys. Default: those around `key`. */
+  /** The open directories of the tree of keys. Default: those around `key`. */
   readonly open?: readonly string[] | undefined;
   /** Where the pages after the first begin, up to the shown one, for each list. See {@link pageStarts}. */
   readonly page?: readonly string[] | undefined;

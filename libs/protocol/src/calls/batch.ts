@@ -12,7 +12,7 @@ export interface BatchCall {
   readonly traceparent?: string | undefined;
 }
 
-/** The answer to one call: an encoded etcdserverpb response, or an error as in gRPC. */
+/** The response to one call: an encoded etcdserverpb response, or an error as in gRPC. */
 export type BatchAnswer =
   | { readonly ok: true; readonly bytes: Uint8Array }
   | {
@@ -69,7 +69,7 @@ export function encodeBatchResponse(answers: readonly BatchAnswer[]): Uint8Array
 }
 
 /**
- * Returns what stands before a response of this size in an encoded batch response. Encoded answers can be put one after another, so a
+ * Returns what stands before a response of this size in an encoded batch response. Encoded responses can be put one after another, so a
  * large response needs no copy.
  */
 export function batchAnswerHead(responseBytes: number): Uint8Array {

@@ -111,7 +111,7 @@ export const FAILURES = {
   "no-password-user": [UNKNOWN, "auth: authentication failed, password was given for no password user"],
   "check-only-key": [UNKNOWN, "auth: token signing attempted with verify-only key"],
   "auth-not-enabled": [FAILED_PRECONDITION, "etcdserver: authentication is not enabled"],
-  // etcd doesn't have the next two errors, because it doesn't limit the size of an answer.
+  // etcd doesn't have the next two errors, because it doesn't limit the size of a response.
   "range-too-large": [
     RESOURCE_EXHAUSTED,
     "quorate: the answer to a range that is not in key order is limited to 32 MiB: ask with a limit",
@@ -134,7 +134,7 @@ export const FAILURES = {
     UNAVAILABLE,
     "quorate: the write has arrived too late: the leader has changed, or a later write of its client was first",
   ],
-  // No answer came in time. The next two add the reason, as in etcd.
+  // No response came in time. The next two add the reason, as in etcd.
   timeout: [UNAVAILABLE, "etcdserver: request timed out"],
   "timeout-leader-failed": [
     UNAVAILABLE,
@@ -165,7 +165,7 @@ export const FAILURES = {
   "not-elected": [UNKNOWN, "election: not leader"],
   "nobody-elected": [UNKNOWN, "election: no leader"],
   "leader-not-provided": [UNKNOWN, '"leader" field must be provided'],
-  // The caller's own deadline has passed. It may still read the answer.
+  // The caller's own deadline has passed. It may still read the response.
   "deadline-exceeded": [DEADLINE_EXCEEDED, "context deadline exceeded"],
   // etcd sends errors without a status of their own as UNKNOWN, with the internal text.
   internal: [UNKNOWN, DETAIL],

@@ -93,7 +93,7 @@ export function encodeRangeTail({ more, count }: RangeEnd): Uint8Array {
 
 /**
  * Reads the revision from the header of an encoded etcdserverpb response. Works only for responses of our own nodes,
- * which write the header first. Returns 0 if there is none, as in answers that aren't about keys.
+ * which write the header first. Returns 0 if there is none, as in responses that aren't about keys.
  */
 export function headerRevisionOf(response: Uint8Array): number {
   if (response[0] !== HEADER) return 0;

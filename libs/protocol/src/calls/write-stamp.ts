@@ -1,7 +1,7 @@
 /**
  * Fences the writes that a client has given up, so that they can't undo its later ones.
  *
- * A write without an answer may still wait in a paused gateway, and reach the leader at any later time. So a client numbers its messages of
+ * A write without a response may still wait in a paused gateway, and reach the leader at any later time. So a client numbers its messages of
  * writes, and each of them tells the highest number that it has given up. The leader remembers that number, and refuses all up to it.
  *
  * Only the leader remembers, and only in memory. Replicating the numbers would cost every write, and they could never be deleted. Instead

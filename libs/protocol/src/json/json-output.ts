@@ -44,7 +44,7 @@ function jsonOfValue(field: Field, value: unknown, options: JsonOutputOptions): 
   return typeof value === "object" ? digitsOf(value as Long) : (value as JsonValue);
 }
 
-/** `Long.toString` divides again and again, and each answer has two ids that use all 64 bits. */
+/** `Long.toString` divides again and again, and each response has two ids that use all 64 bits. */
 function digitsOf(value: Long): string {
   if (value.high === 0) return `${value.low >>> 0}`;
   return `${value.unsigned ? unsignedId(value) : signedId(value)}`;

@@ -86,7 +86,7 @@ const NAME_CHARACTERS = 8;
 
 /**
  * Names the caller by what the reply subjects of its connection share: the broker's user, or without one the end of the inbox's name.
- * Whoever knows that whole name can hear the answers, so logs and reports must not show it.
+ * Whoever knows that whole name can hear the responses, so logs and reports must not show it.
  */
 export function inboxOf(reply: string): string {
   const [root = "", second = "", group, user, name = ""] = reply.split(".", 5);

@@ -24,13 +24,13 @@ describe("FetchedRanges", () => {
     expect(asked(ranges, 3)).toBe(0);
   });
 
-  it("has exactly the entries of an answer", () => {
+  it("has exactly the entries of a response", () => {
     const ranges = fetched(3, LOG.slice(2, 6));
     expect(ranges.slice(at(4), at(5), Infinity)).toEqual(LOG.slice(3, 5));
     expect([2, 7].map((from) => ranges.slice(at(from), at(9), Infinity))).toEqual([undefined, undefined]);
   });
 
-  it("ignores an answer that it has not asked for", () => {
+  it("ignores a response that it has not asked for", () => {
     const ranges = new FetchedRanges(500);
     ranges.receive(at(1), LOG, () => term(1));
     expect(ranges.at(at(1))).toBeUndefined();
@@ -39,7 +39,7 @@ describe("FetchedRanges", () => {
   it.each([
     ["a gap", LOG[3]!],
     ["an entry that the log has replaced", { ...LOG[2]!, term: term(2) }],
-  ])("cuts an answer before %s", (_, wrong) => {
+  ])("cuts a response before %s", (_, wrong) => {
     expect(fetched(1, [...LOG.slice(0, 2), wrong]).slice(at(1), at(9), Infinity)).toEqual(LOG.slice(0, 2));
   });
 

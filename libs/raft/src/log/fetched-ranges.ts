@@ -3,14 +3,14 @@ import type { Entry, LogIndex, Term } from "../types";
 import { countWithin } from "./entry-size";
 
 /**
- * How many answers are kept. A reader uses its answer when it arrives and needs at most one older one, so twice the
+ * How many responses are kept. A reader uses its response when it arrives and needs at most one older one, so twice the
  * number of readers (followers and the applier) is enough. A dropped answer only costs a second fetch.
  */
 const RANGES_MAX = 16;
 
 /**
  * Entries read back from the log store because they are no longer cached: for followers that lag far behind, and for
- * the applier after a restart. A reader that finds nothing requests the entries here and looks again after an answer
+ * the applier after a restart. A reader that finds nothing requests the entries here and looks again after a response
  * has come.
  */
 export class FetchedRanges {
@@ -58,7 +58,7 @@ export class FetchedRanges {
   }
 
   /**
-   * Stores an answer. If the log was truncated during the read, the entries may be outdated: all from the first one
+   * Stores a response. If the log was truncated during the read, the entries may be outdated: all from the first one
    * whose term differs from `termAt` are dropped. (Entries with equal index and term are the same.)
    */
   receive(from: LogIndex, entries: readonly Entry[], termAt: (index: LogIndex) => Term | undefined): void {

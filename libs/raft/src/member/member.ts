@@ -28,7 +28,7 @@ export class RaftMember {
   readonly repair: Repair;
   readonly contradiction: Contradiction;
   readonly witness: Witness;
-  /** False while the applied state is damaged or being replaced. The member then doesn't campaign. */
+  /** False while the applied state is corrupt or being replaced. The member then doesn't campaign. */
   stateIsWhole: boolean;
   /** How far the shell has read entries that can't be applied yet, and what it found. See the input `apply-paused`. */
   readAhead: { readonly readUpTo: LogIndex; readonly changes: number } | undefined;
@@ -100,7 +100,7 @@ export class RaftMember {
   }
 
   /**
-   * True if this member may ask for votes. It must be a voter. Its state must be undamaged, since a leader must apply
+   * True if this member may ask for votes. It must be a voter. Its state must be intact, since a leader must apply
    * what it commits. Its log must have lost nothing. It must also know the voters.
    */
   get mayCampaign(): boolean {

@@ -2,7 +2,7 @@
  * Repair mode keeps a member safe after its disk has lost log entries that it may have acknowledged.
  *
  * Raft assumes that a synced entry is never lost. Suppose that A and B hold entry 7, so it is committed, while C lags behind. Now A fails,
- * and B restarts with a damaged log that ends at entry 6. By Raft's rules B would vote for C, and C would lead without a committed entry.
+ * and B restarts with a corrupt log that ends at entry 6. By Raft's rules B would vote for C, and C would lead without a committed entry.
  *
  * But B can know what it has lost. Its anchor or its applied state shows at the start that the log was longer, or a heartbeat shows it
  * later. So B remembers the newest lost entry as `until`. Until its durable log reaches that entry again, the member

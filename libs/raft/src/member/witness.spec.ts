@@ -51,7 +51,7 @@ describe("while all voters live", () => {
     expect(cluster.store.claims.size).toBe(0);
   });
 
-  it("a new voter gets time for its first answer", () => {
+  it("a new voter gets time for its first response", () => {
     const cluster = new TimedCluster(2);
     cluster.stalled.add(3);
     cluster.change(1, { kind: "replace", member: idOf(2), by: idOf(3) });

@@ -133,7 +133,7 @@ export class Witness {
     const { memberId, electionTimeoutTicks: timeout } = this.options;
     if (!this.isInUse || !isVoter(this.member.configuration, memberId)) return;
     this.#countClaims();
-    // Once is enough, because the answer to a claim tells the same as a read.
+    // Once is enough, because the response to a claim tells the same as a read.
     if (this.#now - this.#leaderAt === timeout) this.readSoon();
     for (const [object, known] of this.#objects) {
       if (this.#now - known.askedAt < READ_TIMEOUTS * timeout) continue;
@@ -182,7 +182,7 @@ export class Witness {
   }
 
   /**
-   * @returns True if the answer brings a claim that was not known.
+   * @returns True if the response brings a claim that was not known.
    * @throws {InvariantError} The store has confirmed two halves, so both may have committed entries.
    */
   answered(object: string, state: ObjectState): boolean {
@@ -196,7 +196,7 @@ export class Witness {
         known.nextClaimAt,
         this.#now + RETRY_TIMEOUTS * this.options.electionTimeoutTicks,
       );
-    // The answer is late, or the store was restored from a backup. In that case the other half must not find the object open.
+    // The response is late, or the store was restored from a backup. In that case the other half must not find the object open.
     if (state.kind === "open" && confirmed !== undefined) this.claim({ object, half: confirmed });
     if (state.kind !== "claimed" || known.state !== "claimed") return false;
     const isSame = confirmed?.every((id) => state.half.includes(id)) ?? true;

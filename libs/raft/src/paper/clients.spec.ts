@@ -29,7 +29,7 @@ describe("Commands (§8)", () => {
     expect(one.status.last.index).toBe(1);
   });
 
-  it("get an index from the leader and are applied there, which is the answer to the client", () => {
+  it("get an index from the leader and are applied there, which is the response to the client", () => {
     const one = established();
     const id = one.propose("x");
     expect(one.did("proposed")).toMatchObject([{ id, index: 2, term: 1 }]);

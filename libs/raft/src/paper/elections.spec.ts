@@ -21,7 +21,7 @@ describe("Terms (§5.1; figure 2, all servers)", () => {
     },
   );
 
-  it("a request with an older term is refused, and the answer carries the newer term", () => {
+  it("a request with an older term is refused, and the response carries the newer term", () => {
     const one = new LoneMember({ terms: [1, 3] });
     one.receive(2, append(logOf([1, 2]), 1, 2, { term: 2, commit: 0 }));
     expect(one.sent("heartbeat-response")).toMatchObject([{ to: 2, message: { term: 3, round: 0 } }]);

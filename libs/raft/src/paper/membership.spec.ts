@@ -147,7 +147,7 @@ describe("Leaders that are not in the new configuration (§6, second issue)", ()
     expect(one.status.role).toBe("follower");
   });
 
-  it("a removed leader tells the commit index in its answers, because the others may not know of its removal", () => {
+  it("a removed leader tells the commit index in its responses, because the others may not know of its removal", () => {
     const one = leader();
     one.change({ kind: "remove", member: member(1) });
     one.propose("nobody else has it");
@@ -217,7 +217,7 @@ describe("Members that do not know of a change yet (a configuration takes effect
     expect(one.sent("pre-vote").map(({ to }) => to)).toEqual([2]);
   });
 
-  it("a candidate learns of the change from any answer, gives up, and asks the right voters next", () => {
+  it("a candidate learns of the change from any response, gives up, and asks the right voters next", () => {
     for (const granted of [true, false]) {
       const one = new LoneMember({ log });
       one.holdsApplies = true;

@@ -67,7 +67,7 @@ describe("Outdated terms (§5.1)", () => {
     expect(one.sent("append-response").map(({ to, message }) => [to, message.term])).toEqual([[3, 2]]);
   });
 
-  it("a leader gets no answer in the turn in which the member learns of a later term", () => {
+  it("a leader gets no response in the turn in which the member learns of a later term", () => {
     const one = new LoneMember({ term: 1 });
     inTurn(one, [2, { kind: "heartbeat", term: term(1), round: 4, commit: at(0) }], [3, other]);
     expect(one.sent("heartbeat-response")).toEqual([]);
@@ -75,7 +75,7 @@ describe("Outdated terms (§5.1)", () => {
 });
 
 describe("Members that crash (§5.5)", () => {
-  it("requests to them are repeated, and a second answer does no harm", () => {
+  it("requests to them are repeated, and a second response does no harm", () => {
     const one = new LoneMember({ term: 1 });
     const message = append(logOf([1]), 0, 1, { term: 1, commit: 1 });
     one.receive(2, message);
@@ -118,7 +118,7 @@ describe("Timing (§5.6; thesis §6.2)", () => {
     expect(one.status).toMatchObject({ role: "follower", leader: undefined });
   });
 
-  it("late answers to old rounds do not keep a leader in office", () => {
+  it("late responses to old rounds do not keep a leader in office", () => {
     const one = new LoneMember();
     one.elect(2);
     one.tick();

@@ -55,7 +55,7 @@ describe("Compacting the log (§7)", () => {
 });
 
 describe("Receiving a snapshot (figure 13)", () => {
-  it("1: a snapshot with an older term is refused, and the answer carries the newer term", () => {
+  it("1: a snapshot with an older term is refused, and the response carries the newer term", () => {
     const one = new LoneMember({ term: 3 });
     one.receive(2, offer(2, 5, 1));
     expect(one.did("fetch-snapshot")).toEqual([]);

@@ -71,7 +71,7 @@ describe("appending at a follower", () => {
   it("sends a hint that skips all entries whose terms the leader can't have there", () => {
     const raft = followerWith(logOf([1, 1, 3, 3, 3]), 3);
     const effects = receive(raft, append(logOf([1, 1, 2, 2, 2, 4]), 5, 6, { term: 4, commit: 0 }));
-    raft.step({ kind: "persisted", id: 1 }); // makes the new term durable, because the answer reveals it
+    raft.step({ kind: "persisted", id: 1 }); // makes the new term durable, because the response reveals it
     const sent = [...effects, ...raft.takeEffects()].flatMap((effect) =>
       effect.kind === "send" ? effect.envelopes : [],
     );
@@ -146,7 +146,7 @@ describe("appending at a follower", () => {
       });
     });
 
-    it("stops at an entry with a later term than it has compacted, unless that is damaged", () => {
+    it("stops at an entry with a later term than it has compacted, unless that is corrupt", () => {
       const message = append(logOf([1, 2]), 1, 2, { term: 2, commit: 0 });
       expect(() => receive(compacted(), message)).toThrow(DivergedError);
       expect(() => receive(compacted(), { ...message, previousChain: 5 })).not.toThrow();

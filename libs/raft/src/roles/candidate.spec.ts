@@ -21,7 +21,7 @@ describe("a campaign", () => {
     expect(one.status.role).toBe("pre-candidate");
   });
 
-  it("counts the first answer of each voter", () => {
+  it("counts the first response of each voter", () => {
     const one = new LoneMember();
     one.stand(2);
     one.receive(2, { ...VOTE, granted: false });

@@ -89,7 +89,7 @@ export class CandidateRole implements RoleBehaviour {
           index: undefined,
         });
       default:
-        return; // an answer to a former role
+        return; // a response to a former role
     }
   }
 
@@ -133,7 +133,7 @@ export class CandidateRole implements RoleBehaviour {
 
   leave(): void {}
 
-  /** Only the first answer of a member counts. */
+  /** Only the first response of a member counts. */
   #count(from: MemberId, answer: Answer): void {
     if (this.#votes.has(from)) return;
     this.#votes.set(from, answer);

@@ -90,7 +90,7 @@ export class FollowerRole implements RoleBehaviour {
       case "timeout-now":
         return this.#timeoutNow();
       default:
-        return; // an answer to a former role
+        return; // a response to a former role
     }
   }
 

@@ -72,7 +72,7 @@ describe("a candidate that gets a tail", () => {
     return candidate;
   }
 
-  it.each([2, 5])("of term 2 in term %i appends it without an answer, and then wins", (ownTerm) => {
+  it.each([2, 5])("of term 2 in term %i appends it without a response, and then wins", (ownTerm) => {
     const candidate = offered(log.slice(0, 2), append(log, 2, 4, { term: 2, commit: 3 }), ownTerm);
     expect(candidate.status).toMatchObject({ last: idAt(log, 4), commit: 3, leader: undefined });
     expect(candidate.sent("append-response")).toEqual([]);
@@ -174,7 +174,7 @@ describe("a voter that has lost entries which the candidate lacks", () => {
 });
 
 describe("a candidate that gets unsure votes", () => {
-  /** @returns Whether member 1 leads after these answers, which come in the order of `answers`. */
+  /** @returns Whether member 1 leads after these responses, which come in the order of `answers`. */
   function wins(sets: object, answers: readonly (readonly [number, boolean | "unsure"])[]): boolean {
     const candidate = new LoneMember({ log, commit: 4 });
     const { incoming, outgoing = [], ...objects } = sets as { incoming: number[]; outgoing?: number[] };

@@ -1,7 +1,7 @@
 /**
  * Ends an election in which a voter that can't lead blocks the only candidates.
  *
- * In Raft the voter with the longest log can always win. Here it may be unable to lead, because its state is damaged, it is held at an
+ * In Raft the voter with the longest log can always win. Here it may be unable to lead, because its state is corrupt, it is held at an
  * entry, or its log has lost its end. If the quorum needs its vote, as with two voters, it would refuse every candidate for ever. So once it
  * has had no leader for several election timeouts, such a voter helps in one of two ways:
  *

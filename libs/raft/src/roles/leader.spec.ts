@@ -30,7 +30,7 @@ describe("a leader", () => {
     expect(one.status).toEqual(before);
   });
 
-  it("stops at an answer to what it has never sent", () => {
+  it("stops at a response to what it has never sent", () => {
     expect(() => leader().acknowledge(2, 5)).toThrow("only entries that it was sent");
     expect(() => leader().acknowledge(2, 4, 99)).toThrow("only rounds that were sent");
   });

@@ -7,11 +7,11 @@
  * five reads in one turn can share one append and one heartbeat to each follower.
  *
  * The leader doesn't wait for its own disk either. It sends entries while it is still writing them (thesis §10.2.1). So it counts itself
- * towards a majority only up to `log.durable`, and the end of its own write (`persisted`) may commit entries, just as a follower's answer
+ * towards a majority only up to `log.durable`, and the end of its own write (`persisted`) may commit entries, just as a follower's response
  * may.
  *
  * A leader can be deposed without hearing of it. To find out whether it still leads, it numbers its heartbeats. Each number is a *round*,
- * and followers repeat it in their answers. An answer counts for the time at which its round was sent, not for the time at which the answer
+ * and followers repeat it in their responses. A response counts for the time at which its round was sent, not for the time at which the response
  * arrives, because a delayed answer says nothing about the present. Rounds confirm reads (see `read-index.ts`). They also make the leader
  * step down if a majority has answered no round of the last election timeout.
  *
@@ -224,7 +224,7 @@ export class LeaderRole implements RoleBehaviour {
     for (const [to, peer] of this.#tracker.peers) replicate(this.#member, to, peer, this.#rounds.current);
     this.#snapshots.flush(this.#tracker.members, this.#rounds.current);
     this.#askTargetToCampaign();
-    this.#confirmReads(); // a leader that is the only voter needs no answers
+    this.#confirmReads(); // a leader that is the only voter needs no responses
   }
 
   leave(): void {
@@ -278,7 +278,7 @@ export class LeaderRole implements RoleBehaviour {
     });
   }
 
-  /** The member's state is damaged, so it needs a snapshot, even if its log is complete. */
+  /** The member's state is corrupt, so it needs a snapshot, even if its log is complete. */
   #startSnapshot(from: MemberId): void {
     const { log } = this.#member;
     // Every snapshot is at this index or later. So the acknowledgement of any snapshot ends the state "snapshot".

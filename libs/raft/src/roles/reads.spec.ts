@@ -24,7 +24,7 @@ describe("reads at a follower", () => {
     ]);
   });
 
-  it("take only the answer to their own request, and fail if that has no index", () => {
+  it("take only the response to their own request, and fail if that has no index", () => {
     const one = follower();
     answer(one, 5, 1);
     const ids = [one.read()];

@@ -16,7 +16,7 @@ export function isSticky(member: RaftMember, role: RoleBehaviour): boolean {
 }
 
 /**
- * Answers a pre-vote. The answer doesn't depend on the role and changes nothing here. Even a pre-vote with a lower
+ * Answers a pre-vote. The response doesn't depend on the role and changes nothing here. Even a pre-vote with a lower
  * term gets a refusal, because it tells a candidate that was cut off the current term.
  */
 export function answerPreVote(

@@ -7,7 +7,7 @@ import type { LogIndex, MemberId } from "../types";
 
 /** All times are in election timeouts. A voter that answers is left out if it needs this long to store an entry. */
 const STORE_TIMEOUTS = 3;
-/** How long check-quorum waits for the answer to a claim. A leader without a quorum commits nothing, so it may stay. */
+/** How long check-quorum waits for the response to a claim. A leader without a quorum commits nothing, so it may stay. */
 const ANSWER_TIMEOUTS = 1;
 
 export interface WitnessKeeperDependencies {

@@ -43,7 +43,7 @@ export class IncomingSnapshot {
   readonly #applier: Applier;
   #pending: Pending = NONE;
   /**
-   * True if the member can't continue from its state although the state is undamaged. The state is kept until a
+   * True if the member can't continue from its state although the state is intact. The state is kept until a
    * snapshot replaces it, and the member may still lead.
    */
   #isRequested = false;
@@ -79,7 +79,7 @@ export class IncomingSnapshot {
 
   /**
    * Handles the leader's offer of a snapshot. @returns `undefined` if the snapshot is needed. Otherwise the index up
-   * to which this member has everything, as an answer to the offer.
+   * to which this member has everything, as a response to the offer.
    */
   offered(from: MemberId, message: InstallSnapshotMessage): LogIndex | undefined {
     const { log } = this.#member;

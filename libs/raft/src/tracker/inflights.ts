@@ -41,7 +41,7 @@ export class Inflights {
     return this.#bytes >= this.pace.bytes;
   }
 
-  /** True if the link's speed explains why the oldest append has no answer yet. */
+  /** True if the link's speed explains why the oldest append has no response yet. */
   get mayStillArrive(): boolean {
     const oldest = this.#sent.peek();
     return oldest !== undefined && this.#tick - oldest.tick < this.pace.patienceFor(this.#bytes);

@@ -3,7 +3,7 @@
  *
  * The window that fills a fast link puts many seconds of data into the queue of a slow one. Heartbeats and the brokers' pings wait behind
  * them, the brokers drop their route, and all is sent again. A limit in bytes per second would have to be set by hand for each link. So each
- * answer counts as a measurement, as for the parts of a snapshot: the bytes that were under way have needed this many ticks.
+ * response counts as a measurement, as for the parts of a snapshot: the bytes that were under way have needed this many ticks.
  */
 
 /** A queue may add less than this many ticks to a round trip. It is far below an election timeout. */
@@ -30,7 +30,7 @@ export class Pace {
   answered(queued: number, ticks: number): void {
     // So few bytes make no queue. If they take long, the link is long or the disk is slow, and a smaller window wouldn't help.
     if (queued <= 2 * this.bytesMin || ticks < this.#emptyTicks) this.#emptyTicks = ticks;
-    // The answer may have come just before the next tick.
+    // The response may have come just before the next tick.
     const fitting = (queued * this.#windowTicks) / (ticks + 1);
     this.#bytes = Math.max(fitting, ticks < this.#windowTicks ? this.#bytes : this.bytesMin);
   }

@@ -6,7 +6,7 @@ import { type InflightLimits, Inflights } from "./inflights";
  * The leader's knowledge of a follower's log. The follower holds everything up to `match` durably; `next` is the next
  * entry to send.
  *
- * "probe": the leader looks for the last matching entry, with one message at a time. `paused` while an answer is
+ * "probe": the leader looks for the last matching entry, with one message at a time. `paused` while a response is
  * outstanding. "replicate": the logs match, and appends are pipelined within a window. "snapshot": the leader no
  * longer has the entry at `next`. It offers the view named `transfer` and sends nothing else. `at` is the view's
  * position, once it is open.
@@ -24,7 +24,7 @@ export type Progress =
       answered: boolean;
     };
 
-/** A paced window has this many appends, so that the link stays busy while an answer is under way. */
+/** A paced window has this many appends, so that the link stays busy while a response is under way. */
 const PACED_APPENDS = 4;
 
 /** Another member, as the leader sees it. Invariant: next > match. `match` only falls when the member restarts. */
@@ -77,7 +77,7 @@ export class Peer {
   }
 
   /**
-   * True if the member has the whole log up to `last` and needs no snapshot. A member with a damaged state can't lead.
+   * True if the member has the whole log up to `last` and needs no snapshot. A member with a corrupt state can't lead.
    */
   holdsAll(last: LogIndex): boolean {
     return this.#progress.state !== "snapshot" && this.#progress.match === last;
@@ -186,7 +186,7 @@ export class Peer {
       if (previous > progress.match) this.probe(); // else stale: it has that entry by now
       return;
     }
-    if (previous !== progress.next - 1 || previous <= progress.match) return; // the answer to an older probe
+    if (previous !== progress.next - 1 || previous <= progress.match) return; // the response to an older probe
     progress.next = Math.max(progress.match + 1, Math.min(previous, couldMatch + 1)) as LogIndex;
     progress.paused = false;
   }
@@ -200,7 +200,7 @@ export class Peer {
   }
 
   /**
-   * The leader no longer has the entries that the member needs, or the member's state is damaged. @param next The
+   * The leader no longer has the entries that the member needs, or the member's state is corrupt. @param next The
    * first entry that it needs.
    */
   needSnapshot(transfer: number, next: LogIndex): void {

@@ -2,7 +2,7 @@ import { Deque, invariant } from "@quorate/base";
 
 /**
  * The rounds of one leader. A round is a message to all members. It has a number and the tick at which it was sent.
- * Check-quorum counts when a round was *sent*: an answer that was delayed for a minute proves nothing about the
+ * Check-quorum counts when a round was *sent*: a response that was delayed for a minute proves nothing about the
  * present.
  */
 export class Rounds {

@@ -35,9 +35,9 @@ export interface FaultMix {
   readonly emit: number;
   /** Share of inputs that make a member fail at its next entry, let it ask for a snapshot, or cure it. */
   readonly hold: number;
-  /** Share of changes of the membership that come with a held or damaged voter, and with a cut. */
+  /** Share of changes of the membership that come with a held or corrupt voter, and with a cut. */
   readonly upset: number;
-  /** True if disks are damaged even when the cluster needs them. It may then stand still, but must do nothing wrong. */
+  /** True if disks are corrupt even when the cluster needs them. It may then stand still, but must do nothing wrong. */
   readonly isReckless: boolean;
 }
 

@@ -34,7 +34,7 @@ export class RandomCrashes {
     this.#cluster = cluster;
   }
 
-  /** True if a disk was damaged that the cluster may have needed. */
+  /** True if a disk was corrupted that the cluster may have needed. */
   get mayBeStuck(): boolean {
     return this.#mayBeStuck;
   }
@@ -110,7 +110,7 @@ export class RandomCrashes {
     return disk.applied < disk.compacted.index;
   }
 
-  /** True if the undamaged members are a majority: otherwise no leader could be elected. */
+  /** True if the intact members are a majority: otherwise no leader could be elected. */
   canLead(configuration: Configuration, without: readonly SimulatedMember[] = []): boolean {
     const whole = this.#cluster.members.filter(
       (member) => !this.isDamaged(member) && !without.includes(member),
@@ -151,7 +151,7 @@ export class RandomCrashes {
   }
 
   /**
-   * True if the cluster keeps working with a damaged disk on this member. That needs an undamaged majority, also in
+   * True if the cluster keeps working with a corrupt disk on this member. That needs an intact majority, also in
    * the configuration that a change in progress leads to.
    */
   #canSpare(member: SimulatedMember): boolean {

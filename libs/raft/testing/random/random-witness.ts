@@ -7,7 +7,7 @@ import type { SimulatedMember } from "../simulated-member";
 import type { WitnessAnswer, WitnessRequest, WitnessStore } from "../witness-store";
 import type { OperatedCluster, RandomOperator } from "./random-operator";
 
-/** A request on its way to the store, or an answer on its way back. */
+/** A request on its way to the store, or a response on its way back. */
 interface UnderWay {
   readonly member: SimulatedMember;
   readonly message: WitnessRequest | WitnessAnswer;

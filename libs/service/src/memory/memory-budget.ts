@@ -40,7 +40,7 @@ export interface MemoryBudget {
   /** Raft's newest entries. More than `inflightBytes`, so that the next entries for a slow follower are still in memory. */
   readonly entryCacheBytes: number;
   readonly keyValueCache: CacheBudget;
-  /** Memory of large answers that is kept for the next ones. */
+  /** Memory of large responses that is kept for the next ones. */
   readonly keptAnswerBytes: number;
   /** The newest events, for watchers that lag. */
   readonly eventWindowBytes: number;
@@ -57,9 +57,9 @@ export interface MemoryBudget {
   readonly largeAnswerBytes: number;
   /** The changes that the applier collects before it writes them. An entry with more is written in steps. */
   readonly applyStepBytes: number;
-  /** The key-values that the applier reads for the answers of one batch. Further ones are read while they are sent. */
+  /** The key-values that the applier reads for the responses of one batch. Further ones are read while they are sent. */
   readonly applyAnswerBytes: number;
-  /** An answer that must be held whole: by the gateway to send it over NATS or as JSON, and by the applier to sort it in one pass. */
+  /** A response that must be held whole: by the gateway to send it over NATS or as JSON, and by the applier to sort it in one pass. */
   readonly wholeAnswerBytes: number;
   /** Events that wait for the client of one watch stream. */
   readonly watchStreamBytes: number;

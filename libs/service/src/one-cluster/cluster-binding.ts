@@ -41,10 +41,10 @@ interface Heard {
   readonly round: number;
 }
 
-/** The time for the members' answers while the cluster isn't chosen. */
+/** The time for the members' responses while the cluster isn't chosen. */
 const CHOOSE_MS = 200;
 const WATCH_MS = 2000;
-/** A member is gone after this many rounds without an answer. Rounds count, not time, because this process may have stood still. */
+/** A member is gone after this many rounds without a response. Rounds count, not time, because this process may have stood still. */
 const SILENT_ROUNDS = 4;
 
 /** Chooses the one cluster that a gateway, fan-out or backup agent serves, and watches for other clusters of the same name. */

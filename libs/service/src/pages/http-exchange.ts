@@ -18,16 +18,16 @@ export interface HttpRequest {
   on(event: "end" | "close", listener: () => void): this;
   pause(): this;
   resume(): this;
-  /** Refuses the rest of the body, and the answer with it. */
+  /** Refuses the rest of the body, and the response with it. */
   destroy(): unknown;
-  /** Emits "end" when the client closes its side of an HTTP/1 connection. It may still read the answer. */
+  /** Emits "end" when the client closes its side of an HTTP/1 connection. It may still read the response. */
   readonly socket?: Pick<EventEmitter, "once" | "off"> &
     Partial<Pick<Socket, "remoteAddress" | "remotePort">>;
   /** IP address and port of an HTTP/2 client, which has no `socket`. */
   readonly clientAddress?: string;
 }
 
-/** The answer to an {@link HttpRequest}. Node's `ServerResponse` is one. */
+/** The response to an {@link HttpRequest}. Node's `ServerResponse` is one. */
 export interface HttpResponse {
   readonly headersSent: boolean;
   /** True once `end` was called. */
@@ -37,14 +37,14 @@ export interface HttpResponse {
   /** @returns false if the caller should wait for "drain". */
   write(chunk: Uint8Array | string): boolean;
   end(last?: Uint8Array): unknown;
-  /** "close": the answer is sent, or the client is gone. */
+  /** "close": the response is sent, or the client is gone. */
   on(event: "close" | "drain", listener: () => void): this;
   once(event: "close" | "drain", listener: () => void): this;
-  /** Breaks off an answer that can't be completed, so that the client notices. */
+  /** Breaks off a response that can't be completed, so that the client notices. */
   destroy(): unknown;
 }
 
-/** Answers the requests for one path, also invalid ones. The answer may be sent later. */
+/** Answers the requests for one path, also invalid ones. The response may be sent later. */
 export type HttpHandler = (request: HttpRequest, response: HttpResponse) => void;
 
 export function answer(

@@ -47,7 +47,7 @@ export class ExportThread implements LogDestination {
     private readonly settings: OtlpSettings,
     private readonly failures: ExportFailures,
   ) {
-    // In a bundle, `__dirname` is the folder of the program.
+    // In a bundle, `__dirname` is the directory of the program.
     const entry = join(__dirname, "threads", "otlp-thread.js");
     this.#worker = new Worker(entry, { name: "otlp", workerData: settings, resourceLimits: HEAP })
       .on("message", (message: ExportOutcome | ThreadNotice) => {

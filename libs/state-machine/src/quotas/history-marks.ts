@@ -4,7 +4,7 @@ import type { Revision } from "@quorate/mvcc";
 const MARKS_MAX = 16;
 
 /**
- * The size of a prefix's history, by revision. It tells what a compaction frees without reading a row, so the answer doesn't depend on
+ * The size of a prefix's history, by revision. It tells what a compaction frees without reading a row, so the response doesn't depend on
  * how far a member has got with deleting them. A mark counts in full until its revision is compacted.
  */
 export class HistoryMarks {

@@ -16,7 +16,7 @@ export const BINDING = {
 
 const FETCH_MS = 10 * 60_000;
 
-/** Returns the folder of an installed npm package. */
+/** Returns the directory of an installed npm package. */
 export function packageFolder(name: string): string | undefined {
   try {
     return dirname(createRequire(__filename).resolve(`${name}/package.json`));
@@ -25,7 +25,7 @@ export function packageFolder(name: string): string | undefined {
   }
 }
 
-/** Returns a folder in the user's cache, and makes it if need be. */
+/** Returns a directory in the user's cache, and makes it if need be. */
 export function cacheFolder(name: string): string {
   try {
     const cache = process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache");
@@ -46,7 +46,7 @@ export function cacheError(cause: unknown): Error {
 }
 
 /**
- * Returns the folder of the binding's package in the cache, and fetches it first if need be. The package's install script fails wherever
+ * Returns the directory of the binding's package in the cache, and fetches it first if need be. The package's install script fails wherever
  * its prebuilt file doesn't run. npm then leaves the package out, since it is optional.
  */
 export function fetchedBinding(): string {

@@ -16,7 +16,7 @@ const TOOLS =
 /** What compiles for another architecture than this machine's. */
 export interface CrossTools {
   readonly compiler: string;
-  /** A folder with zstd's headers and `libzstd.a` for that architecture. */
+  /** A directory with zstd's headers and `libzstd.a` for that architecture. */
   readonly zstd: string;
 }
 

@@ -35,7 +35,7 @@ const INCLUDES = [
   "napi-macros",
   "node-api-headers/include",
 ];
-/** The binding reaches only one file in these folders. */
+/** The binding reaches only one file in these directories. */
 const UNUSED =
   /\/(?:port\/win|test_util|utilities\/(?:backup|blob_db|checkpoint|persistent_cache|transactions|ttl))\/(?!snapshot_checker)/;
 /** The compiler spends most of its time on headers, so it gets several files as one. With ten, it needs up to 1.2 GiB. */

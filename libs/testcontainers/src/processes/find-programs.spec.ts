@@ -16,7 +16,7 @@ describe("findQuorate", () => {
     return file;
   }
 
-  it("takes the dependency of the project, also from a folder inside it, and not an installed program", () => {
+  it("takes the dependency of the project, also from a directory inside it, and not an installed program", () => {
     const installed = program("bin");
     const dependency = program("project/node_modules/.bin");
     expect(findQuorate(join(folder, "project/src/tests"), dirname(installed))).toBe(dependency);

@@ -3,12 +3,12 @@ import { findNatsServer, findProgram, pathFolders } from "@quorate/programs";
 import { TestClusterError } from "../cluster/errors";
 
 /**
- * Returns the path of the program `quorate`: from the dependencies of the project in this folder or of this package, else from the PATH.
+ * Returns the path of the program `quorate`: from the dependencies of the project in this directory or of this package, else from the PATH.
  *
  * @throws {TestClusterError} It isn't installed.
  */
 export function findQuorate(folder = process.cwd(), path = process.env["PATH"] ?? ""): string {
-  // A bundle that is an ES module doesn't know its folder.
+  // A bundle that is an ES module doesn't know its directory.
   const projects = [folder, ...(typeof __dirname === "string" ? [__dirname] : [])].flatMap(withParents);
   const folders = projects.map((project) => join(project, "node_modules/.bin"));
   const found = findProgram("quorate", [...folders, ...pathFolders(path)]);
@@ -21,7 +21,7 @@ export function findQuorate(folder = process.cwd(), path = process.env["PATH"] ?
 }
 
 /**
- * Returns the path of `nats-server`. It may come with `quorate`, in the same folder.
+ * Returns the path of `nats-server`. It may come with `quorate`, in the same directory.
  *
  * @throws {TestClusterError} It isn't installed.
  */

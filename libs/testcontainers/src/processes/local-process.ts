@@ -8,13 +8,13 @@ export interface LocalProcessOptions {
   /** Name of its member. */
   readonly name: string;
   readonly env: NodeJS.ProcessEnv;
-  /** The folder of the whole cluster. */
+  /** The directory of the whole cluster. */
   readonly folder: string;
 }
 
 const LOG_LINES_SHOWN = 10;
 
-/** A process of this machine. It never outlives the tests, and their end deletes the folder. */
+/** A process of this machine. It never outlives the tests, and their end deletes the directory. */
 export class LocalProcess implements ControlledProcess {
   readonly member: string;
   readonly #logFile: string;

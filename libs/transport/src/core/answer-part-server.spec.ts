@@ -15,7 +15,7 @@ function build(faults: Partial<NetworkFaults> = {}) {
     { clock: time, scheduler: time, prng: seededPrng(4) },
   );
   const [server, client] = [network.connect("server"), network.connect("client")];
-  /** Returns the answer to a request and the time when it arrived. */
+  /** Returns the response to a request and the time when it arrived. */
   const ask = (answerBytes: number, timeoutMs = 1000): RequestResult | undefined => {
     const payload = new Uint8Array(answerBytes).map((_, at) => at * 7);
     const subscription = server.subscribe("x", ({ reply }) => {
@@ -32,7 +32,7 @@ function build(faults: Partial<NetworkFaults> = {}) {
   return { time, network, server, client, ask };
 }
 
-describe("an answer above the maximum message size", () => {
+describe("a response above the maximum message size", () => {
   it.each([MESSAGE_BYTES_MAX - 1, MESSAGE_BYTES_MAX, MESSAGE_BYTES_MAX + 1, 10 * MESSAGE_BYTES_MAX])(
     "arrives whole, like one of %i bytes",
     (length) => {

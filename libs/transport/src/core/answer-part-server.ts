@@ -7,8 +7,8 @@ import { inboxOf } from "../subject";
 import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../transport";
 
 /*
- * An answer that is too large to send at once: a broker disconnects a client with more than 64 MiB of unread data. The
- * sender keeps the answer and sends only its size. The requester then fetches the parts with ordinary requests.
+ * A response that is too large to send at once: a broker disconnects a client with more than 64 MiB of unread data. The
+ * sender keeps the response and sends only its size. The requester then fetches the parts with ordinary requests.
  */
 
 /** The value of the fragment header. It doesn't describe a fragment. */
@@ -17,7 +17,7 @@ const HELD = /^held (\d{1,12})$/;
 const PACE = { windowMax: WINDOW_PARTS, timeoutMsMin: 5000 };
 /** How often a part is requested before the requester gives up. */
 const ATTEMPTS_MAX = 4;
-/** How long the sender keeps the answer without a request for a part. */
+/** How long the sender keeps the response without a request for a part. */
 const FORGET_AFTER_MS = 30_000;
 
 /** Returns the size of the held answer that `headers` announce, or `undefined` if they don't. */
@@ -46,7 +46,7 @@ export function partsOf(payload: ByteSource, partBytes: number): HeldParts {
   };
 }
 
-/** The sender's side: serves the parts of an answer. */
+/** The sender's side: serves the parts of a response. */
 export class AnswerPartServer {
   #forgetting: Timer | undefined;
 
@@ -91,9 +91,9 @@ type SendRequest = (
 ) => void;
 
 /**
- * The requester's side: fetches an answer of `bytes` bytes from its sender.
+ * The requester's side: fetches a response of `bytes` bytes from its sender.
  *
- * @param settled Called once: with the whole answer, or with `undefined` if it can't be fetched.
+ * @param settled Called once: with the whole response, or with `undefined` if it can't be fetched.
  */
 export function fetchHeld(
   { subject, bytes }: { readonly subject: string; readonly bytes: number },

@@ -20,15 +20,15 @@ export function isEcho(headers: Headers | undefined): boolean {
 }
 
 /**
- * The header of the answer to an offered first part. Its value is the fragmented message's id. The sender must send
+ * The header of the response to an offered first part. Its value is the fragmented message's id. The sender must send
  * the other parts to the subject in `reply`.
  */
 export const ACCEPT_HEADER = "Quorate-Fragment-Accept";
 
-/** Marks the answer to an offer that has come through a service import, for which the broker has replaced the reply subject. */
+/** Marks the response to an offer that has come through a service import, for which the broker has replaced the reply subject. */
 export const IMPORTED_HEADER = "Quorate-Imported";
 
-/** Returns the headers of the answer to the offer `id`, which goes to `reply`. */
+/** Returns the headers of the response to the offer `id`, which goes to `reply`. */
 export function acceptHeaders(id: string, reply: string): Headers {
   return { [ACCEPT_HEADER]: id, ...(reply.startsWith("_R_.") && { [IMPORTED_HEADER]: "service" }) };
 }

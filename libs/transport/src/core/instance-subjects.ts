@@ -4,9 +4,9 @@
  * The obvious subject, with the id of the instance in it, would need new permissions and imports in the brokers of users. And it would
  * get around a rule that forbids a user one method. So an instance subject lies in the inbox of the instance, where every application may
  * send the parts of a large request. It stands for one subject of the group, and ends with a secret. The instance tells it only in its
- * answer to a probe on that subject of the group. So the broker's permissions still decide who may call what. Secrets expire, so that a
- * permission which is withdrawn ends here too. Other users may hear an answer, as they do with NATS's usual inbox `_INBOX`. So a probe
- * brings a random mask, which only the service sees, and the answer has the secret only under that mask.
+ * response to a probe on that subject of the group. So the broker's permissions still decide who may call what. Secrets expire, so that a
+ * permission which is withdrawn ends here too. Other users may hear a response, as they do with NATS's usual inbox `_INBOX`. So a probe
+ * brings a random mask, which only the service sees, and the response has the secret only under that mask.
  */
 import { randomBytes } from "node:crypto";
 import { EMPTY_BYTES, type Clock, type Instant } from "@quorate/base";
@@ -14,7 +14,7 @@ import type { BrokerLink, LinkMessage, LinkReceiver } from "../broker-link";
 import type { Headers, InstanceOptions, InstanceState, Subscription } from "../transport";
 import { acceptHeaders, ECHO_HEADERS, ECHO_ID, isEcho } from "./fragment";
 
-/** The header of an instance's answer to a probe: its state, its subject and the number of its connection. Or {@link GONE}. */
+/** The header of an instance's response to a probe: its state, its subject and the number of its connection. Or {@link GONE}. */
 export const INSTANCE_HEADER = "Quorate-Instance";
 /** The instance subject has expired, or its service has stopped. The request was not carried out. */
 export const GONE = "gone";
@@ -36,7 +36,7 @@ export function groupSubjectOf(subject: string): string | undefined {
   return INSTANCE_SUBJECT.exec(subject)?.[1]!.replaceAll(DOT, ".");
 }
 
-/** What an instance tells in its answer to a probe. */
+/** What an instance tells in its response to a probe. */
 export interface ToldInstance {
   readonly state: InstanceState;
   readonly subject: string;
@@ -46,7 +46,7 @@ export interface ToldInstance {
 
 export interface Probe {
   readonly headers: Headers;
-  /** Reads the headers of its answer. Returns `undefined` for a release without instance subjects. */
+  /** Reads the headers of its response. Returns `undefined` for a release without instance subjects. */
   readonly read: (answer: Headers | undefined) => ToldInstance | undefined;
 }
 

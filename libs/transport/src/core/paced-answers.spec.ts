@@ -45,7 +45,7 @@ describe("PacedAnswers", () => {
     expect([bench.messages.length, bench.sent]).toEqual([5, ["a.r.1"]]);
   });
 
-  it("sends the answers of one receiver one after another, and those of others beside them", async () => {
+  it("sends the responses of one receiver one after another, and those of others beside them", async () => {
     const bench = new Bench();
     for (const subject of ["a.r.1", "a.r.2", "b.r.1"]) bench.add(subject, 3);
     expect(bench.messages.splice(0)).toEqual(["a.r.1", "a.r.1", "b.r.1", "b.r.1"]);

@@ -1,12 +1,12 @@
 /**
- * Sends large answers only as fast as they leave this process.
+ * Sends large responses only as fast as they leave this process.
  *
- * NATS has no flow control. An answer that is published at once waits in the client library, in the broker and at a member's entrance, as a
- * copy in each. Its sender can't tell when these are gone, and would go on to make the next answer. So an answer is sent here a window at a
+ * NATS has no flow control. A response that is published at once waits in the client library, in the broker and at a member's entrance, as a
+ * copy in each. Its sender can't tell when these are gone, and would go on to make the next response. So a response is sent here a window at a
  * time. The next window waits until the broker has read the last one, and until the receiver has too, if the link can see that.
  *
  * Receivers could fetch the parts instead, as they do above `MESSAGE_BYTES_MAX`. But a receiver that has given up its request never says so,
- * and its answer would keep others from their memory until a timeout.
+ * and its response would keep others from their memory until a timeout.
  */
 import { Deque, type Clock, type Instant, type Timer } from "@quorate/base";
 import type { BrokerLink } from "../broker-link";
@@ -14,11 +14,11 @@ import { inboxOf } from "../subject";
 
 /** The bytes that are sent without a wait, and that a receiver may leave unread. */
 export const WINDOW_BYTES = 1024 * 1024;
-/** Other answers may need the memory. So after this time an answer no longer waits for its receiver, only for the broker. */
+/** Other answers may need the memory. So after this time a response no longer waits for its receiver, only for the broker. */
 export const PATIENCE_MS = 2000;
 const LOOK_MS = 2;
 
-/** Each step sends one message of an answer, and yields its size. */
+/** Each step sends one message of a response, and yields its size. */
 export type Sending = Iterator<number, void>;
 
 interface Answer {
@@ -28,7 +28,7 @@ interface Answer {
   readonly sent: () => void;
 }
 
-/** A receiver has limited memory for incomplete messages, so it gets its answers one after another. */
+/** A receiver has limited memory for incomplete messages, so it gets its responses one after another. */
 interface Receiver {
   readonly inbox: string;
   readonly answers: Deque<Answer>;
@@ -76,7 +76,7 @@ export class PacedAnswers {
     for (let bytes = 0; bytes < WINDOW_BYTES;) {
       const answer = answers.peek();
       if (answer === undefined) {
-        if (bytes > 0) break; // the next answer must wait for this window too
+        if (bytes > 0) break; // the next response must wait for this window too
         return void this.#receivers.delete(inbox);
       }
       if (bytes === 0 && this.#waitsForReceiver(answer))
@@ -85,7 +85,7 @@ export class PacedAnswers {
       if (step.done === true) answers.shift()!.sent();
       else bytes += step.value;
     }
-    // Without a connection the next message fails, which ends its answer.
+    // Without a connection the next message fails, which ends its response.
     this.link.flush().then(next, next);
   }
 

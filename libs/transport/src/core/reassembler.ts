@@ -92,7 +92,7 @@ class Incomplete implements RequestInParts {
 }
 
 /**
- * Joins the parts of fragmented messages. Messages that are incomplete, damaged or late are dropped silently, like
+ * Joins the parts of fragmented messages. Messages that are incomplete, corrupt or late are dropped silently, like
  * messages that a broker loses.
  */
 export class Reassembler {
@@ -114,7 +114,7 @@ export class Reassembler {
     return this.#bytes;
   }
 
-  /** The number of messages dropped since the start: late, too large, damaged, or replaced by others. */
+  /** The number of messages dropped since the start: late, too large, corrupt, or replaced by others. */
   get dropped(): number {
     return this.#dropped;
   }

@@ -173,7 +173,7 @@ export class RequestMux {
     this.#finish(request, { kind: "answer", payload, headers, isLasting, parcel });
   }
 
-  /** The timeout no longer applies to the answer as a whole, only to each of its parts. */
+  /** The timeout no longer applies to the response as a whole, only to each of its parts. */
   #fetch(request: PendingRequest, bytes: number, { reply, headers }: LinkMessage): void {
     if (reply === undefined) return;
     request.deadline = Infinity;

@@ -35,7 +35,7 @@ export interface TransportCoreOptions {
   readonly reassemblyTimeoutMs?: number;
   /** The maximum memory for incomplete messages together. Default: four messages of the maximum size. */
   readonly reassemblyBytesMax?: number;
-  /** Counts the requests that have arrived only in part. With it, one that is dropped for lack of room gets an error as its answer. */
+  /** Counts the requests that have arrived only in part. With it, one that is dropped for lack of room gets an error as its response. */
   readonly requestRoom?: RequestRoom | undefined;
   /** The maximum number of unanswered requests. Further ones end as "not-sent". Default 65,536. */
   readonly requestsMax?: number;
@@ -64,7 +64,7 @@ const ENDED_STREAMS_MAX = 2;
  * Implements {@link Transport} on any {@link BrokerLink}: requests, fragments and status are the same for all brokers.
  *
  * One private subscription, `<inbox>.*.*`, receives all messages to this client alone. Their last two tokens are
- * `r.<n>` for the answer to a request, `i.<n>` for an opened inbox, and `s.<n>` for the further parts of a large message
+ * `r.<n>` for the response to a request, `i.<n>` for an opened inbox, and `s.<n>` for the further parts of a large message
  * and for instance subjects. They have different tokens, so that a broker can allow applications to send only the last kind.
  */
 export class TransportCore implements Transport {

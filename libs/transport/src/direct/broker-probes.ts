@@ -31,7 +31,7 @@ export class BrokerProbes {
     this.#hasPeerRun = true;
   }
 
-  /** The answer to an earlier probe counts too: slow brokers still connect the two sides. */
+  /** The response to an earlier probe counts too: slow brokers still connect the two sides. */
   answered(): void {
     this.#isAnswered = true;
     this.#lost = 0;

@@ -86,7 +86,7 @@ describe("DirectLink", () => {
     expect(new Place().askBack()).toEqual(["answer"]);
   });
 
-  it("drops an answer on a connection that carries no requests to the answerer", () => {
+  it("drops a response on a connection that carries no requests to the answerer", () => {
     jest.spyOn(DirectSession.prototype, "isHeardOn").mockReturnValue(true);
     expect(new Place().askBack()).toEqual(["no-answer"]);
   });
@@ -216,7 +216,7 @@ describe("DirectLink", () => {
     }
   });
 
-  it("tells at once that a request gets no answer when the other process ends", () => {
+  it("tells at once that a request gets no response when the other process ends", () => {
     const place = new Place();
     place.ask("1");
     const results: RequestResult[] = [];

@@ -299,7 +299,7 @@ export class DirectLink extends LinkLayer implements BrokerLink {
         },
         ended: () => {
           this.#forget(session);
-          // Requests on this connection get no answer any more. If it was silent, recent ones went through the broker.
+          // Requests on this connection get no response any more. If it was silent, recent ones went through the broker.
           if (session.subjects.size > 0 && !session.isSilent) this.#answerersLost(session.subjects);
         },
       },

@@ -311,7 +311,7 @@ describe("an instance subject", () => {
     expect([subject, ...guesses].map((one) => ask(one))).toEqual(["a", "gone", "gone"]);
   });
 
-  it("is of no use to somebody who only hears the answer to the probe", () => {
+  it("is of no use to somebody who only hears the response to the probe", () => {
     const { ask, overheard } = probed();
     expect(ask(overheard)).toBe("gone");
   });

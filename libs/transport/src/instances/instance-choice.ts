@@ -53,7 +53,7 @@ export class InstanceChoice implements Pick<Transport, "request"> {
     else route.request(payload, options, callback);
   }
 
-  /** Finds an instance for `subject` before its first request. `done` gets what a request would, or an empty answer. */
+  /** Finds an instance for `subject` before its first request. `done` gets what a request would, or an empty response. */
   prepare(subject: string, timeoutMs: number, done: (result: RequestResult) => void): void {
     const route = this.#routeOf(subject);
     if (route === undefined) done({ kind: "not-sent" });
@@ -67,7 +67,7 @@ export class InstanceChoice implements Pick<Transport, "request"> {
     return this.#routes.get(groupSubject)?.handleDenialOf(inboxOf(subject)) === true;
   }
 
-  /** Sends the requests that wait and all later ones without a probe. Its answer would come after the connection was closed. */
+  /** Sends the requests that wait and all later ones without a probe. Its response would come after the connection was closed. */
   stop(): void {
     this.#isStopped = true;
     for (const route of this.#routes.values()) route.stop();

@@ -4,7 +4,7 @@ import type { InstanceState } from "../transport";
 /** A request leaves at once only if its instance has answered within this time. So an idle client loses no write to one that hangs. */
 const HEARD_MS = 1000;
 /**
- * An answer may have waited in the socket while this process paused, and the broker may have closed the connection since. So the
+ * A response may have waited in the socket while this process paused, and the broker may have closed the connection since. So the
  * request that it answers must be recent too. A member's broker closes a connection after some seconds without a pong.
  */
 const ASKED_MS = 2000;
@@ -30,7 +30,7 @@ export class Instance<Request> {
     public subject: string,
   ) {}
 
-  /** Called for each answer. */
+  /** Called for each response. */
   heard(sentAt: Instant, now: Instant): void {
     this.#heardAt = now;
     this.#askedAt = Math.max(this.#askedAt, sentAt);

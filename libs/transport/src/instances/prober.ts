@@ -22,9 +22,9 @@ export interface DrawListener {
   readonly failed: (result: RequestResult) => void;
 }
 
-/** On a slow link, even a late answer counts. */
+/** On a slow link, even a late response counts. */
 const TIMEOUT_MS = 30_000;
-/** After this time without an answer from there, the client tests again whether an inbox can be reached. */
+/** After this time without a response from there, the client tests again whether an inbox can be reached. */
 const REACHABLE_MS = 60_000;
 
 /**
@@ -90,7 +90,7 @@ export class Prober {
     this.listener.unreachable(id);
   }
 
-  /** Ignores the answers that are still to come. */
+  /** Ignores the responses that are still to come. */
   close(): void {
     this.#isClosed = true;
   }

@@ -3,11 +3,11 @@
  *
  * | what the client sees                       | what it does                                                              |
  * | ------------------------------------------ | ------------------------------------------------------------------------- |
- * | no answer for a second, or no instance yet | It holds new requests, until an instance has answered a probe.            |
- * | an answer is late, or is an error          | It checks the instance, as it does each second while it uses it.          |
+ * | no response for a second, or no instance yet | It holds new requests, until an instance has answered a probe.            |
+ * | a response is late, or is an error          | It checks the instance, as it does each second while it uses it.          |
  * | the instance is silent or unready          | It draws others, until one is ready.                                      |
  * | another one is ready                       | It moves there, and sends one small open read there too.                  |
- * | the new instance has answered a read       | It sends the other open reads there too. Their first answer counts.       |
+ * | the new instance has answered a read       | It sends the other open reads there too. Their first response counts.       |
  * | the former one still fails after 1.5 s     | It copies all open reads. The open writes end with an unknown outcome.    |
  * | some seconds have passed                   | It draws again, so that a new instance gets clients.                      |
  *
@@ -33,7 +33,7 @@ export interface RouteOptions {
 }
 
 interface Request {
-  /** `undefined`: it only waits for an instance, and gets an empty answer then. */
+  /** `undefined`: it only waits for an instance, and gets an empty response then. */
   readonly payload: Uint8Array | undefined;
   readonly options: InstanceRequestOptions;
   readonly callback: (result: RequestResult) => void;
@@ -50,7 +50,7 @@ interface Search {
 }
 
 const TICK_MS = 100;
-/** A request without an answer for so long causes a check. */
+/** A request without a response for so long causes a check. */
 const LATE_MS = 250;
 const CHECK_EVERY_MS = 500;
 /** Quick answers don't show that an instance is ready. They may be refusals inside a batch. */
@@ -235,7 +235,7 @@ export class Route {
     this.#settle(request, result);
     if (result.kind !== "answer") return;
     if (serviceErrorOf(result.headers) !== undefined) this.#check(instance);
-    // The answer to a write proves less: without a leader, it is refused at once.
+    // The response to a write proves less: without a leader, it is refused at once.
     else if (request.options.isWrite === false && this.#instances.size > 1) this.#copyReadsTo(instance);
     if (this.#held.size > 0 && instance.isHeardLately(this.#now)) this.#release(instance);
   }

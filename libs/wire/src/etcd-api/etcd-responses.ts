@@ -80,7 +80,7 @@ export class ResponseEncoder {
       .finish();
   }
 
-  /** Returns the encoder for answers in the name of another member, or this one if `memberId` is `undefined`. */
+  /** Returns the encoder for responses in the name of another member, or this one if `memberId` is `undefined`. */
   as(memberId: bigint | undefined): ResponseEncoder {
     if (memberId === undefined || memberId === this.origin.memberId) return this;
     const known = this.#others.get(memberId);

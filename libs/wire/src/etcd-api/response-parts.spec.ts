@@ -92,7 +92,7 @@ describe("a response in parts", () => {
     );
   });
 
-  it("has a count of 0 if it is an empty range, because a size of 0 means a lost answer", () => {
+  it("has a count of 0 if it is an empty range, because a size of 0 means a lost response", () => {
     const parts = responseParts(
       { kind: "range", response: { revision: 7 as Revision, kvs: [], more: false, count: 0 } },
       ALL_READ,

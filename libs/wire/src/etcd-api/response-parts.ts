@@ -82,7 +82,7 @@ function kvsOf(op: KeyOp): readonly KeyValue[] {
 export function* responseParts(op: ResponseOp, ranges: UnreadRanges): ResponseParts {
   const response = new MeasuredResponse(ranges);
   const totalBytes = yield* response.measure(op);
-  // A size of 0 means a lost answer. A range is empty if its keys were deleted before the gateway asked for it in parts.
+  // A size of 0 means a lost response. A range is empty if its keys were deleted before the gateway asked for it in parts.
   if (totalBytes === 0 && op.kind === "range")
     return yield* partsOf(ZERO_COUNT.length, (writer) => [writer.raw(ZERO_COUNT)]);
   yield* partsOf(totalBytes, (writer) => response.write(writer, op));
@@ -97,7 +97,7 @@ export function* leaseKeyParts(measured: KeyChunks, written: KeyChunks): Respons
     totalBytes += repeatedSize(chunk);
     yield undefined;
   }
-  // A size of 0 means a lost answer. The keys may have been deleted before the gateway asked for them in parts.
+  // A size of 0 means a lost response. The keys may have been deleted before the gateway asked for them in parts.
   if (totalBytes === 0) return yield* partsOf(UNKNOWN_FIELD.length, (writer) => [writer.raw(UNKNOWN_FIELD)]);
   yield* partsOf(totalBytes, (writer) => writeLeaseKeys(writer, written));
 }

@@ -94,9 +94,9 @@ export interface HistoryRequest {
   readonly bytesMax: number;
 
   readonly withPrevious: boolean;
-  /** Set if the answer must have the users and roles. */
+  /** Set if the response must have the users and roles. */
   readonly withUsers?: true;
-  /** Set if the answer should include everything that the cluster has acknowledged. */
+  /** Set if the response should include everything that the cluster has acknowledged. */
   readonly linearizable?: true;
   /** Set if the watchers may read what the node has kept beyond a compaction. */
   readonly wasSynced?: true;

@@ -8,23 +8,23 @@ export interface EffectDigest {
 }
 
 export interface Damage {
-  /** The incarnation of the damaged member in which the damage was found. A later one may be undamaged. */
+  /** The incarnation of the corrupt member in which the corruption was found. A later one may be intact. */
   readonly incarnation: number;
   /** An explanation for people. */
   readonly why: string;
 }
 
 /**
- * Messages between members about damaged data. They travel together with Raft messages, but the Raft core doesn't see
+ * Messages between members about corrupt data. They travel together with Raft messages, but the Raft core doesn't see
  * them.
  */
 export interface IntegrityNote {
   readonly effects?: EffectDigest;
   /** Asks for the digest at this index. */
   readonly effectsWanted?: number;
-  /** The leader has found damage in the receiver's data. The receiver must stop serving requests. */
+  /** The leader has found corruption in the receiver's data. The receiver must stop serving requests. */
   readonly receiverDamaged?: Damage;
-  /** The sender has found damage in its own data and is about to stop. */
+  /** The sender has found corruption in its own data and is about to stop. */
   readonly senderDamaged?: Damage;
   /** The sender can't apply an entry. The leader writes this report into the log. */
   readonly applyReport?: ApplyReport;

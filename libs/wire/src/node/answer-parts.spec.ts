@@ -6,7 +6,7 @@ import {
   encodeNodeAnswer,
 } from "./node-requests";
 
-describe("large answers", () => {
+describe("large responses", () => {
   it("are announced together with their headers", () => {
     const results = [{ ok: true, bytes: Uint8Array.of(1, 2), large: 2n ** 64n - 1n }] as const;
     const decoded = decodeNodeAnswer(encodeNodeAnswer({ kind: "results", results }));

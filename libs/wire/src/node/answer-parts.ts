@@ -3,20 +3,20 @@ import { counterOf, decodeMessage, quorate, unsignedId, wireId } from "@quorate/
 
 const { ReadResponse } = quorate.internal.v1;
 
-/** Asks a member for one part of a large answer that it keeps. */
+/** Asks a member for one part of a large response that it keeps. */
 export interface AnswerPartRequest {
-  /** The id of the answer: `Result.large`. */
+  /** The id of the response: `Result.large`. */
   readonly answer: bigint;
   /** The number of the part, from 0. */
   readonly index: number;
-  /** The parts before this one have arrived, so the member can drop them. {@link ALL_PARTS}: drop the whole answer. */
+  /** The parts before this one have arrived, so the member can drop them. {@link ALL_PARTS}: drop the whole response. */
   readonly neededFrom: number;
-  /** Asks only for the size of the answer. */
+  /** Asks only for the size of the response. */
   readonly isSizeOnly?: boolean;
 }
 
 export interface AnswerPart {
-  /** The size of all parts together. 0: the member doesn't have this answer any more. */
+  /** The size of all parts together. 0: the member doesn't have this response any more. */
   readonly totalBytes: number;
   /** All parts have the same size, except the last one. */
   readonly content: Uint8Array;

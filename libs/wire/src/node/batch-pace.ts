@@ -2,7 +2,7 @@ type Headers = Readonly<Record<string, string>>;
 
 /** On a proposal while more requests wait in its gateway: whose they are. */
 const BACKLOG_HEADER = "Quorate-Backlog";
-/** On the leader's answer while it wants smaller batches: their highest cost. */
+/** On the leader's response while it wants smaller batches: their highest cost. */
 const BATCH_COST_HEADER = "Quorate-Batch-Cost";
 const CLIENT_CHARACTERS_MAX = 128;
 

@@ -67,7 +67,7 @@ export function decodeTimelineRequest(bytes: Uint8Array): string | undefined {
   return decodeMessage("MaintenanceRequest", wire.MaintenanceRequest, bytes).timeline ?? undefined;
 }
 
-/** Returns copies, because the answer takes many turns. @throws {DecodeError} */
+/** Returns copies, because the response takes many turns. @throws {DecodeError} */
 export function decodeUsageRequest(bytes: Uint8Array): { prefix: Uint8Array; from: Uint8Array } {
   const { prefix, from } = decodeMessage("UsageRequest", quorate.api.v1.UsageRequest, bytes);
   return { prefix: new Uint8Array(prefix), from: new Uint8Array(from) };
@@ -87,7 +87,7 @@ function queryOf(message: quorate.internal.v1.MaintenanceRequest.$Properties): M
   throw new DecodeError("MaintenanceRequest", "its kind is not known");
 }
 
-/** Decodes a member's answer to "hash-kv" or "hash-state". `undefined`: it has no hash. @throws {DecodeError} */
+/** Decodes a member's response to "hash-kv" or "hash-state". `undefined`: it has no hash. @throws {DecodeError} */
 export function decodeHashAnswer(
   bytes: Uint8Array,
 ): { hash: number; revision: number; compactRevision: number } | undefined {

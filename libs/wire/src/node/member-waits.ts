@@ -7,7 +7,7 @@ export type MemberWaits = { [step in MemberStep]?: number };
 
 type Headers = Readonly<Record<string, string>>;
 
-/** On a member's slow answers: the milliseconds of each step, such as `120,3,1,0`. */
+/** On a member's slow responses: the milliseconds of each step, such as `120,3,1,0`. */
 const WAITS_HEADER = "Quorate-Waits";
 
 export function waitHeaders(waits: MemberWaits): Headers {

@@ -83,7 +83,7 @@ export function decodeMembershipOrder(bytes: Uint8Array): MembershipChangeReques
   throw new DecodeError("MembershipRequest", "it contains no request");
 }
 
-/** The answer to a membership request. */
+/** The response to a membership request. */
 export interface MembershipResult {
   readonly clusterId: bigint;
   /** The term of the leader that answered. */

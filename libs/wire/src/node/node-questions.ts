@@ -1,6 +1,6 @@
 /**
- * What a process may ask a raft-node beside its status. Each question has its own answer here. In the protocol they are fields of the
- * request for a status and of its answer, where members of 0.4.0 expect them.
+ * What a process may ask a raft-node beside its status. Each question has its own response here. In the protocol they are fields of the
+ * request for a status and of its response, where members of 0.4.0 expect them.
  */
 import { ParcelKind } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
@@ -12,15 +12,15 @@ const wire = quorate.internal.v1;
 
 export type NodeQuestion =
   | { readonly kind: "status" }
-  /** The answer is a {@link StatusWithNotes}. */
+  /** The response is a {@link StatusWithNotes}. */
   | { readonly kind: "notes" }
-  /** The answer is a {@link StatusWithMetrics}. */
+  /** The response is a {@link StatusWithMetrics}. */
   | { readonly kind: "metrics" }
-  /** The answer is a {@link StatusWithTimeline}. `query` is JSON. */
+  /** The response is a {@link StatusWithTimeline}. `query` is JSON. */
   | { readonly kind: "timeline"; readonly query: string }
-  /** The answer is a {@link StatusWithBackups}. `query` is JSON. */
+  /** The response is a {@link StatusWithBackups}. `query` is JSON. */
   | { readonly kind: "backups"; readonly query: string }
-  /** The answer is an {@link ExpiredLeaseList} of the leases that expired after this log entry. */
+  /** The response is an {@link ExpiredLeaseList} of the leases that expired after this log entry. */
   | { readonly kind: "expired-leases"; readonly after: number }
   /** The member keeps the note, and answers with its status. */
   | { readonly kind: "leave-note"; readonly note: Note };
@@ -71,7 +71,7 @@ export interface ExpiredLease {
   readonly index: number;
 }
 
-/** A question that comes as a parcel and asks only for the status gets a parcel of {@link NODE_STATUSES} as its answer. */
+/** A question that comes as a parcel and asks only for the status gets a parcel of {@link NODE_STATUSES} as its response. */
 export const NODE_QUESTIONS = new ParcelKind<NodeQuestion>(encodeNodeQuestion);
 export const NODE_STATUSES = new ParcelKind<NodeStatus>(encodeNodeStatus);
 

@@ -82,7 +82,7 @@ describe("reads", () => {
   });
 });
 
-describe("the answers of a node", () => {
+describe("the responses of a node", () => {
   const [encode, decode] = [encodeNodeAnswer, decodeNodeAnswer];
 
   it("have the same bytes for proposals, reads and leases", () => {

@@ -35,7 +35,7 @@ export interface ProposeRequest {
   readonly gateway: bigint;
   readonly sequence: number;
   readonly answerAs?: AnswerAs;
-  /** True if the gateway has no memory for large answers now, and wants to fetch them later. */
+  /** True if the gateway has no memory for large responses now, and wants to fetch them later. */
   readonly leavesUnread?: boolean | undefined;
   /** Set if some commands are sampled. */
   readonly traces?: readonly CommandTrace[] | undefined;
@@ -56,13 +56,13 @@ export interface ReadRequest {
   /** A member whose state has a lower revision asks a quorum nevertheless. Default: 0. */
   readonly minRevision?: number;
   readonly answerAs?: AnswerAs;
-  /** True if a large answer is better than several slices. */
+  /** True if a large response is better than several slices. */
   readonly takesLarge?: boolean;
   /** "long": the reads take turns with other work, and one that needs steps is put off. "steps": it is such a read. Default: short. */
   readonly length?: "long" | "steps" | undefined;
-  /** The request has one slice, whose whole range is wanted as a large answer. */
+  /** The request has one slice, whose whole range is wanted as a large response. */
   readonly inParts?: boolean;
-  /** Asks for a part of an earlier answer. The request then contains nothing else. */
+  /** Asks for a part of an earlier response. The request then contains nothing else. */
   readonly part?: AnswerPartRequest;
 }
 
@@ -89,15 +89,15 @@ export type LeaseQuery = (
   readonly isUnchecked?: true;
 };
 
-/** The answer to one command or read: an encoded etcdserverpb response, or the reason why there is none. */
+/** The response to one command or read: an encoded etcdserverpb response, or the reason why there is none. */
 export type Result = { readonly cost?: CommandCost } & (
   | {
       readonly ok: true;
       readonly bytes: Uint8Array;
-      /** For an answer with only a part of a range: where the rest starts. */
+      /** For a response with only a part of a range: where the rest starts. */
       readonly next?: Uint8Array;
       /**
-       * The id of a large answer. `bytes` then contains only its header, and the rest must be fetched in parts from
+       * The id of a large response. `bytes` then contains only its header, and the rest must be fetched in parts from
        * the same member.
        */
       readonly large?: bigint;

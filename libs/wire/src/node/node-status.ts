@@ -76,11 +76,11 @@ export interface NodeStatus {
   readonly witnessObjects?: readonly string[];
   /** The version of the applied users and roles: see `authVersionOf`. Missing if the member doesn't tell it. */
   readonly authVersion?: number;
-  /** Fields of the answer to `Maintenance.Status` that gateways pass on unchanged. */
+  /** Fields of the response to `Maintenance.Status` that gateways pass on unchanged. */
   readonly statusResponse?: etcdserverpb.StatusResponse.$Properties;
 }
 
-/** Numbers of checks since the member's start that were completed and found no damage in its own data. */
+/** Numbers of checks since the member's start that were completed and found no corruption in its own data. */
 export interface IntegrityStatus {
   readonly stateScrubs: number;
   readonly logScrubs: number;

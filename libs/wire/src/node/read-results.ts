@@ -3,7 +3,7 @@ import { fieldSize, PartWriter } from "@quorate/protocol";
 import { encodeResult, type Result } from "./node-requests";
 import { rangeSize, writeRange } from "../etcd-api/response-parts";
 
-/** The answer to a range, which isn't encoded yet. */
+/** The response to a range, which isn't encoded yet. */
 export class RangeResult {
   /** The size of the encoded RangeResponse. */
   readonly bytes: number;
@@ -28,7 +28,7 @@ const PARTIAL_RESPONSE = 1;
 const PARTIAL_NEXT = 2;
 
 /**
- * Encodes a ReadResponse with these results. A large answer spends most of its time in copies, and here each value is copied only
+ * Encodes a ReadResponse with these results. A large response spends most of its time in copies, and here each value is copied only
  * once: all sizes are known before the first byte is written.
  *
  * @param allocate Returns memory of the given size.

@@ -29,7 +29,7 @@ export function stampedCommandsOf(message: quorate.internal.v1.StampedCommands.$
   };
 }
 
-/** The commands that the leader has left out of a proposal. Its answer has no results for them. */
+/** The commands that the leader has left out of a proposal. Its response has no results for them. */
 export interface StaleCommands {
   /** The leader's present one. */
   readonly generation: number;

@@ -7,7 +7,7 @@ export interface PartRange {
   readonly bytes: number;
 }
 
-/** The answer to a request for less than a whole chunk. */
+/** The response to a request for less than a whole chunk. */
 export interface ChunkPart {
   readonly bytes: Uint8Array;
   /** The size of the whole encoded chunk. */
@@ -19,7 +19,7 @@ export interface ChunkPart {
 const CHUNK_BYTES_MAX = 2 ** 30;
 const READING_HEADER = "Quorate-Reading-Ms";
 
-/** Returns the answer to a request for `range`. That is the chunk itself if the range covers it, or if the request names none. */
+/** Returns the response to a request for `range`. That is the chunk itself if the range covers it, or if the request names none. */
 export function encodeChunkPart(
   chunk: Uint8Array,
   range: PartRange | undefined,
@@ -31,7 +31,7 @@ export function encodeChunkPart(
   return quorate.raft.v1.SnapshotChunk.encode({ part }).finish();
 }
 
-/** @returns `undefined` for a whole chunk. `bytes` is a view into the answer. @throws {DecodeError} */
+/** @returns `undefined` for a whole chunk. `bytes` is a view into the response. @throws {DecodeError} */
 export function decodeChunkPart(answer: Uint8Array): ChunkPart | undefined {
   const { part } = decodeMessage("SnapshotChunk", quorate.raft.v1.SnapshotChunk, answer);
   if (part == null) return undefined;
@@ -48,7 +48,7 @@ export function partRangeOf(field: quorate.raft.v1.PartRange.$Properties | null 
   return field == null ? {} : { part: { offset: field.offset ?? 0, bytes: field.bytes ?? 0 } };
 }
 
-/** Tells how long the sender has needed for its answer. Otherwise the receiver would take a slow disk for a full link. */
+/** Tells how long the sender has needed for its response. Otherwise the receiver would take a slow disk for a full link. */
 export function readingHeaders(ms: number): Record<string, string> {
   return { [READING_HEADER]: String(Math.floor(ms)) };
 }

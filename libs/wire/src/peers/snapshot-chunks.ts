@@ -86,7 +86,7 @@ export function encodeSnapshotChunk(chunk: SnapshotChunk): Uint8Array {
   return wire.SnapshotChunk.encode(versioned === undefined ? rest : { ...rest, summary: versioned }).finish();
 }
 
-/** The answer to a request for a transfer that isn't open any more. */
+/** The response to a request for a transfer that isn't open any more. */
 export function encodeSnapshotGone(transfer: number, sequence: number): Uint8Array {
   return wire.SnapshotChunk.encode({ transfer, sequence }).finish();
 }

@@ -74,7 +74,7 @@ describe("brokerPermissions", () => {
     }
   });
 
-  it("lets only internal requests have their answer sent to the inbox of a service", () => {
+  it("lets only internal requests have their response sent to the inbox of a service", () => {
     const { acceptsReply } = brokerUserOptions(CLUSTER, userOf("gateway"));
     for (const reply of ["quorate.c.inbox.U1.service-X.r.0", "q.c.inbox.U1.service-X.r.0"]) {
       expect(acceptsReply(reply, "quorate.c.kv.range")).toBe(false);

@@ -199,7 +199,7 @@ const GRANTS: { readonly [Method in keyof Subjects]: (place: SubjectContext) => 
     publish(["node", ...NODE_CLIENTS], `${q}.ext.all.*`),
     subscribe(["node", ...NODE_CLIENTS], `${q}.ext.all.*`),
   ],
-  // The second last token tells the content: `r` for answers, `i` for feeds, `s` for the parts of a large request that was accepted.
+  // The second last token tells the content: `r` for responses, `i` for feeds, `s` for the parts of a large request that was accepted.
   inbox: ({ open, user }) => [
     subscribe(
       [...NODE_CLIENTS, ...APPLICATIONS, "backup"],

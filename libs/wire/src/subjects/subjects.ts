@@ -122,7 +122,7 @@ export class Subjects extends PublicSubjects {
 }
 
 /**
- * True if an answer may be sent to `reply`. The requester chooses this subject. It could name an internal subject
+ * True if a response may be sent to `reply`. The requester chooses this subject. It could name an internal subject
  * where only the answering process may publish, and so forge a message between members. So answers go only to inboxes
  * and to subjects outside the cluster.
  */
@@ -133,7 +133,7 @@ export function isReplySubject(reply: string): boolean {
 /** The beginning of the name of a service's inbox. */
 export const SERVICE_INBOX_TAG = "service-";
 
-/** True for the inbox of a service. An application that had its answer sent there would forge the answer of a member. */
+/** True for the inbox of a service. An application that had its response sent there would forge the response of a member. */
 export function isServiceInbox(subject: string): boolean {
   return subject.includes(`.${SERVICE_INBOX_TAG}`) && SERVICE_INBOX.test(subject);
 }

@@ -209,7 +209,7 @@ export class BackupRun {
     // A piece that was written meanwhile would make the cluster seem older than its backups.
     let parent = catalog.backups.findLast((backup) => backup.stream === undefined || known.has(backup));
     if (parent !== undefined && !(await this.dependencies.repository.has(parent))) {
-      // Another program has removed or damaged it.
+      // Another program has removed or corrupt it.
       catalog.forget(parent);
       await catalog.refresh();
       parent = catalog.backups.at(-1);
@@ -261,7 +261,7 @@ export class BackupRun {
     return "full";
   }
 
-  /** @returns `undefined` if the backup is damaged. */
+  /** @returns `undefined` if the backup is corrupt. */
   async #digestOf(backup: BackupRecord): Promise<string | undefined> {
     try {
       return await stateDigest(this.dependencies.repository.read(backup));

@@ -316,7 +316,7 @@ export class BackupScheduler {
         this.#progressAt = clock.now();
         notify({ kind: "progress", ...step });
       };
-      // Whoever asks relies on the answer at once, so the last listing is too old.
+      // Whoever asks relies on the response at once, so the last listing is too old.
       if (isRequested) await watch.list();
       const outcome = await run.run(kind, {
         signal: abort.signal,

@@ -59,7 +59,7 @@ export const DAMAGE_CODES = ["backup-damaged", "hash-mismatch", "replay-mismatch
 export class Verification {
   /** Chains that ended before this time are not checked, in milliseconds since 1970. */
   #since: number | undefined;
-  /** The full backups whose preceding chain was checked. A damaged one is reported once, since no later run can mend it. */
+  /** The full backups whose preceding chain was checked. A corrupt one is reported once, since no later run can mend it. */
   readonly #checked = new Set<string>();
 
   /** @param scratchDirectory Holds the temporary state. */
@@ -82,7 +82,7 @@ export class Verification {
     return { backups: point.chain.map(({ id }) => id), isCompared: expected !== undefined, ...earlier };
   }
 
-  /** Makes sure that nothing is built on a chain that has failed. If no single backup is to blame, its first and its last one count as damaged. */
+  /** Makes sure that nothing is built on a chain that has failed. If no single backup is to blame, its first and its last one count as corrupt. */
   #distrust(chain: readonly BackupRecord[], error: unknown): void {
     const { catalog } = this.dependencies;
     if (error instanceof BackupDamagedError || error instanceof BackupUnreadableError) {

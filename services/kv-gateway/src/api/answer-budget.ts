@@ -1,17 +1,17 @@
 /**
- * Limits the memory that a gateway uses for large answers.
+ * Limits the memory that a gateway uses for large responses.
  *
- * A large answer is joined from slices, and its size is known only when it is complete. So its memory can't be reserved in advance. Giving
- * memory to whoever asks, until none is left, ends in a deadlock: with a budget of 100 MiB, two answers of 80 MiB get 50 MiB each, and each
- * waits for the other. Joining only one answer at a time avoids that, but makes every answer wait for the largest.
+ * A large response is joined from slices, and its size is known only when it is complete. So its memory can't be reserved in advance. Giving
+ * memory to whoever asks, until none is left, ends in a deadlock: with a budget of 100 MiB, two responses of 80 MiB get 50 MiB each, and each
+ * waits for the other. Joining only one answer at a time avoids that, but makes every response wait for the largest.
  *
  * So one incomplete answer is the *first*. It may grow to the whole budget, and therefore always ends. The incomplete answers *behind* it
- * share a part of the budget, by default a quarter, and then wait. If the first answer needs their memory as well, the youngest one that
- * waits *gives way*: it loses its memory, and must be read again. In the example, the second answer stops at 25 MiB, and gives way when the
+ * share a part of the budget, by default a quarter, and then wait. If the first response needs their memory as well, the youngest one that
+ * waits *gives way*: it loses its memory, and must be read again. In the example, the second response stops at 25 MiB, and gives way when the
  * first grows beyond 75 MiB. The small share limits how much work is lost like this.
  *
- * A complete answer holds its memory until it is sent. It never gives way, and nobody has to give way while such memory will still be
- * freed. *Short* answers have a small allowance on top of the budget, so that they don't wait for *long* ones. Among the answers that wait,
+ * A complete response holds its memory until it is sent. It never gives way, and nobody has to give way while such memory will still be
+ * freed. *Short* answers have a small allowance on top of the budget, so that they don't wait for *long* ones. Among the responses that wait,
  * clients take turns by bytes.
  */
 import { invariant, type JoinedBytes } from "@quorate/base";
@@ -21,15 +21,15 @@ import { NO_PRESSURE, type MemoryPressure } from "@quorate/service";
 import type { AnswerParts } from "../call/answer-parts";
 import type { AnswerCallback } from "../call/api-method";
 
-/** Why an answer gets no memory: it exceeds the budget, or an answer before it needed what it held. */
+/** Why a response gets no memory: it exceeds the budget, or a response before it needed what it held. */
 export type AnswerRefusal = "answer-too-large" | "gave-way";
 
-/** Larger answers count as memory in use until the client has them. */
+/** Larger responses count as memory in use until the client has them. */
 const FREE_BYTES_MAX = 2 * 1024 * 1024;
 /** The same while the process is short of memory. */
 const SHORT_FREE_BYTES_MAX = 16 * 1024;
 
-/** An answer is short up to the part `each` of the budget. All short answers together may take the part `all`, on top of the budget. */
+/** A response is short up to the part `each` of the budget. All short responses together may take the part `all`, on top of the budget. */
 const SHORT_PART = { each: 1 / 32, all: 1 / 8 };
 
 export interface AnswerBudgetOptions {
@@ -41,11 +41,11 @@ export interface AnswerBudgetOptions {
   readonly behindPart?: number;
 }
 
-/** An answer that holds memory or waits for some. */
+/** A response that holds memory or waits for some. */
 interface Holder {
   readonly share: Share;
   bytes: number;
-  /** True while its bytes count as those of a short answer. */
+  /** True while its bytes count as those of a short response. */
   isShort: boolean;
   waiting: MemoryRequest | undefined;
   ticket: Ticket<Holder> | undefined;
@@ -53,12 +53,12 @@ interface Holder {
 
 interface MemoryRequest {
   readonly bytes: number;
-  /** True if the answer needs no more after this. */
+  /** True if the response needs no more after this. */
   readonly isLast: boolean;
   readonly settled: (refusal: AnswerRefusal | undefined) => void;
 }
 
-/** Hands out the memory for large answers. Each answer asks for it through an {@link AnswerClaim}. */
+/** Hands out the memory for large responses. Each response asks for it through an {@link AnswerClaim}. */
 export class AnswerBudget {
   readonly #queue = new FairQueue<Holder>();
   #first: Holder | undefined;
@@ -67,7 +67,7 @@ export class AnswerBudget {
   #behindBytes = 0;
   #longBytes = 0;
   #shortBytes = 0;
-  /** The bytes of long answers, by connection. */
+  /** The bytes of long responses, by connection. */
   readonly #byConnection = new Map<string, number>();
   #grants = 0;
   #isServing = false;
@@ -77,18 +77,18 @@ export class AnswerBudget {
     private readonly memory: MemoryPressure = NO_PRESSURE,
   ) {}
 
-  /** True if an answer waits for the memory of others. */
+  /** True if a response waits for the memory of others. */
   get hasWaiting(): boolean {
     return this.#queue.size > 0 || this.#first?.waiting !== undefined;
   }
 
-  /** Notes an answer that has arrived. @returns True if it is so large that it needs a claim. */
+  /** Notes a response that has arrived. @returns True if it is so large that it needs a claim. */
   noteArrival(bytes: number): boolean {
     this.memory.took(bytes);
     return bytes > (this.memory.isShort ? SHORT_FREE_BYTES_MAX : FREE_BYTES_MAX);
   }
 
-  /** True if a new answer would get these bytes at once. @param isLast They are all of it. */
+  /** True if a new response would get these bytes at once. @param isLast They are all of it. */
   hasRoom(bytes: number, isLast: boolean): boolean {
     if (this.#fitsShort(0, bytes)) return true;
     if (this.hasWaiting) return false;
@@ -104,12 +104,12 @@ export class AnswerBudget {
     return this.#longBytes + this.#shortBytes;
   }
 
-  /** The bytes that the long answers of one connection hold. */
+  /** The bytes that the long responses of one connection hold. */
   heldBy(share: Share): number {
     return this.#byConnection.get(connectionOf(share)) ?? 0;
   }
 
-  /** Changes whenever a long answer gets memory. It stands still while clients that read slowly hold all of it. */
+  /** Changes whenever a long response gets memory. It stands still while clients that read slowly hold all of it. */
   get grants(): number {
     return this.#grants;
   }
@@ -151,7 +151,7 @@ export class AnswerBudget {
     this.#serve();
   }
 
-  /** Gives memory to waiting answers. Their callbacks may ask for more and so call this again. The loop that already runs serves them. */
+  /** Gives memory to waiting responses. Their callbacks may ask for more and so call this again. The loop that already runs serves them. */
   #serve(): void {
     if (this.#isServing) return;
     this.#isServing = true;
@@ -162,7 +162,7 @@ export class AnswerBudget {
     }
   }
 
-  /** @returns False if nothing can be done until an answer grows or is released. */
+  /** @returns False if nothing can be done until a response grows or is released. */
   #serveNext(): boolean {
     const first = this.#first;
     if (first?.waiting !== undefined) {
@@ -199,7 +199,7 @@ export class AnswerBudget {
     settled(undefined);
   }
 
-  /** Takes the memory of the youngest answer behind the first one, unless complete answers will free some. */
+  /** Takes the memory of the youngest answer behind the first one, unless complete responses will free some. */
   #takeFromBehind(firstBytes: number): boolean {
     if (this.#longBytes > firstBytes + this.#behindBytes) return false;
     const youngest = [...this.#behind].findLast(({ waiting }) => waiting !== undefined);
@@ -217,8 +217,8 @@ export class AnswerBudget {
   }
 
   /**
-   * Whether the first answer may take `bytes` more. An answer that exceeds the budget fits only if no other long answer holds memory. While
-   * the process is short of memory, a new answer also waits until most complete answers are sent.
+   * Whether the first response may take `bytes` more. A response that exceeds the budget fits only if no other long response holds memory. While
+   * the process is short of memory, a new response also waits until most complete responses are sent.
    */
   #fitsFirst(own: number, bytes: number): boolean {
     const { bytesMax } = this.options;
@@ -265,7 +265,7 @@ export function connectionOf(share: Share): string {
   return share.join(" ");
 }
 
-/** The bytes that the request of a holder adds to those of long answers. */
+/** The bytes that the request of a holder adds to those of long responses. */
 function longBytesOf({ isShort, bytes, waiting }: Holder): number {
   return waiting!.bytes + (isShort ? bytes : 0);
 }
@@ -274,14 +274,14 @@ function longBytesOf({ isShort, bytes, waiting }: Holder): number {
 export interface AnswerClaim {
   /**
    * @param settled Called once, possibly at once: with `undefined` when there is memory, otherwise with the reason.
-   * @param isLast The answer is complete with these bytes.
+   * @param isLast The response is complete with these bytes.
    */
   grow(bytes: number, settled: (refusal: AnswerRefusal | undefined) => void, isLast?: boolean): void;
-  /** Waits for memory before the answer is read. `grow` uses it up first. */
+  /** Waits for memory before the response is read. `grow` uses it up first. */
   reserve(bytes: number, settled: () => void): void;
   /**
-   * Takes the memory for a whole answer at once, instead of `grow`. It is never refused: if the answer exceeds the budget, it
-   * waits until no other answer holds memory.
+   * Takes the memory for a whole response at once, instead of `grow`. It is never refused: if the response exceeds the budget, it
+   * waits until no other response holds memory.
    */
   takeAll(bytes: number, settled: () => void): void;
   /** Frees the memory and ends a wait. Idempotent. */

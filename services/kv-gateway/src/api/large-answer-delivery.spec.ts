@@ -3,7 +3,7 @@ import type { CallContext } from "../call/api-method";
 import { AnswerBudget } from "./answer-budget";
 import { LargeAnswerDelivery } from "./large-answer-delivery";
 
-describe("an answer that is too large to be joined", () => {
+describe("a response that is too large to be joined", () => {
   it.each([
     ["read", { code: "answer-too-large", unknownOutcome: false }],
     ["write", { code: "internal", unknownOutcome: true }],

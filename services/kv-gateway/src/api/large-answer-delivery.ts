@@ -7,7 +7,7 @@ import { shareOf } from "../call/shares";
 import { AnswerBudget, answerHolding, type AnswerClaim } from "./answer-budget";
 import { FETCHING_BYTES, PassingAnswers } from "./passing-answers";
 
-/** The answers that may be fetched for joining at once. */
+/** The responses that may be fetched for joining at once. */
 export const JOINED_MAX = 8;
 
 const NOT_SENT =
@@ -15,15 +15,15 @@ const NOT_SENT =
   "Use gRPC for such requests, or raise --memory-limit";
 
 /**
- * Lets answers in parts take turns for memory. A member reads an answer only when its parts are fetched, so one that waits costs little.
+ * Lets answers in parts take turns for memory. A member reads a response only when its parts are fetched, so one that waits costs little.
  * It waits as long as needed, because it may belong to a write that has taken effect.
  *
- * Clients that read lists slowly may hold all of `budget`. So parts that are passed on have memory of their own, and so have the answers
+ * Clients that read lists slowly may hold all of `budget`. So parts that are passed on have memory of their own, and so have the responses
  * to writes.
  */
 export class LargeAnswerDelivery {
   /**
-   * Only the first part tells how much memory a whole answer needs. If first parts shared a budget with whole answers, they could fill it
+   * Only the first part tells how much memory a whole response needs. If first parts shared a budget with whole responses, they could fill it
    * and wait for ever.
    */
   readonly #joining = new AnswerBudget({ bytesMax: JOINED_MAX * FETCHING_BYTES });
@@ -31,7 +31,7 @@ export class LargeAnswerDelivery {
   readonly #passingWrites: PassingAnswers;
   readonly #joinedWrites: AnswerBudget;
 
-  /** @param wholeBytesMax An answer up to this size is joined even if it exceeds the budget. */
+  /** @param wholeBytesMax A response up to this size is joined even if it exceeds the budget. */
   constructor(
     private readonly budget: AnswerBudget,
     private readonly wholeBytesMax: number,
@@ -41,14 +41,14 @@ export class LargeAnswerDelivery {
     this.#joinedWrites = new AnswerBudget({ bytesMax: budget.bytesMax / 4 });
   }
 
-  /** True if an answer waits for the memory of others. */
+  /** True if a response waits for the memory of others. */
   get hasWaiting(): boolean {
     return [this.budget, this.#passingReads, this.#passingWrites, this.#joinedWrites].some(
       ({ hasWaiting }) => hasWaiting,
     );
   }
 
-  /** Passes the parts on if the caller takes parts, measures them for a batch, and joins them otherwise. @param borrowed The beginning of the answer. */
+  /** Passes the parts on if the caller takes parts, measures them for a batch, and joins them otherwise. @param borrowed The beginning of the response. */
   deliver(borrowed: Uint8Array, parts: AnswerParts, context: CallContext, done: AnswerCallback): void {
     const header = new Uint8Array(borrowed);
     // Parts that were passed on are garbage, which must be collected as fast as they come.
@@ -79,7 +79,7 @@ export class LargeAnswerDelivery {
     (isOfWrite ? this.#passingWrites : this.#passingReads).enter(share, admitted);
   }
 
-  /** Waits for the memory of a whole answer. @param granted Called once, possibly at once. The claim must be released. */
+  /** Waits for the memory of a whole response. @param granted Called once, possibly at once. The claim must be released. */
   claimWhole(share: Share, isOfWrite: boolean, bytes: number, granted: (claim: AnswerClaim) => void): void {
     const isApart = isOfWrite && bytes <= this.#joinedWrites.bytesMax && !this.budget.hasRoom(bytes, true);
     const claim = (isApart ? this.#joinedWrites : this.budget).open(share);
@@ -93,7 +93,7 @@ export class LargeAnswerDelivery {
     });
   }
 
-  /** Fails the call if its answer is too large. */
+  /** Fails the call if its response is too large. */
   #mayJoin(parts: AnswerParts, totalBytes: number, done: AnswerCallback): boolean {
     if (totalBytes <= Math.max(this.wholeBytesMax, this.budget.bytesMax)) return true;
     parts.close();
@@ -119,7 +119,7 @@ export class LargeAnswerDelivery {
   }
 }
 
-/** Reads an answer into memory that was claimed for it. @param first What the first `parts.next` has given. */
+/** Reads a response into memory that was claimed for it. @param first What the first `parts.next` has given. */
 export function joinParts(
   header: Uint8Array,
   first: NextPart,
@@ -128,7 +128,7 @@ export function joinParts(
 ): void {
   if (first.kind === "lost") return done(first.failure);
   const whole = new Uint8Array(header.length + first.totalBytes);
-  // The next answer gets this share of the budget as soon as this one is sent. The garbage collector may come much later.
+  // The next response gets this share of the budget as soon as this one is sent. The garbage collector may come much later.
   lendMemory(whole, (memory) => void memory.transfer(0));
   whole.set(header);
   let { length } = header;

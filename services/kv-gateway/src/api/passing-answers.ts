@@ -13,7 +13,7 @@ export class PassingAnswers {
     this.#all = new AnswerBudget({ bytesMax });
   }
 
-  /** True if an answer waits for others. */
+  /** True if a response waits for others. */
   get hasWaiting(): boolean {
     return this.#all.hasWaiting;
   }

@@ -15,7 +15,7 @@ export interface QuotaApiDependencies {
   readonly view: QuotaView;
 }
 
-/** How long the answer to a new quota waits for its keys to be counted, and how often the gateway looks. */
+/** How long the response to a new quota waits for its keys to be counted, and how often the gateway looks. */
 const COUNTING_MS_MAX = 3000;
 const COUNTING_PAUSE_MS = 50;
 

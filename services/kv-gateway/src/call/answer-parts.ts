@@ -5,11 +5,11 @@ import { ALL_PARTS, decodeAnswerPart, encodeAnswerPartRequest, type Subjects } f
 import type { RequestFailure } from "./request-failure";
 
 export interface AnswerPartsOptions {
-  /** The member that holds the answer. */
+  /** The member that holds the response. */
   readonly member: bigint;
-  /** The answer's id at that member. */
+  /** The response's id at that member. */
   readonly id: bigint;
-  /** The failure to report if the member no longer has the answer. */
+  /** The failure to report if the member no longer has the response. */
   readonly lost: RequestFailure;
 }
 
@@ -29,15 +29,15 @@ const RETRY_MS = 200;
 /** The longest wait for a part. Encoding the first one can take seconds. */
 const GIVE_UP_MS = 30_000;
 /**
- * The longest wait if the member isn't connected. Reconnecting takes less time, and a process that ended has lost the answer.
+ * The longest wait if the member isn't connected. Reconnecting takes less time, and a process that ended has lost the response.
  */
 const GONE_MS = 3000;
-/** A member drops an answer without requests for a minute, and a slow client may need longer for a few parts. */
+/** A member drops a response without requests for a minute, and a slow client may need longer for a few parts. */
 const REMIND_MS = 20_000;
-/** A member keeps the history for an answer only if it hears within 3 s that the answer is awaited. */
+/** A member keeps the history for a response only if it hears within 3 s that the response is awaited. */
 const FIRST_REMIND_MS = 500;
 
-/** Fetches the rest of a large answer from the member that holds it, as fast as the caller reads. */
+/** Fetches the rest of a large response from the member that holds it, as fast as the caller reads. */
 export class AnswerParts {
   /** Each is called with the size of each part that the caller gets. */
   readonly counters: ((bytes: number) => void)[] = [];
@@ -92,7 +92,7 @@ export class AnswerParts {
     this.#handOut();
   }
 
-  /** Drops the rest of the answer. Idempotent. */
+  /** Drops the rest of the response. Idempotent. */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
@@ -186,7 +186,7 @@ export class AnswerParts {
     });
   }
 
-  /** Sends a request that needs no answer. */
+  /** Sends a request that needs no response. */
   #notify(index: number, neededFrom: number): void {
     const { member, id } = this.options;
     this.transport.publish(

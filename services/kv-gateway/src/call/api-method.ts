@@ -7,7 +7,7 @@ import type { CallOutcome } from "./routed-call";
 import type { ClientOrigin } from "./client-origin";
 import { type FailureCode, type RequestFailure, definite } from "./request-failure";
 
-/** The largest answer that fits into one NATS answer or one JSON text. */
+/** The largest response that fits into one NATS answer or one JSON text. */
 export const ANSWER_BYTES_MAX = 48 * 1024 * 1024;
 
 /** Over NATS, a smaller answer is sent at once. Pacing it would cost more than its memory. */
@@ -19,18 +19,18 @@ export interface CallContext {
   readonly timeoutMs: number;
   /** True: fail at once if no leader is known (etcd's `hasleader` metadata). */
   readonly requireLeader: boolean;
-  /** The largest answer that the caller can receive, in bytes. Default {@link ANSWER_BYTES_MAX}. */
+  /** The largest response that the caller can receive, in bytes. Default {@link ANSWER_BYTES_MAX}. */
   readonly answerBytesMax?: number | undefined;
-  /** True: a serializable read may be older than an answer that this gateway has given. No client may see its header. */
+  /** True: a serializable read may be older than a response that this gateway has given. No client may see its header. */
   readonly mayLag?: true;
-  /** True: a large answer may come in parts, see `CallOutcome` and `StreamSink`. Otherwise it is joined first. */
+  /** True: a large response may come in parts, see `CallOutcome` and `StreamSink`. Otherwise it is joined first. */
   readonly takesParts?: boolean;
   /**
-   * Set if the call shares its message with others. A large answer then comes with measured `parts`, see `BatchAnswers`. `isFull`: batches
+   * Set if the call shares its message with others. A large response then comes with measured `parts`, see `BatchAnswers`. `isFull`: batches
    * hold so much memory that also smaller answers should stay at their members.
    */
   readonly batch?: { readonly isFull: boolean };
-  /** How a request in JSON is read, and its answer written. Default: as in etcd. */
+  /** How a request in JSON is read, and its response written. Default: as in etcd. */
   readonly json?: (JsonInputOptions & JsonOutputOptions) | undefined;
   /** The W3C trace context of the caller, or that of `trace`. */
   readonly traceparent?: string | undefined;
@@ -86,7 +86,7 @@ export interface WatchableRanges {
 
 export type AnswerCallback = (outcome: CallOutcome) => void;
 
-/** A call whose answer the caller may stop waiting for. */
+/** A call whose response the caller may stop waiting for. */
 export interface Abandonable {
   abandon(): void;
 }

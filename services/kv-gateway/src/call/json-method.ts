@@ -11,7 +11,7 @@ import type { CallOutcome } from "./routed-call";
 import { JsonText } from "./json-text";
 import { definite, type RequestFailure } from "./request-failure";
 
-/** The largest answer, in encoded bytes, that is converted to JSON in one turn of the event loop. It takes a few milliseconds. */
+/** The largest response, in encoded bytes, that is converted to JSON in one turn of the event loop. It takes a few milliseconds. */
 const JSON_AT_ONCE_BYTES = 256 * 1024;
 
 /** The full names of a method's messages. */
@@ -20,7 +20,7 @@ export interface JsonMessages {
   readonly response: string;
   /** See `parseJson`. */
   readonly entriesMax?: number | undefined;
-  /** True: a large answer comes as the outcome's `json`, piece by piece. Otherwise it is joined first. */
+  /** True: a large response comes as the outcome's `json`, piece by piece. Otherwise it is joined first. */
   readonly takesPieces?: boolean;
 }
 
@@ -54,7 +54,7 @@ export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod
   };
 }
 
-/** The request is already carried out, so an answer that can't be converted is an internal error. */
+/** The request is already carried out, so a response that can't be converted is an internal error. */
 function jsonOutcome(type: string, bytes: Uint8Array, options?: JsonOutputOptions): CallOutcome {
   try {
     return { kind: "ok", bytes: Buffer.from(JSON.stringify(messageToJson(type, bytes, options))) };

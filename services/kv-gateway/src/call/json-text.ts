@@ -3,12 +3,12 @@ import { jsonPieces, type JsonOutputOptions } from "@quorate/protocol";
 /** Pieces that are made in one turn of the event loop when all are joined. They take a few milliseconds. */
 const PIECES_PER_TURN = 32;
 
-/** Makes the JSON of a large answer piece by piece. Made at once, it would block the thread, or exceed the length of a string. */
+/** Makes the JSON of a large response piece by piece. Made at once, it would block the thread, or exceed the length of a string. */
 export class JsonText {
   readonly #pieces: Iterator<Uint8Array, void>;
 
   /**
-   * @param bytes The encoded answer. It must not change until the text ends.
+   * @param bytes The encoded response. It must not change until the text ends.
    * @param hold Released when the text ends.
    */
   constructor(
@@ -39,7 +39,7 @@ export class JsonText {
     this.hold?.release();
   }
 
-  /** @param done Gets the whole text, in a later turn of the event loop; `undefined`: the answer can't be decoded. */
+  /** @param done Gets the whole text, in a later turn of the event loop; `undefined`: the response can't be decoded. */
   join(done: (text: Uint8Array | undefined) => void): void {
     const pieces: Uint8Array[] = [];
     const turn = (): void => {

@@ -28,7 +28,7 @@ export type CallOutcome =
       /** Set for a slice of a range: the key at which the rest starts. Borrowed as well. */
       readonly next?: Uint8Array | undefined;
       /**
-       * Set for a large answer, if the caller takes parts: the data after `bytes`. The receiver must read it to the end or
+       * Set for a large response, if the caller takes parts: the data after `bytes`. The receiver must read it to the end or
        * close it.
        */
       readonly parts?: AnswerParts | undefined;
@@ -37,16 +37,16 @@ export type CallOutcome =
        * close it.
        */
       readonly json?: JsonText;
-      /** Set together with `hold` for a large answer to a batch, or to a range whose caller takes parts: the data after `bytes`. */
+      /** Set together with `hold` for a large response to a batch, or to a range whose caller takes parts: the data after `bytes`. */
       readonly pieces?: JoinedBytes;
-      /** Set for an answer to a batch that is too large for one message. `bytes` is empty. The receiver must close it. */
+      /** Set for a response to a batch that is too large for one message. `bytes` is empty. The receiver must close it. */
       readonly stream?: AnswerStream;
-      /** Set for a large answer: the receiver must use it if it keeps `bytes` after the callback. */
+      /** Set for a large response: the receiver must use it if it keeps `bytes` after the callback. */
       readonly hold?: AnswerHold | undefined;
     }
   | { readonly kind: "failed"; readonly failure: RequestFailure };
 
-/** Keeps a large answer in the memory budget for such answers. */
+/** Keeps a large response in the memory budget for such responses. */
 export interface AnswerHold {
   /** Keeps the bytes until `release` instead of until the callback returns. */
   keep(): void;
@@ -54,10 +54,10 @@ export interface AnswerHold {
   release(): void;
 }
 
-/** For an answer in memory of its own, which counts for no budget. */
+/** For a response in memory of its own, which counts for no budget. */
 const LASTING: AnswerHold = { keep: () => {}, release: () => {} };
 
-/** True if the answer counts for a budget. Only then can it wait for its client without a limit of its own. */
+/** True if the response counts for a budget. Only then can it wait for its client without a limit of its own. */
 export function isBudgeted(hold: AnswerHold | undefined): hold is AnswerHold {
   return hold !== undefined && hold !== LASTING;
 }
@@ -86,7 +86,7 @@ export interface RoutedCallFields<K extends CallKind> {
   readonly deadline: Instant;
   /** A serializable read must show at least this revision. Default: 0. */
   readonly minRevision?: number;
-  /** True if no client gets the revision of the answer. */
+  /** True if no client gets the revision of the response. */
   readonly isUnseen?: boolean | undefined;
   /** Set if the call is traced. */
   readonly traceContext?: TraceContext;
@@ -136,19 +136,19 @@ export class RoutedCall<K extends CallKind = CallKind> {
   pendingBytes = 0;
   /** Unset while the call waits in a queue. */
   attempt: Attempt | undefined;
-  /** True if one large answer is better than several smaller ones. */
+  /** True if one large response is better than several smaller ones. */
   takesLarge = false;
   /** True for a slice whose whole range is wanted in parts. */
   inParts = false;
   /** Set for a write that shares its message with other calls: see `CallContext.batch`. */
   clientBatch: { readonly isFull: boolean } | undefined;
-  /** A cost that the request may have beyond its size. It counts until the answer tells the real one. */
+  /** A cost that the request may have beyond its size. It counts until the response tells the real one. */
   assumedCost = 0;
   /** The least cost that is assumed, unless the last call of this kind, connection and prefix was cheap. */
   assumedCostUnlessCheap = 0;
   /** Set if the write must be checked right before it is sent. @returns Why it is refused. */
   lastCheck: (() => RequestFailure | undefined) | undefined;
-  /** The bytes that the write has stored beyond those of its request. Set with the answer. */
+  /** The bytes that the write has stored beyond those of its request. Set with the response. */
   rewrittenBytes = 0;
   /** Numbers the writes in the order in which they were first sent, from 1. */
   order = 0;
@@ -189,7 +189,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
     this.#settle({ kind: "ok", bytes, next, hold: isLasting ? LASTING : undefined });
   }
 
-  /** @param header The beginning of the answer. */
+  /** @param header The beginning of the response. */
   succeedInParts(header: Uint8Array, parts: AnswerParts): void {
     if (this.settled) parts.close();
     else this.#settle({ kind: "ok", bytes: header, parts });
@@ -199,7 +199,7 @@ export class RoutedCall<K extends CallKind = CallKind> {
     this.#settle({ kind: "failed", failure });
   }
 
-  /** Called when the caller has left. The call isn't sent if it still waits, and its answer is dropped. */
+  /** Called when the caller has left. The call isn't sent if it still waits, and its response is dropped. */
   abandon(): void {
     if (!this.settled) this.#listener?.ended(this, undefined);
     this.#done = undefined;

@@ -5,7 +5,7 @@ import type { RequestFailure } from "./request-failure";
 /**
  * Starts one stream of the API, such as a watch, over gRPC or HTTP. Its messages are encoded protobuf in both cases.
  *
- * @param sink Takes the answers. The method may use and end it before this returns.
+ * @param sink Takes the responses. The method may use and end it before this returns.
  * @returns The receiver of the caller's requests.
  */
 export type StreamMethod = (context: CallContext, sink: StreamSink) => StreamCall;
@@ -13,12 +13,12 @@ export type StreamMethod = (context: CallContext, sink: StreamSink) => StreamCal
 /** The caller's end of a stream. */
 export interface StreamSink {
   /**
-   * Sends one encoded answer. The bytes are read before this returns. Has no effect after the end of the stream.
+   * Sends one encoded response. The bytes are read before this returns. Has no effect after the end of the stream.
    *
-   * @param followingBytes Only if the context has `takesParts`: these bytes are a part of an answer, and the next calls bring so many more.
+   * @param followingBytes Only if the context has `takesParts`: these bytes are a part of a response, and the next calls bring so many more.
    * If a part lies in lent memory, all of that is returned once the part is sent.
    * The bytes of a part must never change.
-   * @returns False if the caller reads too slowly. This answer is still delivered, but the method should wait for
+   * @returns False if the caller reads too slowly. This response is still delivered, but the method should wait for
    * {@link StreamCall.drained} before it sends more.
    */
   send(answer: Uint8Array, followingBytes?: number): boolean;

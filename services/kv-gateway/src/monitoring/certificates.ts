@@ -34,7 +34,7 @@ export class Certificates {
       Object.entries(this.files).map(async ([flag, path]) => {
         if (path === undefined) return [];
         const ends = await endsIn(path);
-        // The process goes on with the last good certificate if a file is damaged.
+        // The process goes on with the last good certificate if a file is corrupt.
         if (ends.length === 0) return this.#known.filter((each) => each.flag === flag);
         // A chain needs all its certificates. A list of CAs may still hold one that was replaced.
         return [{ flag, path, expiresAt: flag.endsWith("ca-file") ? maxOf(ends) : minOf(ends) }];

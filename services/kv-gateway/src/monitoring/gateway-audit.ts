@@ -45,7 +45,7 @@ export interface AuditedGateway {
   readonly startThread: () => Worker;
 }
 
-/** The audit log of a gateway: its file, what is written there, and the answers to those who search it. */
+/** The audit log of a gateway: its file, what is written there, and the responses to those who search it. */
 export class GatewayAudit {
   readonly requests: RequestAudit;
   readonly #path: string;

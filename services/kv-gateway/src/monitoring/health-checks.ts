@@ -125,7 +125,7 @@ export class HealthChecks {
   }
 
   #read(serializable: boolean, verdict: (fault: string | undefined, code?: FailureCode) => void): void {
-    // Fails at once. A request would wait for the broker, longer than health probes wait for an answer.
+    // Fails at once. A request would wait for the broker, longer than health probes wait for a response.
     if (this.dependencies.transport.status !== "connected") return verdict("no connection to a broker");
     const request = etcdserverpb.RangeRequest.encode({ ...PROBE, serializable }).finish();
     // Probes of liveness must pass without a majority, also at a member that lags.

@@ -20,7 +20,7 @@ export interface BatchDependencies {
   readonly subjects: Subjects;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Returns the member that the headers of answers name. */
+  /** Returns the member that the headers of responses name. */
   readonly answerAs: () => AnswerAs;
   readonly newest: NewestRevision;
   /** Called for each call that is refused because too much waits. */

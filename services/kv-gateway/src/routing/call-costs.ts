@@ -19,7 +19,7 @@ const LEARNED_MAX = 4096;
 const CHEAP_CALLS_MAX = 20_000;
 
 /**
- * Estimates what a call will cost. Its size doesn't tell how many rows it touches or how large its answer is. So it is expected to cost
+ * Estimates what a call will cost. Its size doesn't tell how many rows it touches or how large its response is. So it is expected to cost
  * what the last call of its kind, connection and prefix did.
  */
 export class CallCosts {
@@ -40,7 +40,7 @@ export class CallCosts {
   }
 
   /**
-   * Learns from the answer to a batch.
+   * Learns from the response to a batch.
    *
    * @param workMs The time in which the member applied or read the batch. The calls with ranges share it.
    */

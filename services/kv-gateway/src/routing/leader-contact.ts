@@ -41,7 +41,7 @@ export class LeaderContact {
     const { leader } = this.tracker;
     if (leader === undefined) return;
     this.#unansweredSince ??= this.clock.now();
-    // On a slow link, a late answer counts too.
+    // On a slow link, a late response counts too.
     this.queries.status(leader.member, 4 * NODE_ANSWER_MS, (status) => {
       if (status?.leader !== undefined) this.#unansweredSince = undefined;
     });

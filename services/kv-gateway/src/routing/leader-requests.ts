@@ -33,7 +33,7 @@ interface PendingRequest extends RequestLimits {
   readonly repeatable: boolean;
   readonly startedAt: Instant;
   readonly done: (outcome: RequestOutcome) => void;
-  /** True after an attempt without an answer. The request may take effect then, even if a later attempt fails. */
+  /** True after an attempt without a response. The request may take effect then, even if a later attempt fails. */
   uncertain: boolean;
   /** The failure that explains the last refusal. */
   refusedFor: FailureCode | undefined;
@@ -44,8 +44,8 @@ interface PendingRequest extends RequestLimits {
  * Sends requests about the membership to the leader, one in each message.
  *
  * Invariants:
- * - A refused request is sent again. A request without an answer is sent again only if it is repeatable.
- * - After an attempt without an answer, a failure is never definite.
+ * - A refused request is sent again. A request without a response is sent again only if it is repeatable.
+ * - After an attempt without a response, a failure is never definite.
  */
 export class LeaderRequests {
   readonly #pending = new Set<PendingRequest>();

@@ -5,11 +5,11 @@ import type { MemberId } from "./leader-view";
 import { type NodeQueries, NODE_ANSWER_MS } from "./node-queries";
 
 const REFRESH_MS = 5000;
-/** The interval until the first answer. */
+/** The interval until the first response. */
 const SEARCH_MS = 200;
 
 /**
- * The members of the cluster, as reported by the nodes. Until the first answer, all members that sent a notice about the
+ * The members of the cluster, as reported by the nodes. Until the first response, all members that sent a notice about the
  * leader count as voters. The list may be out of date, so callers must try another member if one doesn't answer.
  */
 export class MemberDirectory {
@@ -50,7 +50,7 @@ export class MemberDirectory {
     return leader === undefined ? this.all : [leader, ...this.all.filter((member) => member !== leader)];
   }
 
-  /** Returns whether the last answer lists `member` as a learner. */
+  /** Returns whether the last response lists `member` as a learner. */
   isLearner(member: MemberId): boolean {
     return this.#learners.includes(member);
   }

@@ -38,12 +38,12 @@ export class NewestRevision implements SeenRevision {
     if (revision > this.#revision) this.#revision = revision as Revision;
   }
 
-  /** The same for the answers to one batch. */
+  /** The same for the responses to one batch. */
   noteAll(
     results: readonly ({ readonly ok: true; readonly bytes: Uint8Array } | { readonly ok: false })[],
     areUnseen = false,
   ): void {
-    // The last answer that has a revision has the highest one.
+    // The last response that has a revision has the highest one.
     for (let at = results.length - 1; at >= 0; at -= 1) {
       const result = results[at]!;
       const revision = result.ok ? headerRevisionOf(result.bytes) : 0;

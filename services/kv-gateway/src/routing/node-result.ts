@@ -5,19 +5,19 @@ import { AnswerParts, type AnswerPartsOptions } from "../call/answer-parts";
 import type { RoutedCall } from "../call/routed-call";
 import type { BatchDependencies } from "./batch-sender";
 
-/** An answer up to this size is copied even if its memory never changes. The copy shares a write to the socket with other answers. */
+/** A response up to this size is copied even if its memory never changes. The copy shares a write to the socket with other answers. */
 const COPIED_BYTES_MAX = 32 * 1024;
 
-/** Decodes a node's answer to a batch of `count` calls. `undefined`: it is invalid or has another number of results. */
+/** Decodes a node's response to a batch of `count` calls. `undefined`: it is invalid or has another number of results. */
 export function readableAnswer(payload: Uint8Array, count: number): NodeAnswer | undefined {
   const answer = tryDecode(decodeNodeAnswer, payload);
   return answer?.kind === "results" && answer.results.length !== count ? undefined : answer;
 }
 
 /**
- * Settles a call with the result of its execution. The answer isn't decoded.
+ * Settles a call with the result of its execution. The response isn't decoded.
  *
- * @param source The member that keeps the rest of a large answer, and the failure to report if that rest is lost.
+ * @param source The member that keeps the rest of a large response, and the failure to report if that rest is lost.
  * @param isLasting True if the memory of the result never changes.
  */
 export function settleFromResult(

@@ -452,7 +452,7 @@ describe("the order of writes", () => {
   });
 });
 
-describe("writes whose cost only their answers tell", () => {
+describe("writes whose cost only their responses tell", () => {
   it("go one by one near a limit until one was cheap, and are checked when they are sent", () => {
     const { bench, proposer, leader } = start();
     const send = (count: number) => {

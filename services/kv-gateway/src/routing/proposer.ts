@@ -3,13 +3,13 @@
  * too many batches were in flight. It becomes one log entry.
  *
  * The hard part is a change of the leader. Clients should notice as little of it as possible, so the proposer sends their writes again. But
- * the obvious rule, to repeat a batch until it is answered, loses updates. Suppose that `put x=1` is applied and its answer is lost.
+ * the obvious rule, to repeat a batch until it is answered, loses updates. Suppose that `put x=1` is applied and its response is lost.
  * Another client then writes `x=2`, and the repeated put sets x back to 1. Members could recognize a repeated write by an id (thesis §6.3),
  * but each of them would have to store the ids, and etcd's clients send none.
  *
  * So the proposer tells a batch that certainly had no effect from one whose outcome is unknown:
  *
- * - A call is sent again only if it certainly had no effect: it was refused, not sent, or the leader wasn't connected. Without an answer it
+ * - A call is sent again only if it certainly had no effect: it was refused, not sent, or the leader wasn't connected. Without a response it
  *   fails with an unknown outcome and is never sent again.
  * - A batch names the leader's term, and is accepted only in that term. So a copy that the broker delivers after a change of the leader has
  *   no effect.
@@ -282,7 +282,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.#overtake(batch);
     this.learn(batch, answer.results);
     this.dependencies.newest.noteAll(answer.results);
-    // If the rest of a large answer is lost, the write took effect, but the caller can't know that.
+    // If the rest of a large response is lost, the write took effect, but the caller can't know that.
     const source = { member: batch.leader.member, lost: unknownOutcome("timeout-connection-lost") };
     answer.results.forEach((result, at) => {
       const call = batch.calls[at]!;

@@ -137,7 +137,7 @@ describe("Reader", () => {
     );
   });
 
-  it("takes the revision of an answer for told only if a client gets it", () => {
+  it("takes the revision of a response for told only if a client gets it", () => {
     const { bench, reader, newest } = start();
     const unseen = () => Object.assign(bench.range("a").call, { isUnseen: true });
     reader.tell(unseen());

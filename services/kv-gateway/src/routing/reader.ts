@@ -23,7 +23,7 @@ export interface NodeRequestType<C extends RoutedCall> {
   readonly encode: (calls: readonly C[], answerAs: AnswerAs) => Uint8Array;
 }
 
-/** Other calls would wait for a large answer. So only a call that is alone gets one. */
+/** Other calls would wait for a large response. So only a call that is alone gets one. */
 function encodeRead(
   reads: readonly ReadCall[],
   answerAs: AnswerAs,
@@ -81,10 +81,10 @@ export interface Targets {
 
 export interface ReaderOptions<C extends RoutedCall = ReadCall> {
   readonly question: NodeRequestType<C>;
-  /** Batches that may wait for an answer or for the next attempt. */
+  /** Batches that may wait for a response or for the next attempt. */
   readonly batchesInFlightMax: number;
   readonly queue: CallQueueOptions;
-  /** The time for a member to answer, in milliseconds. It doubles with each attempt, since a large answer may need it. */
+  /** The time for a member to answer, in milliseconds. It doubles with each attempt, since a large response may need it. */
   readonly attemptMs: number;
   readonly attemptMsMax: number;
   /** The delay between two attempts. */
@@ -241,7 +241,7 @@ function failureOf(result: RequestResult, answer: NodeAnswer | undefined): Membe
   return { kind: result.kind === "no-responders" ? "absent" : "silent" };
 }
 
-/** The size of an answer at which a member stops reading, roughly. */
+/** The size of a response at which a member stops reading, roughly. */
 const ANSWER_BYTES = 2 * 1024 * 1024;
 
 /**
@@ -251,7 +251,7 @@ const ANSWER_BYTES = 2 * 1024 * 1024;
 export class AdaptiveBatchSize {
   #callsMax: number;
 
-  /** @param limit The most calls in a batch with small answers. */
+  /** @param limit The most calls in a batch with small responses. */
   constructor(private readonly limit: number) {
     this.#callsMax = limit;
   }
@@ -261,11 +261,11 @@ export class AdaptiveBatchSize {
   }
 
   /**
-   * Records an answer.
+   * Records a response.
    *
    * @param calls The number of calls in the batch.
    * @param whole The number of calls that were answered completely.
-   * @param bytes The size of the answer.
+   * @param bytes The size of the response.
    */
   note(calls: number, whole: number, bytes: number): void {
     if (whole < calls) this.#callsMax = Math.max(1, whole);

@@ -123,7 +123,7 @@ export class Routing {
     this.linearizable = this.#newReader(false, readPreference);
     this.serializable = this.#newReader(true, readPreference);
     this.users = this.#newReaders(readPreference, () => ({ queue: this.#vitalQueue }));
-    // A large answer costs more on its way from another member than the question for the read index.
+    // A large response costs more on its way from another member than the question for the read index.
     const forLarge = readPreference === "auto" ? "home" : readPreference;
     this.long = this.#newReaders(forLarge, (serializable) => ({
       attemptMsMax: LONG_ATTEMPT_MS_MAX,

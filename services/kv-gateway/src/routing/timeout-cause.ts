@@ -3,7 +3,7 @@ import type { Subscription, Transport } from "@quorate/transport";
 import type { FailureCode } from "../call/request-failure";
 import type { LeaderTracker } from "./leader-tracker";
 
-/** Finds out why a request got no answer, by etcd's rules (server/etcdserver/v3_server.go). */
+/** Finds out why a request got no response, by etcd's rules (server/etcdserver/v3_server.go). */
 export class TimeoutCause {
   /** The time of the last connection to the broker. Infinity while disconnected. */
   #connectedSince: Instant;

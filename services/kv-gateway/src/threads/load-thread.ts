@@ -11,7 +11,7 @@ const sources = new Map<string, string>();
  * because an upgrade may replace the installed files before the thread is first needed.
  */
 export function loadThread(name: "password" | "audit", logger: Logger): () => Worker {
-  // In a bundle, `__dirname` is the folder of the program.
+  // In a bundle, `__dirname` is the directory of the program.
   const source = sources.getOrInsertComputed(name, () =>
     readFileSync(join(__dirname, "threads", `${name}-thread.js`), "utf8"),
   );

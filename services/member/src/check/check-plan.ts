@@ -74,7 +74,7 @@ export interface PlannedData {
   readonly quotaBytes: number;
   /** Only for `quorate member`. */
   readonly member: { readonly name: string; readonly cluster: string } | undefined;
-  /** Only for `quorate member`: the folder that it was given, in which `dir` may lie. */
+  /** Only for `quorate member`: the directory that it was given, in which `dir` may lie. */
   readonly given?: FolderOptions;
 }
 

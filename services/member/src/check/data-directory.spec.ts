@@ -52,7 +52,7 @@ describe("checkDataDirectory", () => {
     });
   });
 
-  it("refuses a fenced member, and a damaged identity", () => {
+  it("refuses a fenced member, and a corrupt identity", () => {
     mkdirSync(data.nodeDir, { recursive: true });
     writeFileSync(join(data.dir, "member.json"), "{");
     expect(errors()).toContain("is corrupt");

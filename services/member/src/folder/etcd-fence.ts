@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 
 /**
- * etcd refuses a data folder that has an entry of this name, which its former proxy mode used. It looks for the name before it opens
+ * etcd refuses a data directory that has an entry of this name, which its former proxy mode used. It looks for the name before it opens
  * any file, so a refused start changes nothing.
  */
 const FENCE_FILE = "proxy";
@@ -16,7 +16,7 @@ A file member/snap/db here is out of date, and is no backup. Use "etcdctl snapsh
 Delete this file only to go back to etcd on purpose, while Quorate is stopped.
 `;
 
-/** Keeps etcd from starting in the folder. `kubeadm upgrade` can put etcd back there. @throws The file can't be made. */
+/** Keeps etcd from starting in the directory. `kubeadm upgrade` can put etcd back there. @throws The file can't be made. */
 export function fenceOffEtcd(folder: string): void {
   const path = join(folder, FENCE_FILE);
   if (existsSync(path)) return;

@@ -6,7 +6,7 @@ const FILE_LOCK = /\b(?:FLOCK|POSIX)\s+\S+\s+WRITE\s+(-?\d+)\s+([0-9a-f]+):([0-9
 
 /**
  * Returns the id of a process that has locked `path`, as etcd and RocksDB do with their databases. Returns `undefined` also where the
- * platform does not tell. Then the taken ports keep two programs from running on one folder.
+ * platform does not tell. Then the taken ports keep two programs from running on one directory.
  */
 export function lockHolder(path: string): number | undefined {
   try {

@@ -4,7 +4,7 @@ import { syncDirectory } from "@quorate/files";
 import { FOUNDING_FILE, freeFormerName, RECORD_FILE, moveInto } from "@quorate/member-folder";
 import { namesIn, type Logger } from "@quorate/service";
 
-/** Puts a founder's first data in place of `member/`. A founder that is killed before the rename is like one that has lost its disk. */
+/** Puts an initial member's first data in place of `member/`. An initial member that is killed before the rename is like one that has lost its disk. */
 export async function replaceNodeDirectory(nodeDir: string, staged: string, logger: Logger): Promise<void> {
   const dataDir = dirname(nodeDir);
   if (namesIn(nodeDir).every((file) => [RECORD_FILE, FOUNDING_FILE].includes(file)))

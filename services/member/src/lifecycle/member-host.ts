@@ -83,7 +83,7 @@ export interface MemberHostDependencies {
   readonly revoked: () => void;
 }
 
-/** Adds to the host of a raft-node what only `quorate member` has: a broker of its own, and a data folder in the layout of etcd. */
+/** Adds to the host of a raft-node what only `quorate member` has: a broker of its own, and a data directory in the layout of etcd. */
 export class MemberHost extends NodeHost implements WatchedHost {
   /** `undefined` with `--nats-url`. */
   broker: MemberBroker | undefined;
@@ -92,7 +92,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
   #greetings: PeerGreetings;
   #isSettled = false;
   #hasWarned = false;
-  /** Device and inode of the broker's credentials file. They change if a volume is mounted over the data folder later. */
+  /** Device and inode of the broker's credentials file. They change if a volume is mounted over the data directory later. */
   #brokerFiles: string | undefined;
   #natsPorts: NatsPorts | undefined;
   #listener: Callers | undefined;
@@ -120,7 +120,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
     return nodeOptionsOf(this.given, this.settings);
   }
 
-  /** The directories of raft-nodes that were quarantined in the folder. */
+  /** The directories of raft-nodes that were quarantined in the directory. */
   get quarantinedDirectories(): string[] {
     return formerNodeDirectories(this.#root);
   }
@@ -226,7 +226,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
       return await this.finishInPlaceRecovery(this.#foundNodeDir);
     }
     if (work !== "settling") this.probes.open("the member is restoring data", this.given.listenMetricsUrls);
-    // The broker keeps running, because the other founders may not have heard of the agreement yet.
+    // The broker keeps running, because the other initial members may not have heard of the agreement yet.
     if (work === "initial-backup") {
       const { dataDir, nodeDir } = this.settings;
       const staged = join(dataDir, STAGED_DATA);
@@ -347,7 +347,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
     return givenDirectory(this.given);
   }
 
-  /** Unlike that in `settings`, it is known before the folder is settled. */
+  /** Unlike that in `settings`, it is known before the directory is settled. */
   get #foundNodeDir(): string {
     return join(ownDirectoryIn(this.#root), "member");
   }
@@ -368,7 +368,7 @@ export class MemberHost extends NodeHost implements WatchedHost {
     return new Subjects(parseClusterName(this.given.cluster));
   }
 
-  /** Adapts the data folder if an operator has replaced or removed `member/`. Then parses the options again, because some depend on the data. */
+  /** Adapts the data directory if an operator has replaced or removed `member/`. Then parses the options again, because some depend on the data. */
   async #settle(): Promise<void> {
     const { logger, parse } = this.dependencies;
     await settleFolder({ ...this.given, folder: this.#root }, { logger });

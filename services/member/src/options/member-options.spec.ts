@@ -296,7 +296,7 @@ describe("parseMemberOptions", () => {
     expect(() => parsedFile(yaml)).toThrow(problem);
   });
 
-  it("checks the founders until the member has data", () => {
+  it("checks the initial members until the member has data", () => {
     const dataDir = join(directory, "d");
     const argv = ["--name=a", `--data-dir=${dataDir}`, "--initial-cluster=b=http://b:1"];
     expect(() => parseMemberOptions(argv, {})).toThrow("--initial-cluster does not name a");

@@ -60,14 +60,14 @@ const ORDER = z.object({
   revision: z.int(),
   /** The directory for the former data. */
   aside: z.string(),
-  /** True once the new data are whole. Until then they are made of the folder's own. */
+  /** True once the new data are whole. Until then they are made of the directory's own. */
   isStaged: z.boolean(),
 });
 const ORDER_JSON = { format: FORMATS.recovery, schema: ORDER };
 
 /**
- * What the operator has confirmed in `quorate recover`: this folder becomes the only member of a new cluster. It is a file in the folder,
- * so only the folder's owner can give it, and a run that was interrupted is finished by the next run or by the member's next start.
+ * What the operator has confirmed in `quorate recover`: this directory becomes the only member of a new cluster. It is a file in the directory,
+ * so only the directory's owner can give it, and a run that was interrupted is finished by the next run or by the member's next start.
  */
 export type RecoveryOrder = Readonly<z.infer<typeof ORDER>>;
 
@@ -104,7 +104,7 @@ export function removeOrder(folder: string): void {
 interface Source extends Partial<Pick<Lineage, "mark" | "ancestors">> {
   readonly clusterId: bigint;
   readonly fork: Fork;
-  /** Only for quarantined data. The folder's record is about other data. */
+  /** Only for quarantined data. The directory's record is about other data. */
   readonly lineage?: Lineage | undefined;
 }
 
@@ -161,7 +161,7 @@ function recoveredLineage(record: MemberRecord, order: RecoveryOrder, source: So
   };
 }
 
-/** Finishes the folder's order at a member's start. An order that fails is withdrawn, and the member goes on as it was. */
+/** Finishes the directory's order at a member's start. An order that fails is withdrawn, and the member goes on as it was. */
 export async function finishOrder(folder: string, logger: Logger): Promise<void> {
   logger.warn("quorate recover makes this member the only one of a new cluster");
   try {
@@ -178,7 +178,7 @@ export async function finishOrder(folder: string, logger: Logger): Promise<void>
 }
 
 /**
- * Carries out the folder's order, if it has one. Each step follows from what is on disk.
+ * Carries out the directory's order, if it has one. Each step follows from what is on disk.
  *
  * @returns "busy": another process does it just now. "running": the member must stop first.
  * @throws The new data can't be made. The order is then withdrawn, and the former data are as they were.

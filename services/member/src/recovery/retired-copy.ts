@@ -31,7 +31,7 @@ export function encodeRetiredCopy(
   return utf8(jsonWithIds({ lineage, retirement: { ...rest, cause, kept }, last, committed, revision }));
 }
 
-/** @throws The answer is malformed. */
+/** @throws The response is malformed. */
 export function decodeRetiredCopy(payload: Uint8Array): Pick<FoundData, "last" | "committed" | "revision"> & {
   readonly record: MemberRecord;
   readonly clusterId: bigint;

@@ -57,7 +57,7 @@ describe("the options of the services", () => {
   });
 });
 
-describe("the certificate of --auto-tls in a folder of etcd", () => {
+describe("the certificate of --auto-tls in a directory of etcd", () => {
   const request = { hosts: ["localhost"] };
   let folder: string, etcds: string, own: string;
   const chosen = (): string | undefined =>

@@ -52,7 +52,7 @@ export function reportFields({
   return { member: memberId, directoryId, ...last, voters, acceptor, restoredRevision };
 }
 
-/** A question to a member. Members that don't take data over read only the first two fields, which the question of a founder has, too. */
+/** A question to a member. Members that don't take data over read only the first two fields, which the question of an initial member has, too. */
 export function encodeBallotQuestion(
   requester: bigint,
   clusterId: bigint,
@@ -63,7 +63,7 @@ export function encodeBallotQuestion(
   );
 }
 
-/** @returns `undefined` for the question of a founder without data, of a member of another cluster, or a malformed one. */
+/** @returns `undefined` for the question of an initial member without data, of a member of another cluster, or a malformed one. */
 export function decodeBallotQuestion(payload: Uint8Array, clusterId: bigint): BallotQuestion | undefined {
   try {
     const { cluster, ...question } = QUESTION.parse(JSON.parse(textOf(payload))).takeover;

@@ -59,7 +59,7 @@ describe("the source of a cluster that etcd has left", () => {
       [1n, 2n],
     ],
     ["a learner, which does not count", [report(1, [2, 9], three), report(7, [2, 9], three)], [2n, 3n]],
-  ])("needs the answers of a majority: %s", (_what, reports, missing) => {
+  ])("needs the responses of a majority: %s", (_what, reports, missing) => {
     expect(missingVoters(reports)).toEqual(missing);
   });
 
@@ -114,7 +114,7 @@ describe("the source of a cluster that etcd has left", () => {
               if (!hears(phase, at)) continue;
               const { acceptor, agrees } = answerBallot(member.acceptor, question);
               members[at] = { ...member, acceptor };
-              // The answer may be lost, too.
+              // The response may be lost, too.
               if (agrees && (at === proposer || reached[0]![at]!)) agreeing.push(members[at]);
             }
             return agreeing;

@@ -36,7 +36,7 @@ export interface Choice {
   readonly cluster?: string | undefined;
 }
 
-/** What a member has promised to the others. It must be on disk before an answer leaves. */
+/** What a member has promised to the others. It must be on disk before a response leaves. */
 export interface Acceptor {
   readonly promised: Ballot;
   readonly accepted: { readonly ballot: Ballot; readonly choice: Choice } | undefined;
@@ -77,7 +77,7 @@ export function answerBallot(
   const { ballot } = question;
   const order = compareBallots(ballot, acceptor.promised);
   if (question.kind === "prepare") {
-    // A repeated question gets the same answer.
+    // A repeated question gets the same response.
     if (order < 0) return { acceptor, agrees: false };
     return { acceptor: order === 0 ? acceptor : { ...acceptor, promised: ballot }, agrees: true };
   }
@@ -87,7 +87,7 @@ export function answerBallot(
 }
 
 /**
- * Returns the voters whose answers are missing for a majority; empty if there is one. The majority is counted in the configurations of
+ * Returns the voters whose responses are missing for a majority; empty if there is one. The majority is counted in the configurations of
  * the newest log, in each of them, because the last one may be uncommitted.
  *
  * @param newest The member whose log decides. An accepted choice needs a majority in the configurations that the promises had.

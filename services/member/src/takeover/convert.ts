@@ -39,7 +39,7 @@ const CLUSTER_VERSION = 5;
 
 export interface ConversionOptions extends LoggedCommandsOptions {
   readonly folder: EtcdFolder;
-  /** Quorate's directory inside the folder of etcd. */
+  /** Quorate's directory inside the directory of etcd. */
   readonly dataDir: string;
   /** The raft-node's directory in it. */
   readonly nodeDir: string;
@@ -65,7 +65,7 @@ const REPORT_MS = 5000;
  * goes on from prepared data if it can. The rest of the log follows when it is known whose log counts.
  */
 export class Conversion implements AsyncDisposable {
-  /** The folder of etcd. */
+  /** The directory of etcd. */
   readonly #given: string;
   readonly #copied: Promise<void>;
   #open: OpenCopy | undefined;

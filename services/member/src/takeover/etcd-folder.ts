@@ -152,7 +152,7 @@ export function lastLogFile(places: Pick<EtcdPlaces, "log">): EtcdLog | undefine
       const file = logOf(places, [name]);
       if (file.last !== undefined) return file;
     } catch (error) {
-      // etcd can't run with a damaged log, and Quorate doesn't need it any more.
+      // etcd can't run with a corrupt log, and Quorate doesn't need it any more.
       if (error instanceof DamagedLogError) return undefined;
       throw error;
     }
@@ -173,7 +173,7 @@ function logOf({ log }: Pick<EtcdPlaces, "log">, names: readonly string[], from?
   return new EtcdLog(files, from);
 }
 
-/** A damaged snapshot file is passed over, as in etcd. The log then reaches back to an earlier one, or lacks entries. */
+/** A corrupt snapshot file is passed over, as in etcd. The log then reaches back to an earlier one, or lacks entries. */
 function newestSnapshot(folder: string, log: EtcdLog): EtcdSnapshotFile | undefined {
   for (const name of namesIn(folder)
     .filter((file) => SNAPSHOT_NAME.test(file))

@@ -10,10 +10,10 @@ import type { EtcdHash } from "./verify-copy";
 const ANSWER_MS = 120_000;
 
 /**
- * Asks the etcd that runs in a folder for its HashKV, as its peers do it. Its flags name the certificates for that, but no login of a
+ * Asks the etcd that runs in a directory for its HashKV, as its peers do it. Its flags name the certificates for that, but no login of a
  * client. etcd 3.4 and 3.5 commit nothing while they hash.
  *
- * @throws {Error} There is no answer with a hash.
+ * @throws {Error} There is no response with a hash.
  */
 export async function askEtcdForHash(
   { clusterId, memberId, members }: EtcdFolder,

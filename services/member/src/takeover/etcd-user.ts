@@ -6,7 +6,7 @@ import { folderToTakeOver } from "./prepare";
 /**
  * If root runs this, it goes on as the user who owns etcd's database. The member will run as that user, and must own the prepared data.
  *
- * @throws {StoredMemberError} The folder has no data of etcd that wait for a takeover.
+ * @throws {StoredMemberError} The directory has no data of etcd that wait for a takeover.
  */
 export async function becomeUserOfEtcd(options: MemberOptions): Promise<void> {
   await becomeUser(ownerOf(join(folderToTakeOver(options), "member", "snap", "db")));

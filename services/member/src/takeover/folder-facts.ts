@@ -41,7 +41,7 @@ export interface FolderOptions extends FolderFlags {
 
 const COPY_OF_ONE_FILE_MS = 50;
 
-/** Reads what `judgeFolder` asks for, and changes nothing. @throws {StoredMemberError} A file of Quorate is damaged. */
+/** Reads what `judgeFolder` asks for, and changes nothing. @throws {StoredMemberError} A file of Quorate is corrupt. */
 export function verdictOn(options: FolderOptions): FolderVerdict {
   const { folder } = options;
   const member = join(folder, "member");

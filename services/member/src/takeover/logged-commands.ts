@@ -86,7 +86,7 @@ function commandOf(
 }
 
 /**
- * Nobody waits for the answers of these requests. Without previous values and large ranges, no limit of answers refuses what etcd has
+ * Nobody waits for the responses of these requests. Without previous values and large ranges, no limit of responses refuses what etcd has
  * done. The ranges stay, because a transaction fails if one of them is invalid.
  */
 function withoutAnswers({ compare, success, failure }: TxnRequest): TxnRequest {

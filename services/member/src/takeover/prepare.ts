@@ -81,10 +81,10 @@ export const FREE_BYTES_MIN = 256 * 1024 * 1024;
 class Stopped extends Error {}
 class NoRoom extends Error {}
 
-/** @throws {StoredMemberError} The folder has no data of etcd that wait for a takeover. */
+/** @throws {StoredMemberError} The directory has no data of etcd that wait for a takeover. */
 export function folderToTakeOver(options: MemberOptions): string {
   const folder = givenDirectory(options);
-  // An error says more than `false` if this user may not look into the folder.
+  // An error says more than `false` if this user may not look into the directory.
   statSync(join(folder, "member", "snap"), { throwIfNoEntry: false });
   if (hasTakenOver(folder))
     throw new StoredMemberError(
@@ -105,7 +105,7 @@ export async function isEtcdRunning(databasePath: string): Promise<boolean> {
   return lock === undefined;
 }
 
-/** Reads a folder in which etcd may run. */
+/** Reads a directory in which etcd may run. */
 export async function readRunningEtcd(
   options: MemberOptions,
   bookmark: LogBookmark | undefined,
@@ -123,7 +123,7 @@ export async function readRunningEtcd(
 }
 
 /**
- * Converts the history of a running etcd into `quorate/prepared` in its folder, or brings that up to date. A kill at any moment leaves
+ * Converts the history of a running etcd into `quorate/prepared` in its directory, or brings that up to date. A kill at any moment leaves
  * data with which the next run goes on, or that it replaces.
  *
  * @returns Whether the prepared data are whole.
@@ -310,7 +310,7 @@ class Preparation {
     );
   }
 
-  /** @throws {UnusableCopyError} The folder has got another log. */
+  /** @throws {UnusableCopyError} The directory has got another log. */
   async #readAgain(): Promise<EtcdFolder> {
     const bookmark = this.#bookmark!;
     const etcd = await readRunningEtcd(this.given.options, bookmark);

@@ -42,7 +42,7 @@ const TABLE_FILE = /\.(?:sst|blob)$/;
 /** The engine's notes for people, and its lock. */
 const OTHER_FILE = /^(?:LOG|LOCK)/;
 
-/** The directory of the prepared data in a folder of etcd. */
+/** The directory of the prepared data in a directory of etcd. */
 export function preparedDirectory(folder: string): string {
   return join(folder, INSIDE_ETCD, "prepared");
 }
@@ -82,7 +82,7 @@ export function readPrepared(folder: string): PreparedRecord | string {
   }
 }
 
-/** From where etcd's log can be read, if the folder was prepared. */
+/** From where etcd's log can be read, if the directory was prepared. */
 export function preparedBookmark(folder: string): LogBookmark | undefined {
   const record = readPrepared(folder);
   return typeof record === "string" ? undefined : record.bookmark;
@@ -98,7 +98,7 @@ export function judgePrepared(folder: string, etcd: EtcdFolder): PreparedVerdict
   return { kind: record.progress.wholeAt === undefined ? "half-made" : "usable", record };
 }
 
-/** Why prepared data have failed. The store's own text about damage would tell the operator to replace the member. */
+/** Why prepared data have failed. The store's own text about corruption would tell the operator to replace the member. */
 export function whyUnusable(error: unknown): string {
   return error instanceof StorageCorruptionError
     ? `they are corrupt (${messageOf(error.cause ?? error)})`

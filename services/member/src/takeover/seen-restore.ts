@@ -23,7 +23,7 @@ export function isSeenRestore(databasePath: string): boolean {
   return MARK.equals(file.readAt(OFFSET, MARK.length));
 }
 
-/** Marks the restored database in a data folder, if it has one, and notes that no other is left. @throws A file can't be written. */
+/** Marks the restored database in a data directory, if it has one, and notes that no other is left. @throws A file can't be written. */
 export function markRestore(folder: string, walDir: string | undefined): void {
   const nodeDir = join(ownDirectoryIn(folder), "member");
   if (readRecord(nodeDir).etcdRestore.isMarked === true) return;

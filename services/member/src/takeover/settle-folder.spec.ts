@@ -37,7 +37,7 @@ const IDENTITY = {
 const CHOSEN: Acceptor = { ...FRESH_ACCEPTOR, chosen: { source: 1n, directories: new Map() } };
 const HOUR_S = 3600;
 
-describe("a data folder at the start of a member", () => {
+describe("a data directory at the start of a member", () => {
   let root: string;
   let folder: string;
   let warnings: string[];

@@ -32,10 +32,10 @@ interface Dependencies {
 }
 
 /**
- * Makes the rest of a data folder fit its directory `member`, which operators replace or remove as they do for etcd. No data are deleted.
+ * Makes the rest of a data directory fit its directory `member`, which operators replace or remove as they do for etcd. No data are deleted.
  * Each step follows from what is on disk, so the next start goes on where a killed one has ended.
  *
- * @throws {StorageLockedError} A running member uses the folder.
+ * @throws {StorageLockedError} A running member uses the directory.
  * @throws {StoredMemberError} The operator must decide which data count.
  */
 export async function settleFolder(
@@ -60,7 +60,7 @@ export async function settleFolder(
   if (isBack) return settleFolder(options, { logger });
   repairOverlaidData(join(ownDirectoryIn(folder), "member"), logger);
   if (hasTakenOver(folder)) {
-    // This also gives `member` back to a folder in which it was deleted to free the disk, so that it can be removed or replaced.
+    // This also gives `member` back to a directory in which it was deleted to free the disk, so that it can be removed or replaced.
     return tryToMark(folder, { logger });
   }
   if (contentsOf(folder) === "nothing") removeMarks(member);

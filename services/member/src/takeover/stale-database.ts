@@ -5,7 +5,7 @@ import { DatabaseReader, InputFile, staleMarkFor, stalenessOf, type Staleness } 
 import { hasTakenOver, isEtcdFolder } from "@quorate/member-folder";
 import { etcdPlaces } from "./etcd-folder";
 
-/** Marks the database that etcd has left in a folder that was taken over. See `stale-mark.ts`. @throws The file can't be read or written. */
+/** Marks the database that etcd has left in a directory that was taken over. See `stale-mark.ts`. @throws The file can't be read or written. */
 export function markStaleDatabase(folder: string): void {
   if (!hasTakenOver(folder) || !isEtcdFolder(folder)) return;
   using file = new InputFile(join(etcdPlaces(folder).snapshots, "db"));

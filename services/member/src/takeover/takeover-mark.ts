@@ -7,7 +7,7 @@ import { readRecord } from "@quorate/member-folder";
 
 /*
  * A mark is an empty directory with the same name in etcd's `member` and in Quorate's directory. It says that the two belong together.
- * Contents, inodes and times can't say that: a snapshot that is restored twice gives the same bytes, and a copy of the folder changes the rest.
+ * Contents, inodes and times can't say that: a snapshot that is restored twice gives the same bytes, and a copy of the directory changes the rest.
  * etcd ignores the mark.
  */
 

@@ -7,7 +7,7 @@ import * as z from "zod";
 import type { BallotQuestion, Report } from "./ballot";
 import { decodeBallotQuestion, encodeBallotQuestion, REPORT, reportFields } from "./ballot-text";
 
-/** The answer of another member. */
+/** The response of another member. */
 export type PeerAnswer =
   /** It takes data of etcd over, too. */
   | { readonly kind: "report"; readonly report: Report; readonly agrees: boolean }
@@ -39,7 +39,7 @@ const ANSWER = z.object({
 const ANSWER_MS = 500;
 
 /**
- * The connection between the members of a stopped etcd cluster. It uses the subjects on which founders talk, so that a founder with an
+ * The connection between the members of a stopped etcd cluster. It uses the subjects on which initial members talk, so that an initial member with an
  * empty disk hears that there are data, and members that run already answer.
  */
 export class TakeoverPeers implements Disposable {
@@ -51,7 +51,7 @@ export class TakeoverPeers implements Disposable {
     private readonly dependencies: { readonly transport: Transport; readonly subjects: Subjects },
   ) {
     const { self, clusterId, answer } = options;
-    // Each founder gets an answer, also one that asks for no ballot.
+    // Each initial member gets a response, also one that asks for no ballot.
     const read = (payload: Uint8Array) => ({ question: decodeBallotQuestion(payload, clusterId) });
     this.#answering = serveFounding(dependencies, self, ["founders", read], ({ question }, reply) => {
       const { report, agrees } = answer(question ?? { kind: "report" });

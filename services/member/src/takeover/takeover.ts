@@ -29,7 +29,7 @@ export interface TakeoverOptions {
   /** Name of the cluster. */
   readonly cluster: string;
   readonly folder: EtcdFolder;
-  /** Quorate's directory inside the folder of etcd. */
+  /** Quorate's directory inside the directory of etcd. */
   readonly dataDir: string;
   /** The raft-node's directory in it. */
   readonly nodeDir: string;
@@ -49,7 +49,7 @@ export interface TakeoverDependencies {
   }>;
   /** Called while no choice is known. @throws {OtherNameError} The other members are under another name. */
   readonly checkName?: () => void;
-  /** Another connection, whose answers only members can read. It may stay open after the takeover. */
+  /** Another connection, whose responses only members can read. It may stay open after the takeover. */
   readonly connectAsNode: () => Promise<HandoverDependencies>;
   /** Stores the identity of the member. `hasData`: it must never begin without them. */
   readonly begun: (hasData: boolean) => Promise<void>;

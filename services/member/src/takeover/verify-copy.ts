@@ -4,7 +4,7 @@ import { hashOfVersion } from "@quorate/state-machine";
 import { changeOf } from "./etcd-store";
 import { ROW_BYTES, STEP_BYTES, UnusableCopyError, type HistoryCopy } from "./history-copy";
 
-/** The answer of etcd's HashKV. */
+/** The response of etcd's HashKV. */
 export interface EtcdHash {
   readonly hash: number;
   readonly compactRevision: number;

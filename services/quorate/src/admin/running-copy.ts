@@ -4,7 +4,7 @@ import type { Overview } from "@quorate/inspection";
 import type { Copy } from "@quorate/lifecycle";
 
 /**
- * Returns the data of a running member, by its answers at a client address.
+ * Returns the data of a running member, by its responses at a client address.
  *
  * @param overview etcd has none. `mayHaveMore` is then set, because the end of the log is unknown.
  */

@@ -56,7 +56,7 @@ export function writeClusterFile(dataDir: string, file: ClusterFile): void {
   writeJsonFile(clusterFilePath(dataDir), CLUSTER_JSON, file, 0o644);
 }
 
-/** Returns `undefined` if the file is missing or damaged. */
+/** Returns `undefined` if the file is missing or corrupt. */
 export function readClusterFile(dataDir: string): ClusterFile | undefined {
   return readJsonFileIfWhole(clusterFilePath(dataDir), CLUSTER_JSON);
 }

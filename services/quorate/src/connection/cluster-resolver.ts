@@ -147,7 +147,7 @@ async function foundCluster(flags: ConnectionFlags, running: ClusterFile | undef
   return { servers, cluster: cluster ?? (await clusterAt(servers, flags)) };
 }
 
-/** Completes the flags by the login that a member's folder holds, or without `--data-dir` by the variables. */
+/** Completes the flags by the login that a member's directory holds, or without `--data-dir` by the variables. */
 function brokerLoginOf(given: ConnectionFlags, env: NodeJS.ProcessEnv, user: MemberUser): ConnectionFlags {
   const { dataDir, ...others } = given;
   if (dataDir === undefined) return { ...brokerFlagsOf(env), ...given };
@@ -174,7 +174,7 @@ function brokerFlagsOf(env: NodeJS.ProcessEnv): ConnectionFlags {
   );
 }
 
-/** Returns the longest wait for an answer, in milliseconds. @throws {CommandError} */
+/** Returns the longest wait for a response, in milliseconds. @throws {CommandError} */
 export function timeoutOf({ timeout, commandTimeout }: ConnectionFlags): number {
   if (timeout === undefined && commandTimeout !== undefined)
     return durationMsOf("--command-timeout", commandTimeout);

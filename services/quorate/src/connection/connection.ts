@@ -98,7 +98,7 @@ async function connect(
         {
           servers: servers.split(","),
           cluster,
-          checkCluster: false, // a command that gets no answer looks for the reason itself
+          checkCluster: false, // a command that gets no response looks for the reason itself
           name: "quorate-cli",
           timeoutMs,
           credentials,

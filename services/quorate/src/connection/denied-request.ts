@@ -3,7 +3,7 @@ import { CommandError } from "../terminal/command-error";
 /** Every user may use its inbox, but only in its own cluster. */
 const INBOX = /^quorate\.[^.]+\.inbox\./;
 
-/** Ends a command whose request the broker has refused. It would wait in vain for the answer, and a refused call has changed nothing. */
+/** Ends a command whose request the broker has refused. It would wait in vain for the response, and a refused call has changed nothing. */
 export class DeniedRequest {
   readonly #denied = Promise.withResolvers<never>();
 

@@ -14,7 +14,7 @@ const OVERVIEW_MS = 3500;
 const NO_MEMBER =
   "no member answers it. Start the members. If they have formed a new cluster, such as from a backup, restart all separate gateways and fan-outs.";
 
-/** Returns why a call had no answer in time, and what to do, after looking at the cluster once more. */
+/** Returns why a call had no response in time, and what to do, after looking at the cluster once more. */
 export async function reasonForNoAnswer(given: ConnectionFlags): Promise<string> {
   const flags = { ...given, healthIsEnough: true, isOverviewOptional: true };
   const [leaderId, silent] = await Promise.all([
@@ -51,7 +51,7 @@ export async function reasonForNoAnswer(given: ConnectionFlags): Promise<string>
     : `${missing} These clusters do: ${heard.join(", ")}. Choose one with --cluster.`;
 }
 
-/** Returns the client library's explanation of why no answer arrives, if it has one. */
+/** Returns the client library's explanation of why no response arrives, if it has one. */
 function lostAnswersIn(error: unknown): string | undefined {
   if (failureBehind(error) !== "answers-lost") return undefined;
   return messageOf(error).replace("context deadline exceeded: ", "");

@@ -9,7 +9,7 @@ export type Renderer<T> = (result: T, format: OutputFormat, header: ResponseHead
 
 export const NO_HEADER: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, term: 0 };
 
-/** Makes a call, and returns its result with the header of the answer. */
+/** Makes a call, and returns its result with the header of the response. */
 export async function withHeader<T>(
   call: (options: CallOptions) => Promise<T>,
 ): Promise<{ readonly result: T; readonly header: ResponseHeader }> {
@@ -20,7 +20,7 @@ export async function withHeader<T>(
 
 type Call<T> = (client: QuorateClient, options: CallOptions, reached: ReachedCluster) => Promise<T>;
 
-/** Calls the cluster, and prints the result in the format of `-w`. `call` passes the options to the request whose answer counts. */
+/** Calls the cluster, and prints the result in the format of `-w`. `call` passes the options to the request whose response counts. */
 export async function printCall<T>(flags: OutputFlags, call: Call<T>, render: Renderer<T>): Promise<void> {
   if (flags.writeOut === "protobuf") return void process.stdout.write(await answerTo(flags, call));
   const format = parseOutputFormat(flags.writeOut);
@@ -30,7 +30,7 @@ export async function printCall<T>(flags: OutputFlags, call: Call<T>, render: Re
   process.stdout.write(render(result, format, header));
 }
 
-/** Returns the answer as the server has encoded it. */
+/** Returns the response as the server has encoded it. */
 function answerTo<T>(flags: OutputFlags, call: Call<T>): Promise<Uint8Array> {
   return withClient(flags, async (client, reached) => {
     const { transport } = reached;

@@ -77,7 +77,7 @@ export function isSupervisorRunning(path: string): Promise<boolean> {
   });
 }
 
-/** @throws {CommandError} No supervisor listens, or it closed the connection without an answer. */
+/** @throws {CommandError} No supervisor listens, or it closed the connection without a response. */
 export function requestSupervisor(path: string, request: ControlRequest): Promise<ControlAnswer> {
   return new Promise((resolve, reject) => {
     const socket = connect(path, () => socket.write(`${JSON.stringify(request)}\n`));

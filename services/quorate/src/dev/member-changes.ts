@@ -93,7 +93,7 @@ async function promote(client: QuorateClient, name: string, id: bigint, dataDir:
       return;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      // An earlier attempt may have succeeded without an answer.
+      // An earlier attempt may have succeeded without a response.
       if (await isListed(client, id, (member) => !member.isLearner)) return;
       if (performance.now() > deadline) {
         const again = `\`${commandFor(dataDir, `member promote ${hexId(id)}`)}\``;

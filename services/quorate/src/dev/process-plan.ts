@@ -33,7 +33,7 @@ export interface PlanOptions extends Pick<
   readonly natsServer: string | undefined;
   /** Path of Node. */
   readonly node: string;
-  /** The folder that has a folder for each service. */
+  /** The directory that has a directory for each service. */
   readonly servicesDir: string;
 }
 

@@ -48,7 +48,7 @@ describe("parseTopology", () => {
     "[]",
     '{"cluster":"a","clusterId":"zz","members":[]}',
     '{"cluster":"a","clusterId":"1","members":[]}',
-  ])("reports damaged content: %p", (text) => {
+  ])("reports corrupt content: %p", (text) => {
     expect(() => parseTopology(text, "topology.json")).toThrow(/topology.json is corrupt\. .*--fresh/);
   });
 });

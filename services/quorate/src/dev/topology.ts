@@ -5,7 +5,7 @@ import * as z from "zod";
 import { CommandError } from "../terminal/command-error";
 import { CLUSTER_DEFAULT } from "../connection/cluster-file";
 
-/** The members of a development cluster and their first ids. One that heals keeps its new id in its own folder. Stored in `topology.json`. */
+/** The members of a development cluster and their first ids. One that heals keeps its new id in its own directory. Stored in `topology.json`. */
 export interface Topology {
   readonly cluster: string;
   readonly clusterId: string;
@@ -82,7 +82,7 @@ export const TOPOLOGY_JSON: JsonFormat<Topology> = {
   }),
 };
 
-/** @throws {CommandError} The file is damaged, or a newer build wrote it. */
+/** @throws {CommandError} The file is corrupt, or a newer build wrote it. */
 export function parseTopology(text: string, path: string): Topology {
   try {
     return parseStoredJson(text, TOPOLOGY_JSON, path);

@@ -32,7 +32,7 @@ type Answer = BatchAnswer & { readonly wasNotSent?: boolean };
 
 /** Answers the requests of a client, which are made for a broker, by gRPC calls to a client address. */
 export class EndpointTransport implements EndpointConnection {
-  /** The bytes of the answer that the client has got last, for `-w protobuf`. */
+  /** The bytes of the response that the client has got last, for `-w protobuf`. */
   lastAnswer: Uint8Array = EMPTY_BYTES;
 
   constructor(private readonly pool: EndpointPool) {}
@@ -122,7 +122,7 @@ function answerOf(
   }: GrpcStatus,
   bytes: Uint8Array | undefined,
 ): Answer {
-  // A stream that ends without an answer is a success without content.
+  // A stream that ends without a response is a success without content.
   if (code === 0) return { ok: true, bytes: bytes ?? EMPTY_BYTES };
   return {
     ...failed(code, message, (UNSURE.has(code) || wasAnswered) && !wasNotSent && name !== "no-leader"),
@@ -140,7 +140,7 @@ function failed(code: number, message: string, unknownOutcome: boolean): BatchAn
   return { ok: false, code, message, unknownOutcome };
 }
 
-/** Converts an answer to the form that gateways give it on a broker. */
+/** Converts a response to the form that gateways give it on a broker. */
 function resultOf(answer: BatchAnswer): RequestResult {
   if (answer.ok) return { kind: "answer", payload: answer.bytes, headers: undefined };
   return { kind: "answer", payload: EMPTY_BYTES, headers: serviceErrorHeaders(answer) };

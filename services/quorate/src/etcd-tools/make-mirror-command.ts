@@ -77,7 +77,7 @@ export function makeMirrorCommand(): Command {
 async function destinationOf(endpoints: string, flags: MirrorFlags): Promise<EtcdctlFlags> {
   let password = flags.destPassword;
   if (flags.destUser && !flags.destUser.includes(":") && !password) {
-    // The usual question remembers its answer by the user's name, and both clusters may have a root.
+    // The usual question remembers its response by the user's name, and both clusters may have a root.
     password = await withTerminal((terminal) => terminal.askSecret("Destination Password: "));
     if (!password) throw usageError("The password for the destination is missing. Give --dest-password.");
   }

@@ -12,9 +12,9 @@ import { KEEP_REVISIONS_FILE } from "@quorate/member";
 import { CommandError } from "../terminal/command-error";
 
 /**
- * Writes a data folder of etcd, which a member takes over at its start. A failure leaves nothing behind.
+ * Writes a data directory of etcd, which a member takes over at its start. A failure leaves nothing behind.
  *
- * @throws {CommandError} The folder is not empty.
+ * @throws {CommandError} The directory is not empty.
  * @throws {DamagedDatabaseError}
  */
 export async function writeRestoredFolder(

@@ -75,7 +75,7 @@ export class SingleEndpoint implements Disposable {
   }
 
   /**
-   * Sends an empty request, and hands each answer to `take`, without a deadline. The member waits while `take` works.
+   * Sends an empty request, and hands each response to `take`, without a deadline. The member waits while `take` works.
    *
    * @throws {EndpointError}
    * @throws As `take` does.

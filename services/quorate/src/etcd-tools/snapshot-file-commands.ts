@@ -128,7 +128,7 @@ function requestOf(flags: RestoreFlags): RestoreRequest {
   };
 }
 
-/** @throws {CommandError} The file is damaged or out of date. */
+/** @throws {CommandError} The file is corrupt or out of date. */
 async function withDatabase<T>(
   file: InputFile,
   flags: StaleFlags,

@@ -79,7 +79,7 @@ function renderOperation(result: OperationResult, format: OutputFormat): Uint8Ar
   }
 }
 
-/** Writes a sentence for people, and the header of the answer for scripts. */
+/** Writes a sentence for people, and the header of the response for scripts. */
 export function renderDone(sentence: string, format: OutputFormat, header: ResponseHeader): Uint8Array {
   if (format === "json") return jsonLine({ header: headerJson(header) });
   return format === "fields" ? fieldLines(headerFields(header)) : textLine(sentence);

@@ -12,7 +12,7 @@ import {
   type OutputFormat,
 } from "./output-format";
 
-// The output is that of etcdctl. JSON and fields begin with the header of the answer.
+// The output is that of etcdctl. JSON and fields begin with the header of the response.
 
 export function renderGrant(
   { id, ttlSeconds }: LeaseGrant,

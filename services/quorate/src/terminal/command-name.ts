@@ -5,7 +5,7 @@ import { wordBytes } from "./word-bytes";
 
 export interface CommandPlace {
   readonly env: NodeJS.ProcessEnv;
-  /** The folder with the folder `services`. */
+  /** The directory with the directory `services`. */
   readonly root: string;
 }
 

@@ -1,7 +1,7 @@
 import { createInterface } from "node:readline";
 import { CommandError } from "./command-error";
 
-/** @throws {CommandError} The answer is not yes, or there is no terminal to give one. */
+/** @throws {CommandError} The response is not yes, or there is no terminal to give one. */
 export async function confirm(question: string): Promise<void> {
   if (!process.stdin.isTTY)
     throw new CommandError(

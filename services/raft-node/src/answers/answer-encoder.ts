@@ -17,12 +17,12 @@ export interface AnswerFor {
   readonly raftTerm: Term;
 }
 
-/** The gateway fetches a larger answer in parts. */
+/** The gateway fetches a larger response in parts. */
 const LARGE_ANSWER_BYTES = 1024 * 1024;
 
 /** Encodes the results of commands and reads. Small ones are encoded at once. Of a large one, the result has only the header. */
 export class AnswerEncoder {
-  /** @param parts Default: no answer is sent in parts, so none may have unread key-values. */
+  /** @param parts Default: no response is sent in parts, so none may have unread key-values. */
   constructor(
     private readonly encoder: ResponseEncoder,
     private readonly parts?: PartEncoder,

@@ -3,7 +3,7 @@ import { isRequestFault } from "../disk/damage";
 import type { AnswerFailedReport } from "../messages/applier-messages";
 
 /**
- * Reports an exception that was thrown while an answer was made.
+ * Reports an exception that was thrown while a response was made.
  *
  * @returns The reason for the client.
  * @throws The exception itself, if this member must not go on.

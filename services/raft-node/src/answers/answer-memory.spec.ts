@@ -8,7 +8,7 @@ function bufferOf(bytes: Uint8Array): ArrayBuffer {
 }
 
 describe("AnswerMemory", () => {
-  it("uses returned memory again for answers that fit", () => {
+  it("uses returned memory again for responses that fit", () => {
     const memory = new AnswerMemory({ clock: new VirtualTime() });
     const first = memory.take(5 * MIB + 1);
     expect([first.length, first.buffer.byteLength]).toEqual([5 * MIB + 1, 5.25 * MIB]);
@@ -19,7 +19,7 @@ describe("AnswerMemory", () => {
     expect(memory.take(5 * MIB).buffer).not.toBe(first.buffer);
   });
 
-  it("gives small answers memory of exactly their size", () => {
+  it("gives small responses memory of exactly their size", () => {
     const memory = new AnswerMemory({ clock: new VirtualTime() });
     memory.giveBack(new ArrayBuffer(MIB));
     expect(memory.take(100).buffer.byteLength).toBe(100);

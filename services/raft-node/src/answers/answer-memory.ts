@@ -2,14 +2,14 @@ import type { Clock } from "@quorate/base";
 
 /** Smaller answers get new memory, which is cheap. */
 export const REUSED_BYTES_MIN = 1024 * 1024;
-/** Sizes are rounded up to a multiple of this, so that most memory fits the next answer. */
+/** Sizes are rounded up to a multiple of this, so that most memory fits the next response. */
 const STEP_BYTES = 256 * 1024;
-/** Memory that waits for the next answer, unless the budget has less. */
+/** Memory that waits for the next response, unless the budget has less. */
 const KEPT_BYTES_MAX = 32 * 1024 * 1024;
 /** Unused memory is dropped after one to two of these intervals. */
 const UNUSED_MS = 5000;
 
-/** Memory for large answers. The main thread sends an answer, and returns its memory then. */
+/** Memory for large responses. The main thread sends a response, and returns its memory then. */
 export class AnswerMemory {
   /** The one that was returned last is at the end. */
   #kept: ArrayBuffer[] = [];

@@ -22,7 +22,7 @@ function deletion(valueBytes: number): CommandOutcome {
   return { ok: true, response: { kind: "delete-range", response } };
 }
 
-/** The encoder of the applier and the answers of the main thread, without threads between them. */
+/** The encoder of the applier and the responses of the main thread, without threads between them. */
 class Bench {
   readonly time = new VirtualTime();
   readonly state = new StateFixture();
@@ -53,7 +53,7 @@ class Bench {
     );
   }
 
-  /** Puts five values of 1 MiB at the revisions 2 to 6, and deletes them with an answer that is left unread. */
+  /** Puts five values of 1 MiB at the revisions 2 to 6, and deletes them with a response that is left unread. */
   unreadDeletion(): Result {
     const { state } = this;
     for (const key of "abcde")
@@ -95,7 +95,7 @@ class Bench {
 
 const isLarge = (result: Result): boolean => result.ok && result.large !== undefined;
 
-describe("an answer of a member", () => {
+describe("a response of a member", () => {
   it("is fetched in parts if it is large, and does not delay the small ones of its batch", () => {
     const bench = new Bench();
     const results = bench.results([deletion(10), deletion(2 * MIB), deletion(10)]);
@@ -182,7 +182,7 @@ describe("the many keys of a lease", () => {
   });
 });
 
-describe("the large answers of a member", () => {
+describe("the large responses of a member", () => {
   it("are read and encoded only as far as the gateway has asked for them", () => {
     const bench = new Bench();
     const result = bench.unreadDeletion();

@@ -3,7 +3,7 @@ import { ANSWER_BYTES_MAX } from "@quorate/state-machine";
 import { encodeAnswerPart, type AnswerPartRequest } from "@quorate/wire";
 import type { AnswerPartsMessage, AnswerPartsReport } from "../messages/applier-messages";
 
-/** A gateway repeats its request as long as its client waits. After this long without a request the answer is dropped. */
+/** A gateway repeats its request as long as its client waits. After this long without a request the response is dropped. */
 const FORGET_AFTER_MS = 60_000;
 
 const LOST = { totalBytes: 0, content: EMPTY_BYTES };
@@ -28,8 +28,8 @@ interface LargeAnswer {
 }
 
 /**
- * Large answers that gateways fetch from this member, a few parts at a time. So neither this member, the broker nor the gateway
- * holds a whole answer, and Raft's messages pass between the parts.
+ * Large responses that gateways fetch from this member, a few parts at a time. So neither this member, the broker nor the gateway
+ * holds a whole response, and Raft's messages pass between the parts.
  */
 export class LargeAnswers {
   readonly #answers = new Map<bigint, LargeAnswer>();
@@ -99,7 +99,7 @@ export class LargeAnswers {
     return answer;
   }
 
-  /** Each answer has one timer, however often parts of it are requested. */
+  /** Each response has one timer, however often parts of it are requested. */
   #forgetLater(id: bigint, answer: LargeAnswer, afterMs: number): void {
     const { clock } = this.dependencies;
     answer.forgetting = clock.setTimer(afterMs, () => {
@@ -123,6 +123,6 @@ function isReady({ parts, totalBytes, complete }: LargeAnswer, index: number): b
 function partOf({ parts, totalBytes }: LargeAnswer, index: number): Uint8Array {
   const content = index === SIZE ? EMPTY_BYTES : parts[index];
   if (content !== undefined) return encodeAnswerPart({ totalBytes, content });
-  // An answer that is too large for any client has no parts. Its size tells the gateway why.
+  // A response that is too large for any client has no parts. Its size tells the gateway why.
   return encodeAnswerPart(totalBytes > ANSWER_BYTES_MAX && index === 0 ? { ...LOST, totalBytes } : LOST);
 }

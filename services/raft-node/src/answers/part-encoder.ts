@@ -13,7 +13,7 @@ import type { AnswerFailedReport, AnswerPartsMessage, AnswerPartsReport } from "
 import { answerFailed } from "./answer-failure";
 
 export interface PartEncoderOptions {
-  /** The id of the first answer. Must differ between starts, or a gateway could mix up two answers. */
+  /** The id of the first response. Must differ between starts, or a gateway could mix up two responses. */
   readonly firstAnswerId: bigint;
   /** See `MemoryBudget`. Default: no limit. */
   readonly wholeAnswerBytes?: number;
@@ -33,7 +33,7 @@ interface OpenAnswer {
   readonly parts: ResponseParts;
   /** The oldest revision that it reads; Infinity if all its key-values are in memory. */
   readonly revision: Revision;
-  /** The key-values that were read before the answer was opened. */
+  /** The key-values that were read before the response was opened. */
   readonly heldBytes: number;
   readonly begunAt: number;
   /** Until then the compaction waits for it. */
@@ -44,31 +44,31 @@ interface OpenAnswer {
   wantsSize: boolean;
 }
 
-/** A client delays the physical compaction for this long after its last part, and in all. Then a compaction ends its answer. */
+/** A client delays the physical compaction for this long after its last part, and in all. Then a compaction ends its response. */
 export const ANSWER_HISTORY_MS = { idle: 60_000, all: 300_000 };
-/** A gateway that has got the header of an answer says so within a second. After this long it has probably missed the header. */
+/** A gateway that has got the header of a response says so within a second. After this long it has probably missed the header. */
 const UNASKED_MS = 3000;
 /** The keys of a lease are sent in parts if they have more bytes. */
 const FEW_KEYS_BYTES_MAX = 256 * 1024;
 /** An open scan keeps RocksDB from freeing memory and files. So a client gets this long to read the keys of a lease. */
 export const SCAN_MS_MAX = 300_000;
 const NO_REVISION = Infinity as Revision;
-/** How often one step resumes the generator of an answer. A step takes a few milliseconds. */
+/** How often one step resumes the generator of a response. A step takes a few milliseconds. */
 const STEP_RESUMES = 4;
 const STEP_PAUSE_MS = 1;
 
 /**
- * Encodes the parts of large answers when a gateway asks for them, so that an answer that waits takes little memory. The answers take
+ * Encodes the parts of large responses when a gateway asks for them, so that a response that waits takes little memory. The responses take
  * turns, and between two steps the applier does its other work.
  */
 export class PartEncoder {
   #nextId: bigint;
   readonly #open = new Map<bigint, OpenAnswer>();
-  /** The answers of which a part was asked for. They share the memory for sorting. */
+  /** The responses of which a part was asked for. They share the memory for sorting. */
   readonly #begun = new Set<OpenAnswer>();
-  /** The answers of which more parts are wanted, in the order of their turns. */
+  /** The responses of which more parts are wanted, in the order of their turns. */
   readonly #due = new Set<OpenAnswer>();
-  /** Each ends an answer that holds scans of the state open. */
+  /** Each ends a response that holds scans of the state open. */
   readonly #scanEnds = new Set<() => void>();
   readonly #ranges: UnreadRanges;
   #heldBytes = 0;
@@ -99,7 +99,7 @@ export class PartEncoder {
     return this.#heldBytes;
   }
 
-  /** @returns The id of the answer. */
+  /** @returns The id of the response. */
   openResponse(response: ResponseOp): bigint {
     return this.#add(
       responseParts(response, this.#ranges),
@@ -140,7 +140,7 @@ export class PartEncoder {
     }
   }
 
-  /** @returns The id of the answer. */
+  /** @returns The id of the response. */
   #add(parts: ResponseParts, revision: Revision, heldBytes = 0): bigint {
     const { reports, clock } = this.dependencies;
     const id = this.#nextId;
@@ -158,7 +158,7 @@ export class PartEncoder {
       wanted: 0,
       wantsSize: false,
     });
-    // Reported before the result, so that `LargeAnswers` knows the answer when the gateway asks for its first part.
+    // Reported before the result, so that `LargeAnswers` knows the response when the gateway asks for its first part.
     reports.tell({ kind: "answer-parts", id, parts: [], totalBytes: 0, complete: false });
     return id;
   }
@@ -206,7 +206,7 @@ export class PartEncoder {
     this.#isScheduled = false;
     const [answer] = this.#due;
     if (answer === undefined || this.#isPaused) return;
-    // The pause runs during the work, so that an answer alone doesn't wait for it.
+    // The pause runs during the work, so that a response alone doesn't wait for it.
     this.#schedule();
     this.#due.delete(answer);
     const parts: Uint8Array[] = [];
@@ -218,7 +218,7 @@ export class PartEncoder {
       this.dependencies.reports.tell({ kind: "answer-parts", id, parts, totalBytes, complete });
   }
 
-  /** Adds the next parts of the answer to `parts`. @returns True if no more will follow. */
+  /** Adds the next parts of the response to `parts`. @returns True if no more will follow. */
   #encode(answer: OpenAnswer, parts: Uint8Array[]): boolean {
     const { state, reports } = this.dependencies;
     if (!state.stateMachine.hasRowsAt(answer.revision)) return true;

@@ -20,7 +20,7 @@ import { internalFailure, TOO_LATE } from "../messages/node-answers";
 
 export interface ReadAnswersOptions {
   /**
-   * Limits for the ranges of one ReadRequest: bytes of answers, and rows read or counted. They keep reads from delaying
+   * Limits for the ranges of one ReadRequest: bytes of responses, and rows read or counted. They keep reads from delaying
    * the applier.
    */
   readonly sliceBytesMax: number;
@@ -35,7 +35,7 @@ export interface ReadAnswersDependencies {
   readonly encoder: AnswerEncoder;
   readonly reports: ActorRef<Extract<ApplierReport, { kind: "read-answer" | "answer-failed" }>>;
   readonly clock: Clock;
-  /** Default: new memory for each answer. */
+  /** Default: new memory for each response. */
   readonly memory?: AnswerMemory;
   /** Hears when no slice is in use. */
   readonly cache?: { tidy(): void };
@@ -65,7 +65,7 @@ interface SteppedRead extends ReadJob {
   readonly unfinished: Unfinished;
 }
 
-/** Reads in steps that run at the same time. Each may hold a large answer. Further ones wait. */
+/** Reads in steps that run at the same time. Each may hold a large response. Further ones wait. */
 const STEPPED_MAX = 4;
 const FEW_READS = 8;
 /** Turns after a short read or an entry in which more of them are expected. */
@@ -74,7 +74,7 @@ const SHARED_TURNS = 16;
 const STEP_PART = 1 / 4;
 /** Lets other messages in between two turns. */
 const TURN_PAUSE_MS = 1;
-/** Gateways give up an attempt after four seconds at most, so a later answer is of no use. */
+/** Gateways give up an attempt after four seconds at most, so a later response is of no use. */
 const STEPPED_MS_MAX = 10_000;
 /** The result of a transaction that was put off. The gateway only looks whether there is a `next`. */
 const PUT_OFF: Result = { ok: true, bytes: EMPTY_BYTES, next: Uint8Array.of(0) };
@@ -177,7 +177,7 @@ export class ReadAnswers {
         : (this.#offered(command, read.bytes, budget) ?? stateMachine.read(command, budget));
       if (!("run" in outcome)) return this.dependencies.encoder.read(outcome, job.to);
       if (reads.length === 1 && length !== "long") return this.#begin({ ...job, unfinished: outcome });
-      // The other reads must not wait for this one. It gets an empty answer, and the gateway asks again.
+      // The other reads must not wait for this one. It gets an empty response, and the gateway asks again.
       outcome.run[Symbol.dispose]();
       if (outcome.kind === "sorted-range") return this.#read(read, job, { bytes: 0, rows: 0 });
       // A transaction of single keys comes as a short read, and for those the gateway doesn't ask again.

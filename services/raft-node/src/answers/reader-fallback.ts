@@ -16,7 +16,7 @@ export const READING_SILENCE_MS = 100;
 
 /**
  * Passes messages on to the applier. While the applier is busy with a large entry and silent, waiting reads go to the
- * reader thread as well. The first answer counts.
+ * reader thread as well. The first response counts.
  */
 export class ReaderFallback implements ActorRef<ApplierMessage> {
   /** Reads that only the applier has, oldest first. */

@@ -63,7 +63,7 @@ export function listMembers(membership: Membership): NodeMember[] {
 /** The outcome of a read that is complete. */
 export type FinishedRead = Exclude<ReadOutcome, { readonly kind: "sorted-range" | "long-txn" }>;
 
-/** Encodes the outcome of a read for the gateway. A range is encoded later, together with the whole answer. */
+/** Encodes the outcome of a read for the gateway. A range is encoded later, together with the whole response. */
 export function encodeRead(
   encoder: ResponseEncoder,
   outcome: FinishedRead,

@@ -111,7 +111,7 @@ describe("ApplierActor", () => {
     expect(disk.unsyncedBatches).toBe(0);
   });
 
-  it("feeds the trace of each sampled write with its revision, also where nobody waits for the answer", () => {
+  it("feeds the trace of each sampled write with its revision, also where nobody waits for the response", () => {
     const { actor, reports } = build();
     actor.receive({ kind: "feed", mode: "full" });
     const txn = (...keys: string[]): RawCommand => {
@@ -158,13 +158,13 @@ describe("ApplierActor", () => {
     expect(revisions).toEqual([3, 4]);
   });
 
-  it("reads no large value for a write while earlier answers wait with theirs", () => {
+  it("reads no large value for a write while earlier responses wait with theirs", () => {
     const { actor, reports, state } = build(undefined, undefined, { applyAnswerBytes: 2_000_000 });
     const reading = (key: string): RawCommand => {
       const success = [{ requestRange: { key: utf8(key) } }, { requestPut: { key: utf8("other") } }];
       return { kind: "txn", bytes: etcdserverpb.TxnRequest.encode({ success }).finish() };
     };
-    /** @returns The id of the answer, if it is sent in parts. */
+    /** @returns The id of the response, if it is sent in parts. */
     const write = (...commands: RawCommand[]): bigint | undefined => {
       const index = state.stateMachine.position.index + 1;
       apply(actor, [entry(index, commands)], [index]);
@@ -244,7 +244,7 @@ describe("ApplierActor", () => {
       expect(turn(all, 4)).toEqual({ ends: [3, 4, 5, 6], answers: all });
     });
 
-    it("reads nothing for answers that nobody waits for", () => {
+    it("reads nothing for responses that nobody waits for", () => {
       expect(turn([4])).toEqual({ ends: [6], answers: [4] });
     });
   });
@@ -343,7 +343,7 @@ describe("ApplierActor", () => {
     );
   });
 
-  it("puts the member id that each gateway expects into its answers", () => {
+  it("puts the member id that each gateway expects into its responses", () => {
     const { actor, reports } = build();
     apply(actor, [entry(1, [put("a", "1")])], [1], 7n as MemberId);
     apply(actor, [entry(2, [put("a", "2")])], [2]);
@@ -499,7 +499,7 @@ describe("an exception while one answer is made", () => {
     expect(reports.at(-1)).toMatchObject({ kind: "applied", position: { index: 2 } });
   });
 
-  it("still ends the process if stored data are damaged", () => {
+  it("still ends the process if stored data are corrupt", () => {
     const { actor, state } = build();
     apply(actor, [entry(1, [put("a", "1")])]);
     actor.turnEnded();

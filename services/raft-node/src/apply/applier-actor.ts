@@ -243,7 +243,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     this.#background.applied();
     const answers = this.#answers(messages, entries, result);
     const told: ApplierReport[] = [];
-    // The answers go first because clients wait for them. Encoding the events for the feed may take a while.
+    // The responses go first because clients wait for them. Encoding the events for the feed may take a while.
     if (answers.length > 0 && this.#feed.hasEvents) reports.tell({ kind: "answers", answers });
     else if (answers.length > 0) told.push({ kind: "answers", answers });
     const traces = contained("tracing", () => revisionTraces(messages, result.outcomes, before.revision));
@@ -359,7 +359,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     }
   }
 
-  /** An exception ends only this answer, unless this member must not go on. */
+  /** An exception ends only this response, unless this member must not go on. */
   #tryRead(message: ReadMessage): void {
     try {
       this.#read(message);

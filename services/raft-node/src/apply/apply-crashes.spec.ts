@@ -48,7 +48,7 @@ describe("entries that end the process", () => {
     }
   });
 
-  it("are searched again if the notes are damaged", () => {
+  it("are searched again if the notes are corrupt", () => {
     for (let start = 0; start < 9; start += 1) live(10, 11);
     writeFileSync(join(directory, CRASHES_FILE), '{"applied":10,"st');
     expect(live(10, 11)).toBe("applied with others");

@@ -85,7 +85,7 @@ class Bench {
     return this.ask({ kind: "compacted", revision: revision as Revision }, timeoutMs);
   }
 
-  /** The answer to a request: bytes, or an error. */
+  /** The response to a request: bytes, or an error. */
   answer(id: number): Uint8Array | string | undefined {
     const results = this.reports.filter((report) => report.kind === "maintenance-answer");
     const report = results.find((each) => each.id === id);
@@ -160,7 +160,7 @@ describe("BackgroundWork", () => {
     expect(bench.promptSteps > 0).toBe(isPrompt);
   });
 
-  it("doesn't spin on an idle member while an answer holds the compaction up", () => {
+  it("doesn't spin on an idle member while a response holds the compaction up", () => {
     const bench = new Bench().overwrite(20);
     bench.answers.neededRevision = 3;
     bench.compact(21);

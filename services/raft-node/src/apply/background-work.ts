@@ -35,7 +35,7 @@ export interface BackgroundWorkDependencies {
   readonly encoder: ResponseEncoder;
   /** Default: no history is kept. */
   readonly kept?: Pick<KeptHistory, "compactRevision">;
-  /** The large answers that still read history. Default: there are none. */
+  /** The large responses that still read history. Default: there are none. */
   readonly answers?: { readonly neededRevision: number };
   readonly reports: ActorRef<CompactionReport | MaintenanceReport | AnswerFailedReport>;
   readonly clock: Clock;
@@ -260,7 +260,7 @@ export class BackgroundWork {
     if (this.#isHeldUp) return;
     const batch = store.batch();
     this.#compacting = stateMachine.compactStep(batch, work, upTo) || upTo < compactRevision;
-    // A client that waits for the compaction must get its answer only when the result is durable, as in etcd.
+    // A client that waits for the compaction must get its response only when the result is durable, as in etcd.
     const isAwaited = stateMachine.physicallyCompacted > before && this.#waiters.size > 0;
     if (batch.size > 0) {
       batch.write({ sync: isAwaited });

@@ -31,7 +31,7 @@ export class CacheKeeper {
     this.resume();
   }
 
-  /** Must be called after reads, once their answers are encoded. */
+  /** Must be called after reads, once their responses are encoded. */
   tidy(): void {
     const { state, background } = this.dependencies;
     if (!state.stateMachine.cache.tidy()) return;

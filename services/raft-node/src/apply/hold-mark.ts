@@ -37,7 +37,7 @@ export class FileHoldMarks implements HoldMarks {
     this.#path = join(directory, HOLD_FILE);
   }
 
-  /** @throws {SyntaxError} The file is damaged. Ignoring it could apply requests that the other members have voided. */
+  /** @throws {SyntaxError} The file is corrupt. Ignoring it could apply requests that the other members have voided. */
   read(): HoldMark | undefined {
     try {
       return readJsonFile(this.#path, HOLD_JSON);

@@ -9,7 +9,7 @@ export interface CommitNoticesOptions {
 
 /**
  * Saves commit notices while writes are frequent. A notice is an append without entries, which Raft sends after each commit. Notices and
- * their answers would be half of all messages, although the next append tells a follower of the commit as well. So a notice waits if that
+ * their responses would be half of all messages, although the next append tells a follower of the commit as well. So a notice waits if that
  * append is likely to come soon. After a rare write it leaves at once, and serializable reads at followers soon see the write.
  *
  * To Raft, a notice that waits looks like a late or lost message. Two kinds of notices never wait:

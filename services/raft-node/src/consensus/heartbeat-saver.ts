@@ -20,7 +20,7 @@ class Speed {
   /** `undefined`: it has answered none yet. */
   #usualMs: number | undefined;
 
-  /** How long an answer takes, in milliseconds. It grows while there is none. */
+  /** How long a response takes, in milliseconds. It grows while there is none. */
   expectedMs(now: Instant): number {
     return Math.max(this.#usualMs ?? 0, this.waitingSince === undefined ? 0 : now - this.waitingSince);
   }

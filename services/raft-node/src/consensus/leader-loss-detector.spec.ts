@@ -117,7 +117,7 @@ describe("LeaderLossDetector", () => {
     expect(told).toEqual([{ kind: "leader-lost", leader: A, term: TERM }]);
   });
 
-  it("ignores the broker's answer if a heartbeat came meanwhile, or another leader", () => {
+  it("ignores the broker's response if a heartbeat came meanwhile, or another leader", () => {
     const { time, told, probe, answer } = start();
     time.advance(150);
     probe.heard(A, [HEARTBEAT]);

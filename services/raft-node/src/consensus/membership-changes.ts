@@ -28,7 +28,7 @@ export interface MembershipChangesOptions {
   readonly founders: readonly ClusterMember[];
 }
 
-/** The leader's own proposals need no answer. */
+/** The leader's own proposals need no response. */
 const NOBODY: Requester = { answer: () => undefined, span: undefined };
 
 const DONE = answerWith([{ ok: true, bytes: EMPTY_BYTES }]);

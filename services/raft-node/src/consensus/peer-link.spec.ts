@@ -96,7 +96,7 @@ describe("PeerLink", () => {
     expect(a.rolledBackBy).toEqual(told);
   });
 
-  it("doesn't take the answer to a late envelope of an earlier start for a rollback", () => {
+  it("doesn't take the response to a late envelope of an earlier start for a rollback", () => {
     const { time, network, a } = build();
     a.peer.send([{ to: B, message: HEARTBEAT }]);
     time.advance(10);
@@ -243,7 +243,7 @@ describe("PeerLink", () => {
     expect(b.warnings).toMatchObject([{ dropped: 1 }]);
   });
 
-  it("hears of the damage of a member that can't start, and so tells no version", () => {
+  it("hears of the corruption of a member that can't start, and so tells no version", () => {
     const { time, network, b } = build();
     const integrity = { senderDamaged: { incarnation: 1, why: "a checksum differs" } };
     network

@@ -239,7 +239,7 @@ export class PeerLink {
     if (subject !== (seen?.subject ?? this.dependencies.subjects.raft(envelope.from, memberId)))
       return "its sender does not match its subject";
     const { clusterVersion = 0, clusterVersionMax = clusterVersion } = envelope;
-    // A member that is too damaged to start tells no version.
+    // A member that is too corrupt to start tells no version.
     if (isOldVersion(clusterVersionMax) && envelope.integrity?.senderDamaged === undefined)
       return "the build of its sender is too old to work beside this one: stop that member, and start it with this build";
     const { incarnation, bootNonce } = envelope;

@@ -102,7 +102,7 @@ export class Proposals {
     return pendingAnswers;
   }
 
-  /** A snapshot includes these entries. Their outcome is not known here, so the senders get no answer. */
+  /** A snapshot includes these entries. Their outcome is not known here, so the senders get no response. */
   forgetUpTo(index: LogIndex): void {
     for (const [pending, rivals] of this.#pending) {
       if (pending > index) continue;

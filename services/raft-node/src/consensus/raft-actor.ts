@@ -44,7 +44,7 @@ export interface RaftActorDependencies {
     fetch(effect: Extract<RaftEffect, { kind: "fetch-snapshot" }>): void;
     discard(transfer: number): void;
   };
-  /** The answer comes as the message `witness-answered`. */
+  /** The response comes as the message `witness-answered`. */
   readonly askWitness: (object: string, claim: readonly MemberId[] | undefined) => void;
   /** A snapshot has replaced the state. */
   readonly stateReplaced: (position: AppliedPosition) => void;

@@ -17,7 +17,7 @@ function build() {
   return {
     ...{ reads, answers },
     asked: () => asked.map(({ minIndex }) => minIndex),
-    /** The applier's answer to its latest question. */
+    /** The applier's response to its latest question. */
     answer: (byte: number, index: number) => reads.answered(asked.at(-1)!.id, Uint8Array.of(byte), index),
     open: () => reads.open(new Uint8Array(1), requester),
   };

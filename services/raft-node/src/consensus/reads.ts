@@ -21,7 +21,7 @@ interface EarlyRead {
   readonly id: number;
   /**
    * The id under which the applier was asked for the early answer. It differs from `id`, under which the applier may be asked again. Two
-   * threads may answer the early question, and the second of these answers must not pass for the new one.
+   * threads may answer the early question, and the second of these responses must not pass for the new one.
    */
   readonly question: number;
   /** The early answer, and the applied index of the state from which it was read. */
@@ -40,7 +40,7 @@ export interface ReadCounts {
 const SLOW_MS = 500;
 
 /**
- * Read requests that wait for their answer. A linearizable read needs a read index from Raft, and then an answer from a state that has
+ * Read requests that wait for their response. A linearizable read needs a read index from Raft, and then a response from a state that has
  * applied that index. If only one read waits, the applier answers it while Raft is still confirming the index, so the two waits overlap.
  */
 export class Reads {
@@ -154,7 +154,7 @@ export class Reads {
     this.#ask(id, reading);
   }
 
-  /** @param index The last entry that the state of this answer includes. */
+  /** @param index The last entry that the state of this response includes. */
   answered(id: number, bytes: Uint8Array, index: number): void {
     if (this.#early?.question === id) {
       this.#early.answer = { bytes, index };
@@ -167,7 +167,7 @@ export class Reads {
     reading.answer(bytes);
   }
 
-  /** Needs both the answer and the read index. */
+  /** Needs both the response and the read index. */
   #settleEarly({ id, answer }: EarlyRead): void {
     const reading = this.#reading.get(id);
     if (reading === undefined || answer === undefined) return;

@@ -18,7 +18,7 @@ describe("isDamage", () => {
     ["a failed write", new StorageWriteError("no space")],
     ["a bug", new TypeError("undefined is not a function")],
     ["nothing at all", undefined],
-  ])("does not take %s for damage", (_what, error) => {
+  ])("does not take %s for corruption", (_what, error) => {
     expect(isDamage(error)).toBe(false);
   });
 });

@@ -2,7 +2,7 @@ import { hasErrorCode } from "@quorate/base";
 import type { DamagedPart } from "@quorate/member-folder";
 import { StorageCorruptionError, StorageError } from "@quorate/storage";
 
-/** The damaged part of a member's data, and the reason. */
+/** The corrupt part of a member's data, and the reason. */
 export interface FoundDamage {
   readonly part: DamagedPart;
   readonly why: string;
@@ -11,12 +11,12 @@ export interface FoundDamage {
 /** Codes of errors that mean that stored bytes have changed. The second one is the engine's own, in case it was not translated. */
 const DAMAGE_CODES: readonly unknown[] = ["storage-corruption", "LEVEL_CORRUPTION"];
 
-/** Whether an error, or one of its causes, means damaged data. */
+/** Whether an error, or one of its causes, means corrupt data. */
 export function isDamage(error: unknown): boolean {
   return hasErrorCode(error, DAMAGE_CODES);
 }
 
-/** The state is so damaged that it can't be opened. */
+/** The state is so corrupt that it can't be opened. */
 export class DamagedStateError extends Error {
   override readonly name = "DamagedStateError";
   readonly code = "storage-corruption";

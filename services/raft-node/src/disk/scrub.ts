@@ -33,8 +33,8 @@ const STEP_BYTES_PLANNED = SCRUB_STEP_ROWS * 256;
 const PAUSE_MIN_MS = 5;
 
 /**
- * Reads everything once per interval. So damage is found while other members still have a sound copy, and not only when
- * the row is needed. The steps are spread evenly over half of the interval. A restart begins again. Damage is thrown as
+ * Reads everything once per interval. So corruption is found while other members still have a sound copy, and not only when
+ * the row is needed. The steps are spread evenly over half of the interval. A restart begins again. Corruption is thrown as
  * an error.
  */
 export class Scrub {

@@ -52,7 +52,7 @@ export async function awaitVerdict(
   }
 }
 
-/** Asks once. Without an answer of a leader the verdict is "wait". */
+/** Asks once. Without a response of a leader the verdict is "wait". */
 export async function askLeader(request: HealRequest, access: PeerAccess): Promise<Verdict> {
   const leader = findLeader(await collectNotices(access), access.clusterIdentity);
   if (leader.kind !== "leader") return { kind: "wait", why: noLeaderText(leader) };
@@ -96,7 +96,7 @@ export function pastOf(
   return told.includes(false) ? "never-ran" : "unknown";
 }
 
-/** @returns `undefined` if no answer comes in time. */
+/** @returns `undefined` if no response comes in time. */
 export function askMember(
   member: bigint,
   message: HealMessage,

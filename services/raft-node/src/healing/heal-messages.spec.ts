@@ -34,7 +34,7 @@ describe("a message about healing", () => {
     expect(textOf(payload)).toBe('{"kind":"refused","why":"no"}');
   });
 
-  it("is ignored if it is incomplete, or a question of a founder", () => {
+  it("is ignored if it is incomplete, or a question of an initial member", () => {
     const texts = [
       "",
       "null",

@@ -66,7 +66,7 @@ export interface SurveyReport extends OfCluster {
   readonly answering: readonly MemberId[];
   /** Whether each member has run, by its id in hexadecimal. */
   readonly hasRun: Readonly<Record<string, boolean>>;
-  /** The founders in the sender's agreement. They may have voted before the log says that they have run. */
+  /** The initial members in the sender's agreement. They may have voted before the log says that they have run. */
   readonly founders?: readonly bigint[] | undefined;
 }
 
@@ -80,7 +80,7 @@ export function encodeHealMessage(message: HealMessage): Uint8Array {
   return utf8(jsonWithIds(message.kind === "refused" ? { kind: message.kind, why: message.why } : message));
 }
 
-/** @returns `undefined` if it is malformed, or a question of a founder. */
+/** @returns `undefined` if it is malformed, or a question of an initial member. */
 export function decodeHealMessage(payload: Uint8Array): HealMessage | undefined {
   try {
     const message = JSON.parse(textOf(payload), (field, value: unknown) => {

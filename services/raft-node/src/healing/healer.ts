@@ -81,7 +81,7 @@ const ASKED_MS = 3000;
 const GAP_MS_MAX = 2000;
 /** A cluster with a spare is surveyed at least this often, because only its report tells that a member is held. */
 const ROUTINE_MS = 10_000;
-/** Further requests get no answer, and are repeated. */
+/** Further requests get no response, and are repeated. */
 const REQUESTS_MAX = 64;
 
 /**

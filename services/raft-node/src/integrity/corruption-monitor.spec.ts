@@ -103,7 +103,7 @@ describe("CorruptionMonitor", () => {
     expect(bench.corrupt).toEqual([B]);
   });
 
-  it("doesn't call a member damaged whose log isn't known to match: it may hold writes that the leader lacks", () => {
+  it("doesn't call a member corrupt whose log isn't known to match: it may hold writes that the leader lacks", () => {
     const bench = new Bench().apply().apply();
     bench.peers = [{ member: B, match: 1 }];
     bench.hear(B, 2, 99);
@@ -164,7 +164,7 @@ describe("CorruptionMonitor", () => {
     expect(bench.corrupt).toEqual([]);
   });
 
-  it("raises the alarm for a member that has reported its own damage, also under a later leader", () => {
+  it("raises the alarm for a member that has reported its own corruption, also under a later leader", () => {
     const bench = new Bench().apply();
     bench.role = "follower";
     bench.tick();
@@ -192,7 +192,7 @@ describe("CorruptionMonitor", () => {
     expect(bench.corrupt).toEqual([]);
   });
 
-  it("forgets the damage if another leader has cleared its alarm", () => {
+  it("forgets the corruption if another leader has cleared its alarm", () => {
     const bench = new Bench();
     bench.role = "follower";
     bench.monitor.heard(B, 1, { senderDamaged: { incarnation: 1, why: WHY } });
@@ -207,7 +207,7 @@ describe("CorruptionMonitor", () => {
     expect(bench.corrupt).toEqual([]);
   });
 
-  it("does not warn a damaged member after its restart, because it may be healthy", () => {
+  it("does not warn a corrupt member after its restart, because it may be healthy", () => {
     const bench = new Bench().apply();
     bench.monitor.heard(B, 4, { senderDamaged: { incarnation: 4, why: WHY } });
     bench.said();
@@ -239,7 +239,7 @@ describe("CorruptionMonitor", () => {
     expect(bench.corrupt).toEqual([]);
   });
 
-  it("fences this member if others report damage in this start, not in an earlier one", () => {
+  it("fences this member if others report corruption in this start, not in an earlier one", () => {
     const bench = new Bench();
     bench.monitor.heard(B, 1, { receiverDamaged: { incarnation: 6, why: WHY } });
     expect(bench.ownDamage).toEqual([]);
@@ -247,7 +247,7 @@ describe("CorruptionMonitor", () => {
     expect(bench.ownDamage).toEqual([expect.stringContaining(WHY)]);
   });
 
-  it("tells all members of its own damage before it ends", () => {
+  it("tells all members of its own corruption before it ends", () => {
     const bench = new Bench();
     bench.monitor.announce(WHY);
     const note = { senderDamaged: { incarnation: 7, why: WHY } };

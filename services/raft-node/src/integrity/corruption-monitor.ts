@@ -34,8 +34,8 @@ const UNDECIDED_MS = 3000;
 const NOBODY = 0n;
 
 /**
- * Knows which members are damaged. A leader learns it by comparing effect hashes. Damaged members also report it
- * themselves before they end. The leader tells damaged members that don't know it yet, and keeps the CORRUPT alarms in
+ * Knows which members are corrupt. A leader learns it by comparing effect hashes. Corrupt members also report it
+ * themselves before they end. The leader tells corrupt members that don't know it yet, and keeps the CORRUPT alarms in
  * the log up to date.
  */
 export class CorruptionMonitor {
@@ -55,7 +55,7 @@ export class CorruptionMonitor {
   #removed: readonly MemberId[] = [];
   /** The members that the alarms named at the last tick. */
   #alarmed: readonly bigint[] = [];
-  /** A proposal about alarms has no answer yet. */
+  /** A proposal about alarms has no response yet. */
   #proposing = false;
 
   constructor(
@@ -165,7 +165,7 @@ export class CorruptionMonitor {
 
   #compare(from: MemberId, digest: EffectDigest): void {
     if (this.#leadsTerm === undefined) return;
-    // A member that has applied other entries is not damaged. It may hold writes that this leader lacks, and Raft finds that out.
+    // A member that has applied other entries is not corrupt. It may hold writes that this leader lacks, and Raft finds that out.
     if (this.#history.at(digest.index)?.hash !== digest.hash && this.#isUnmatched(from, digest.index)) return;
     const agrees = this.#comparison.heard(from, digest, this.dependencies.clock.now());
     if (agrees === undefined) return;
@@ -175,7 +175,7 @@ export class CorruptionMonitor {
       return;
     }
     const damage = this.#damaged.get(from);
-    // Equal hashes prove nothing until the member has restarted: the damage may be elsewhere in its data.
+    // Equal hashes prove nothing until the member has restarted: the corruption may be elsewhere in its data.
     if (damage !== undefined && (this.#incarnations.get(from) ?? 0) <= damage.incarnation) return;
     this.#damaged.delete(from);
     this.#sound.add(from);

@@ -18,7 +18,7 @@ interface Answers {
   compactRevision: number;
 }
 
-/** The check of member A, which leads. The spec sets the answer of each member. */
+/** The check of member A, which leads. The spec sets the response of each member. */
 class Bench {
   readonly time = new VirtualTime();
   readonly network = new MemoryNetwork({}, { clock: this.time, scheduler: this.time, prng: seededPrng(1) });

@@ -19,7 +19,7 @@
  *
  * A renewal waits until the entries that were committed before it are applied, because one of them may revoke the lease. But a large
  * deletion can keep the applier busy for longer than a TTL. So after `RENEWAL_WAIT_MS`, a renewal is answered ahead of the unapplied
- * entries that can't change its answer.
+ * entries that can't change its response.
  */
 import { type ActorRef, assertNever, type Clock, pushAll } from "@quorate/base";
 import { Lessor, LESSOR_DEFAULTS, type LeaseId, type LeaseRecord, type LeaseView } from "@quorate/lease";

@@ -7,7 +7,7 @@ import { answerWith, refusal } from "../messages/node-answers";
 export class LeaseQueryBatch {
   readonly #results: Result[];
   #missing: number;
-  /** The index that must be applied before the answer. `undefined` until a quorum has confirmed the leadership. */
+  /** The index that must be applied before the response. `undefined` until a quorum has confirmed the leadership. */
   index: LogIndex | undefined;
 
   constructor(
@@ -19,12 +19,12 @@ export class LeaseQueryBatch {
     this.#missing = queries.length;
   }
 
-  /** The member id for the header of the answer. */
+  /** The member id for the header of the response. */
   get answerAs(): AnswerAs {
     return this.requester.answerAs;
   }
 
-  /** Sets the result of one query. @returns Whether it was the last one, so that the answer was sent. */
+  /** Sets the result of one query. @returns Whether it was the last one, so that the response was sent. */
   settle(at: number, result: Result): boolean {
     this.#results[at] = result;
     this.#missing -= 1;

@@ -5,7 +5,7 @@ import type { Entry } from "@quorate/raft";
 import { decodeCommand, decodeRawCommandBatch } from "@quorate/wire";
 
 /**
- * The committed entries that the applier is working on. Few of them can change the answer to a renewal. They are decoded only when
+ * The committed entries that the applier is working on. Few of them can change the response to a renewal. They are decoded only when
  * somebody asks, and only once.
  */
 export class UnappliedEntries {

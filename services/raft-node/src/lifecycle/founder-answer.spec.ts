@@ -9,7 +9,7 @@ const ANSWERS: FounderAnswer[] = [
   { kind: "begun", agreement: { clusterId: 0xc1n, directories: new Map([[0xan, "d1"]]) }, copy: COPY },
 ];
 
-describe("a message between founders", () => {
+describe("a message between initial members", () => {
   it("is decoded as it was encoded", () => {
     for (const answer of ANSWERS) expect(decodeAnswer(encodeAnswer(answer))).toEqual(answer);
   });

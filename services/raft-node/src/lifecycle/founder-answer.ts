@@ -34,7 +34,7 @@ export function encodeAnswer(answer: FounderAnswer): Uint8Array {
   return utf8(jsonWithIds({ state: answer.kind, ...fields }));
 }
 
-/** @returns `undefined` if the answer is malformed. */
+/** @returns `undefined` if the response is malformed. */
 export function decodeAnswer(payload: Uint8Array): FounderAnswer | undefined {
   const given = parsedJson(payload, ANSWER);
   if (given === undefined) return undefined;

@@ -7,19 +7,19 @@ import { decodeAnswer, encodeAnswer, QUESTION } from "./founder-answer";
 
 export interface FoundersOptions {
   readonly self: bigint;
-  /** Returns the founders to ask now. */
+  /** Returns the initial members to ask now. */
   readonly others: () => readonly { readonly id: bigint; readonly name: string }[];
-  /** Returns the current answer of this founder. */
+  /** Returns the current answer of this initial member. */
   readonly answer: () => FounderAnswer;
 }
 
 const ANSWER_MS = 500;
 const PAUSE_MS = 300;
 
-/** The connection between the founders of a cluster over the broker. From its creation on it answers the other founders. */
+/** The connection between the initial members of a cluster over the broker. From its creation on it answers the other initial members. */
 export class Founders implements Disposable {
   readonly #answering: Subscription;
-  /** The kind of the last answer of each founder. */
+  /** The kind of the last response of each initial member. */
   readonly #heard = new Map<bigint, FounderAnswer["kind"] | undefined>();
   #hasHeard = false;
   #pause: { readonly timer: Timer; readonly end: () => void } | undefined;
@@ -47,13 +47,13 @@ export class Founders implements Disposable {
     );
   }
 
-  /** Asks all other founders at once, and waits for half a second at most. */
+  /** Asks all other initial members at once, and waits for half a second at most. */
   async ask(): Promise<AskedFounder[]> {
     this.#hasHeard = false;
     return Promise.all(this.options.others().map((other) => this.#askOne(other)));
   }
 
-  /** A short pause before the next question. It ends early when another founder appears or begins. */
+  /** A short pause before the next question. It ends early when another initial member appears or begins. */
   async pause(): Promise<void> {
     if (this.#hasHeard) return;
     await new Promise<void>((resolve) => {

@@ -66,7 +66,7 @@ export function writtenAtIn(path: string, { identity, position }: MemberCopy): n
   return newestWrite(spans, position.revision).latest;
 }
 
-/** Opens only the log, because the state may be damaged and must stay as it is. */
+/** Opens only the log, because the state may be corrupted and must stay as it is. */
 export async function readLogEnd(path: string): Promise<Answers["log"]> {
   try {
     await using log = await RocksLogStorage.open({ directory: join(path, LOG_DIRECTORY) });
@@ -82,7 +82,7 @@ export function ownerAndEndOf(start: LogStart): Exclude<Answers["log"], "unreada
   return { memberId, cluster, clusterId, last: { term, index }, readAt: Date.now() };
 }
 
-/** Returns the voters that the data of a stopped member list. Damage is left to the start, which reports it. */
+/** Returns the voters that the data of a stopped member list. Corruption is left to the start, which reports it. */
 export async function storedVoters(path: string): Promise<Voter[]> {
   try {
     const { members, configuration } = await storedIdentityOf(path);

@@ -6,7 +6,7 @@ import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { GivenNodeOptions, NodeOptions } from "../options";
 
-/** With `--auto-heal` nobody watches the start of the only founder. So it gives members that joined later the time to appear. */
+/** With `--auto-heal` nobody watches the start of the only initial member. So it gives members that joined later the time to appear. */
 const HEALING_LONE_WAIT_MS = 3500;
 
 /** Returns the options of a raft-node in the terms of the lifecycle. A member adds what concerns its broker. */

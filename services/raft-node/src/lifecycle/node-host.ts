@@ -67,7 +67,7 @@ const LOCKED_MS_MAX = 30_000;
 
 /**
  * Does the work of the steps of `runLifecycle`: reads and changes the raft-node's directory, and asks the other raft-nodes.
- * `quorate member` extends it by its broker, and by the folder around that directory, which may have been etcd's.
+ * `quorate member` extends it by its broker, and by the directory around that directory, which may have been etcd's.
  */
 export class NodeHost implements LifecycleHost, AsyncDisposable {
   network: Network | undefined;
@@ -230,7 +230,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
 
   async write(record: MemberRecord): Promise<void> {
     await this.store(record);
-    if (record.agreement !== undefined) void this.#founders?.ask(); // tells the others at once that this founder has agreed
+    if (record.agreement !== undefined) void this.#founders?.ask(); // tells the others at once that this initial member has agreed
   }
 
   quarantine(part: QuarantinedPart): Promise<string | undefined> {
@@ -244,7 +244,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
       : pause(ms ?? RETRY_MS, systemClock);
   }
 
-  /** Closes the connections. Until then this process answers the other founders, so call it once the raft-node does. */
+  /** Closes the connections. Until then this process answers the other initial members, so call it once the raft-node does. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#founders?.[Symbol.dispose]();
     this.#founders = undefined;

@@ -52,7 +52,7 @@ export async function recoverInPlace(
     (error: unknown) => void (failure = error),
   );
   if (failure instanceof StorageLockedError) return "locked";
-  // Damage is left to the start, which reports it. After any other failure, such as a full disk, the order must stay.
+  // Corruption is left to the start, which reports it. After any other failure, such as a full disk, the order must stay.
   if (log === undefined && !isDamage(failure)) throw failure;
   return await continueLog(log, records, {
     readOrder: () => readInPlaceOrder(nodeDir),
@@ -63,7 +63,7 @@ export async function recoverInPlace(
   });
 }
 
-/** Takes the steps of {@link recoverInPlace}. @param log `undefined`: it is damaged. */
+/** Takes the steps of {@link recoverInPlace}. @param log `undefined`: it is corrupt. */
 export async function continueLog(
   log: LogStorage | undefined,
   records: Pick<DataPlace, "read" | "write">,

@@ -4,7 +4,7 @@ import { flushLogs } from "@quorate/service";
 const ENVIRONMENT = { ...process.env };
 
 /**
- * Starts this program again in the same process, so that healing needs no supervisor. Damaged databases can't be closed in order.
+ * Starts this program again in the same process, so that healing needs no supervisor. Corrupt databases can't be closed in order.
  * Returns only if that is not possible.
  */
 export function restartProcess(): void {

@@ -105,7 +105,7 @@ const LEADERLESS_MS = 10_000;
 const REPORT_MS = (LED_CHECKS + 3) * CHECK_MS;
 const REPEAT_TEXT_MS = 60_000;
 
-/** Carries out `review` while a member runs, and answers the founders that ask about its data. */
+/** Carries out `review` while a member runs, and answers the initial members that ask about its data. */
 export class RivalClusterMonitor implements Disposable {
   /** What the operator can do. Set while this member has been without a leader for longer than an election takes. */
   quorumLoss: Extract<Remedy, { kind: "restore-majority" }> | undefined;

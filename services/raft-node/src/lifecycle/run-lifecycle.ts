@@ -32,7 +32,7 @@ export interface LifecycleHost {
   folder(): Folder;
   /** Returns new random values, such as ids. `decide` is pure and can't draw them itself. */
   draw(): Drawn;
-  /** Returns an object with the answer, under the name of the question. */
+  /** Returns an object with the response, under the name of the question. */
   ask(question: Question): Promise<Partial<Answers>>;
   finish(work: UnfinishedWork): Promise<void>;
   connect(network: Network): Promise<void>;
@@ -41,7 +41,7 @@ export interface LifecycleHost {
   /** @returns The new path of the data. */
   quarantine(part: QuarantinedPart): Promise<string | undefined>;
   takeOver(step: Extract<Step, { kind: "take-over" }>): Promise<TakeoverOutcome>;
-  /** May end early if another founder appears. */
+  /** May end early if another initial member appears. */
   pause(wait: Wait): Promise<void>;
   /** The brokers of the last `connect`. `undefined` before, and after a step that had to stop the broker. */
   readonly network: Network | undefined;

@@ -18,7 +18,7 @@ export type StoppedAnswer = SurveyAnswer & {
   readonly memberId: bigint;
 };
 
-/** @param record That of the asked folder. Its broker reaches only members of its own cluster. */
+/** @param record That of the asked directory. Its broker reaches only members of its own cluster. */
 export function answerOfStatus(
   status: NodeStatus,
   record: MemberRecord,

@@ -41,7 +41,7 @@ export async function answerSurvey(nodeDir: string, survey: () => Promise<Runnin
   await rm(join(nodeDir, QUESTION), { force: true });
 }
 
-/** @returns `undefined` without an answer. */
+/** @returns `undefined` without a response. */
 export async function askForSurvey(nodeDir: string, withinMs: number): Promise<RunningSurvey | undefined> {
   const [question, answer] = [join(nodeDir, QUESTION), join(nodeDir, ANSWER)];
   for (const path of [question, answer]) await rm(path, { force: true });

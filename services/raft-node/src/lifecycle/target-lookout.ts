@@ -8,7 +8,7 @@ const LOOK_MS = 2000;
 /** The pause between two listings. */
 const REUSE_MS = 2000;
 
-/** Lists `--backup-target` for an empty founder. That needs no key, because the id of a backup has its time. */
+/** Lists `--backup-target` for an empty initial member. That needs no key, because the id of a backup has its time. */
 export class TargetLookout implements Disposable {
   /** The result of the last listing that has ended. */
   last: Answers["backups"] | undefined;

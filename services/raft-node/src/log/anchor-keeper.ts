@@ -34,7 +34,7 @@ export class AnchorKeeper {
     },
   ) {}
 
-  /** Must be called once, before the first write and the first answer. */
+  /** Must be called once, before the first write and the first response. */
   begin(beginning: AnchorBeginning): void {
     const { storage } = this.dependencies;
     this.#beginning = beginning;

@@ -3,7 +3,7 @@ import type { Anchor, AnchorRecord, LogPosition, LogStart, LogStorage } from "@q
 /** The anchor found beside a log. */
 export interface AnchorFindings {
   readonly record: AnchorRecord | undefined;
-  /** How many of its two slots are damaged. */
+  /** How many of its two slots are corrupt. */
   readonly damagedSlots: number;
   /** The entry in the log at the anchor's index. `undefined`: it is missing, or compacted. */
   readonly inLog: LogPosition | undefined;
@@ -12,7 +12,7 @@ export interface AnchorFindings {
 /**
  * Looks up the anchor's entry in the log.
  *
- * @throws {StorageCorruptionError} that entry is damaged.
+ * @throws {StorageCorruptionError} that entry is corrupt.
  */
 export function anchorFindings(anchor: Anchor, log: Pick<LogStorage, "start" | "read">): AnchorFindings {
   const { found: record, damagedSlots } = anchor;

@@ -56,7 +56,7 @@ describe("AttributePublisher", () => {
     expect(orders).toMatchObject([{ order: { kind: "change", request: { changeId: 0n, change } } }]);
   });
 
-  it("asks again if there was no answer, but not earlier", () => {
+  it("asks again if there was no response, but not earlier", () => {
     publication.applied(UNSTARTED);
     tick();
     tick();

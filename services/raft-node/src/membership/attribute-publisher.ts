@@ -15,7 +15,7 @@ const ANSWER_MS = 2000;
  */
 export class AttributePublisher {
   #isDue = false;
-  /** The leaders whose answers are awaited. A dead one must not delay the request to its successor. */
+  /** The leaders whose responses are awaited. A dead one must not delay the request to its successor. */
   readonly #asked = new Set<MemberId>();
 
   constructor(

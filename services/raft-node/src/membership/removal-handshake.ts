@@ -17,7 +17,7 @@ export class RemovalHandshake {
   constructor(
     options: { readonly memberId: MemberId },
     private readonly dependencies: {
-      /** Asks a member whether it has applied the removal of this one. The answer comes as `told`. */
+      /** Asks a member whether it has applied the removal of this one. The response comes as `told`. */
       readonly ask: (member: MemberId) => void;
       /** No election needs the vote of this member any more. Called once at most. */
       readonly retire: (why: string) => void;

@@ -33,7 +33,7 @@ const LEAVE_MS = 100_000;
  */
 export class ScaleIn implements AsyncDisposable {
   #isDisposed = false;
-  /** The last answer of Kubernetes. */
+  /** The last response of Kubernetes. */
   #replicas = 0;
   #asked = { at: -Infinity, hasFailed: false };
 
@@ -51,9 +51,9 @@ export class ScaleIn implements AsyncDisposable {
     const { status, remove, clock, logger } = this.dependencies;
     const { memberId: id } = status();
     const deadline = clock.now() + LEAVE_MS;
-    // The answer of the leader may be lost, because the others disconnect from a member that they have removed.
+    // The response of the leader may be lost, because the others disconnect from a member that they have removed.
     const isMember = (): boolean => status().members.some((member) => member.id === id);
-    // The operator may scale up again while this member waits. An answer from before the stop may be out of date.
+    // The operator may scale up again while this member waits. A response from before the stop may be out of date.
     this.#replicas = 0;
     while (isMember()) {
       await this.#askKubernetes();

@@ -15,7 +15,7 @@ import type { ScrubReport } from "./log-writer-messages";
 import type { SnapshotMessage, SnapshotReport } from "./snapshot-messages";
 
 export type ApplierMessage =
-  /** `answered` lists the entries that this member must answer. For the others no answer is encoded. */
+  /** `answered` lists the entries that this member must answer. For the others no response is encoded. */
   | {
       readonly kind: "apply";
       readonly raftTerm: Term;
@@ -40,7 +40,7 @@ export type ApplierMessage =
       readonly minIndex: LogIndex;
     }
   | AnswerPartsMessage
-  /** Returns the memory of a large answer, which is sent. */
+  /** Returns the memory of a large response, which is sent. */
   | { readonly kind: "memory"; readonly memory: ArrayBuffer }
   /** Sets how applied events are reported as "feed" from now on. */
   | { readonly kind: "feed"; readonly mode: FeedMode }
@@ -59,7 +59,7 @@ export type ApplierMessage =
     }
   | SnapshotMessage;
 
-/** The encoded answer for the entry at `index`, which was applied with `term`. */
+/** The encoded response for the entry at `index`, which was applied with `term`. */
 export interface Answer {
   readonly index: LogIndex;
   readonly term: Term;
@@ -91,7 +91,7 @@ export type ApplierReport =
       readonly kind: "read-answer";
       readonly id: number;
       readonly bytes: Uint8Array;
-      /** The last entry that the state of this answer includes. */
+      /** The last entry that the state of this response includes. */
       readonly index: number;
     }
   /** Matches the `applied` report before it. */
@@ -148,30 +148,30 @@ export interface PendingAnswer {
 
 export type ApplyMessage = Extract<ApplierMessage, { kind: "apply" }>;
 
-/** Asks for the first `wanted` parts of a large answer. 0: a gateway will ask later. `undefined`: the answer is dropped. */
+/** Asks for the first `wanted` parts of a large response. 0: a gateway will ask later. `undefined`: the response is dropped. */
 export interface AnswerPartsMessage {
   readonly kind: "answer-parts";
   readonly id: bigint;
   readonly wanted: number | undefined;
-  /** Asks for the size of the answer, even if no part is wanted. */
+  /** Asks for the size of the response, even if no part is wanted. */
   readonly wantsSize?: true;
 }
 
-/** More parts of a large answer, for `LargeAnswers` on the main thread. The first report of an answer has no parts. */
+/** More parts of a large response, for `LargeAnswers` on the main thread. The first report of a response has no parts. */
 export interface AnswerPartsReport {
   readonly kind: "answer-parts";
   readonly id: bigint;
   readonly parts: readonly Uint8Array[];
   /** The size of all parts together; 0 until it is known. */
   readonly totalBytes: number;
-  /** No more parts follow. If some are missing, the answer is lost. */
+  /** No more parts follow. If some are missing, the response is lost. */
   readonly complete: boolean;
 }
 
 /** An exception ended one answer. Everything else goes on. */
 export interface AnswerFailedReport {
   readonly kind: "answer-failed";
-  /** The request that has no answer. */
+  /** The request that has no response. */
   readonly what: string;
   readonly why: string;
 }

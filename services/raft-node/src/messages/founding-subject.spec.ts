@@ -30,7 +30,7 @@ function listening() {
   return { heard, subscriptions, ask, access: { transport: other, subjects, clock } };
 }
 
-describe("the subject of founders", () => {
+describe("the subject of initial members", () => {
   it.each([
     ['{"asker":"2","hasBegun":true,"takeover":{"cluster":"7","kind":"report"}}', "founders"],
     ["", "founders"],
@@ -51,7 +51,7 @@ describe("the subject of founders", () => {
     expect(ask("")).toBe("no-responders");
   });
 
-  it("keeps the field names of a founder's question, which other builds read", () => {
+  it("keeps the field names of an initial member's question, which other builds read", () => {
     const { heard, access } = listening();
     const answer = () => ({ kind: "begun", agreement: undefined, copy: undefined }) as const;
     void new Founders({ self: 0xabn, others: () => [{ id: 1n, name: "m1" }], answer }, access).ask();

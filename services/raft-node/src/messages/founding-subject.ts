@@ -20,7 +20,7 @@ const FIELDS = z.looseObject({});
 /** By subject. The parts of a process start and stop at different times, and share nothing but their connection. */
 const DISPATCHERS = new WeakMap<Transport, Map<string, Dispatcher>>();
 
-/** Passes the well-formed questions of one protocol to `handle`. An answer is sent as JSON, unless it is bytes already. */
+/** Passes the well-formed questions of one protocol to `handle`. A response is sent as JSON, unless it is bytes already. */
 export function serveFounding<Question>(
   { transport, subjects }: Access,
   self: bigint,
@@ -45,7 +45,7 @@ export function serveFounding<Question>(
   return { unsubscribe };
 }
 
-/** @returns `undefined` if no answer comes in time, or a malformed one. */
+/** @returns `undefined` if no response comes in time, or a malformed one. */
 export async function askFounding<Answer>(
   { transport, subjects }: Access,
   member: bigint,
@@ -66,7 +66,7 @@ function subscribe(transport: Transport, subject: string): Dispatcher {
   return { listeners, unsubscribe: () => subscription.unsubscribe() };
 }
 
-/** The ballots of a takeover are questions of founders. */
+/** The ballots of a takeover are questions of initial members. */
 function protocolOf(fields: Record<string, unknown>): Protocol {
   if ("handover" in fields) return "handover";
   if ("question" in fields) return "witness";

@@ -1,7 +1,7 @@
 import type { EntryId, MemberId, Term, Configuration, Entry, HardState, LogIndex } from "@quorate/raft";
 import type { LogCompacted, LogWrite } from "@quorate/storage";
 
-/** One of the databases was read completely, without finding damage. */
+/** One of the databases was read completely, without finding corruption. */
 export interface ScrubReport {
   readonly kind: "scrubbed";
   readonly database: "state" | "log";
@@ -25,7 +25,7 @@ export interface LogWriterBegin extends Omit<AnchorBeginning, "term" | "vote"> {
   readonly hardState: HardState;
 }
 
-/** The answer to `begin`. From now on other members can tell this start from earlier ones. */
+/** The response to `begin`. From now on other members can tell this start from earlier ones. */
 export interface LogWriterBegun {
   readonly kind: "begun";
 }

@@ -13,5 +13,5 @@ export function internalFailure(detail: string): Result {
   return { ok: false, failure: { code: "internal", detail } };
 }
 
-/** The requester has given up by then. The answer only ends the bookkeeping. */
+/** The requester has given up by then. The response only ends the bookkeeping. */
 export const TOO_LATE = internalFailure("not done in time");

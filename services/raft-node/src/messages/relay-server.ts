@@ -1,6 +1,6 @@
 import type { Headers, InboundMessage, Subscription, Transport } from "@quorate/transport";
 
-/** Passes the requests on one subject to the applier, and sends its answers back. */
+/** Passes the requests on one subject to the applier, and sends its responses back. */
 export class RelayServer {
   /** The waiting requests. */
   readonly #replies = new Map<
@@ -27,8 +27,8 @@ export class RelayServer {
   }
 
   /**
-   * @param headers Makes the headers of the answer.
-   * @returns The id under which the applier must answer. `undefined`: too many requests wait, or nobody wants the answer.
+   * @param headers Makes the headers of the response.
+   * @returns The id under which the applier must answer. `undefined`: too many requests wait, or nobody wants the response.
    */
   admit(reply: string | undefined, headers?: () => Headers): number | undefined {
     if (reply === undefined || this.#replies.size >= this.options.requestsMax) return undefined;
@@ -38,7 +38,7 @@ export class RelayServer {
     return id;
   }
 
-  /** @param bytes `undefined`: the request ends without an answer. */
+  /** @param bytes `undefined`: the request ends without a response. */
   answer(id: number, bytes: Uint8Array | undefined): void {
     const request = this.#replies.get(id);
     this.#replies.delete(id);

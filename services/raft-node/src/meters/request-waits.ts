@@ -35,7 +35,7 @@ export class RequestWaits implements RequestSteps {
     return this.span?.context;
   }
 
-  /** The headers for the answer. */
+  /** The headers for the response. */
   get headers(): Headers | undefined {
     return this.#stepFrom - this.#startedAt < TOLD_FROM_MS ? undefined : waitHeaders(this.#waits);
   }

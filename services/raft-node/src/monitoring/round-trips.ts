@@ -8,7 +8,7 @@ export interface RoundTripsOptions {
   readonly memberId: MemberId;
   /** How often a member that answers is asked, in milliseconds. */
   readonly everyMs: number;
-  /** How long an answer may take. A member that doesn't answer is asked as often. */
+  /** How long a response may take. A member that doesn't answer is asked as often. */
   readonly answerMs: number;
 }
 
@@ -23,7 +23,7 @@ export interface RoundTripsDependencies {
 interface Peer {
   readonly seconds: Histogram;
   failures: number;
-  /** The requests that have failed since the last answer. */
+  /** The requests that have failed since the last response. */
   misses: number;
   /** The times of the last answers, in milliseconds. */
   recentMs: readonly number[];
@@ -35,7 +35,7 @@ const MISSES_UNREACHED = 2;
 /** The shortest of so many times is that of the network, without a pause of a process. */
 const RECENT_TIMES = 3;
 
-/** Sends the other members a request now and then, as etcd's members probe each other, and measures how long the answer takes. */
+/** Sends the other members a request now and then, as etcd's members probe each other, and measures how long the response takes. */
 export class RoundTrips implements Disposable {
   /** By the member's id in hexadecimal. */
   readonly #peers = new Map<string, Peer>();

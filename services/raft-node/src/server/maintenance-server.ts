@@ -13,7 +13,7 @@ import type { NodeView } from "../messages/raft-messages";
 import { RelayServer } from "../messages/relay-server";
 import { answerWith, refusal } from "../messages/node-answers";
 
-/** Requests that may wait for their answer at once. Further ones are refused as overloaded. */
+/** Requests that may wait for their response at once. Further ones are refused as overloaded. */
 const REQUESTS_MAX = 256;
 
 /** Answers requests that may take long: hashes, sizes of prefixes, and the end of a physical compaction. Members also exchange the timeline here. */

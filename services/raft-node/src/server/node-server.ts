@@ -67,9 +67,9 @@ export interface NodeServerDependencies {
   readonly backupMemory?: ((query: string) => string) | undefined;
   /** Called before a `move-leader` is carried out. */
   readonly leaderChosen?: (member: MemberId) => void;
-  /** Returns the answer to a switch or a failover. */
+  /** Returns the response to a switch or a failover. */
   readonly takeSiteOrder: (order: SiteOrder) => Promise<Uint8Array>;
-  /** Returns the answer to an order that sets or removes the witness. */
+  /** Returns the response to an order that sets or removes the witness. */
   readonly takeWitnessOrder: (address: string) => Promise<Uint8Array>;
   /** See `PeerLink`. */
   readonly directPeers: () => readonly MemberId[];
@@ -77,9 +77,9 @@ export interface NodeServerDependencies {
   readonly metrics: () => string;
   readonly expiredLeases: Pick<ExpiredLeases, "after">;
   readonly timeline?: { answer(json: string): string } | undefined;
-  /** Returns a part of a large answer of this member. */
+  /** Returns a part of a large response of this member. */
   readonly answerPart: (request: AnswerPartRequest, send?: (bytes: Uint8Array) => void) => void;
-  /** Sends the parts of large answers, so that Raft's messages do not wait behind them. */
+  /** Sends the parts of large responses, so that Raft's messages do not wait behind them. */
   readonly partsTransport: Transport;
   /** The applied cluster version. New entries are applied under this version or a later one. */
   readonly clusterVersion: () => number;
@@ -322,7 +322,7 @@ export class NodeServer {
     return { answer: this.#answerTo(message, headers), span: waits };
   }
 
-  /** Returns the headers for the answer to a proposal. They tell the gateway if its batches must be smaller. */
+  /** Returns the headers for the response to a proposal. They tell the gateway if its batches must be smaller. */
   #paced(gateway: bigint, { headers, appliedAfterMs }: RequestWaits): Headers | undefined {
     if (appliedAfterMs !== undefined) this.#batchLimit.answered(appliedAfterMs);
     const cost = this.#batchLimit.costFor(gateway, this.dependencies.clock.now());

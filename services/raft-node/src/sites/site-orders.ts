@@ -156,7 +156,7 @@ export class SiteOrders {
     if (this.hasStandbys) this.#lag.applied({ index, revision, at: this.dependencies.clock.now() });
   }
 
-  /** @returns The answer for the gateway. */
+  /** @returns The response for the gateway. */
   async take(order: SiteOrder): Promise<Uint8Array> {
     return order.isFailover ? encoded(await this.#failOver(order)) : await this.#switch(order);
   }

@@ -19,7 +19,7 @@ interface ChunkServerDependencies {
   readonly clock: Clock;
 }
 
-/** Requests that may wait at once: enough for the windows of a few receivers. Further ones get no answer, and are sent again. */
+/** Requests that may wait at once: enough for the windows of a few receivers. Further ones get no response, and are sent again. */
 const SNAPSHOT_REQUESTS_MAX = 64;
 const BACKUP_REQUESTS_MAX = 32;
 

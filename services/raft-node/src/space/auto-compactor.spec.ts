@@ -18,7 +18,7 @@ class Bench {
   role: Role = "leader";
   term = 7 as Term;
   compactRevision = -1;
-  /** The answer to a proposal. `undefined`: no answer comes. */
+  /** The response to a proposal. `undefined`: no response comes. */
   outcome: NodeAnswer | undefined = SUCCESS;
 
   constructor(wanted: ScheduledCompaction) {

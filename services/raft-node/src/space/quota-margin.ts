@@ -5,7 +5,7 @@ import { decodeNodeAnswer, decodeRawCommandBatch, encodeCommandBatch, type RawCo
 import type { Requester } from "../messages/raft-messages";
 import { answerWith } from "../messages/node-answers";
 
-/** The data of an entry, and who waits for its answer. */
+/** The data of an entry, and who waits for its response. */
 export interface ProposedEntry {
   readonly data: Uint8Array;
   readonly requester: Requester;

@@ -55,7 +55,7 @@ type Proposal = Extract<RaftMessage, { kind: "propose" }>;
 const SAMPLE_EVERY = { quotaPart: 1 / 256, keptPart: 1 / 20 };
 /** The gateways are told again when the free space or the history has changed by this part of the free space. */
 const TOLD_PART = 1 / 16;
-/** A compaction without an answer, or one that failed, is proposed again after this time. */
+/** A compaction without a response, or one that failed, is proposed again after this time. */
 const REPEAT_MS = 2000;
 /** A physical compaction that makes no progress for this long counts as failed. The next compaction starts it again. */
 const STALLED_MS = 60_000;
@@ -82,7 +82,7 @@ export class SpaceCompactor {
   /** The cost of the proposals that are not applied yet. */
   #pending = { term: 0, bytes: 0 };
   /**
-   * The cost of the proposals that are answered, but not yet part of `#size`: the applier reports the answers before the new size.
+   * The cost of the proposals that are answered, but not yet part of `#size`: the applier reports the responses before the new size.
    * `undefined` except between these two reports.
    */
   #answeredBytes: number | undefined;

@@ -177,7 +177,7 @@ describe("the mode space", () => {
     }
   });
 
-  it("proposes a compaction again after two seconds without an answer", () => {
+  it("proposes a compaction again after two seconds without a response", () => {
     const bench = new Bench(SPACE);
     bench.run(40, 20_000);
     const counts = [60_000, 1900, 100].map(

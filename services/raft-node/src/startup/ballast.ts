@@ -17,7 +17,7 @@ export interface BallastOptions {
 export interface BallastDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Returns how many bytes this process may still write to the file system of a folder. Default: asks the file system. */
+  /** Returns how many bytes this process may still write to the file system of a directory. Default: asks the file system. */
   readonly freeBytes?: (folder: string) => Promise<number>;
 }
 

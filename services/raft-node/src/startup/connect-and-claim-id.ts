@@ -24,7 +24,7 @@ export interface ConnectDependencies {
 
 export interface Connections {
   readonly transport: Transport;
-  /** For fan-outs, snapshots and large answers. */
+  /** For fan-outs, snapshots and large responses. */
   readonly feedTransport: Transport;
   readonly subjects: Subjects;
 }

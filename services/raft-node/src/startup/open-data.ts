@@ -29,13 +29,13 @@ import type { ApplierMessage, ApplierReport } from "../messages/applier-messages
 import type { ThreadPulse } from "../threads/thread-watch";
 
 export interface OpenDataDependencies {
-  /** Folder of the compiled thread files. */
+  /** Directory of the compiled thread files. */
   readonly threadFolder: string;
   readonly logger: Logger;
   readonly report: (report: LogWriterReport | ApplierReport) => void;
   /** A thread died that the node can't do without: the process must end. */
   readonly failed: (thread: "log writer" | "applier", error: Error) => void;
-  /** The log was read: the other members can be told of damage, though the node isn't up yet. */
+  /** The log was read: the other members can be told of corruption, though the node isn't up yet. */
   readonly logRead: (announce: (why: string) => Promise<void>) => void;
   /** What the threads measure. */
   readonly meters: ThreadMeters;
@@ -131,7 +131,7 @@ function openLog(
   );
 }
 
-/** Returns the first contents of a new member's log. A member that joins has no founders, and reads the other members from the log. */
+/** Returns the first contents of a new member's log. A member that joins has no initial members, and reads the other members from the log. */
 function foundation({
   cluster,
   clusterId,
@@ -192,7 +192,7 @@ function openState(
   return { thread: applier, applier: fallback };
 }
 
-/** Logs damage that the engine passes over in silence. */
+/** Logs corruption that the engine passes over in silence. */
 function logDamage({ damagedWal, anchor }: LogFindings, logger: Logger): void {
   for (const damage of damagedWal) {
     if (damage.kind === "rot")

@@ -22,7 +22,7 @@ export interface Readiness {
 /**
  * Checks whether a member is ready, so that another one may be stopped. Its own commit index is not enough: a member
  * that has just joined, or was away for long, has applied the few entries that it knows of. So the leader is asked for
- * its commit index. Without an answer the member is not ready, because it can't be following that leader.
+ * its commit index. Without a response the member is not ready, because it can't be following that leader.
  */
 export function nodeReadiness(
   options: ReadinessOptions,

@@ -20,7 +20,7 @@ type PackedReport =
 
 /** The first number of a record. */
 const [APPLY, READ, APPLIED, ANSWERS, READ_ANSWER, FEED] = [0, 1, 2, 3, 4, 5];
-/** Larger answers and events move to the other thread with their buffers, which costs less than copying them. */
+/** Larger responses and events move to the other thread with their buffers, which costs less than copying them. */
 const COPIED_BYTES_MAX = 16 * 1024;
 const NONE: readonly never[] = [];
 
@@ -97,7 +97,7 @@ const REPORTS: LaneCodec<ApplierReport> = {
 
 export const APPLIER_CODECS = { messages: MESSAGES, reports: REPORTS };
 
-/** The reader gets only reads, and sends only their answers. */
+/** The reader gets only reads, and sends only their responses. */
 export const READER_CODECS = APPLIER_CODECS as {
   readonly messages: LaneCodec<ReaderMessage>;
   readonly reports: LaneCodec<ReaderReport>;
@@ -231,7 +231,7 @@ function writeFeed({ span, batch, withoutPrevious, traces }: Report<"feed">, rec
   return true;
 }
 
-/** Only the feed lies here, so that the events in a fan-out's window keep no answers in memory. */
+/** Only the feed lies here, so that the events in a fan-out's window keep no responses in memory. */
 const eventMemory = new ByteArena();
 
 function readFeed(record: RecordReader): ApplierReport {

@@ -102,14 +102,14 @@ describe("messages between threads", () => {
     expect(carry(codec as LaneCodec<never>, message)).toEqual({ arrived: shown(message), isCloned: true });
   });
 
-  it("move a large answer without copying it", () => {
+  it("move a large response without copying it", () => {
     const message = answers(100_000);
     expect(carry(fromApplier as LaneCodec<never>, message).arrived).toEqual(shown(answers(100_000)));
     expect(message.answers[0]!.bytes).toHaveLength(0);
   });
 });
 
-it("keeps no answers alive through the feed batches between them", () => {
+it("keeps no responses alive through the feed batches between them", () => {
   const { sending, receiving } = openLane();
   const batches: Uint8Array[] = [];
   const receiver = new LaneReceiver(receiving, fromApplier, (reports) => {

@@ -70,7 +70,7 @@ export interface ApplierFindings {
 
 export type ApplierThread = ThreadRef<ApplierMessage, ApplierReport, ApplierFindings>;
 
-/** @param folder The folder of the compiled thread files. */
+/** @param folder The directory of the compiled thread files. */
 export function startLogWriter(
   folder: string,
   options: NodeOptions,
@@ -115,7 +115,7 @@ export function startLogWriter(
   );
 }
 
-/** @param folder The folder of the compiled thread files. */
+/** @param folder The directory of the compiled thread files. */
 export function startApplier(
   folder: string,
   options: NodeOptions,
@@ -189,7 +189,7 @@ export function startApplier(
 /**
  * Starts the reader. The process goes on if it ends: then reads wait while the applier is busy with a large entry.
  *
- * @param folder The folder of the compiled thread files.
+ * @param folder The directory of the compiled thread files.
  */
 export function startReader(
   folder: string,

@@ -39,7 +39,7 @@ const INTEREST_MS = 4000;
  * sends a request, which ends the wait.
  */
 const BARE_HOLD_MS = 50;
-/** Reads of history that may wait at once. Further ones get no answer, and fan-outs send them again. */
+/** Reads of history that may wait at once. Further ones get no response, and fan-outs send them again. */
 const HISTORY_READS_MAX = 64;
 /**
  * How long the publisher of event subjects may be silent before another fan-out is elected, in milliseconds. Publishers

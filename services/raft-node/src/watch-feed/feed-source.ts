@@ -127,7 +127,7 @@ export class FeedSource {
       const bytes = encodeHistory(store, request, { users, authVersion: authVersionOf(stateMachine.auth) });
       reports.tell({ kind: "history-answer", id: next.id, bytes });
     } catch (error) {
-      answerFailed(reports, "a part of history", error); // the fan-out gets no answer, and asks again
+      answerFailed(reports, "a part of history", error); // the fan-out gets no response, and asks again
     }
     return this.#histories.size > 0;
   }

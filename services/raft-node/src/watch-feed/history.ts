@@ -58,7 +58,7 @@ export function encodeHistory(
     if (main > last) break;
     if (isWanted) meter.add(event);
     else meter.skip(event);
-    // An answer must lead on. So it ends before a revision only if that isn't the first, and within one only after a known sub revision.
+    // A response must lead on. So it ends before a revision only if that isn't the first, and within one only after a known sub revision.
     const mayEnd = main > from.main || sub > from.sub;
     if (!isFirst && mayEnd && meter.exceeds(bytesMax)) {
       next = main > from.main ? { main, sub: 0 } : { main, sub };

@@ -50,7 +50,7 @@ type Outcome = Omit<Seen, "request">;
 /** The latency of the store is the median of so many reads. */
 const LATENCY_READS = 5;
 
-/** Reads and claims objects for Raft, unless a note forbids it, and remembers the answers for reports. */
+/** Reads and claims objects for Raft, unless a note forbids it, and remembers the responses for reports. */
 export class WitnessAnswers {
   readonly #seen = new Map<string, Seen>();
   readonly #readsMs: number[] = [];

@@ -94,7 +94,7 @@ export class WitnessChanges {
     return includesMajority(this.dependencies.status().configuration.incoming, (id) => voters.includes(id));
   }
 
-  /** Carries out an operator's order. @returns The answer for the gateway, which repeats an order that Raft would refuse now. */
+  /** Carries out an operator's order. @returns The response for the gateway, which repeats an order that Raft would refuse now. */
   async take(address: string): Promise<Uint8Array> {
     const outcome = await this.#outcomeOf(address);
     if (outcome === "busy") {

@@ -53,7 +53,7 @@ export class WitnessMessages {
     this.#subscription?.unsubscribe();
   }
 
-  /** @returns `undefined` without an answer. */
+  /** @returns `undefined` without a response. */
   async ask(
     member: MemberId,
     question: WitnessQuestion,

@@ -22,7 +22,7 @@ import { NodeDirectory, type MemberId } from "./node-directory";
 
 /** How often the node is asked for its feed and its position. */
 const RENEW_MS = 1000;
-/** After two missing answers in a row another node is followed. */
+/** After two missing responses in a row another node is followed. */
 const ANSWER_MS = 1000;
 /** How often to look for nodes while none is followed. */
 const SEARCH_MS = 200;
@@ -34,7 +34,7 @@ const LOST_AFTER_MS = 5000;
 const CUT_OFF_MS_MIN = 3000;
 /** A node must name a leader for this long until its times without one are forgotten. One that flaps names a leader now and then. */
 const STEADY_MS = 3000;
-/** The near member is stuck if it applies nothing while the leader is ahead in so many answers. */
+/** The near member is stuck if it applies nothing while the leader is ahead in so many responses. */
 const STUCK_ANSWERS = 5;
 
 export type FeedMessage =
@@ -78,7 +78,7 @@ export class FeedFollower {
   readonly #failedAt = new Map<MemberId, number>();
   #missed = 0;
   #turn = 0;
-  /** The number of the last request. It tells a late answer from a current one. */
+  /** The number of the last request. It tells a late response from a current one. */
   #asked = 0;
   /** Answers of the followed node that named no leader, since it last had a steady one. */
   #leaderless = 0;
@@ -89,7 +89,7 @@ export class FeedFollower {
   #wantsEvents = false;
   #wantsPrevious = false;
   #heardAt: number;
-  /** The time of the last answer with a position. */
+  /** The time of the last response with a position. */
   #positionAt: number | undefined;
   /** The revision of the near member, and how often the leader has named a later one since. */
   #near = { revision: 0, timesBehind: 0 };

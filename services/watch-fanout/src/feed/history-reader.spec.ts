@@ -28,7 +28,7 @@ function put(key: string, main: number, sub: number): Event {
   return { kind: "put", main: revision, sub, kv, supersededRevision: 0 as Revision, historyBytes: 0 };
 }
 
-/** Returns the message that a reader makes from the answer of a node. */
+/** Returns the message that a reader makes from the response of a node. */
 function read(
   query: HistoryQuery,
   answer: (request: HistoryRequest) => Uint8Array,
@@ -81,7 +81,7 @@ describe("HistoryReader", () => {
     expect(read(query, () => chunk, 8000)).toMatchObject({ next: place(7) });
   });
 
-  it("takes no answer that begins at another position", () => {
+  it("takes no response that begins at another position", () => {
     const whole = EVENTS.map((event) => ({ event, prevKv: undefined }));
     const answer = read(query, () => encodeHistoryEvents({ ...head, fromSub: 0, next: place(7) }, whole));
     expect(answer).toBeUndefined();

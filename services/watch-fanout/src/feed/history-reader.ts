@@ -9,7 +9,7 @@ import type { FeedFollower } from "./feed-follower";
 import { HistoryRequests } from "./history-requests";
 import type { MemberId } from "./node-directory";
 
-/** The time for an answer grows while the same node fails, because a chunk may need longer on a slow link. */
+/** The time for a response grows while the same node fails, because a chunk may need longer on a slow link. */
 const ANSWER_MS = { min: 2000, max: 60_000 };
 
 /** The home member gets about five seconds to catch up. Reads are counted, not time, because this process may have stood still. */
@@ -41,7 +41,7 @@ export interface HistoryReaderDependencies {
 
 /**
  * Reads history one chunk at a time, while a watcher needs it. It asks the home member as far as that has the revisions, because its
- * answers stay in the process, and otherwise the followed node.
+ * responses stay in the process, and otherwise the followed node.
  *
  * Watchers that were synced begin with the followed node, which has announced their events. If that node has compacted them, the home
  * member is asked.
@@ -101,7 +101,7 @@ export class HistoryReader {
       const isEmpty = answer?.kind === "events" && !isBehind(answer.next, query.from);
       if (before !== undefined && this.#givesUpOnHome(isRefused, isEmpty))
         return this.dependencies.fanout.tell({ kind: "history", read: before });
-      // An answer from another position would repeat events.
+      // A response from another position would repeat events.
       if (answer === undefined || (answer.kind === "events" && answer.fromSub !== query.from.sub)) {
         follower.checkNode(member);
         return this.#requests.pause();
@@ -127,7 +127,7 @@ export class HistoryReader {
     return from.main < this.#homeLacks.from || clock.now() >= this.#homeLacks.until;
   }
 
-  /** Notes what the home member lacks. @returns Whether its answer leads on. */
+  /** Notes what the home member lacks. @returns Whether its response leads on. */
   #isHomeEnough({ from }: HistoryQuery, answer: HistoryResponse | undefined): boolean {
     const now = this.dependencies.clock.now();
     if (answer?.kind === "compacted") return true;

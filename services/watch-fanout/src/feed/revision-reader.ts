@@ -10,7 +10,7 @@ const ANSWER_MS = 1000;
 
 /** What a fan-out needs to know from the cluster. */
 export interface RevisionQuestion {
-  /** The newest watch that waits for the answer. 0: none does. */
+  /** The newest watch that waits for the response. 0: none does. */
   readonly requested: number;
   /** False: the followed node's users and roles will do, so no majority is needed. */
   readonly linearizable: boolean;
@@ -76,7 +76,7 @@ export class RevisionReader {
 }
 
 /**
- * A read of history after the last revision. Its answer has no events. It comes from the thread that applies writes, so no
+ * A read of history after the last revision. Its response has no events. It comes from the thread that applies writes, so no
  * acknowledged write is newer than the revision in it.
  */
 const NO_EVENTS: HistoryRequest = {

@@ -3,7 +3,7 @@ import { eventsBelow, eventsOfKey, isBelowAny } from "@quorate/protocol";
 import type { Subjects } from "@quorate/wire";
 import { JsonRequestError, readJsonRequest, type JsonEncoding } from "./json-request";
 
-/** What a subscriber to event subjects may ask: whether there are any, and the subject of a key or of all keys in a folder. */
+/** What a subscriber to event subjects may ask: whether there are any, and the subject of a key or of all keys in a directory. */
 export interface EventStatus {
   /** Only fan-outs that may publish events answer. Without one, the broker answers "no responders". */
   readonly event_subjects: "on" | "off";
@@ -32,7 +32,7 @@ const SLASH = 0x2f;
 const OFF_WITH_USERS = "authentication is on, so changes are not published: use a watch, or --event-prefixes";
 const NOT_CHOSEN = "only changes below --event-prefixes are published: use a watch";
 
-/** @param payload `{"key":…}`, with `"prefix":true` for a folder. Empty: every key. @throws {JsonRequestError} */
+/** @param payload `{"key":…}`, with `"prefix":true` for a directory. Empty: every key. @throws {JsonRequestError} */
 export function eventStatus(
   payload: Uint8Array,
   encoding: JsonEncoding,

@@ -146,7 +146,7 @@ export class JsonWatch {
   }
 }
 
-/** As in the answers of the other methods. */
+/** As in the responses of the other methods. */
 function headerOf(revision: Revision, { clusterId, memberId, term }: WatchOrigin): JsonValue {
   return {
     cluster_id: `${clusterId}`,

@@ -59,13 +59,13 @@ describe("PublisherCandidate", () => {
     expect(bench.lostAt).toBeUndefined();
   });
 
-  it("stops publishing a fixed time after its last request, not after the answer", () => {
+  it("stops publishing a fixed time after its last request, not after the response", () => {
     const bench = new Bench();
     bench.answerAfterMs = 900; // asked at 0, answered at 900
     bench.time.advance(950);
     bench.answerAfterMs = undefined;
     bench.time.advance(10_000);
-    // Each second it sees that its last request was not answered. If the time counted from the last answer, it would go on
+    // Each second it sees that its last request was not answered. If the time counted from the last response, it would go on
     // until 4000.
     expect(bench.lostAt).toBe(HOLD_MS);
   });

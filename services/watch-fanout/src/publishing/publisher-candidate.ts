@@ -18,7 +18,7 @@ export interface PublisherCandidateOptions {
   readonly renewMs: number;
   readonly answerMs: number;
   /**
-   * How long this fan-out goes on publishing without an answer. The leader must wait at least as long before it elects another
+   * How long this fan-out goes on publishing without a response. The leader must wait at least as long before it elects another
    * one, so that there is only one publisher.
    */
   readonly holdMs: number;

@@ -81,7 +81,7 @@ function start(clientMemory = new ClientMemory()) {
   const json: string[] = [];
   /** The subjects that got events, with the version of the users in the delivery. */
   const delivered: string[] = [];
-  /** What the answers to heartbeats have said. */
+  /** What the responses to heartbeats have said. */
   const saidCutOff: boolean[] = [];
   const clock = new VirtualTime();
   const tokens = newTokenProvider({ authToken: "simple", tokenTtlMs: 1000 }, { now: () => clock.now() });

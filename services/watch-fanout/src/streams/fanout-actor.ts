@@ -67,7 +67,7 @@ export interface FanoutActorDependencies extends Omit<
   readonly memory: MemoryPressure;
   readonly tracer: Tracer;
   readonly subjects: Subjects;
-  /** Asks the broker to confirm all published messages. The answer comes as "flushed". */
+  /** Asks the broker to confirm all published messages. The response comes as "flushed". */
   readonly flush: () => void;
   /** Passes a message to this actor in a later turn. */
   readonly tell: (message: FanoutMessage) => void;

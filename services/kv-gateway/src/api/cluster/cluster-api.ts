@@ -75,7 +75,7 @@ interface MemberSearch {
   readonly linearizable: boolean;
 }
 
-/** Has no revision, as in etcd's answers that aren't about keys. */
+/** Has no revision, as in etcd's responses that aren't about keys. */
 function headerOf({ clusterId, memberId, term }: NodeStatus): etcdserverpb.ResponseHeader.$Properties {
   return { clusterId: wireId(clusterId), memberId: wireId(memberId), raftTerm: term };
 }

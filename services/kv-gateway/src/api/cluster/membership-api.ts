@@ -142,7 +142,7 @@ export class MembershipApi {
       (outcome) => {
         if (outcome.kind === "failed") return done(outcome);
         const answer = this.#answer(outcome.bytes, outcome.by);
-        // The change took effect, but the answer can't be read.
+        // The change took effect, but the response can't be read.
         if (answer === undefined) return done({ kind: "failed", failure: unknownOutcome("timeout") });
         done({ kind: "ok", bytes: encode(answer) });
       },
@@ -154,7 +154,7 @@ export class MembershipApi {
     if (result === undefined) return undefined;
     const { clusterId, raftTerm, members } = result;
     const memberId = this.directory.homeMember ?? by;
-    // No revision, as in etcd's answers that aren't about keys.
+    // No revision, as in etcd's responses that aren't about keys.
     const header = { clusterId: wireId(clusterId), memberId: wireId(memberId), raftTerm };
     return { header, members: memberMessages(members, this.directory.homeMember, this.options) };
   }

@@ -71,7 +71,7 @@ export class InspectionApi {
   readonly #lastSeen = new LastSeenServices();
   /** The last known members, so that they keep their names while none answers. */
   #members: readonly NodeMember[] = [];
-  /** Callers that come while the members are asked share the answer. */
+  /** Callers that come while the members are asked share the response. */
   #running: Promise<Overview> | undefined;
 
   /** The transport forgets its broker with the connection, which is when an overview must name it. */

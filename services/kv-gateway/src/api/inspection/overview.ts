@@ -14,7 +14,7 @@ export function newestOf(statuses: readonly StatusWithNotes[]): StatusWithNotes 
   return statuses.toSorted((a, b) => b.appliedIndex - a.appliedIndex)[0];
 }
 
-/** Puts the answers of the members together. @param members All members, also those that haven't answered. */
+/** Puts the responses of the members together. @param members All members, also those that haven't answered. */
 export function overviewOf(
   members: readonly NodeMember[],
   statuses: readonly StatusWithNotes[],

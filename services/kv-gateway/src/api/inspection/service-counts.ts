@@ -10,7 +10,7 @@ const OVERDUE_MS = 1.5 * PRESENCE_MS;
 /** Counts the services that the members' notes prove to be alive. */
 export function serviceCountsOf({ running, all, currentNotes }: SeparateServices): ServiceCounts {
   const present = running.filter(({ ageMs }) => ageMs <= OVERDUE_MS);
-  // Each member that has answered has made this note for its answer.
+  // Each member that has answered has made this note for its response.
   const members = currentNotes.flatMap((note) => contentsOf("machine", [note])[0]?.process ?? []);
   /** The services of members leave no presence note, and that of a separate one may not have arrived yet. */
   const withoutPresence = (kind: "gateway" | "fanout"): ProcessFacts[] =>

@@ -32,7 +32,7 @@ export class UsageSampler {
   async #sample(): Promise<void> {
     const depthMax = this.prefixDepth;
     const options = { depthMax, entriesMax: ENTRIES_MAX, order: "size" } as const;
-    // Without an answer the metrics have no sizes, which is better than old ones.
+    // Without a response the metrics have no sizes, which is better than old ones.
     const rows = await usageTree("", options, (prefix) => this.#ask(prefix)).catch(() => []);
     this.rows = rows
       .filter(

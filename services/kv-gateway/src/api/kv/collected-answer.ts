@@ -6,7 +6,7 @@ export interface CollectedAnswer {
   add(kvs: Uint8Array): void;
   /** Frees what was added. More may be added afterwards. */
   drop(): void;
-  /** Completes the answer with its other fields. Its receiver returns the memory. */
+  /** Completes the response with its other fields. Its receiver returns the memory. */
   finish(head: Uint8Array, tail: Uint8Array): { readonly bytes: Uint8Array; readonly pieces?: JoinedBytes };
 }
 
@@ -52,7 +52,7 @@ export class JoinedAnswer implements CollectedAnswer {
     this.add(head);
     this.add(tail);
     const bytes = new Uint8Array(this.#buffer, 0, this.#buffer.byteLength);
-    // The buffer is freed as soon as it is sent. The next answer gets its share of the budget at once, and the garbage collector may come
+    // The buffer is freed as soon as it is sent. The next response gets its share of the budget at once, and the garbage collector may come
     // much later.
     lendMemory(bytes, (memory) => memory.resize(0));
     return { bytes };

@@ -44,7 +44,7 @@ const SHRINKING_DEPTH = 0.8;
 const RECENT_MS_MIN = 10_000;
 /** The leader reports only large changes. So an answered write is pending until the leader's report, but no longer than this. */
 const UNCOUNTED_MS_MAX = 1000;
-/** A write that is smaller than this part of the free space stops being pending with its answer. It is too small to matter. */
+/** A write that is smaller than this part of the free space stops being pending with its response. It is too small to matter. */
 const UNCOUNTED_PART_MIN = 2 ** -16;
 /** With less free space, a few batches of writes with `ignore_value` could fill the store. */
 const NEARLY_FULL_BYTES = 512 * 1024 * 1024;
@@ -63,7 +63,7 @@ export class HistoryGuard {
    * yet. These are the unanswered writes, and those in `#uncountedWrites`.
    */
   #pendingBytes = 0;
-  /** The answered writes that the leader's last report doesn't include, oldest first. An answer arrives sooner than the next report. */
+  /** The answered writes that the leader's last report doesn't include, oldest first. A response arrives sooner than the next report. */
   readonly #uncountedWrites = new Deque<{
     readonly bytes: number;
     readonly revision: number;

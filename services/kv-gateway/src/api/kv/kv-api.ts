@@ -54,7 +54,7 @@ export interface ReaderPair {
 }
 
 export interface KvReaders extends ReaderPair {
-  /** Used for ranges that may be large, because calls in the same batch wait for the whole answer. */
+  /** Used for ranges that may be large, because calls in the same batch wait for the whole response. */
   readonly long: ReaderPair;
   /** Used for reads that a member didn't answer at the first attempt, because it must read them in several steps. */
   readonly stepped: ReaderPair;
@@ -65,7 +65,7 @@ export interface KvReaders extends ReaderPair {
 }
 
 export interface KvApiDependencies {
-  /** Memory for answers that come in parts. */
+  /** Memory for responses that come in parts. */
   readonly answers: AnswerBudget;
   readonly calls: ApiCalls;
   readonly proposer: ActorRef<WriteCall>;
@@ -161,7 +161,7 @@ export class KvApi implements SliceReader {
     return kind === "delete-range" ? this.deleteRange : this[kind];
   }
 
-  /** Delays the answer to a compaction until the member has deleted the compacted revisions. */
+  /** Delays the response to a compaction until the member has deleted the compacted revisions. */
   #onceDeleted(revision: Revision, context: CallContext, done: AnswerCallback): AnswerCallback {
     const { clock, maintenance } = this.dependencies;
     const startedAt = clock.now();
@@ -220,8 +220,8 @@ export class KvApi implements SliceReader {
     call.assumedCost = request === undefined ? 0 : ASSUMED_COST * comparedRangesOf(request);
     if (touchesMany(call)) call.assumedCostUnlessCheap = ASSUMED_COST;
     if (keptValues > 0) {
-      // A put with `ignore_value` stores a value again whose size only the answer tells. So its limits are checked as late as possible,
-      // when it is sent and the answers to earlier such puts have been counted.
+      // A put with `ignore_value` stores a value again whose size only the response tells. So its limits are checked as late as possible,
+      // when it is sent and the responses to earlier such puts have been counted.
       call.lastCheck = () => this.#refusalOf(call, context, addsData);
       const isNearLimit = history.isNearlyFull || rates?.limits(puttingOf(request), context.caller) === true;
       const isSmallLikely = keptValues === 1 && !isNearLimit;

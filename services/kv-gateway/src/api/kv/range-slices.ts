@@ -12,7 +12,7 @@ export interface SliceOptions {
   /** The first key of the whole range. */
   readonly range: KeyRange;
   readonly serializable: boolean;
-  /** Whether the answer may be large, so that other calls shouldn't share a batch with it. */
+  /** Whether the response may be large, so that other calls shouldn't share a batch with it. */
   readonly long: boolean;
   /** Whether a node has put the range off, because it takes several steps. */
   readonly needsSteps?: boolean;
@@ -85,7 +85,7 @@ export class RangeSlices implements Abandonable {
     this.#ask(this.#header === undefined ? this.#request.serializable : true);
   }
 
-  /** @param outcome The answer to the whole range, which contains only its first slice. */
+  /** @param outcome The response to the whole range, which contains only its first slice. */
   take(outcome: CallOutcome): void {
     this.#answered(outcome, true);
   }

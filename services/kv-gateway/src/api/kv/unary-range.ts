@@ -37,33 +37,33 @@ interface UnaryRangeDependencies {
 
 /** Attempts for a range without a revision, whose first revision may be compacted while it is read. */
 const ATTEMPTS_MAX = 3;
-/** The time for a large answer over NATS, if the caller names none. The broker doesn't tell when a caller has left. */
+/** The time for a large response over NATS, if the caller names none. The broker doesn't tell when a caller has left. */
 const NATS_MS_MAX = 60_000;
-/** An answer that can be passed on in parts waits no longer than this, if no other answer gets memory meanwhile. */
+/** A response that can be passed on in parts waits no longer than this, if no other response gets memory meanwhile. */
 const STANDSTILL_MS = 1000;
 /** A batch keeps a smaller answer in any case. */
 const KEPT_BYTES_MAX = 64 * 1024;
 const TOO_LARGE: ReadonlySet<FailureCode> = new Set(["answer-too-large", "range-too-large"]);
 
 /**
- * Runs a Range call. Usually one request to a member is enough. A larger answer comes in *slices*, each the answer to a request of its own.
- * They are joined here, within the gateway's memory for large answers.
+ * Runs a Range call. Usually one request to a member is enough. A larger response comes in *slices*, each the response to a request of its own.
+ * They are joined here, within the gateway's memory for large responses.
  *
- * Some callers can also take an answer in *parts*, which are passed on without being joined. That is slower, because one member must read
- * the whole range again. It is done in two cases: if the caller's connection would hold more than half of the memory, or if the answer
+ * Some callers can also take a response in *parts*, which are passed on without being joined. That is slower, because one member must read
+ * the whole range again. It is done in two cases: if the caller's connection would hold more than half of the memory, or if the response
  * waits for memory that slow readers hold.
  */
 export class UnaryRange implements Abandonable {
   readonly #call: UnaryRangeCall;
   #running: Abandonable;
   #inParts: Abandonable | undefined;
-  /** Set if the answer had to wait for memory. */
+  /** Set if the response had to wait for memory. */
   #reserved: AnswerClaim | undefined;
-  /** Set for a large answer, which may wait for its turn. */
+  /** Set for a large response, which may wait for its turn. */
   #deadline: Timer | undefined;
   /** True after a node has put off a sorted range, because it takes several steps. */
   #needsSteps = false;
-  /** True while the answer may still be requested in parts. That is tried only once. */
+  /** True while the response may still be requested in parts. That is tried only once. */
   #takesParts: boolean;
   #standstill: Timer | undefined;
   #isAbandoned = false;
@@ -136,7 +136,7 @@ export class UnaryRange implements Abandonable {
       const askAgain = (): void => void (this.#running = this.#ask());
       this.#watchDeadline();
       if (this.#takesParts && this.#standstill === undefined) this.#watchStandstill();
-      // The slice is empty: the other calls of the batch filled the answer, or it was put off. So there is nothing to join yet.
+      // The slice is empty: the other calls of the batch filled the response, or it was put off. So there is nothing to join yet.
       if (outcome.next !== undefined && equalBytes(outcome.next, request.key)) {
         this.#needsSteps = options.long && !request.countOnly && isSorted(request);
         this.#reserved?.release(); // others must not wait for these steps
@@ -168,7 +168,7 @@ export class UnaryRange implements Abandonable {
     });
   }
 
-  /** True if the answer is large, and would wait in the memory of a batch while that is full. */
+  /** True if the response is large, and would wait in the memory of a batch while that is full. */
   #isBetterUnread({ bytes, next }: Extract<CallOutcome, { readonly kind: "ok" }>): boolean {
     if (next === undefined && bytes.length <= KEPT_BYTES_MAX) return false;
     return this.#call.context.batch?.isFull === true && !this.#call.request.countOnly;
@@ -208,13 +208,13 @@ export class UnaryRange implements Abandonable {
       takesLarge: false,
     };
     this.#inParts = kv.slice(bytes, options, context, (outcome) => {
-      // An answer in parts may have waited for its turn beyond the deadline.
+      // A response in parts may have waited for its turn beyond the deadline.
       if (this.#isAbandoned) return outcome.kind === "ok" ? outcome.parts?.close() : undefined;
       this.#done(outcome);
     });
   }
 
-  /** A whole answer has the same limits as one that is joined. */
+  /** A whole response has the same limits as one that is joined. */
   #answerLarge({ bytes, hold }: Extract<CallOutcome, { readonly kind: "ok" }>, claim: AnswerClaim): void {
     const done = (outcome: CallOutcome): void => this.#done(outcome);
     if (bytes.length > bytesMaxOf(this.#call.context, this.dependencies.answers)) {
@@ -225,7 +225,7 @@ export class UnaryRange implements Abandonable {
     this.#running = { abandon: () => claim.release() };
     const settled = (refusal: AnswerRefusal | undefined): void => {
       if (refusal === undefined) return answerHolding(kept, claim, done);
-      // The answer is larger than its reservation, and had to give that up while it waited for the rest. It is complete, so it needn't be
+      // The response is larger than its reservation, and had to give that up while it waited for the rest. It is complete, so it needn't be
       // read again. It only waits for memory once more.
       if (refusal === "gave-way") return claim.takeAll(kept.length, () => answerHolding(kept, claim, done));
       claim.release();
@@ -239,7 +239,7 @@ function isSorted({ sortOrder, sortTarget }: RangeRequest): boolean {
   return sortOrder === "descend" || sortTarget !== "key";
 }
 
-/** The most bytes that the caller and the memory for large answers allow. */
+/** The most bytes that the caller and the memory for large responses allow. */
 function bytesMaxOf({ answerBytesMax = ANSWER_BYTES_MAX }: CallContext, answers: AnswerBudget): number {
   return Math.min(answerBytesMax, answers.bytesMax);
 }

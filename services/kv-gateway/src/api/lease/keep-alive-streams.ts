@@ -46,7 +46,7 @@ class KeepAliveStream implements StreamCall {
   readonly #outstanding: Outstanding[] = [];
   #leaderLoss: Subscription | undefined;
   #isPaused = false;
-  /** True while the client reads the answers too slowly. */
+  /** True while the client reads the responses too slowly. */
   #isBlocked = false;
   #halfClosed = false;
   #ended = false;
@@ -72,7 +72,7 @@ class KeepAliveStream implements StreamCall {
     this.#outstanding.push(outstanding);
     outstanding.call = this.dependencies.keepAlive(request, this.context, (outcome) => {
       if (outcome.kind === "failed") return this.fail(outcome.failure);
-      outstanding.answer = new Uint8Array(outcome.bytes); // copied, since it may wait for earlier answers
+      outstanding.answer = new Uint8Array(outcome.bytes); // copied, since it may wait for earlier responses
       this.#answer();
     });
     this.#pauseOrResume();

@@ -136,7 +136,7 @@ describe("LeaseApi", () => {
     expect(parts.nodes[0].leaseAsks.map(({ queries }) => queries.length)).toEqual([20]);
   });
 
-  it("reads no more renewals from a stream until its client has read the answers", () => {
+  it("reads no more renewals from a stream until its client has read the responses", () => {
     const sink = { send: () => false, pause: jest.fn(), resume: jest.fn() };
     const stream = parts.gateway.keepAliveStreams.open(CONTEXT, sink as unknown as StreamSink);
     for (const ID of [1, 2]) stream.receive(LeaseKeepAliveRequest.encode({ ID }).finish());

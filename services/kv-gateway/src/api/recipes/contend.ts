@@ -21,9 +21,9 @@ export interface ContendRequest {
 /** The contender that holds the lock or leads now. */
 export interface ContendResult {
   readonly contender: Contender;
-  /** The header of the answer that created the key. */
+  /** The header of the response that created the key. */
   readonly joined: ResponseHeader;
-  /** The header of the answer that showed the key to be the first one. */
+  /** The header of the response that showed the key to be the first one. */
   readonly header: ResponseHeader;
 }
 

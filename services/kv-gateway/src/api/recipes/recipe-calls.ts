@@ -18,7 +18,7 @@ export const TIMER_MS_MAX = 2 ** 31 - 1;
 /** The most callers that wait for one place. Each keeps the memory of its request. */
 const REPEATS_MAX = 16;
 
-/** A running call, and those who get its answer, oldest first. */
+/** A running call, and those who get its response, oldest first. */
 interface Wait {
   readonly call: AbortController;
   readonly callers: AnswerCallback[];

@@ -141,7 +141,7 @@ describe("a revision in parts", () => {
     expect(received).toHaveLength(5);
   });
 
-  it("ends only the watcher for which it exceeds the memory, if the client takes whole answers only", () => {
+  it("ends only the watcher for which it exceeds the memory, if the client takes whole responses only", () => {
     const bench = new Bench();
     const client = new Client(bench).watch("a").watch("b");
     bench.commit("a1", "b1", "a2", "a3", "a4", "a5", "a6", "b2");
@@ -197,7 +197,7 @@ describe("a revision that exceeds the memory", () => {
     expect(bench.fanout.hub.streamCount).toBe(1);
   });
 
-  it("is sent as consecutive fragments, also to a client that takes whole answers only", () => {
+  it("is sent as consecutive fragments, also to a client that takes whole responses only", () => {
     const bench = new Bench();
     const client = new Client(bench).watch("a", true);
     bench.commit(...keys);
@@ -211,7 +211,7 @@ describe("a revision that exceeds the memory", () => {
     expect(clients.map((client) => client.received(5000))).toEqual([["0 a1 a2 a3"], ["0 a1 a2 a3"]]);
   });
 
-  /** Returns a client that has stopped to read at the beginning of the answer. */
+  /** Returns a client that has stopped to read at the beginning of the response. */
   function stalled(bench: Bench): Client {
     const client = new Client(bench, true).watch("a");
     client.reads = false;
@@ -243,7 +243,7 @@ describe("a revision that exceeds the memory", () => {
     ["is compacted", (bench: Bench) => bench.fanout.hub.compacted(12 as Revision)],
     ["has shrunk", (bench: Bench) => (bench.valueBytes -= 1)],
     ["has grown", (bench: Bench) => (bench.valueBytes *= 2)],
-  ])("ends the stream without a wrong answer if it %s meanwhile", (_, change) => {
+  ])("ends the stream without a wrong response if it %s meanwhile", (_, change) => {
     const bench = new Bench();
     const client = stalled(bench);
     change(bench);

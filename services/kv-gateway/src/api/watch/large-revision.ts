@@ -9,7 +9,7 @@ export interface LargeRevisionOptions {
   readonly revision: Revision;
   readonly share: Share;
   readonly form: AnswerForm;
-  /** The largest answer that the client accepts, in bytes. */
+  /** The largest response that the client accepts, in bytes. */
   readonly answerBytesMax: number;
 }
 
@@ -20,7 +20,7 @@ export interface LargeRevisionOptions {
  * The memory comes from a budget. If that has too little, the events are only measured, and a `RevisionRelay` reads them again.
  */
 export class LargeRevision {
-  /** The number of the announced events, and their bytes in an answer. */
+  /** The number of the announced events, and their bytes in a response. */
   readonly size = { events: 0, bytes: 0 };
   readonly #claim: AnswerClaim;
   #parts: Uint8Array[] = [];

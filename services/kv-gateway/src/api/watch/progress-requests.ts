@@ -6,7 +6,7 @@ const BACK_OFF = { firstMs: 2, maxMs: 500 };
 const WAITING_MAX = 64;
 
 /**
- * Keeps the answer to a client's request for progress from naming a revision before one that the client has seen. The fan-out answers with
+ * Keeps the response to a client's request for progress from naming a revision before one that the client has seen. The fan-out answers with
  * the revision of its feed, so it is asked again until the feed has caught up.
  */
 export class ProgressRequests {
@@ -27,7 +27,7 @@ export class ProgressRequests {
     this.askFanout();
   }
 
-  /** Takes an answer of the fan-out. @returns True if the client may get it. */
+  /** Takes a response of the fan-out. @returns True if the client may get it. */
   answered(revision: number): boolean {
     const isEnough = (this.#revisions[0] ?? 0) <= revision;
     this.#revisions = this.#revisions.filter((needed) => needed > revision);

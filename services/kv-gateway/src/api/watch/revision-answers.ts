@@ -1,6 +1,6 @@
 import { encodeWatchEvents } from "@quorate/wire";
 
-/** An encoded answer, or a part of one that `followingBytes` complete. */
+/** An encoded response, or a part of one that `followingBytes` complete. */
 export interface AnswerPart {
   /** Stands before `answer`. The two are joined only when they are written, or a revision would be in memory twice. */
   readonly head?: Uint8Array;
@@ -10,22 +10,22 @@ export interface AnswerPart {
 
 /** How a client takes the events of one revision. */
 export type AnswerForm =
-  /** Several answers, each below this size. */
+  /** Several responses, each below this size. */
   | { readonly kind: "fragments"; readonly bytesMax: number }
   /** One answer, which is written in parts or all at once. */
   | { readonly kind: "parts" | "whole" };
 
-/** Encodes events without the head of their answer. @returns One array for each fragment, or one for all events. */
+/** Encodes events without the head of their response. @returns One array for each fragment, or one for all events. */
 export function encodeEvents(events: readonly Uint8Array[], form: AnswerForm): Uint8Array[] {
   const runs = form.kind === "fragments" ? fragmentsOf(events, form.bytesMax) : [events];
   return runs.map(encodeWatchEvents).filter(({ length }) => length > 0);
 }
 
-/** Puts the heads before the encoded events of one revision. gRPC sends the length of an answer first, so their size must be known. */
+/** Puts the heads before the encoded events of one revision. gRPC sends the length of a response first, so their size must be known. */
 export class RevisionAnswers {
   #missingBytes: number;
 
-  /** @param headOf Encodes an answer without events. */
+  /** @param headOf Encodes a response without events. */
   constructor(
     readonly form: AnswerForm,
     private readonly bytes: number,
@@ -53,12 +53,12 @@ export class RevisionAnswers {
   }
 }
 
-/** The most bytes of an answer without its events. */
+/** The most bytes of a response without its events. */
 export const HEAD_BYTES = 128;
 /** The most bytes for the tag and length of an event. */
 const EVENT_HEAD_BYTES = 6;
 
-/** Splits the events of an answer into parts below `bytesMax`. A single larger event makes a part of its own. */
+/** Splits the events of a response into parts below `bytesMax`. A single larger event makes a part of its own. */
 export function fragmentsOf(events: readonly Uint8Array[], bytesMax: number): (readonly Uint8Array[])[] {
   const parts: Uint8Array[][] = [];
   let part: Uint8Array[] = [];

@@ -22,13 +22,13 @@ export interface RevisionRelayDependencies {
 
 /**
  * Reads a revision that doesn't fit into memory a second time, and passes its events on as fast as the client reads. The first reading
- * has told the size, which gRPC sends before the answer.
+ * has told the size, which gRPC sends before the response.
  *
  * It has a stream of its own, because the window of the client's stream may be full of later events that wait for this revision.
  */
 export class RevisionRelay {
   readonly #connection: WatchConnection;
-  /** Parts of answers, each delivery's followed by its number. */
+  /** Parts of responses, each delivery's followed by its number. */
   readonly #waiting = new Deque<AnswerPart | number>();
   #missingEvents: number;
 

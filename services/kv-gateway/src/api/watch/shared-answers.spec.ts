@@ -1,7 +1,7 @@
 import { etcdserverpb } from "@quorate/protocol";
 import { sharedAnswer } from "./shared-answers";
 
-it("encodes the answer for one list of events once, unless its header differs", () => {
+it("encodes the response for one list of events once, unless its header differs", () => {
   const origin = { clusterId: 1n, memberId: 2n, term: 3, authVersion: 0 };
   const events = [new Uint8Array(0)];
   expect(sharedAnswer(origin, 7, events)).toBe(sharedAnswer({ ...origin }, 7, events));

@@ -1,7 +1,7 @@
 import type { WatchOrigin } from "@quorate/protocol";
 import { encodeWatchResponse } from "@quorate/wire";
 
-/** Leaves the id out of the part of an answer that several watchers share. */
+/** Leaves the id out of the part of a response that several watchers share. */
 const SHARED_ID = 0n;
 
 interface Encoded {
@@ -10,10 +10,10 @@ interface Encoded {
   readonly bytes: Uint8Array;
 }
 
-/** A fan-out in this process gives all streams the same list for an event. An answer is kept no longer than that list. */
+/** A fan-out in this process gives all streams the same list for an event. A response is kept no longer than that list. */
 const ENCODED = new WeakMap<readonly Uint8Array[], Encoded>();
 
-/** Encodes an answer without its watch id, once for all streams that get the same events. */
+/** Encodes a response without its watch id, once for all streams that get the same events. */
 export function sharedAnswer(
   origin: WatchOrigin,
   revision: number,

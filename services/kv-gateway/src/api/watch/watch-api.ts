@@ -60,7 +60,7 @@ const HEARTBEAT_MS = 1000;
  */
 const SHARED_HEARTBEATS = { gridMs: 500, streamsMax: 200 };
 const ANSWER_MS = 1000;
-/** Half the longest string of the JavaScript engine, because an answer may be converted to JSON. */
+/** Half the longest string of the JavaScript engine, because a response may be converted to JSON. */
 const WATCH_ANSWER_BYTES_MAX = 256 * 1024 * 1024;
 const SHARED_WINDOW_BYTES_MIN = 16 * 1024;
 /** For this long after a fan-out was found cut off, the near one is not preferred. It may be the one. */
@@ -162,7 +162,7 @@ export class WatchApi {
   /**
    * @param requireLeader Ends the stream if there is no leader now, or none for longer than a failover takes.
    * @param startSpan Set if the watchers of this stream may be traced.
-   * @param answerBytesMax The largest answer that the caller accepts.
+   * @param answerBytesMax The largest response that the caller accepts.
    * @param watchable The ranges that the caller may watch. `undefined`: all.
    * @param share The caller. Default: the gateway itself.
    */

@@ -11,7 +11,7 @@ export function watchMethod(api: WatchApi, traces: RequestTraces): StreamMethod 
   return (context, sink) => {
     let [isFull, isBusy] = [false, false];
     const steer = (): void => (isFull || isBusy ? sink.pause() : sink.resume());
-    // A client that doesn't read can't send requests either, or their answers would pile up here.
+    // A client that doesn't read can't send requests either, or their responses would pile up here.
     const pauseIfFull = (hasRoom: boolean): boolean => {
       if (hasRoom) return true;
       isFull = true;

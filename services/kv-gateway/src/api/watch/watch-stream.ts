@@ -41,13 +41,13 @@ import { sharedAnswer } from "./shared-answers";
 import { inSequence, WaitingLine, type Wait } from "./waiting-line";
 import { costOfItems, untilTurn, type WatchTurns } from "./watch-turns";
 
-/** Receives the answers of a stream. */
+/** Receives the responses of a stream. */
 export interface WatchSink {
-  /** True if an answer may be written in parts. */
+  /** True if a response may be written in parts. */
   readonly takesParts?: boolean | undefined;
   /** Takes an encoded WatchResponse, like `StreamSink.send`. @returns false if the stream should wait for `drained`. */
   write(answer: Uint8Array, followingBytes?: number): boolean;
-  /** Takes as many of the answers as there is room for. @returns The same as `write`. */
+  /** Takes as many of the responses as there is room for. @returns The same as `write`. */
   writeShared(shared: SharedMessages): boolean;
   /** Ends the stream. Nothing is written afterwards. */
   fail(failure: RequestFailure): void;
@@ -63,7 +63,7 @@ export interface WatchStreamOptions {
   /** True if the client wants the stream to end when the cluster has no leader. */
   readonly requiresLeader: boolean;
   readonly fragmentBytes: number;
-  /** The largest answer that the client accepts, in bytes. */
+  /** The largest response that the client accepts, in bytes. */
   readonly answerBytesMax: number;
   /** The most watchers of a stream. More are refused, and the stream continues. */
   readonly watchersMax: number;
@@ -99,7 +99,7 @@ type CreateRequest = Extract<WatchRequest, { kind: "create" }>;
 /** A watcher of the client. There may be hundreds of thousands, so it keeps no more than it needs. */
 interface ClientWatcher {
   readonly watchId: bigint;
-  /** The encoded `watchId`, once an answer has needed it. */
+  /** The encoded `watchId`, once a response has needed it. */
   idBytes: Uint8Array | undefined;
   readonly spec: WatcherSpec & { readonly range: PackedRange };
   readonly startRevision: Revision;
@@ -122,12 +122,12 @@ interface ClientWatcher {
   large: LargeRevision | undefined;
 }
 
-/** A create request without an answer yet. Answers come in the order of the requests. */
+/** A create request without a response yet. Answers come in the order of the requests. */
 type PendingCreate =
   | { readonly kind: "watcher"; readonly watcher: ClientWatcher }
   | { readonly kind: "refused"; readonly refusal: Refusal };
 
-/** An entry of the output queue: an answer, or an action for when everything before it was written. */
+/** An entry of the output queue: a response, or an action for when everything before it was written. */
 type Outgoing =
   | AnswerPart
   | { readonly shared: SharedMessages }
@@ -145,7 +145,7 @@ interface PartOfRevision {
 
 type EventsItem = Extract<WatchItem, { kind: "events" }>;
 
-/** The id in answers to refused create requests, and in those about all watchers. No watcher has it. */
+/** The id in responses to refused create requests, and in those about all watchers. No watcher has it. */
 const NO_WATCH_ID = -1n;
 /** The memory for requests that wait for their turn or check, for one stream and for all. At either limit, a stream stops reading. */
 const WAITING_BYTES_MAX = { own: 1024 * 1024, all: 16 * 1024 * 1024 };
@@ -180,7 +180,7 @@ function withName(failure: RequestFailure): Refusal {
 }
 
 /**
- * A client's Watch stream, with etcd's rules for ids, the order of answers, cancels, progress and fragments. Events come
+ * A client's Watch stream, with etcd's rules for ids, the order of responses, cancels, progress and fragments. Events come
  * through a `WatchConnection`, which survives the loss of a fan-out.
  *
  * Nothing is written while the client doesn't read. Events are acknowledged to the fan-out only when they were written, and the
@@ -346,7 +346,7 @@ export class WatchStream {
     this.#flush();
   }
 
-  /** Frees everything. The client gets no more answers. Idempotent. */
+  /** Frees everything. The client gets no more responses. Idempotent. */
   end(): void {
     if (this.#isEnded) return;
     this.#count(-this.#bytes);
@@ -531,7 +531,7 @@ export class WatchStream {
     const next = items.findLast((item) => item.kind === "events")?.next;
     this.#unwritten.push(next === undefined ? this.#connection.revision : next - 1);
     this.#outgoing.push({ consumed: delivery });
-    this.#answerCreates(); // the answer to a refused create may have waited for a revision
+    this.#answerCreates(); // the response to a refused create may have waited for a revision
     this.#flush();
   }
 
@@ -660,7 +660,7 @@ export class WatchStream {
     isLater = true;
   }
 
-  /** Puts the answers of a complete revision before everything else in the queue. */
+  /** Puts the responses of a complete revision before everything else in the queue. */
   #sendNext({ part: { revision }, watcher: { watchId, spec }, large }: PartOfRevision): void {
     const behind = this.#outgoing.drain();
     const answers = new RevisionAnswers(large.options.form, large.size.bytes, (fragment) =>
@@ -681,7 +681,7 @@ export class WatchStream {
       {
         connect: this.dependencies.connect,
         arrived: () => this.#flush(),
-        // An answer that has begun can't be taken back. The client reopens the stream, and then hears of the compaction.
+        // A response that has begun can't be taken back. The client reopens the stream, and then hears of the compaction.
         compacted: () => this.fail(definite("stopped")),
       },
     );

@@ -6,9 +6,9 @@ import type { Wait } from "./waiting-line";
 
 /** Costs are in bytes. A put needs several turns of the event loop, so each must be short. */
 const TURN_COST = { requests: 128 * 1024, deliveries: 256 * 1024 };
-/** The cost of a delivery, and of each answer that is encoded for it, besides the events. */
+/** The cost of a delivery, and of each response that is encoded for it, besides the events. */
 const ENCODING_COST = 1024;
-/** The cost of copying an encoded answer for a watcher, besides the events. */
+/** The cost of copying an encoded response for a watcher, besides the events. */
 const COPY_COST = 64;
 /** The memory of the requests that wait for their turn. Deliveries need no such limit, because each stream has a window. */
 const WAITING_REQUEST_BYTES_MAX = 4 * 1024 * 1024;

@@ -64,7 +64,7 @@ export class ClientPort implements AsyncDisposable {
         opened: (socket) => this.#sniff(socket, true),
         ...(takers.logger !== undefined && { logger: takers.logger }),
       });
-    // Half-open: an HTTP/1 client may close its side after the request, and still read the answer.
+    // Half-open: an HTTP/1 client may close its side after the request, and still read the response.
     // `noDelay`, as in Node's HTTP server, sends small responses at once.
     this.#server = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => {
       const admission = this.#limits?.admit(socket) ?? "served";
@@ -179,7 +179,7 @@ function refuseAtLimit(socket: Socket, protocol: SniffedProtocol): void {
   if (protocol === "tls") return void socket.destroy();
   const closing = startTimer(ANSWER_MS, () => socket.destroy());
   socket.once("close", () => closing.cancel());
-  // Unread bytes of the client would make the system drop the answer.
+  // Unread bytes of the client would make the system drop the response.
   socket.on("end", () => socket.destroy()).resume();
   if (protocol === "http2") refuseConnection(socket, REASON);
   else socket.end(HTTP1_ANSWER);

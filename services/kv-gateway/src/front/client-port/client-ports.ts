@@ -57,7 +57,7 @@ export interface ClientPortUrls {
   readonly metrics: readonly string[];
 }
 
-/** The answer to gRPC calls at an address without gRPC is UNIMPLEMENTED, which names the service. */
+/** The response to gRPC calls at an address without gRPC is UNIMPLEMENTED, which names the service. */
 const NO_METHODS: ClientPortsDependencies["methods"] = { unary: {}, streams: {} };
 
 const METRICS_CONNECTIONS_MAX = 1000;

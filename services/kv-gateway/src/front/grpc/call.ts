@@ -150,7 +150,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     );
   }
 
-  /** Sends the headers of the answer, if they are not sent yet. */
+  /** Sends the headers of the response, if they are not sent yet. */
   begin(): void {
     const { stream } = this.dependencies;
     if (stream.headersSent || stream.closed) return;
@@ -164,7 +164,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
    * Ends the call. Idempotent.
    *
    * @param failure `undefined`: the call succeeded.
-   * @param last The last bytes of the answer.
+   * @param last The last bytes of the response.
    */
   end(failure?: RequestFailure, last?: Uint8Array): void {
     if (!this.#open) return;
@@ -232,7 +232,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
   }
 }
 
-/** The largest message that a gRPC client can be configured to accept. A client with a lower limit refuses the answer itself. */
+/** The largest message that a gRPC client can be configured to accept. A client with a lower limit refuses the response itself. */
 export const SEND_BYTES_MAX = 2 ** 31 - 1;
 
 /** Reads the deadline, the token and the other options of a call. @returns An error text if a header is malformed. */

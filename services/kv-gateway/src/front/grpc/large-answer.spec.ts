@@ -11,7 +11,7 @@ import type { GrpcServer } from "./server";
 const PATH = "/etcdserverpb.KV/Range";
 const ANSWER_BYTES = 3_000_000;
 
-describe("a large answer in lent memory", () => {
+describe("a large response in lent memory", () => {
   let server: GrpcServer;
   let port: ClientPort;
   let session: ClientHttp2Session;
@@ -57,7 +57,7 @@ describe("a large answer in lent memory", () => {
   it("arrives whole, and its memory is returned afterwards", async () => {
     const stream = call();
     await once(stream, "response");
-    expect(isReturned).toBe(false); // the client's window is smaller than the answer
+    expect(isReturned).toBe(false); // the client's window is smaller than the response
     const answer = await buffer(stream);
     expect(answer.equals(framed(new Uint8Array(ANSWER_BYTES).fill(7)))).toBe(true);
     await returned;

@@ -61,7 +61,7 @@ describe("LeaseKeepAlive over gRPC", () => {
     );
   }
 
-  /** Returns the answers until the stream ends, and its error if there is one. */
+  /** Returns the responses until the stream ends, and its error if there is one. */
   function ended(stream: KeepAliveStream): Promise<{ answers: number[][]; error: ServiceError | undefined }> {
     const answers: number[][] = [];
     stream.on("data", (bytes: Uint8Array) => {

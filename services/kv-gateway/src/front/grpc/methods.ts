@@ -28,8 +28,8 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
           if (outcome.kind === "failed") return call.end(outcome.failure);
           const { bytes, pieces, hold } = outcome;
           parts = outcome.parts;
-          if (!call.isOpen) return parts?.close(); // the client has left while its answer waited for memory
-          // A large answer is sent without a copy. It counts as memory in use until the client has it.
+          if (!call.isOpen) return parts?.close(); // the client has left while its response waited for memory
+          // A large response is sent without a copy. It counts as memory in use until the client has it.
           hold?.keep();
           if (hold !== undefined) stream.once("close", () => hold.release());
           if (parts !== undefined) return sendInParts(call, stream, bytes, parts);
@@ -48,7 +48,7 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
   };
 }
 
-/** Passes on the parts of an answer as they come from a member, as fast as the client reads. */
+/** Passes on the parts of a response as they come from a member, as fast as the client reads. */
 function sendInParts(call: GrpcCall, stream: Http2Stream, header: Uint8Array, parts: AnswerParts): void {
   const kept = new Uint8Array(header); // the header is valid only during the callback
   let begun = false;
@@ -63,7 +63,7 @@ function sendInParts(call: GrpcCall, stream: Http2Stream, header: Uint8Array, pa
         if (length > SEND_BYTES_MAX) {
           parts.close();
           if (!parts.isOfWrite) return call.end(definite("answer-too-large"));
-          // The text is grpc-go's. Only old cluster versions allow writes with such answers.
+          // The text is grpc-go's. Only old cluster versions allow writes with such responses.
           const text = `grpc: trying to send message larger than max (${length} vs. ${SEND_BYTES_MAX})`;
           return call.end(definite("message-too-large", text));
         }

@@ -98,7 +98,7 @@ describe("GrpcServer", () => {
     expect(Buffer.from(leader.proposals[0]!.commands[0]!.bytes)).toEqual(Buffer.from(put));
   });
 
-  it("passes on the parts of a large answer as they come from the member", async () => {
+  it("passes on the parts of a large response as they come from the member", async () => {
     const [leader] = parts.nodes;
     leader.propose = () => largeDeletion(leader, 12);
     const request = DeleteRangeRequest.encode({ key: utf8("a"), rangeEnd: utf8("b"), prevKv: true }).finish();
@@ -114,7 +114,7 @@ describe("GrpcServer", () => {
     );
   });
 
-  it("reports an unknown outcome if the large answer to a write is lost", async () => {
+  it("reports an unknown outcome if the large response to a write is lost", async () => {
     const [leader] = parts.nodes;
     leader.propose = () => {
       const answer = largeDeletion(leader, 1);
@@ -222,7 +222,7 @@ describe("GrpcServer", () => {
     });
   });
 
-  it("drops the answer to a put that its caller cancelled, and still serves others", async () => {
+  it("drops the response to a put that its caller cancelled, and still serves others", async () => {
     parts.nodes[0].propose = () => undefined;
     const error = await call("/etcdserverpb.KV/Put", put, {}, 50).catch((reason: ServiceError) => reason);
     expect(error).toMatchObject({ code: 4 });

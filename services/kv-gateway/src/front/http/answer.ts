@@ -32,7 +32,7 @@ export function retryAfter(retryMs: number): string {
   return `${Math.ceil(retryMs / 1000)}`;
 }
 
-/** Sends the headers of an answer whose length is not known yet. */
+/** Sends the headers of a response whose length is not known yet. */
 export function beginStream(response: HttpResponse, status: number): void {
   response.writeHead(status, { "Content-Type": "application/json" });
 }

@@ -22,7 +22,7 @@ const LIMIT_OF_ERROR: ReadonlyMap<unknown, ClientLimit> = new Map([
  */
 const KEEP_ALIVE_MS = 5 * 60_000;
 /**
- * A client that has closed its side of the connection may still read the answer, or it is gone: nobody can tell. So its requests are given up
+ * A client that has closed its side of the connection may still read the response, or it is gone: nobody can tell. So its requests are given up
  * when nothing was sent to it for this long.
  */
 const HALF_CLOSED_MS = 1000;
@@ -82,7 +82,7 @@ export class Http1Server implements AsyncDisposable {
       this.#running -= 1;
       this.#stopping?.();
     });
-    // While the server stops, it closes each connection after the answer. Otherwise new requests could keep it running.
+    // While the server stops, it closes each connection after the response. Otherwise new requests could keep it running.
     if (this.#stopping !== undefined) response.shouldKeepAlive = false;
     this.handler(request, response, (request.socket as Partial<TLSSocket>).encrypted === true);
   }

@@ -81,7 +81,7 @@ export type BodyResult = Uint8Array | "too-large" | "too-late" | "too-many" | "g
  */
 const DISCARD_FACTOR = 4;
 
-/** Leaves a large body in its socket until it is its turn, and keeps its place until the answer. */
+/** Leaves a large body in its socket until it is its turn, and keeps its place until the response. */
 export function awaitTurn(
   request: HttpRequest,
   response: HttpResponse,

@@ -33,7 +33,7 @@ const END = Symbol("end of the requests");
 export type OpenStreams = Set<{ abort(failure: RequestFailure): void }>;
 
 /**
- * Serves a streaming method over HTTP. The body of the request is a sequence of JSON objects. The answer has a line `{"result":…}` for
+ * Serves a streaming method over HTTP. The body of the request is a sequence of JSON objects. The response has a line `{"result":…}` for
  * each response, and a last line `{"error":…}` after a failure.
  *
  * @param name `etcdserverpb.Watch/Watch`

@@ -51,7 +51,7 @@ describe("a unary method over HTTP/JSON", () => {
     expect(json).toMatchObject({ code: 3, message: expect.stringContaining("dry-run: unknown field") });
   });
 
-  it("makes the text of a large answer piece by piece", async () => {
+  it("makes the text of a large response piece by piece", async () => {
     const [leader] = api.parts.nodes;
     leader.propose = () => largeDeletion(leader, 12);
     const { status, json } = await api.post(

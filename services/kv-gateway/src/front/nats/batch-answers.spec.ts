@@ -81,7 +81,7 @@ function hasPrevious(answer: BatchAnswer): boolean {
   return answer.ok && VALUE.equals(PutResponse.decode(answer.bytes).prevKv!.value!);
 }
 
-describe("batches of small calls with large answers", () => {
+describe("batches of small calls with large responses", () => {
   it.each([
     { what: "many calls", batches: 3, calls: 12 },
     { what: "one call", batches: 40, calls: 1 },
@@ -91,7 +91,7 @@ describe("batches of small calls with large answers", () => {
     const stalled = jest.spyOn(transport, "publishPaced").mockReturnValue(true);
     const responses = bench.ask(Array.from({ length: batches }, () => puts(calls)));
     for (let turn = 0; turn < 200; turn += 1) await bench.step();
-    // Besides the budget, there is memory for short answers, for writes, and for the first parts of those that wait.
+    // Besides the budget, there is memory for short responses, for writes, and for the first parts of those that wait.
     expect(bench.leader.sentPartBytes).toBeLessThan(1.75 * BUDGET);
     const waiting = [...stalled.mock.calls];
     stalled.mockRestore();
@@ -128,7 +128,7 @@ describe("batches of small calls with large answers", () => {
     expect(bench.leader.sentPartBytes).toBeGreaterThan(MIB);
   });
 
-  it.each(["measured", "read"])("fail only the call whose answer is lost before it is %s", async (when) => {
+  it.each(["measured", "read"])("fail only the call whose response is lost before it is %s", async (when) => {
     const bench = new Bench();
     let asked = 0;
     const { largeAnswers } = bench.leader;
@@ -155,7 +155,7 @@ describe("batches of small calls with large answers", () => {
     expect(bench.leader.proposals.at(-1)!.leavesUnread).toBeUndefined();
   });
 
-  it("leave the answers to ranges unread while batches hold much memory", async () => {
+  it("leave the responses to ranges unread while batches hold much memory", async () => {
     const bench = new Bench();
     let inParts = 0;
     for (const node of bench.parts.nodes) {

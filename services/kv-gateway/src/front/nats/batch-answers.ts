@@ -1,10 +1,10 @@
 /**
- * Makes the response to a batch, which is one message with the answers to all its calls.
+ * Makes the response to a batch, which is one message with the responses to all its calls.
  *
- * A thousand small calls may each return a large value. If each answer took its place in the budget for large answers as it comes, some
- * half-answered batches could fill that budget and wait for each other. So large answers stay *unread* at their members, and are only
+ * A thousand small calls may each return a large value. If each response took its place in the budget for large responses as it comes, some
+ * half-answered batches could fill that budget and wait for each other. So large responses stay *unread* at their members, and are only
  * measured. Once all calls are answered, the size of the response is known. It then waits for all its memory at once. A response that is
- * too large for one message needs no such memory: the client fetches it in parts, and the answers are read as it does.
+ * too large for one message needs no such memory: the client fetches it in parts, and the responses are read as it does.
  */
 import { EMPTY_BYTES, JoinedBytes } from "@quorate/base";
 import { batchAnswerHead, encodeBatchResponse, type BatchAnswer } from "@quorate/protocol";
@@ -22,15 +22,15 @@ import { definite, identityOf, statusOf, type RequestFailure } from "../../call/
 import type { AnswerHold, CallOutcome } from "../../call/routed-call";
 import { shareOf } from "../../call/shares";
 
-/** A member holds an answer several times while it is read. So a batch begins no further one beyond this. */
+/** A member holds a response several times while it is read. So a batch begins no further one beyond this. */
 const READING_BYTES = 1024 * 1024;
 
 /** What all batches of a gateway share. */
 export class BatchMemory {
-  /** The answers that batches have in memory until they are sent. Unread answers don't count. */
+  /** The responses that batches have in memory until they are sent. Unread answers don't count. */
   keptBytes = 0;
 
-  /** @param keptBytesMax Once the answers of one batch have this size, its further ranges are answered "too many requests". */
+  /** @param keptBytesMax Once the responses of one batch have this size, its further ranges are answered "too many requests". */
   constructor(
     readonly keptBytesMax: number,
     readonly delivery: Pick<LargeAnswerDelivery, "claimWhole" | "claimPassing">,
@@ -41,7 +41,7 @@ export class BatchMemory {
   }
 }
 
-/** Collects the answers to the calls of one batch. */
+/** Collects the responses to the calls of one batch. */
 export class BatchAnswers {
   /** Of an unread answer, this has the header. */
   readonly #answers: BatchAnswer[];
@@ -49,7 +49,7 @@ export class BatchAnswers {
   #unread: Map<number, AnswerParts> | undefined;
   #missing: number;
   #keptBytes = 0;
-  /** The place of a lone call's answer in the budget. */
+  /** The place of a lone call's response in the budget. */
   #hold: AnswerHold | undefined;
 
   constructor(
@@ -82,7 +82,7 @@ export class BatchAnswers {
       return failedAnswer(definite("too-many-requests"));
     this.#keptBytes += bytes.length;
     this.memory.keptBytes += bytes.length;
-    // Without a hold, the bytes are valid only during this callback. A small answer may be a view of much more memory.
+    // Without a hold, the bytes are valid only during this callback. A small response may be a view of much more memory.
     if (hold === undefined || bytes.length < PACED_BYTES_MIN)
       return { ok: true, bytes: new Uint8Array(bytes) };
     if (this.#answers.length === 1) (this.#hold = hold).keep();

@@ -6,7 +6,7 @@ import { isBudgeted } from "../../call/routed-call";
 import { BatchAnswers, type BatchMemory, failedAnswer } from "./batch-answers";
 
 /**
- * Answers `kv.batch`: many independent calls in one message. Each is validated, sent and answered like a single call. The answer to
+ * Answers `kv.batch`: many independent calls in one message. Each is validated, sent and answered like a single call. The response to
  * the message waits for all of them.
  */
 export function batchMethod(
@@ -34,7 +34,7 @@ export function batchMethod(
       });
     }
     const answers = new BatchAnswers(calls.length, context, memory, done);
-    // Such a compaction waits until earlier answers are read, so these must not wait for it.
+    // Such a compaction waits until earlier responses are read, so these must not wait for it.
     const shared = calls.some(isPhysicalCompaction) ? context : { ...context, batch: memory };
     calls.forEach((call, at) => {
       methodOf(call.kind)(call.bytes, contextOf(call, shared), (outcome) =>

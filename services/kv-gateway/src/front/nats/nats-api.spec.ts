@@ -49,7 +49,7 @@ describe("NatsApi", () => {
     });
     for (let waited = 0; result === undefined && waited < 20_000; waited += 10) {
       time.advance(10);
-      await Promise.resolve(); // a large answer waits for the promise of a flush
+      await Promise.resolve(); // a large response waits for the promise of a flush
     }
     if (result?.kind !== "answer") throw new Error(`not answered: ${JSON.stringify(result)}`);
     return { payload: result.payload, headers: result.headers ?? {} };
@@ -168,7 +168,7 @@ describe("NatsApi", () => {
     expect(answers.map(({ ok }) => ok)).toEqual([true, false]);
   });
 
-  it("joins the parts of a large answer", async () => {
+  it("joins the parts of a large response", async () => {
     const [leader] = parts.nodes;
     leader.propose = () => largeDeletion(leader, 3);
     const request = DeleteRangeRequest.encode({ key: utf8("a"), prevKv: true }).finish();
@@ -177,7 +177,7 @@ describe("NatsApi", () => {
   });
 
   describe("to a plain NATS client", () => {
-    /** Sends a request as a client that takes one message as the answer. */
+    /** Sends a request as a client that takes one message as the response. */
     async function askPlainly(method: string, payload: Uint8Array, headers = {}): Promise<Answer[]> {
       await flushed();
       const answers: Answer[] = [];
@@ -202,7 +202,7 @@ describe("NatsApi", () => {
       parts.nodes[0].propose = () => ({ kind: "results", results: [{ ok: true, bytes }] });
     };
 
-    it("sends an answer of up to the broker's max_payload in one piece", async () => {
+    it("sends a response of up to the broker's max_payload in one piece", async () => {
       deleting(1024 * 1024 - 100);
       const [answer, ...others] = await askPlainly("deleterange", deletion);
       expect(others).toEqual([]);
@@ -213,7 +213,7 @@ describe("NatsApi", () => {
     it.each([
       ["in protobuf", deletion, {}],
       ["in JSON, which is longer", utf8('{"key":"YQ==","prev_kv":true}'), json],
-    ])("says that a write was carried out if its answer is too large %s", async (_, payload, headers) => {
+    ])("says that a write was carried out if its response is too large %s", async (_, payload, headers) => {
       deleting(1024 * 1024 - (headers === json ? 250_000 : 0));
       const [answer, ...others] = await askPlainly("deleterange", payload, headers);
       expect(others).toEqual([]);

@@ -41,10 +41,10 @@ import { jsonMethod } from "../../call/json-method";
 import { type NatsMethod, requestFieldsOf } from "./api-methods";
 import { endlessAnswer, unsendableAnswer } from "./unsendable-answer";
 
-/** The sender of a request, as far as its answer needs it. */
+/** The sender of a request, as far as its response needs it. */
 export interface NatsCaller {
   readonly reply: string;
-  /** False: a plain NATS client, which takes an answer in one message only. */
+  /** False: a plain NATS client, which takes a response in one message only. */
   readonly takesParts: boolean;
   /** Counts the request as failed, for service discovery. Everybody can read `why`. */
   readonly countError: (why: string) => void;
@@ -193,7 +193,7 @@ export class NatsApi {
     const stamp = stampText === undefined ? undefined : writeStampOf(stampText);
     if (stampText !== undefined && stamp === undefined)
       return this.#fail(name, caller, definite("malformed", `the header ${WRITE_STAMP_HEADER} is invalid`));
-    // Each client's first write gets this answer. So it counts as no call, and is neither audited nor limited.
+    // Each client's first write gets this response. So it counts as no call, and is neither audited nor limited.
     const epoch = stamp && this.own.epoch?.();
     if (epoch !== undefined && epoch !== stamp!.epoch) return this.#refuse(caller, staleWrite(epoch));
     const token = tokenOf(headerOf(message.headers, "authorization"));
@@ -232,7 +232,7 @@ export class NatsApi {
     );
   }
 
-  /** A large answer counts as memory in use until it has left this process. */
+  /** A large response counts as memory in use until it has left this process. */
   #send(reply: string, { bytes, pieces, stream, hold }: Answer, options: PublishOptions): boolean {
     const { transport } = this;
     if (stream !== undefined) {
@@ -277,7 +277,7 @@ function headerText(text: string): string {
   return text.replace(/[\r\n]+/g, " ").toWellFormed();
 }
 
-/** The encoding of a request and of its answer. In "text-json" bytes are text, in "json" they are base64 as in etcd. */
+/** The encoding of a request and of its response. In "text-json" bytes are text, in "json" they are base64 as in etcd. */
 export type ContentType = "protobuf" | "json" | "text-json";
 
 const CONTENT_TYPES: ReadonlyMap<string, ContentType> = new Map([

@@ -7,7 +7,7 @@ import { NO_LOGIN } from "../../../testing/test-methods";
 import { natsMethods } from "./api-methods";
 import { NatsApi } from "./nats-api";
 
-/** The recipes wait 5 s for an answer, and ask again after a pause. */
+/** The recipes wait 5 s for a response, and ask again after a pause. */
 const REPEAT_MS = 5100;
 const HOURS = Number(process.env["RECIPE_HOURS"] ?? 0.5);
 const METHODS = ["lock.lock", "election.campaign"];
@@ -39,7 +39,7 @@ async function start() {
   const { gateway, transport, subjects, network } = bench.parts;
   void new NatsApi(transport, {}, subjects, natsMethods(gateway, NO_LOGIN, 1000), () => undefined).start();
   const client = network.connect("client");
-  /** The calls without an answer, by their reply subjects. */
+  /** The calls without a response, by their reply subjects. */
   const open = new Set<string>();
   const answers = new Map<string, string>();
   client.subscribe("_INBOX.client.*", ({ subject, headers, payload }) => {

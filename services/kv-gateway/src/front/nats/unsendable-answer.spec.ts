@@ -1,6 +1,6 @@
 import { unsendableAnswer } from "./unsendable-answer";
 
-describe("an answer that is too large for one NATS message", () => {
+describe("a response that is too large for one NATS message", () => {
   it.each([
     ...["kv.range", "lease.timetolive", "lease.leases", "cluster.memberlist", "election.leader"],
     ...["maintenance.status", "maintenance.quotalist", "maintenance.events", "maintenance.revisiontimes"],

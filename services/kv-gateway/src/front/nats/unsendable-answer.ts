@@ -12,7 +12,7 @@ const ADVICE: Readonly<Record<string, string>> = {
 const ELSEWHERE = "ask over HTTP or with the client library, which take larger answers";
 
 /**
- * Returns the failure of a call whose answer doesn't fit into one message.
+ * Returns the failure of a call whose response doesn't fit into one message.
  *
  * @param name The method: `kv.range`.
  * @param bytesMax The largest message of the broker; `undefined`: unknown.
@@ -28,7 +28,7 @@ export function unsendableAnswer(name: string, bytes: number, bytesMax: number |
   };
 }
 
-/** Returns the failure of a range that was given up because its answer grew beyond `bytesMax`. */
+/** Returns the failure of a range that was given up because its response grew beyond `bytesMax`. */
 export function endlessAnswer(bytesMax: number): RequestFailure {
   const size = `its answer has more than the ${bytesMax} bytes that the broker carries in one message (max_payload)`;
   return refusal("kv.range", size);

@@ -23,7 +23,7 @@ export interface AuditedKey {
 
 /**
  * - `denied`: a check of users and permissions refused the request
- * - `unknown`: the request may have taken effect, but the caller got no answer that says so
+ * - `unknown`: the request may have taken effect, but the caller got no response that says so
  */
 export type AuditOutcome = "ok" | "denied" | "failed" | "unknown";
 
@@ -38,7 +38,7 @@ export interface AuditedRequest {
 
 /** One line of the audit log. */
 export interface AuditEntry extends AuditedRequest {
-  /** The time of the answer, in UTC. */
+  /** The time of the response, in UTC. */
   readonly time: string;
   /** The name of the gateway or member that wrote the entry. */
   readonly gateway: string;

@@ -46,7 +46,7 @@ export class AuditSearches {
   #start(): Worker {
     const worker = this.startThread();
     worker.on("message", (answer: AuditSearchAnswer) => {
-      // A late answer of a thread that has failed belongs to no waiting search.
+      // A late response of a thread that has failed belongs to no waiting search.
       if (worker === this.#worker) this.#waiting.shift()?.(answer);
     });
     worker.on("error", (error) => this.#ended(messageOf(error)));

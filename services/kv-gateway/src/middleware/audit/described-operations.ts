@@ -51,11 +51,11 @@ import { keyTextOf } from "./key-text";
 export interface DescribedOperation {
   readonly kind: AuditKind | ((request: Uint8Array) => AuditKind);
   /**
-   * @param answer The encoded answer; `undefined` without one, or if it comes in parts.
+   * @param answer The encoded response; `undefined` without one, or if it comes in parts.
    * @throws {DecodeError}
    */
   readonly describe?: (request: Uint8Array, answer: Uint8Array | undefined) => AuditedRequest;
-  /** True if the answer begins with etcd's header, which has the revision. */
+  /** True if the response begins with etcd's header, which has the revision. */
   readonly hasHeader?: boolean;
   /** True: the parts of the request have entries of their own. It gets one itself only if it fails before them. */
   readonly inParts?: true;
@@ -63,7 +63,7 @@ export interface DescribedOperation {
    * Other streams get their entry when they end.
    *
    * - `requests`: the requests of the stream have entries of their own, as if it were {@link inParts}
-   * - `endlessly`: the stream goes on until its caller leaves, so it has succeeded with its first answer
+   * - `endlessly`: the stream goes on until its caller leaves, so it has succeeded with its first response
    */
   readonly streams?: "requests" | "endlessly";
 }
@@ -98,7 +98,7 @@ const idOf = (id: WireInt64): string => hexId(unsignedId(id));
 /** The name of a lock or an election is a part of its keys. */
 const nameText = (name: Uint8Array): string => keyText(name.subarray(0, NAME_CHARACTERS_MAX));
 
-/** What the rows of `OPERATIONS` can't say: keys, details that come from the answer, and kinds that depend on the request. */
+/** What the rows of `OPERATIONS` can't say: keys, details that come from the response, and kinds that depend on the request. */
 const SPECIAL: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
   "etcdserverpb.KV/Range": {
     describe: (bytes) => ({ keys: [auditedKey("read", decodeRangeRequest(bytes))] }),

@@ -120,7 +120,7 @@ describe("the audit of requests", () => {
 
   // The second name is also a valid header with a revision.
   it.each(["east", "\u0018\u0007"])(
-    "takes no revision from an answer that begins with the site %j",
+    "takes no revision from a response that begins with the site %j",
     (site) => {
       const { SiteRequest, SiteResponse } = quorate.api.v1;
       const bench = new Bench();
@@ -189,7 +189,7 @@ describe("the audit of requests", () => {
     expect(bench.entries[2]!.details).toEqual({ branch: "unknown" });
   });
 
-  it("says how many keys were deleted, but not if the answer comes in parts", () => {
+  it("says how many keys were deleted, but not if the response comes in parts", () => {
     const bench = new Bench();
     const request = DeleteRangeRequest.encode({ key: utf8("a"), rangeEnd: utf8("b") }).finish();
     const bytes = DeleteRangeResponse.encode({ header, deleted: 2 }).finish();
@@ -332,7 +332,7 @@ describe("a bug in the audit of a request", () => {
     jest.restoreAllMocks();
   });
 
-  it.each(["Put", "DeleteRange"])("leaves the answer of a %s as it is, and marks its entry", (operation) => {
+  it.each(["Put", "DeleteRange"])("leaves the response of a %s as it is, and marks its entry", (operation) => {
     const bench = new Bench();
     const unreadable = ok(Uint8Array.of(0x0a, 0x7f));
     expect(bench.call(`etcdserverpb.KV/${operation}`, PUT, unreadable, { certifiedName: "ann" })).toBe(

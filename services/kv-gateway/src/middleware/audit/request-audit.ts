@@ -173,7 +173,7 @@ class AuditedCall implements CallObserver {
     this.#finish(request, { outcome: "ok" }, bytes, parts === undefined);
   }
 
-  /** An endless stream sends an answer. After the first one, only the loss of its permission gets a further entry. */
+  /** An endless stream sends a response. After the first one, only the loss of its permission gets a further entry. */
   served(request: Uint8Array): void {
     if (this.#isOver || this.#isServed) return;
     this.#finish(request, { outcome: "ok" });
@@ -194,7 +194,7 @@ class AuditedCall implements CallObserver {
     this.#finish(request, { outcome: "unknown", error: "caller-left" });
   }
 
-  /** @param isComplete False: only the header of the answer has come. */
+  /** @param isComplete False: only the header of the response has come. */
   #finish(request: Uint8Array, result: Result, answer?: Uint8Array, isComplete = true): void {
     if (this.#isServed && result.outcome !== "denied") return;
     const { kind, describe } = this.operation;

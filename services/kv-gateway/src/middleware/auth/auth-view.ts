@@ -46,7 +46,7 @@ export class AuthView {
   #isClosed = false;
   /** 0 until a member has answered. */
   clusterId = 0n;
-  /** Gets what each answer tells about quotas, once the cluster version has them. So following them needs no reads of its own. */
+  /** Gets what each response tells about quotas, once the cluster version has them. So following them needs no reads of its own. */
   onQuotaDigest: ((digest: number) => void) | undefined;
 
   constructor(

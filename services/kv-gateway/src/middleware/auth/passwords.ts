@@ -33,7 +33,7 @@ export interface PasswordComparison {
   readonly password: string;
   readonly hash: string;
   readonly requestBytes: number;
-  /** Called when a thread is free. False: the comparison is dropped without an answer. */
+  /** Called when a thread is free. False: the comparison is dropped without a response. */
   readonly isWanted: () => boolean;
 }
 
@@ -142,7 +142,7 @@ const PREFIX_CHARACTERS = 7;
 const NOBODYS_HASH = "N9qo8uLOickgx2ZMRZoMyeIjZAgcfl7p92ldGxad68LJZdL17lhWy";
 
 /**
- * Returns a hash with which the password of an unknown user is compared, so that the time of the answer doesn't tell who exists. It costs as
+ * Returns a hash with which the password of an unknown user is compared, so that the time of the response doesn't tell who exists. It costs as
  * much as that of some user, always the same one for a name.
  */
 export function hashForUnknown(name: string, users: Iterable<User>): string {

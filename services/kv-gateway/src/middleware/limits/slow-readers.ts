@@ -14,7 +14,7 @@ export interface SlowReadersDependencies {
   readonly limitReached: LimitListener;
 }
 
-/** The bytes of answers on a connection. */
+/** The bytes of responses on a connection. */
 export interface Backlog {
   readonly unsentBytes: number;
   /** Since the connection began. */
@@ -40,7 +40,7 @@ const SMALL_BYTES = 512 * 1024;
 /** How long a client may read nothing: while memory is full, and while it is short or other answers wait for it. */
 const STALL_MS = { full: { small: 300, large: 1500 }, needed: { small: 5000, large: 3000 } };
 
-/** Disconnects clients that have stopped to read their answers, but only when their memory is needed. Watchers resume where they were. */
+/** Disconnects clients that have stopped to read their responses, but only when their memory is needed. Watchers resume where they were. */
 export class SlowReaders {
   readonly #readers = new Set<Reader>();
   #timer: Timer | undefined;

@@ -19,7 +19,7 @@ function build() {
 }
 
 describe("countedMethod", () => {
-  it("counts a request and its answer, also if the rest of that comes in parts", () => {
+  it("counts a request and its response, also if the rest of that comes in parts", () => {
     const { meter, counted } = build();
     const parts = Object.create(AnswerParts.prototype, { counters: { value: [] } }) as AnswerParts;
     const method = countedMethod((_request, _context, done) => {

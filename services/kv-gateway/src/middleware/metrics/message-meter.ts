@@ -25,7 +25,7 @@ export class MessageMeter {
   }
 }
 
-/** Counts the request and the answer of each call. */
+/** Counts the request and the response of each call. */
 export function countedMethod(method: ApiMethod, meter: MessageMeter): ApiMethod {
   return (request, context, done) => {
     meter.received(request.length);

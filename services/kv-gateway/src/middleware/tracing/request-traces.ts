@@ -79,7 +79,7 @@ export class RequestTraces {
     };
   }
 
-  /** Streams of watchers and of renewals last for days, and their requests have spans. A stream gets one if it fails before any answer. */
+  /** Streams of watchers and of renewals last for days, and their requests have spans. A stream gets one if it fails before any response. */
   #tracingRefusal(operation: TracedOperation, method: StreamMethod): StreamMethod {
     return (context, sink) =>
       method(

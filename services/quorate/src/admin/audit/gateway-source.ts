@@ -8,7 +8,7 @@ import type { AuditSource, FoundEntries } from "./sources";
 export interface GatewaySourceDependencies {
   readonly transport: Transport;
   readonly subjects: Pick<Subjects, "auditSearch">;
-  /** Returns a new subject for answers. */
+  /** Returns a new subject for responses. */
   readonly newInbox: () => string;
   readonly clock?: Clock;
 }

@@ -124,7 +124,7 @@ export class BrokerConnection implements AsyncDisposable {
     });
   }
 
-  /** Returns a subject of this connection for the answers to one request. */
+  /** Returns a subject of this connection for the responses to one request. */
   newInbox(): string {
     this.#inboxes += 1;
     return `${this.inbox.slice(0, -1)}${this.#inboxes}`;

@@ -15,7 +15,7 @@ const CONTROL_LINE_BYTES = 4096;
 /** What a login has besides the permissions: the other claims, two signatures and the client's settings. */
 const LOGIN_OVERHEAD_BYTES = 1536;
 
-/** No user gets a response permission. It would expire, and the permissions for the inboxes already cover every answer. */
+/** No user gets a response permission. It would expire, and the permissions for the inboxes already cover every response. */
 export function jwtUsers(
   cluster: ClusterName,
   users: readonly (PlannedLogin & { readonly inbox: string })[],

@@ -15,10 +15,10 @@ export type Owner =
 /** Programs on the member's own machine connect to these. */
 const LOCAL_HOSTS = ["localhost", "127.0.0.1", "::1"];
 const PUBLIC = 0o644;
-/** Written last: a folder without it is unfinished. */
+/** Written last: a directory without it is unfinished. */
 const LAST = "ca.crt";
 
-/** A certificate in the folder of its owner: `NAME.crt` and `NAME.key`. */
+/** A certificate in the directory of its owner: `NAME.crt` and `NAME.key`. */
 interface Leaf {
   readonly name: "server" | "peer" | "client";
   readonly authority: CertificateAuthority;
@@ -26,7 +26,7 @@ interface Leaf {
 }
 
 /**
- * The files of `quorate certs`. Each owner has a folder with everything that it needs and nothing else. Clients and members have
+ * The files of `quorate certs`. Each owner has a directory with everything that it needs and nothing else. Clients and members have
  * different CAs: whoever has a certificate of the members' CA can act as a member.
  */
 export class CertificateFolder {
@@ -122,7 +122,7 @@ export class CertificateFolder {
     this.#shareWithAll();
   }
 
-  /** Revokes all certificates that a client has ever got here. Its folder goes, so that it isn't renewed with the others. */
+  /** Revokes all certificates that a client has ever got here. Its directory goes, so that it isn't renewed with the others. */
   revoke(client: string): void {
     const issued = readSmallFile(this.#issuedPath)
       .toString()

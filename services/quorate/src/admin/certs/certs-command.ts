@@ -176,7 +176,7 @@ function print(text: string): void {
   process.stdout.write(`${text}\n`);
 }
 
-/** The options of a member that use the files in its folder. */
+/** The options of a member that use the files in its directory. */
 export const MEMBER_FILES: readonly (readonly [flag: string, file: string])[] = [
   ["--cert-file", "server.crt"],
   ["--key-file", "server.key"],
@@ -192,7 +192,7 @@ const CLIENT_FILES: readonly (readonly [flag: string, file: string])[] = [
   ["--key", "client.key"],
 ];
 
-/** Returns the command line that uses an owner's certificates. @param folder The owner's folder. */
+/** Returns the command line that uses an owner's certificates. @param folder The owner's directory. */
 function optionsText({ kind, name }: Pick<Owner, "kind" | "name">, folder: string): string {
   const [command, files] =
     kind === "members"

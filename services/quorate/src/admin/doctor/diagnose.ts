@@ -32,7 +32,7 @@ import { gatewayChoiceFindings } from "./gateway-choice";
 export interface ExaminedMember {
   readonly member: Member;
   readonly status: MemberStatus | undefined;
-  /** Why there is no answer. */
+  /** Why there is no response. */
   readonly silence: string | undefined;
   /** The member in the cluster's own overview. etcd has none. */
   readonly seen?: MemberOverview | undefined;
@@ -92,7 +92,7 @@ export function diagnose(facts: ClusterFacts): Finding[] {
     .sort((a, b) => SEVERITY[a.state] - SEVERITY[b.state]);
 }
 
-/** Makes an overview for a cluster that gives none, from the answers at the client addresses. */
+/** Makes an overview for a cluster that gives none, from the responses at the client addresses. */
 function overviewFromStatuses({ members, alarms }: ClusterFacts): BasicOverview {
   const committed = maxOf(members.map(({ status }) => status?.raftIndex ?? 0));
   return {
@@ -147,7 +147,7 @@ function majorityFinding(overview: BasicOverview, facts: ClusterFacts): Finding 
   return { subject: "majority", state, text, ...(state !== "ok" && { remedy }) };
 }
 
-/** Returns the fault tolerance of the whole cluster, unless the finding about the majority or `problemsOf` has the answer. */
+/** Returns the fault tolerance of the whole cluster, unless the finding about the majority or `problemsOf` has the response. */
 function faultToleranceFindings(overview: Overview): Finding[] {
   if (reserveOf(overview.members).spare <= 0 || singleServiceProblem(overview)) return [];
   const { text } = faultToleranceOf(overview);

@@ -24,7 +24,7 @@ function overview(ids: string, histories?: Histories): Overview {
   };
 }
 
-describe("an answer at a member's client address", () => {
+describe("a response at a member's client address", () => {
   const own = { status: statusOf(2n), overview: overview("23-", [{ clusterId: "9", mark: 1 }]) };
   const recoveredAt = (index: number): Overview =>
     overview("3", [{ clusterId: "8" }, { clusterId: "9", mark: 1, fork: { term: 2, index, revision: 5 } }]);

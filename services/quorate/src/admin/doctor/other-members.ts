@@ -77,7 +77,7 @@ const OTHER_CLUSTER: Readonly<Record<Relation, string>> = {
 };
 
 /**
- * Returns a problem if the answers come from more than one cluster.
+ * Returns a problem if the responses come from more than one cluster.
  *
  * @param own What the examined member has answered.
  * @param overviewOf Without a URL, it asks the examined member again.
@@ -119,7 +119,7 @@ export async function keptBySilentMembers(
 ): Promise<Finding[]> {
   const silent = overview?.members.filter(({ state }) => state === undefined) ?? [];
   if (silent.length === 0) return [];
-  // The other findings matter more, so they don't depend on this answer.
+  // The other findings matter more, so they don't depend on this response.
   const events = (await client.inspection.events().catch(() => undefined))?.events ?? [];
   return silent
     .flatMap(

@@ -9,7 +9,7 @@ import {
 import { compareBytes } from "@quorate/base";
 import { keyPages } from "./key-pages";
 
-/** A fake client, whose answers have a maximum size. */
+/** A fake client, whose responses have a maximum size. */
 class Store {
   readonly asked: { readonly limit: number; readonly revision: number }[] = [];
   revision = 9;

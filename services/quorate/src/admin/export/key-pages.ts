@@ -62,7 +62,7 @@ function limitFor(keyValues: readonly KeyValue[]): number {
   return Math.max(1, Math.min(PAGE_KEYS_MAX, Math.floor((PAGE_BYTES * keyValues.length) / (bytes + 1))));
 }
 
-/** Returns `undefined` if the answer would be too large. Then the limit must be lower. */
+/** Returns `undefined` if the response would be too large. Then the limit must be lower. */
 async function pageOf(
   client: Pick<QuorateClient, "range">,
   range: KeyRange,

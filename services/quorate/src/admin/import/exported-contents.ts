@@ -27,7 +27,7 @@ export class ExportedContents implements ImportSource {
   readonly users: ExportedUsers | undefined;
   readonly quotas: ExportedQuota[] = [];
 
-  /** @param options.checkHash False for a file that was edited by hand. @throws {CommandError} The file is damaged. */
+  /** @param options.checkHash False for a file that was edited by hand. @throws {CommandError} The file is corrupt. */
   constructor(
     private readonly file: InputFile,
     options: { readonly checkHash: boolean },

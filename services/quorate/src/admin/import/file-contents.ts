@@ -17,7 +17,7 @@ import type { ImportSource } from "./import-source";
 import { refuseStaleDatabase, type StaleFlags } from "./stale-database";
 import { TypedContents } from "./typed-contents";
 
-/** Finds out what a file is, and checks it. @throws {CommandError} It is damaged, or of a kind that can't be imported. */
+/** Finds out what a file is, and checks it. @throws {CommandError} It is corrupt, or of a kind that can't be imported. */
 export function contentsOf(
   file: InputFile,
   options: StaleFlags & { readonly checkHash: boolean },
@@ -62,7 +62,7 @@ function otherKind({ path }: InputFile, kind: string): CommandError {
   ]);
 }
 
-/** @throws {CommandError} The file is damaged. */
+/** @throws {CommandError} The file is corrupt. */
 function readable<T>(path: string, read: () => T): T {
   try {
     return read();

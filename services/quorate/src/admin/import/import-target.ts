@@ -82,7 +82,7 @@ export class ImportTarget {
       return true;
     } catch (error) {
       if (!(error instanceof QuorateError) || error.failure !== "lease-exists") throw error;
-      return attempts > 1; // the answer to an earlier attempt was lost
+      return attempts > 1; // the response to an earlier attempt was lost
     }
   }
 

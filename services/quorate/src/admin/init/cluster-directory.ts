@@ -39,7 +39,7 @@ export class ClusterDirectory {
     this.#certificates = new CertificateFolder(join(this.#admin, "certs"));
   }
 
-  /** @returns `undefined` before the first run. @throws {CommandError} The directory has other files, or a damaged plan. */
+  /** @returns `undefined` before the first run. @throws {CommandError} The directory has other files, or a corrupt plan. */
   readPlan(): ClusterPlan | undefined {
     const plan = new AdminFiles(this.#admin).readPlan();
     // An interrupted first run may have left `admin/`, with half a plan.

@@ -80,7 +80,7 @@ export function moveLeaderCommand(): Command {
           await client.membership.moveLeader(id, options);
           return leaderId;
         },
-        // etcd's answer is empty.
+        // etcd's response is empty.
         (from, format) =>
           format === "json"
             ? jsonLine({})

@@ -92,7 +92,7 @@ function unread({ target, revision }: KnownTarget, error: unknown): FoundBackup 
 }
 
 /**
- * Returns the newest backup. That may be of a copy of the cluster which uses the same store, so the newest one of the folders' own cluster
+ * Returns the newest backup. That may be of a copy of the cluster which uses the same store, so the newest one of the directories' own cluster
  * is returned, too.
  */
 async function backupsIn(
@@ -146,7 +146,7 @@ function clusterIn(folder: string): (ClusterIdentity & { readonly name: string |
   return clusterId === undefined ? undefined : { clusterId, mark: lineage?.mark, name: identity?.cluster };
 }
 
-/** The recovery ranks the newest history against the disks. Among clusters that ran at the same time, only the folders' own one or its successor is meant. */
+/** The recovery ranks the newest history against the disks. Among clusters that ran at the same time, only the directories' own one or its successor is meant. */
 function historyFor(
   histories: readonly History<Manifest>[],
   cluster: ClusterIdentity | undefined,

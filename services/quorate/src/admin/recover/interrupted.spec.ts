@@ -50,7 +50,7 @@ describe("an interrupted recovery", () => {
     ]);
   });
 
-  it("is withdrawn if the data are damaged, and moves nothing", async () => {
+  it("is withdrawn if the data are corrupt, and moves nothing", async () => {
     writeFileSync(join(folder, "member/state/CURRENT"), "damaged");
     writeOrder(folder, AGAIN);
     await expect(carryOutOrder(folder)).rejects.toThrow();

@@ -12,7 +12,7 @@ import {
 } from "@quorate/member-folder";
 import { answerOfCopy, openMemberCopy, writtenAtIn, type StoppedAnswer } from "@quorate/raft-node";
 
-/** Reads data that no process uses, without changing them. @throws They are damaged, or of a newer build. */
+/** Reads data that no process uses, without changing them. @throws They are corrupt, or of a newer build. */
 export async function readStopped(
   nodeDir: string,
   folder: string,
@@ -22,7 +22,7 @@ export async function readStopped(
   return answerOfCopy(copy, record, { where: nodeDir, folder, writtenAt: writtenAtIn(nodeDir, copy) });
 }
 
-/** Reads the data that members have given up in this folder. They are all that is left if their replacement is lost too early. */
+/** Reads the data that members have given up in this directory. They are all that is left if their replacement is lost too early. */
 export async function readQuarantined(folder: string): Promise<SurveyAnswer[]> {
   const nodeDirs = [
     dataPlaceAt(folder).nodeDir,

@@ -34,7 +34,7 @@ const ANSWER_MS = 2000;
 const SURVEY_MS = 8000;
 
 /**
- * Asks the folders, the members that their brokers reach, and then all others at their addresses. Nothing is changed.
+ * Asks the directories, the members that their brokers reach, and then all others at their addresses. Nothing is changed.
  *
  * @param ignoresOthers See {@link joinAnswers}.
  */
@@ -93,7 +93,7 @@ async function askFolder(folder: string, flags: ConnectionFlags): Promise<Survey
   const memberId = (place.isSeparateNode ? anchorOf(nodeDir) : record.identity)?.memberId;
   if (memberId === undefined) return [];
   const name = record.identity?.name ?? hexId(memberId);
-  // The secret in a member's folder lets its owner ask the members themselves, without a user or a certificate.
+  // The secret in a member's directory lets its owner ask the members themselves, without a user or a certificate.
   const login = memberLogin(folder, "admin", "inner");
   const holder = holderOf(folder);
   const [heard] = (login && (await askBrokers(login, [memberId]).catch(() => []))) ?? [];

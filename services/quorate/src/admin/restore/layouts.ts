@@ -25,7 +25,7 @@ export interface Layout {
   readonly cluster: string;
   readonly clusterId: bigint;
   readonly members: readonly RestoredMember[];
-  /** The members whose data are restored, each with its folder in the data directory. */
+  /** The members whose data are restored, each with its directory in the data directory. */
   readonly places: readonly { readonly memberId: bigint; readonly directory: string }[];
   /** Writes the other files of the data directory, after the members' data. */
   finish(directory: string): void | Promise<void>;
@@ -171,7 +171,7 @@ function devLayout(flags: RestoreFlags): Layout {
   };
 }
 
-/** Returns the members' folders with their whole paths. */
+/** Returns the members' directories with their whole paths. */
 export function placesIn(layout: Layout, directory: string): Layout["places"] {
   return layout.places.map((place) => ({ ...place, directory: join(directory, place.directory) }));
 }

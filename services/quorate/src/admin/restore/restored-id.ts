@@ -3,7 +3,7 @@ import { foundedClusterId } from "@quorate/member-folder";
 
 /**
  * Returns the cluster id for a restore under the former name. With the same name and members, the derived id may be that of an earlier
- * cluster. The backups of both would be in one folder, where only the id tells them apart, and a chain could mix their data. The new id
+ * cluster. The backups of both would be in one directory, where only the id tells them apart, and a chain could mix their data. The new id
  * can't be random, because each member is restored on its own machine.
  *
  * @param backup The id of the last backup that is restored.

@@ -97,7 +97,7 @@ async function check(
 /** Flags that a member refuses are findings, too. The other checks then go on without them, so that one run names everything. */
 function optionsToCheck(words: readonly string[]): {
   readonly parsed: ReturnType<typeof parseMemberOptions> | undefined;
-  /** Only the flags that name the folder count. */
+  /** Only the flags that name the directory count. */
   readonly isPartial: boolean;
   readonly findings: readonly Finding[];
 } {

@@ -132,7 +132,7 @@ describe("the writes of an undo", () => {
     expect(Object.values(await run())).toEqual(["changed", "orphan"]);
   });
 
-  it("count as done if only their answer was lost", async () => {
+  it("count as done if only their response was lost", async () => {
     expect(Object.values(await cluster(steps, { losesAnswer: true }).run())).toEqual([
       "create",
       "create",

@@ -143,7 +143,7 @@ class UndoWriter {
         return void unchanged.add(step);
       const isSame = current !== undefined && (await this.#isSameObject(step, current));
       if (!isSame) this.#lost.add(step);
-      // An attempt whose answer was lost may have written it, and a controller may have changed it since.
+      // An attempt whose response was lost may have written it, and a controller may have changed it since.
       const hasOldValue = current !== undefined && equalBytes(current.value, step.past.value);
       const isWritten =
         current !== undefined &&

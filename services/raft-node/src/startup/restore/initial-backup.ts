@@ -8,9 +8,9 @@ import { openBackup, type BackupPlace } from "./open-backup";
 import { restoreMembers } from "./restore-members";
 
 /**
- * Restores `--initial-backup` for a founder, into a directory that is emptied first.
+ * Restores `--initial-backup` for an initial member, into a directory that is emptied first.
  *
- * @param record Has the agreement of the founders.
+ * @param record Has the agreement of the initial members.
  */
 export async function stageInitialBackup(
   directory: string,
@@ -21,9 +21,9 @@ export async function stageInitialBackup(
   const { name, cluster, givenIds, givenPeers: peers } = options;
   const place = placeOfInitialBackup(options);
   const { id } = place;
-  // The brokers' addresses may differ between founders, but all must restore the same list.
+  // The brokers' addresses may differ between initial members, but all must restore the same list.
   const members = options.initialCluster.map((founder) => ({ peerUrls: [], ...founder }));
-  // Founders with another backup or other directories get another cluster id, so their logs never mix with this one. If the flags give
+  // Initial members with another backup or other directories get another cluster id, so their logs never mix with this one. If the flags give
   // the id, the cluster's mark does that, which comes from `source`.
   const clusterId = givenIds?.clusterId ?? foundedClusterId([agreement!.clusterId], new Map([[0n, id]]));
   const source = givenIds === undefined ? id : `${id} ${lineageMarkOf(agreement!.directories)}`;

@@ -16,7 +16,7 @@ import { areBackupsGivenUp, type Answers, type Flags, type ListedBackups } from 
 import { lastBackupOf } from "./last-backup";
 import { openBackup, type BackupPlace } from "./open-backup";
 
-/** Call it before the founders agree. Later, the backups of the new cluster itself would count. @throws As `openBackup`. */
+/** Call it before the initial members agree. Later, the backups of the new cluster itself would count. @throws As `openBackup`. */
 export async function judgeInitialBackup(
   place: BackupPlace,
   { cluster, ignoreBackupsUntil }: Pick<Flags, "cluster" | "ignoreBackupsUntil">,

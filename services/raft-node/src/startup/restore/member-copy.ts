@@ -75,7 +75,7 @@ const UNCHANGING = /\.(?:sst|blob)$/;
  * Reads a stopped member without changing it. Entries that it didn't know to be committed count too, as for `--force-new-cluster`.
  *
  * @param scratch A directory on the same disk. It is emptied now, and removed at the end.
- * @throws The data are damaged, or of a newer build.
+ * @throws The data are corrupt, or of a newer build.
  */
 export async function openMemberCopy(
   nodeDir: string,
@@ -132,7 +132,7 @@ export async function isLogInUse(nodeDir: string): Promise<boolean> {
     await using _log = await RocksLogStorage.open({ directory });
     return false;
   } catch (error) {
-    // The lock comes first, so nobody uses a log that is found damaged.
+    // The lock comes first, so nobody uses a log that is found corrupt.
     return error instanceof StorageLockedError;
   }
 }
