@@ -296,7 +296,8 @@ async function gatewayMetrics() {
 /** Of a member with one peer, which answers. */
 function nodeMetrics() {
   const registry = new Catalogue();
-  const [self, peer] = [memberId(1), memberId(2)];
+  const self = memberId(1);
+  const peer = memberId(2);
   const traffic = new PeerTraffic();
   traffic.of(peer);
   const meters = new ThreadMeters();

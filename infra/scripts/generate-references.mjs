@@ -5,7 +5,8 @@ import { projects, root } from "./projects.mjs";
 
 const all = projects();
 const products = all.filter(({ layer }) => layer !== "tests");
-const [libsTests, servicesTests] = [{ folder: "libs" }, { folder: "services" }];
+const libsTests = { folder: "libs" };
+const servicesTests = { folder: "services" };
 writeReferences("infra/tsconfig.build.json", all);
 writeReferences(
   "libs/tsconfig.json",

@@ -135,7 +135,8 @@ const scenes: Readonly<Record<string, Scene>> = {
   },
 };
 
-const [lockName, electionName] = ["aHR0cC1sb2Nr", "aHR0cC1lbGVjdGlvbg=="]; // http-lock, http-election
+const lockName = "aHR0cC1sb2Nr";
+const electionName = "aHR0cC1lbGVjdGlvbg=="; // http-lock, http-election
 const lockKey = "aHR0cC1sb2NrLzdi"; // http-lock/7b
 const leader = { name: electionName, key: "aHR0cC1lbGVjdGlvbi83Yg==", lease: "123" };
 

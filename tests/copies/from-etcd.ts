@@ -12,7 +12,8 @@ const ONLY_LOG = ["--backend-batch-interval", "1h", "--backend-batch-limit", "10
 export async function copyFromEtcd(stage: Stage): Promise<void> {
   await using members = await MemberCluster.plan({ members: 1, flags: [...FLAGS, ...ONLY_LOG] });
   await using etcd = new EtcdMembers(members);
-  const [file, folder] = [stage.path("etcd.db"), stage.path("etcd")];
+  const file = stage.path("etcd.db");
+  const folder = stage.path("etcd");
   etcd.start("m1");
   let server = await serverOf(members, "m1");
   for (const kind of KINDS.filter(({ isOwn }) => isOwn !== true)) {

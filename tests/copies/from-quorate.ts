@@ -51,7 +51,8 @@ export class QuorateSource implements AsyncDisposable {
     await server.call("cluster/member/add", { peerURLs: [members.planOf("m2").peerUrl], isLearner: true });
     members.start("m2");
     await eventually("the learner to join", WITHIN, () => idOf("m2", server));
-    const [leader, learner] = [await idOf("m1", server), await idOf("m2", server)];
+    const leader = await idOf("m1", server);
+    const learner = await idOf("m2", server);
     await eventually("the learner to catch up", WITHIN, () => rowsOf(learner, this.#broker));
 
     for (const kind of KINDS) {
@@ -115,7 +116,8 @@ export class QuorateSource implements AsyncDisposable {
   /** Makes the learner the only member. @returns What it serves. */
   async servedByLearner(): Promise<Contents> {
     const server = await serverOf(this.members, "m1");
-    const [leader, learner] = [await idOf("m1", server), await idOf("m2", server)];
+    const leader = await idOf("m1", server);
+    const learner = await idOf("m2", server);
     await eventually(
       "the learner to be promoted",
       WITHIN,

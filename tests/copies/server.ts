@@ -79,7 +79,8 @@ export class Server {
 
   /** The oldest revision that can be read. */
   async oldestRevision(): Promise<number> {
-    let [low, high] = [1, await this.revision()];
+    let low = 1;
+    let high = await this.revision();
     while (low < high) {
       const middle = Math.floor((low + high) / 2);
       try {

@@ -363,7 +363,8 @@ async function loseMainSite(scenario: Scenario): Promise<void> {
 /** Makes the standbys the cluster while the main site is down, and then starts that site again. */
 async function failOver(scenario: Scenario): Promise<void> {
   const { installation, application } = scenario;
-  const [at, goneAt] = [installation.standbys[0]!, performance.now()];
+  const at = installation.standbys[0]!;
+  const goneAt = performance.now();
   await untilLeaderMissed(installation.operator, at.name);
   const output = await installation.command(at, "site", "failover", "--yes");
   application.ledger.announce({ goneAt, keptRevision: keptRevisionIn(output) });

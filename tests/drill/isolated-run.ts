@@ -46,7 +46,8 @@ async function setUp(
   await network.addThisProcess(`${OWN_IP}/24`);
   const machines: Machine[] = [];
   for (let number = 1; number <= MACHINES[topology]; number += 1) {
-    const [name, ip] = [`m${number}`, `10.9.0.${number}`];
+    const name = `m${number}`;
+    const ip = `10.9.0.${number}`;
     const host = await network.addHost(name, `${ip}/24`);
     machines.push({
       name,

@@ -30,7 +30,8 @@ export async function rotateCertificates(scenario: Scenario): Promise<void> {
 
 export async function rotatePasswords(scenario: Scenario): Promise<void> {
   const { installation, application } = scenario;
-  const [at, old] = [installation.voters[0]!, await application.password];
+  const at = installation.voters[0]!;
+  const old = await application.password;
   const change = async (name: string): Promise<string> => {
     const password = randomUUID();
     await installation.operator.client(at.name).call(authMethods.changePassword, { name, password });

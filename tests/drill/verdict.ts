@@ -53,12 +53,14 @@ export async function judge(
   const scenario = { ...setting, failure };
   const counted = (): Progress[] => [progress, ...(clients?.progress ?? [])];
   const parts = (): Part[] => counted().flatMap((one) => one.parts);
-  const [from, sessionsLost] = [performance.now(), etcd.sessionsLost];
+  const from = performance.now();
+  const sessionsLost = etcd.sessionsLost;
   const isPlayed =
     (await check(scenario, "stalled", async () => clients?.start())) &&
     (await check(scenario, "operator", () => play(scenario)));
   const duringEvent = findings.length;
-  let [lost, to] = [0, performance.now()];
+  let lost = 0;
+  let to = performance.now();
   if (isPlayed) {
     const stalled = await application.stalledParts(parts());
     findings.push(...stalled);
@@ -121,7 +123,8 @@ export function judgeSingleFailure(
   fault: Period,
 ): Waits {
   // A call that begins just before the fault or the repair may be held up by it. So each period ends that much earlier.
-  const [faultAt, repairAt] = [fault.from - PROMPT_MS, fault.to - PROMPT_MS];
+  const faultAt = fault.from - PROMPT_MS;
+  const repairAt = fault.to - PROMPT_MS;
   const before = waitsOf(parts, { from: event.from, to: faultAt }, longestWait);
   const waits = waitsOf(parts, { from: fault.from, to: repairAt }, waitAfterFault);
   const later = waitsOf(parts, { from: repairAt, to: event.to }, longestWait);
@@ -265,7 +268,8 @@ async function untilAuditedAndTraced({
   installation: { profile, machines },
   application,
 }: Scenario): Promise<void> {
-  const [batches, { key }] = [profile.traceBatches, application.etcd.puts.acknowledged.at(-1)!];
+  const batches = profile.traceBatches;
+  const { key } = application.etcd.puts.acknowledged.at(-1)!;
   await eventually(`an audit record of ${key}`, WAIT, () =>
     machines.some((machine) => readFileSync(profile.auditLogOf(machine)).includes(`"${key}"`)),
   );

@@ -129,7 +129,8 @@ function nameOf({ key, revision }: AcknowledgedWrite): string {
 }
 
 function differences(written: readonly string[], seen: readonly string[]): string[] {
-  const [wanted, found] = [new Set(written), new Set(seen)];
+  const wanted = new Set(written);
+  const found = new Set(seen);
   return [
     ...written.filter((name) => !found.has(name)).map((name) => `no event of ${name}`),
     ...seen

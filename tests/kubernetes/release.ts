@@ -120,7 +120,8 @@ export class Release {
   async untilSettled(count: number): Promise<string[]> {
     await this.kubectl(`rollout status statefulset/${NAME} --timeout 8m`);
     const ids = await until(`${count} voters, and only ready pods`, async () => {
-      const [members, pods] = [await this.members(), await this.pods("member")];
+      const members = await this.members();
+      const pods = await this.pods("member");
       const areVoters = members.length === count && members.every(({ isLearner }) => !isLearner);
       return (
         areVoters &&

@@ -85,7 +85,8 @@ export class WatchedPair {
       const actual = this.#quorate.heard.get(id)!;
       const count = Math.min(expected.events.length, actual.events.length);
       for (let at = 0; at < count; at += 1) {
-        const [should, is] = [expected.events[at]!.text, actual.events[at]!.text];
+        const should = expected.events[at]!.text;
+        const is = actual.events[at]!.text;
         if (should !== is) return `watcher ${id} was sent the event ${is}, but etcd's is ${should}`;
       }
       expected.events = expected.events.slice(count);

@@ -57,7 +57,8 @@ async function main(): Promise<void> {
   if (values.help) return console.log(usage);
   const chosen = shardOf(mutantsOf(names), values.shard);
   if (values.list) return chosen.forEach(({ name, breaks }) => console.log(`${name}: ${breaks}`));
-  const [seeds, jobs] = [Number(values.seeds), Number(values.jobs)];
+  const seeds = Number(values.seeds);
+  const jobs = Number(values.jobs);
   if (!(seeds >= 1) || !(jobs >= 1)) throw new TypeError("--seeds and --jobs are numbers from 1 on");
   const { specs: specsOnly, markdown, caught: caughtFile, failures: failuresFile } = values;
   const earlier = caughtFile && existsSync(caughtFile) ? readFileSync(caughtFile, "utf8").split("\n") : [];

@@ -2,8 +2,10 @@
 import { createSocket } from "node:dgram";
 
 const HEADER_BYTES = 12;
-const [SRV, INTERNET] = [33, 1];
-const [FOUND, NO_SUCH_NAME] = [0x8180, 0x8183];
+const SRV = 33;
+const INTERNET = 1;
+const FOUND = 0x8180;
+const NO_SUCH_NAME = 0x8183;
 
 const words = (...values) => Buffer.from(values.flatMap((value) => [value >> 8, value & 0xff]));
 const encoded = (name) =>

@@ -29,11 +29,9 @@ const PROCESSES = 10;
 const LONE_JOBS = 20;
 /** So long after a job its worker waits for the next one. */
 const IDLE_MS = 30;
-const [ADDED, WORKED, LONE] = [
-  "jobs added",
-  "jobs taken and finished",
-  "a lone job from add to its handler, ms",
-];
+const ADDED = "jobs added";
+const WORKED = "jobs taken and finished";
+const LONE = "a lone job from add to its handler, ms";
 
 /** A process of the application. It takes one call at a time. */
 class Remote implements AsyncDisposable {
@@ -114,7 +112,8 @@ async function drain(workers: readonly Remote[], concurrency: number, jobs: numb
     (await Promise.all(workers.map((worker) => worker.ask("stop")))).flat(),
   ).sort();
   if (times.length !== jobs) throw new Error(`${jobs} jobs were handled ${times.length} times`);
-  const [from, to] = [Math.floor(0.1 * jobs), Math.floor(0.9 * jobs)];
+  const from = Math.floor(0.1 * jobs);
+  const to = Math.floor(0.9 * jobs);
   return (1000 * (to - from)) / (times[to]! - times[from]!);
 }
 
@@ -155,7 +154,9 @@ async function main(): Promise<void> {
       idle: { type: "string", default: "61" },
     },
   });
-  const [rounds, calls, names] = [Number(values.rounds), Number(values.calls), values.only.split(",")];
+  const rounds = Number(values.rounds);
+  const calls = Number(values.calls);
+  const names = values.only.split(",");
   if (!(rounds >= 1) || !(calls >= CALLERS))
     throw new TypeError(`--rounds is at least 1, and --calls at least ${CALLERS}`);
   if (!names.every((name) => name in SERVERS)) throw new TypeError("--only has an unknown name");

@@ -133,7 +133,8 @@ class BigStore implements Disposable {
   async printSpace(): Promise<void> {
     const { dbSize, dbSizeOnDisk, dbSizeInUse } = await this.#client.status();
     const pid = this.cluster.pidOf("m1")!;
-    const [disk, data] = [(Number(dbSizeOnDisk) || Number(dbSize)) / 1e9, Number(dbSizeInUse) / 1e9];
+    const disk = (Number(dbSizeOnDisk) || Number(dbSize)) / 1e9;
+    const data = Number(dbSizeInUse) / 1e9;
     console.log(
       `${data.toFixed(1)} GB take ${disk.toFixed(1)} GB on disk (${(disk / data).toFixed(2)}x); ` +
         `${readdirSync(`/proc/${pid}/fd`).length} open files; at most ${peakMemoryMib(pid).toFixed(0)} MiB of memory`,

@@ -106,7 +106,8 @@ async function latencyTable(stores: readonly BulkStore[], rounds: number): Promi
     for (const { store, traffic, samples } of inTurns(loads, round)) {
       const sample: Record<string, number> = {};
       const during = async <T>(name: string, work: Promise<T>): Promise<T> => {
-        const [writes, begunAt] = [new Array<number>(), performance.now()];
+        const writes = new Array<number>();
+        const begunAt = performance.now();
         let isDone = false;
         const done = work.finally(() => (isDone = true));
         while (!isDone) {
@@ -146,7 +147,8 @@ async function main(): Promise<void> {
       latency: { type: "string" },
     },
   });
-  const [megabytes, rounds] = [Number(values.megabytes), Number(values.rounds)];
+  const megabytes = Number(values.megabytes);
+  const rounds = Number(values.rounds);
   if (!(megabytes >= 1 && rounds >= 1))
     throw new TypeError("--megabytes and --rounds need numbers from 1 on");
   await using stack = new AsyncDisposableStack();

@@ -101,7 +101,8 @@ class Bench {
     const median = (costs: readonly Cost[], of: (cost: Cost) => number): number =>
       percentile(Float64Array.from(costs, of).sort(), 0.5);
     const pair = (of: (cost: Cost) => number): string => {
-      const [without, withAgent] = [median(samples.without, of), median(samples.with, of)];
+      const without = median(samples.without, of);
+      const withAgent = median(samples.with, of);
       return `${without.toFixed(1)} → ${withAgent.toFixed(1)} (${(withAgent / without).toFixed(2)})`;
     };
     const leader = await this.members.leader();

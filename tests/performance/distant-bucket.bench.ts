@@ -27,7 +27,8 @@ async function main(): Promise<void> {
   const { values } = parseArgs({
     options: { delay: { type: "string", default: "300" }, seconds: { type: "string", default: "220" } },
   });
-  const [delayMs, seconds] = [Number(values.delay), Number(values.seconds)];
+  const delayMs = Number(values.delay);
+  const seconds = Number(values.seconds);
   if (!(delayMs >= 0 && seconds >= 1)) throw new TypeError("--delay and --seconds need numbers");
   Object.assign(process.env, S3_CREDENTIALS);
   await using stack = new AsyncDisposableStack();

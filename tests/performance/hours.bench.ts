@@ -23,7 +23,9 @@ async function main(): Promise<void> {
       program: { type: "string" },
     },
   });
-  const [nodes, hours, speed] = [Number(values.nodes), Number(values.hours), Number(values.speed)];
+  const nodes = Number(values.nodes);
+  const hours = Number(values.hours);
+  const speed = Number(values.speed);
   if (!(nodes >= 1 && hours > 0 && speed >= 1)) throw new TypeError("an option has a wrong value");
   await using cleanUp = new AsyncDisposableStack();
   const build = values.program && resolve(values.program);

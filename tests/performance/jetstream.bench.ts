@@ -120,7 +120,8 @@ function options(): { readonly rounds: number; readonly seconds: number } {
   const { values } = parseArgs({
     options: { rounds: { type: "string", default: "3" }, seconds: { type: "string", default: "1" } },
   });
-  const [rounds, seconds] = [Number(values.rounds), Number(values.seconds)];
+  const rounds = Number(values.rounds);
+  const seconds = Number(values.seconds);
   if (!(rounds >= 1) || !(seconds > 0)) throw new TypeError("--rounds and --seconds are positive numbers");
   return { rounds, seconds };
 }

@@ -80,7 +80,8 @@ class ConfigMaps implements Disposable {
   /** @throws {Error} A call failed. */
   async load(verb: Verb, callers: number, calls: number): Promise<Loaded> {
     const latencies: number[] = [];
-    const [from, cpuBefore] = [performance.now(), process.cpuUsage()];
+    const from = performance.now();
+    const cpuBefore = process.cpuUsage();
     let next = 0;
     const caller = async (): Promise<void> => {
       while (next < calls) {

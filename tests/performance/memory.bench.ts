@@ -88,7 +88,9 @@ async function main(): Promise<void> {
   for (const name of values.only?.split(",") ?? Object.keys(steps)) {
     const step = steps[name];
     if (step === undefined) throw new TypeError(`There is no step ${name}.`);
-    const [startedAt, cpuBefore, refusedBefore] = [performance.now(), cpuSeconds(), load.refused];
+    const startedAt = performance.now();
+    const cpuBefore = cpuSeconds();
+    const refusedBefore = load.refused;
     await step();
     const all = pids.map(takeTreeMemory);
     const sizes = (["peak", "resident", "anonymous"] as const).map((kind) =>

@@ -62,7 +62,8 @@ async function main(): Promise<void> {
   }
 
   const restore = async (build: string | undefined, { id }: Manifest): Promise<number> => {
-    const [dataDir, begunAt] = [join(folder.path, "restored"), performance.now()];
+    const dataDir = join(folder.path, "restored");
+    const begunAt = performance.now();
     const flags = ["--from", targetAt(proxy.url), "--backup", id, "--data-dir", dataDir];
     const words = ["--max-semi-space-size=8", serviceMain("quorate", build), "restore", ...flags];
     const { exitCode, stderr } = await run(nodeExecutable, words, { timeoutMs: 3_600_000 });
@@ -81,7 +82,8 @@ async function main(): Promise<void> {
       full.push(await restore(build, chain[0]!));
       all.push(await restore(build, chain.at(-1)!));
     }
-  const [fullBytes, allBytes] = [chain[0]!.rowBytes, chain.reduce((sum, { rowBytes }) => sum + rowBytes, 0)];
+  const fullBytes = chain[0]!.rowBytes;
+  const allBytes = chain.reduce((sum, { rowBytes }) => sum + rowBytes, 0);
   const rows = builds.map(({ build = "this one", full, all }) => [
     build,
     ...[full, all].map((seconds) => median(seconds).toFixed(1)),

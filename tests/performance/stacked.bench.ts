@@ -53,7 +53,8 @@ async function main(): Promise<void> {
   if (values.kubernetes && tool !== undefined) throw new TypeError("choose one source of load");
   const suite = values.kubernetes ? kubernetesLoad : tool === undefined ? ownGenerator : etcdLoadTool(tool);
   if (values.list) return console.log(suite.scenarioNames.join("\n"));
-  const [rounds, seconds] = [Number(values.rounds), Number(values.seconds)];
+  const rounds = Number(values.rounds);
+  const seconds = Number(values.seconds);
   const roundTrips = (values["round-trips"] ?? (suite === ownGenerator ? "0,2" : "0")).split(",").map(Number);
   const chosen = suite.scenarioNames.filter((name) =>
     values.only.split(",").some((text) => name.includes(text)),

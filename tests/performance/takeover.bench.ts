@@ -160,7 +160,8 @@ async function main(): Promise<void> {
       logs: { type: "boolean" },
     },
   });
-  const [mebibytes, valueBytes] = [Number(values.mebibytes), Number(values["value-bytes"])];
+  const mebibytes = Number(values.mebibytes);
+  const valueBytes = Number(values["value-bytes"]);
   if (!(mebibytes >= 1) || !(valueBytes >= 12))
     throw new TypeError("the size is from 1 MiB on, and a value from 12 bytes");
   const ways = ["prepared", "unprepared"].filter((way) => way === (values.only ?? way));

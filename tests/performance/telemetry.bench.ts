@@ -44,7 +44,8 @@ async function main(): Promise<void> {
       only: { type: "string" },
     },
   });
-  const [rounds, seconds] = [Number(values.rounds), Number(values.seconds)];
+  const rounds = Number(values.rounds);
+  const seconds = Number(values.seconds);
   const clients = Object.keys(CLIENTS).filter((name) => name === (values.only ?? name));
   if (!(rounds > 0 && seconds > 0 && clients.length > 0))
     throw new TypeError("An option has an invalid value.");

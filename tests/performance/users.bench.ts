@@ -62,7 +62,9 @@ async function main(): Promise<void> {
       seconds: { type: "string", default: "3" },
     },
   });
-  const [callers, rounds, seconds] = [Number(values.callers), Number(values.rounds), Number(values.seconds)];
+  const callers = Number(values.callers);
+  const rounds = Number(values.rounds);
+  const seconds = Number(values.seconds);
   if (![callers, rounds, seconds].every((n) => n > 0)) throw new TypeError("All numbers must be above 0.");
   await using members = await MemberCluster.plan({ members: 1 });
   members.startFounders();

@@ -79,7 +79,8 @@ export class LeaseRegranter {
 
   #attach(lease: HeldLease): void {
     const name = `${this.number}.${this.leases.length}`;
-    const [held, freed] = [`lease/${name}`, `freed/${name}`];
+    const held = `lease/${name}`;
+    const freed = `freed/${name}`;
     lease.keys.push(held);
     this.#put({ kind: "put", key: held, value: name, lease: lease.id }, () =>
       this.#put({ kind: "put", key: freed, value: name, lease: lease.id }, () =>

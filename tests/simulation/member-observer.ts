@@ -141,7 +141,8 @@ export class MemberObserver {
     const { marks } = this.dependencies;
     if (this.#gone?.["term"] === term && this.#gone?.["leader"] === leader)
       marks.sometimes("a leader that was given up as gone continued to lead");
-    const [before, termBefore] = [this.#role, this.#term];
+    const before = this.#role;
+    const termBefore = this.#term;
     if (role === "follower" && before === "pre-candidate" && term === termBefore)
       marks.sometimes("a campaign ended at the pre-vote");
     if (role === "follower" && before === "candidate") marks.sometimes("an election was lost");

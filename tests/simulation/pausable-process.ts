@@ -41,7 +41,8 @@ export class PausableProcess implements Clock, Scheduler {
 
   resume(): void {
     this.#paused = false;
-    const [timers, deliveries] = [this.#timers, this.#deliveries];
+    const timers = this.#timers;
+    const deliveries = this.#deliveries;
     this.#timers = [];
     this.#deliveries = [];
     for (const { task, cancelled } of timers) if (!cancelled) this.#run(task);

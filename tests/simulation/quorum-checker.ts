@@ -121,7 +121,8 @@ export class QuorumChecker {
 
   /** `member` leads `term`. Called repeatedly. @throws {HistoryViolation} */
   leads({ id, name, clock, isPaused }: CheckedMember, term: number): void {
-    const [now, seenAt] = [this.dependencies.now(), clock.now()];
+    const now = this.dependencies.now();
+    const seenAt = clock.now();
     const leadership = this.#leaderships.get(id);
     const hasSpoken = this.#since(this.#heardAt, id, leadership?.heardAt ?? now);
     if (leadership?.term !== term || this.dependencies.commits.isQuorum(hasSpoken))

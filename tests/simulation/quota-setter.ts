@@ -69,7 +69,8 @@ export function expectExactUse({ name, state, node }: SimulatedMember, { mayBeCo
   if (state === undefined || node?.isServing !== true) return;
   for (const { prefix, use } of listedQuotas(state.stateMachine, {})) {
     if (use.counting && mayBeCounting) continue;
-    let [bytes, keys] = [0, 0];
+    let bytes = 0;
+    let keys = 0;
     using rows = state.store.scan("latest", prefix, afterPrefix(prefix));
     for (let row = rows.next(); row !== undefined; row = rows.next(), keys += 1)
       bytes += liveBytesOf(row.key, row.value);

@@ -38,7 +38,8 @@ export class WitnessChecker {
     const { founded, configuration } = member.state!.stateMachine.membership;
     if (index <= this.#appliedIndex || !founded) return;
     this.#appliedIndex = index;
-    const [before, after] = [setsOf(this.#configuration), setsOf(configuration)];
+    const before = setsOf(this.#configuration);
+    const after = setsOf(configuration);
     this.#configuration = configuration;
     const added = after.filter((set) => !before.some((old) => isSame(old, set)));
     if (added.length === 0 && before.length === after.length) return;

@@ -44,7 +44,8 @@ export function folderGraph(files: ImportGraph): ImportGraph {
   for (const [file, imported] of files) {
     if (!file.includes("/src/") || /\.spec\.tsx?$/.test(file)) continue;
     for (const other of imported) {
-      const [from, to] = [file.split("/"), other.split("/")];
+      const from = file.split("/");
+      const to = other.split("/");
       const length = from.findIndex((name, index) => name !== to[index]) + 1;
       const importer = from.slice(0, length).join("/");
       graph.set(importer, [...(graph.get(importer) ?? []), to.slice(0, length).join("/")]);

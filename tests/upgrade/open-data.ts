@@ -16,7 +16,8 @@ export function expectedOf(folder: TemporaryFolder): Observation {
 
 /** Overwrites and deletes large values of the earlier build, and checks that past revisions don't change. */
 async function checkLargeValues(client: EtcdClient, before: number): Promise<void> {
-  const [large, all] = [Buffer.from("scene/large"), { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) }];
+  const large = Buffer.from("scene/large");
+  const all = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
   const valuesAt = async (revision: number): Promise<string[]> =>
     (await client.range({ ...all, revision })).kvs.map(({ key, value }) => `${key}=${value}`);
   const known = await valuesAt(before);

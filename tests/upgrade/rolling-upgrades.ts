@@ -131,7 +131,8 @@ export function declareRollingUpgrades(release: ReleasedBuild): void {
   release.scenario("refuses the upgraded data and its backups, and goes on from a snapshot", async () => {
     await using members = await MemberCluster.plan({ members: 1, program: release.program });
     await using folder = await temporaryFolder("backups");
-    const [target, snapshot] = [join(folder.path, "backups"), join(folder.path, "snapshot.db")];
+    const target = join(folder.path, "backups");
+    const snapshot = join(folder.path, "snapshot.db");
     const { address, dataDir, peerUrl } = members.planOf("m1");
     using cleanUp = new DisposableStack();
     const client = cleanUp.adopt(new EtcdClient({ address }), (one) => one.close());

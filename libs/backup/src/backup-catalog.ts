@@ -196,7 +196,9 @@ function sorted(entries: readonly Entry[], running: RunningCluster | undefined):
   const backups = (own?.made ?? []).filter(({ id }) => !spoiled.has(id));
   const streams = new Set(own?.backups.map(({ stream }) => stream?.id));
   return {
-    ...{ histories, own, backups },
+    histories,
+    own,
+    backups,
     newestRestorable: [...linksOf(backups).values()].at(-1)?.backup,
     covered: new Set([...covered].filter(({ stream }) => streams.has(stream?.id))),
     problems: all

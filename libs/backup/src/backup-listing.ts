@@ -125,7 +125,8 @@ export async function clustersIn(
   store: BlobStore,
   skipped: (reason: string) => void = () => undefined,
 ): Promise<readonly string[]> {
-  const [clusters, unopened] = [new Set<string>(), new Set<string>()];
+  const clusters = new Set<string>();
+  const unopened = new Set<string>();
   const closed: BlobUnreadableError[] = [];
   const refused = (error: BlobUnreadableError): void => {
     const { blob } = error;

@@ -164,7 +164,8 @@ export class BackupRepository {
     const manifest: Manifest = {
       ...head,
       ...(await end()),
-      ...{ formatVersion: BACKUP_FORMAT, path },
+      formatVersion: BACKUP_FORMAT,
+      path,
       data: { bytes: counted.bytes, sha256: counted.sha256 },
       encryption: key && { algorithm: "aes-256-gcm", keyId: key.id },
     };
@@ -224,7 +225,8 @@ export class BackupRepository {
     wantsMarks: WantsMarks,
     isKnown: (id: string, listed: ListedBackup) => boolean = () => false,
   ): Promise<RepositoryContents & { readonly listing: ReadonlyMap<string, ListedBackup> }> {
-    const [loaded, tried] = [new Array<Loaded>(), new Set<string>()];
+    const loaded = new Array<Loaded>();
+    const tried = new Set<string>();
     for (;;) {
       const { backups: listing, folders } = await this.#folders.list();
       const emptyFolders = folders.flatMap(({ name, floor, backups }) =>

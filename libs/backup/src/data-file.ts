@@ -236,7 +236,9 @@ class Sealer {
 
   async #open(id: string, take: (bytes: number) => Promise<Buffer>): Promise<PackedFrame> {
     const head = await take(FRAME_HEAD_BYTES);
-    const [kind, plainBytes, sealedBytes] = [head[0]!, head.readUInt32BE(1), head.readUInt32BE(5)];
+    const kind = head[0]!;
+    const plainBytes = head.readUInt32BE(1);
+    const sealedBytes = head.readUInt32BE(5);
     // Incompressible bytes get a little larger, so the sealed size has its own limit.
     if (
       (kind !== ROWS && kind !== END) ||

@@ -127,7 +127,8 @@ interface Label {
 /** A blob `lineage` can get lost. The manifest's label or the other backups of the chain then tell. Failing that, it is the first branch. */
 function labeller(sorted: readonly BackupRecord[], running?: RunningCluster): (of: BackupRecord) => Label {
   const chains = new Map<string, string>();
-  const [marks, branches] = [new Map<string, number>(), new Map<string, Branch>()];
+  const marks = new Map<string, number>();
+  const branches = new Map<string, Branch>();
   const oldest = oldestMarks(sorted, running?.lineage);
   for (const { id, stream, parent, lineage, branch } of sorted) {
     const chain = stream?.id ?? (parent === undefined ? id : (chains.get(parent.id) ?? parent.id));

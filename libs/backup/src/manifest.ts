@@ -244,7 +244,8 @@ function parse(name: string, body: string): Manifest & { readonly steps: readonl
     throw new BackupDamagedError(name, "its manifest has no parent");
   return {
     ...rest,
-    ...{ steps: rest.marks, marks: coarseMarks(rest.marks) },
+    steps: rest.marks,
+    marks: coarseMarks(rest.marks),
     ...(label && { label }),
     ...(lineage && { lineage: { ...lineage, clusterId: parseHexId(clusterId) } }),
     parent,

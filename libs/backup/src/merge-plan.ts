@@ -41,7 +41,9 @@ function firstRun<B extends InStream<BackupRecord>>(
     const isLarge = isEnough(backup.stream.pieces, backup.rowBytes);
     if (isLarge || backup.stream.sinceIndex > (run.at(-1)?.appliedIndex ?? Infinity)) {
       if (run.length > 1) return run;
-      [run, pieces, bytes] = [[], 0, 0];
+      run = [];
+      pieces = 0;
+      bytes = 0;
     }
     if (isLarge) continue;
     run.push(backup);

@@ -25,7 +25,9 @@ export function packMarks(marks: readonly RevisionMark[]): number[] {
 /** @param kept Chooses marks by their places. */
 export function unpackMarks(steps: readonly number[], kept?: ReadonlySet<number>): RevisionMark[] {
   const marks: RevisionMark[] = [];
-  let [time, revision, index] = [0, 0, 0];
+  let time = 0;
+  let revision = 0;
+  let index = 0;
   for (let at = 0; at + PACKED_MARK_LENGTH <= steps.length; at += PACKED_MARK_LENGTH) {
     time += steps[at]!;
     revision += steps[at + 1]!;
@@ -40,7 +42,9 @@ export const COARSE_MARKS_MAX = 6;
 
 /** Unpacks the first and the last of all marks, of the ends of pieces, and by the clock. Even as garbage, the others would take 100 MiB. */
 export function coarseMarks(steps: readonly number[]): RevisionMark[] {
-  let [time, earliest, latest] = [0, Infinity, -Infinity];
+  let time = 0;
+  let earliest = Infinity;
+  let latest = -Infinity;
   const places = { first: 0, last: 0, firstEnd: -1, lastEnd: -1, earliest: 0, latest: 0 };
   for (let at = 0; at + PACKED_MARK_LENGTH <= steps.length; at += PACKED_MARK_LENGTH) {
     time += steps[at]!;

@@ -106,7 +106,8 @@ export class PieceFolders {
   ): Promise<void> {
     await inParallel([...this.#listed.values()], async (listed) => {
       const { folder, left } = listed;
-      const [first, last] = [folder.backups.find(({ path }) => left.has(path)), folder.backups.at(-1)];
+      const first = folder.backups.find(({ path }) => left.has(path));
+      const last = folder.backups.at(-1);
       if (last === undefined && today - lastChangeOf(folder) >= CLOSE.ms)
         return await this.#closeIfDue(folder);
       this.#idleRounds.delete(folder.name);

@@ -45,7 +45,8 @@ export async function mergeBackups(
   reading: Reading = (chunks) => chunks,
 ): Promise<Manifest> {
   const manifests = await inParallel(parts, (part) => repository.find(part));
-  const [first, last] = [parts[0]!, manifests.at(-1)!];
+  const first = parts[0]!;
+  const last = manifests.at(-1)!;
   const marks = marksOf(manifests);
   const pieces = marks.filter(({ index }) => index !== undefined).length;
   const sum = (field: "rows" | "rowBytes"): number => parts.reduce((total, part) => total + part[field], 0);
@@ -54,7 +55,9 @@ export async function mergeBackups(
     id: backupId("incremental", last.createdAt, last.revision, random),
     sinceRevision: first.sinceRevision,
     stream: { ...first.stream, pieces },
-    ...{ marks, rows: sum("rows"), rowBytes: sum("rowBytes") },
+    marks,
+    rows: sum("rows"),
+    rowBytes: sum("rowBytes"),
   };
   // It keeps the key of its parts, so that one key restores a whole chain.
   const storing = { encryption: last.encryption, awaitsMerge: isMergedAgain(merged) };
@@ -140,7 +143,8 @@ async function* readPieces(
   after: number,
   upTo: number,
 ): AsyncGenerator<Uint8Array> {
-  let [known, current] = [chain, after];
+  let known = chain;
+  let current = after;
   let prefetcher = new Prefetcher(repository, known);
   const removed = new Map<string, BackupRemovedError>();
   while (current < upTo) {

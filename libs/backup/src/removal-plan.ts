@@ -92,7 +92,8 @@ function heldBy<B extends BackupRecord>(
 
 /** Leaves out of `unwanted` what any other backup needs, with or without the spoiled ones. */
 function unneeded<B extends BackupRecord>(contents: TargetContents<B>, unwanted: Set<B>): B[] {
-  const [all, spoiled] = [contents.histories.flatMap(({ made }) => made), spoiledIn(contents)];
+  const all = contents.histories.flatMap(({ made }) => made);
+  const spoiled = spoiledIn(contents);
   const staying = all.filter((backup) => !unwanted.has(backup));
   for (const links of [linksOf(all), linksOf(all.filter(({ id }) => !spoiled.has(id)))]) {
     const seen = new Set<B>();

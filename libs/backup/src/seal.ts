@@ -7,7 +7,8 @@ export function sealed(body: string, key: BackupKey | undefined): Uint8Array {
 }
 
 export function isSealed(body: string, line: string, key: BackupKey | undefined): boolean {
-  const [found, expected] = [Buffer.from(line), Buffer.from(seal(body, key))];
+  const found = Buffer.from(line);
+  const expected = Buffer.from(seal(body, key));
   return found.length === expected.length && timingSafeEqual(found, expected);
 }
 

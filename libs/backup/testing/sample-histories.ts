@@ -14,7 +14,8 @@ export function backupsOf(
 ) {
   let since = branch.since;
   return (revision: number, minute: number, on?: Manifest): Manifest => {
-    const [{ clusterId, mark = 0 }, createdAt] = [lineage, minutes(minute)];
+    const { clusterId, mark = 0 } = lineage;
+    const createdAt = minutes(minute);
     const random = `${clusterId.toString(16)}${mark}${branch.rollbacks ?? 0}`.padStart(8, "0");
     const state = { revision, appliedIndex: revision, compactRevision: on?.revision ?? revision };
     return {

@@ -40,12 +40,10 @@ export class SampleStream {
   write(since: SampleState | undefined, { index, revision, time } = this.state): Promise<Manifest> {
     const sinceIndex = since?.index ?? 0;
     const head = headOf({
-      ...{
-        kind: since ? "incremental" : "full",
-        createdAt: time,
-        revision,
-        random: this.drawName(),
-      },
+      kind: since ? "incremental" : "full",
+      createdAt: time,
+      revision,
+      random: this.drawName(),
       stream: { id: this.id, sinceIndex, pieces: 1 },
       sinceRevision: since?.revision ?? 0,
     });

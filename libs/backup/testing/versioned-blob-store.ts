@@ -19,7 +19,8 @@ export class VersionedBlobStore extends MemoryBlobStore {
     let skipped: string | undefined;
     for (const name of [...new Set([...blobs.keys(), ...this.markers])].sort()) {
       if (!name.startsWith(prefix) || name <= startAfter || (skipped && name.startsWith(skipped))) continue;
-      const [blob, slash] = [blobs.get(name), name.indexOf("/", prefix.length)];
+      const blob = blobs.get(name);
+      const slash = name.indexOf("/", prefix.length);
       if (blob === undefined) this.passedMarkers += 1;
       else if (foundFolder === undefined || slash < 0) yield blob;
       else {

@@ -87,7 +87,8 @@ const GROWING = new WeakSet<Uint8Array>();
  * byte, and may keep a whole chunk of its socket in memory.
  */
 export function compactLast(pieces: Uint8Array[]): void {
-  const [before, last] = [pieces.at(-2), pieces.at(-1)];
+  const before = pieces.at(-2);
+  const last = pieces.at(-1);
   if (last === undefined) return;
   if (before !== undefined && before.length + last.length <= SMALL_PIECE_BYTES) {
     pieces.splice(-2, 2, joined(before, last));

@@ -74,7 +74,8 @@ function isInDomain(name: string, domain: string): boolean {
 /** @param range `10.0.0.1`, `10.0.0.0/8` or `10.0.0.1-10.0.0.9`, also with IPv6. Any other text contains no address. */
 function isInRange({ bits, value }: IpAddress, range: string): boolean {
   const [, from = "", length = bits, to = from] = /^([^/-]+)(?:\/(\d+)|-(.+))?$/.exec(range) ?? [];
-  const [first, last] = [ipAddressOf(from), ipAddressOf(to)];
+  const first = ipAddressOf(from);
+  const last = ipAddressOf(to);
   if (first?.bits !== bits || last?.bits !== bits || Number(length) > bits) return false;
   const hostBits = BigInt(bits - Number(length));
   return value >> hostBits >= first.value >> hostBits && value >> hostBits <= last.value >> hostBits;

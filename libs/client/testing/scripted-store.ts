@@ -181,7 +181,8 @@ export class ScriptedStore {
       const message = "etcdserver: mvcc: required revision has been compacted";
       return { ok: false, code: OUT_OF_RANGE, message, unknownOutcome: false };
     }
-    const [start, end] = [binaryString(key), binaryString(rangeEnd ?? EMPTY_BYTES)];
+    const start = binaryString(key);
+    const end = binaryString(rangeEnd ?? EMPTY_BYTES);
     const found = [...this.at(asked.revision > 0 ? asked.revision : this.revision)].filter(
       ([name]) => name >= start && (end === "\0" || name < end),
     );

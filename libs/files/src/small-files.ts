@@ -20,7 +20,8 @@ export class FileTooLargeError extends Error {
 
 /** @throws {FileTooLargeError} Or an error of the file system. */
 export function readSmallFile(path: string, bytesMax: number = SETTINGS_BYTES_MAX): Buffer {
-  const [content, chunk] = [new Content(bytesMax), Buffer.alloc(CHUNK_BYTES)];
+  const content = new Content(bytesMax);
+  const chunk = Buffer.alloc(CHUNK_BYTES);
   const file = openSync(path, "r");
   try {
     while (content.add(chunk.subarray(0, readSync(file, chunk))));
@@ -35,7 +36,8 @@ export async function readSmallFileAsync(
   path: string,
   bytesMax: number = SETTINGS_BYTES_MAX,
 ): Promise<Buffer> {
-  const [content, chunk] = [new Content(bytesMax), Buffer.alloc(CHUNK_BYTES)];
+  const content = new Content(bytesMax);
+  const chunk = Buffer.alloc(CHUNK_BYTES);
   await using file = await open(path, "r");
   while (content.add(chunk.subarray(0, (await file.read(chunk)).bytesRead)));
   return content.take();

@@ -165,7 +165,8 @@ class Client {
     while (bytes.length - at >= FRAME_HEAD_BYTES) {
       const end = at + FRAME_HEAD_BYTES + bytes.readUIntBE(at, 3);
       if (end > bytes.length) break;
-      const [type, flags] = [bytes[at + 3], bytes[at + 4]!];
+      const type = bytes[at + 3];
+      const flags = bytes[at + 4]!;
       if (type === FrameType.GOAWAY) throw new TypeError(`The server ended the connection`);
       if (type === FrameType.SETTINGS && (flags & Flag.ACK) === 0)
         this.#socket.write(frame(FrameType.SETTINGS, Flag.ACK, 0, Buffer.alloc(0)));

@@ -66,7 +66,8 @@ export function statusIn(headers: IncomingHttpHeaders): GrpcStatus | undefined {
   const code = headers["grpc-status"];
   if (code !== undefined) {
     const message = decodeStatusMessage(String(headers["grpc-message"] ?? ""));
-    const [name, details] = [firstValue(headers[NAME]), firstValue(headers[DETAILS])];
+    const name = firstValue(headers[NAME]);
+    const details = firstValue(headers[DETAILS]);
     return { code: Number(code), message, ...(name && { name }), ...(details && { details }) };
   }
   const http = headers[":status"];

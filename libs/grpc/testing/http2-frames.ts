@@ -49,7 +49,8 @@ export function resetCall(stream: number, path: string, type: string, code: numb
 
 /** Encodes a header field as a literal without indexing (RFC 7541, 6.2.2). Name and value must be shorter than 127 bytes. */
 function literalField([name, value]: readonly [string, string]): Uint8Array {
-  const [nameBytes, valueBytes] = [utf8(name), utf8(value)];
+  const nameBytes = utf8(name);
+  const valueBytes = utf8(value);
   return concatBytes([
     Uint8Array.of(0, nameBytes.length),
     nameBytes,

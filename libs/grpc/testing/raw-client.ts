@@ -97,7 +97,9 @@ export class RawClient {
 
 function described(bytes: Buffer): string {
   const payload = bytes.subarray(FRAME_HEAD_BYTES, FRAME_HEAD_BYTES + bytes.readUIntBE(0, 3));
-  const [type, flags, stream] = [bytes[3]!, bytes[4]!, bytes.readUInt32BE(5)];
+  const type = bytes[3]!;
+  const flags = bytes[4]!;
+  const stream = bytes.readUInt32BE(5);
   const name = nameOf(FrameType, type);
   const end = (flags & Flag.END_STREAM) === 0 ? "" : " end";
   const ack = (flags & Flag.ACK) === 0 ? "" : " ack";

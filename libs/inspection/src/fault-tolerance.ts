@@ -28,7 +28,8 @@ export function faultToleranceOf({
 }: Pick<Overview, "members" | "serviceCounts">): FaultTolerance {
   const { spare, state } = reserveOf(members);
   if (spare <= 0) return { failures: 0, state, text: "one more failure stops the cluster" };
-  const [parts, { isDevelopment }] = [partsOf(serviceCounts), serviceCounts];
+  const parts = partsOf(serviceCounts);
+  const { isDevelopment } = serviceCounts;
   const failures = Math.max(
     0,
     parts.reduce((least, { running }) => Math.min(least, running - 1), spare),

@@ -315,7 +315,8 @@ function clockProblems(members: readonly MemberOverview[]): Problem[] {
       state?.machine?.time === undefined ? [] : { name, time: state.machine.time },
     )
     .sort((a, b) => a.time - b.time);
-  const [slow, fast] = [clocks[0], clocks.at(-1)];
+  const slow = clocks[0];
+  const fast = clocks.at(-1);
   if (slow === undefined || fast === undefined || fast.time - slow.time <= CLOCKS_APART_MS_MAX) return [];
   return [
     {

@@ -35,7 +35,8 @@ export function gaugesOf(
 ): QuotaGauge[] {
   const gauges: QuotaGauge[] = [];
   for (const resource of QUOTA_LIMIT_NAMES) {
-    const [limit, used] = [limits[QUOTA_LIMITS[resource]], use[QUOTA_LIMITS[resource]]];
+    const limit = limits[QUOTA_LIMITS[resource]];
+    const used = use[QUOTA_LIMITS[resource]];
     if (limit !== undefined && used !== undefined) gauges.push({ kind, name, resource, limit, used });
   }
   return gauges;

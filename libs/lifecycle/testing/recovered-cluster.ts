@@ -8,8 +8,12 @@ import { FORK, greeting, REPLACED_AT, RUN } from "./starting-member";
 
 export const OLD: Lineage = { clusterId: 8n, mark: 5, ancestors: [] };
 export const REPLACED: Ancestor = {
-  ...{ clusterId: 8n, mark: 5, fork: FORK, replacedAt: REPLACED_AT },
-  ...{ isInPlace: true, nextRevision: 1000 },
+  clusterId: 8n,
+  mark: 5,
+  fork: FORK,
+  replacedAt: REPLACED_AT,
+  isInPlace: true,
+  nextRevision: 1000,
 };
 export const NEW: Lineage = { clusterId: 9n, ancestors: [REPLACED] };
 export const ORDER = { clusterId: 9n, orderedAt: REPLACED_AT };

@@ -18,9 +18,17 @@ export function runningFactsOf(more: Partial<RunningFacts>, founders = 3, hasLea
   const { clusterId } = more.lineage ?? OWN_LINEAGE;
   const own = { clusterId, revision: 5, lastIndex: 9, appliedIndex: 9, hasLeader };
   return {
-    ...{ flags, own, record: ACTIVE_RECORD, cluster: "c", lineage: OWN_LINEAGE },
-    ...{ memberId: 1n, members: [], heard: {}, metMs: LONG_MS },
-    ...{ writes: { after: 0, isUnused: false, lacks: () => false }, ...more },
+    flags,
+    own,
+    record: ACTIVE_RECORD,
+    cluster: "c",
+    lineage: OWN_LINEAGE,
+    memberId: 1n,
+    members: [],
+    heard: {},
+    metMs: LONG_MS,
+    writes: { after: 0, isUnused: false, lacks: () => false },
+    ...more,
   };
 }
 

@@ -8,11 +8,25 @@ import type { Step } from "../src/step";
 export type Heard = Partial<Record<keyof Answers, unknown>>;
 
 export const FLAGS: Flags = {
-  ...{ name: "m1", peerUrls: ["http://m1"], cluster: "c", givenCluster: undefined, givenIds: undefined },
-  ...{ whenEmpty: "found", founders: [{ id: 1n, name: "m1" }], without: [], givenPeers: [], mustJoin: false },
-  ...{ requestedRole: "return", autoHeal: false, forceNewCluster: false },
-  ...{ hasOwnBroker: true, isSeparateNode: false },
-  ...{ callWaitMs: 0, joinWaitMs: 0, clusterIdOf: () => 8n, brokersOf: (cluster) => cluster },
+  name: "m1",
+  peerUrls: ["http://m1"],
+  cluster: "c",
+  givenCluster: undefined,
+  givenIds: undefined,
+  whenEmpty: "found",
+  founders: [{ id: 1n, name: "m1" }],
+  without: [],
+  givenPeers: [],
+  mustJoin: false,
+  requestedRole: "return",
+  autoHeal: false,
+  forceNewCluster: false,
+  hasOwnBroker: true,
+  isSeparateNode: false,
+  callWaitMs: 0,
+  joinWaitMs: 0,
+  clusterIdOf: () => 8n,
+  brokersOf: (cluster) => cluster,
 };
 export const RAFT_NODE = {
   givenIds: { memberId: 1n, clusterId: 8n },
@@ -23,8 +37,13 @@ export const RAFT_NODE = {
 export const NODE_WITHOUT_IDS = { ...RAFT_NODE, givenIds: undefined, givenCluster: "c" };
 
 export const IDENTITY: Identity = {
-  ...{ name: "m1", memberId: 1n, clusterId: 8n, cluster: "c" },
-  ...{ origin: "founder", hasRun: true, peers: ["http://m2"] },
+  name: "m1",
+  memberId: 1n,
+  clusterId: 8n,
+  cluster: "c",
+  origin: "founder",
+  hasRun: true,
+  peers: ["http://m2"],
 };
 export const LINEAGE = { clusterId: 8n, mark: 5, ancestors: [] };
 export const AGREEMENT = { clusterId: 8n, directories: new Map([[1n, "d"]]) };
@@ -57,8 +76,15 @@ export const OFFLINE = { network: undefined };
 export const DRAWS_NEW_ID = { kind: "write", record: { membership: { state: "joining", memberId: 77n } } };
 
 const SILENCE: Partial<Answers> = {
-  ...{ greetings: [], callers: [], founders: [], notices: [], members: "unconfirmed" },
-  ...{ reports: [], voters: [], room: { hindrance: undefined }, ownData: dataUpTo(10) },
+  greetings: [],
+  callers: [],
+  founders: [],
+  notices: [],
+  members: "unconfirmed",
+  reports: [],
+  voters: [],
+  room: { hindrance: undefined },
+  ownData: dataUpTo(10),
 };
 
 export function dataUpTo(index: number): OwnData {
@@ -131,7 +157,11 @@ export function factsOf(
     heard: { ...SILENCE, ...(heard as Partial<Answers>) },
     network: { cluster: "c", brokerCluster: "c", ancestors: [], peers: [] },
     drawn: { directoryId: "new", memberId: 77n, clusterId: { renamed: 20n, separated: 21n } },
-    ...{ met: [], takeover: undefined, elapsedMs: 0, connectedMs: 0, ...more },
+    met: [],
+    takeover: undefined,
+    elapsedMs: 0,
+    connectedMs: 0,
+    ...more,
   };
 }
 

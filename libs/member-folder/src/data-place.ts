@@ -25,7 +25,9 @@ export function dataPlaceAt(folder: string): DataPlace {
     isQuarantining(folder) ||
     quarantinedIn(folder).length > 0;
   return {
-    ...{ folder, isSeparateNode, nodeDir: isSeparateNode ? folder : join(ownDirectoryIn(folder), "member") },
+    folder,
+    isSeparateNode,
+    nodeDir: isSeparateNode ? folder : join(ownDirectoryIn(folder), "member"),
     read: () => (isSeparateNode ? readRecord(folder) : readMemberRecord(folder)),
     write: (record) =>
       isSeparateNode ? Promise.resolve(writeRecord(folder, record)) : writeMemberRecord(folder, record),

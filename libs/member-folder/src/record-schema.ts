@@ -8,8 +8,11 @@ const CLUSTER_IDENTITY = z.object({ clusterId: ID, mark: COUNT });
 export const FORK = z.object({ term: z.number(), index: z.number(), revision: z.number() });
 const FLAG = z.boolean().optional();
 const ANCESTOR = CLUSTER_IDENTITY.extend({
-  ...{ fork: FORK.optional(), replacedAt: COUNT },
-  ...{ isFailover: FLAG, isInPlace: FLAG, nextRevision: COUNT },
+  fork: FORK.optional(),
+  replacedAt: COUNT,
+  isFailover: FLAG,
+  isInPlace: FLAG,
+  nextRevision: COUNT,
 });
 export const RECOVERY_ID = z.object({ clusterId: ID, orderedAt: z.number() });
 export const LINEAGE = CLUSTER_IDENTITY.extend({
@@ -24,8 +27,12 @@ export const LINEAGE = CLUSTER_IDENTITY.extend({
   }).optional(),
 });
 export const SUCCESSION = z.object({
-  ...{ lineage: LINEAGE, isSource: z.boolean(), mayBeUnlisted: FLAG },
-  ...{ sites: z.array(z.string()).optional(), peerUrls: URLS.optional(), formerPeers: URLS.optional() },
+  lineage: LINEAGE,
+  isSource: z.boolean(),
+  mayBeUnlisted: FLAG,
+  sites: z.array(z.string()).optional(),
+  peerUrls: URLS.optional(),
+  formerPeers: URLS.optional(),
 });
 /** The fields of an agreement, as initial members store it and tell it to each other. */
 export const AGREEMENT = z.object({

@@ -269,7 +269,9 @@ export class InteractionEnvironment {
   /** Returns the messages that the command selects by from, to, kind and count. */
   #matching(command: TranscriptCommand): InTransit[] {
     const list = (key: string): string[] | undefined => command.options.get(key)?.split(",");
-    const [from, to, kind] = [list("from"), list("to"), list("kind")];
+    const from = list("from");
+    const to = list("to");
+    const kind = list("kind");
     return this.#network
       .filter(
         (message) =>

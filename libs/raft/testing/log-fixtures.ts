@@ -49,8 +49,12 @@ export function append(
 export function raftLogOf(entries: readonly Entry[], { commit = 0, cachedAfter = 0, ...more } = {}): RaftLog {
   const hardState = { term: 9 as Term, vote: undefined, commit: commit as LogIndex };
   const start: RaftStart = {
-    ...{ hardState, configuration: { incoming: [], outgoing: [], learners: [] }, applied: 0 as LogIndex },
-    ...{ compacted: idAt([], 0), compactedChain: 0, tail: entries.slice(cachedAfter) },
+    hardState,
+    configuration: { incoming: [], outgoing: [], learners: [] },
+    applied: 0 as LogIndex,
+    compacted: idAt([], 0),
+    compactedChain: 0,
+    tail: entries.slice(cachedAfter),
     termRuns: entries.filter(({ term }, at) => term !== entries[at - 1]?.term),
     ...more,
   };

@@ -105,7 +105,8 @@ export class SimulatedMember {
    * @returns False if there was nothing to complete.
    */
   reachDisk(counts: { readonly writes: number; readonly applies: number }): boolean {
-    const [writes, applies] = [this.writes.drain(), this.applies.drain()];
+    const writes = this.writes.drain();
+    const applies = this.applies.drain();
     for (const write of writes.slice(0, counts.writes)) this.disk.write(write);
     for (const entries of applies.slice(0, counts.applies))
       if (entries[0]!.index > this.disk.applied) this.disk.apply(this.#applicable(entries));

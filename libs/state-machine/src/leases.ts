@@ -52,7 +52,8 @@ export function scanLeaseKeys(view: StateView, id: LeaseId): Iterable<readonly U
         bytes += row.key.length;
         if (chunk.length < CHUNK.keys && bytes < CHUNK.bytes) continue;
         yield chunk;
-        [chunk, bytes] = [[], 0];
+        chunk = [];
+        bytes = 0;
       }
       yield chunk;
     },

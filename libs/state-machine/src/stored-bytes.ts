@@ -12,7 +12,8 @@ export function* countStoredBytesInSteps(
   stepWork: number,
   columns = DATA_COLUMNS,
 ): Generator<undefined, number> {
-  let [bytes, work] = [0, 0];
+  let bytes = 0;
+  let work = 0;
   for (const column of columns) {
     using rows = view.scan(column, EMPTY_BYTES, undefined, { expect: Infinity });
     for (let row = rows.next(); row !== undefined; row = rows.next()) {

@@ -25,7 +25,9 @@ const TAG = {
 } as const;
 /** An edit has these fields before all others. */
 const FIRST_TAGS: readonly number[] = Object.values(TAG);
-const [DELETED_TABLE, NEW_TABLE, END_OF_TABLE] = [6, 103, 1];
+const DELETED_TABLE = 6;
+const NEW_TABLE = 103;
+const END_OF_TABLE = 1;
 
 /** The sum of a manifest's edits so far. */
 export class ManifestReader implements Manifest {
@@ -90,7 +92,8 @@ export function sequencesOf(log: Buffer): { readonly first: number; readonly nex
   // An open that finds a corrupt log writes an empty batch, whose sequence number may go back.
   const batches = recordsOf(log)?.filter((batch) => batch.readUInt32LE(SEQUENCE_BYTES) > 0);
   if (batches === undefined) return undefined;
-  const [first, last] = [batches[0], batches.at(-1)];
+  const first = batches[0];
+  const last = batches.at(-1);
   if (first === undefined || last === undefined) return { first: 0, next: 0 };
   return {
     first: Number(first.readBigUInt64LE()),

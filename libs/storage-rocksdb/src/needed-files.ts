@@ -45,7 +45,9 @@ export class NeededFiles {
   #readManifest(): void {
     const manifest = readFileSync(join(this.directory, "CURRENT"), "utf8").trim();
     if (manifest !== this.#manifest) {
-      [this.#manifest, this.#offset, this.#fragments] = [manifest, 0, []];
+      this.#manifest = manifest;
+      this.#offset = 0;
+      this.#fragments = [];
       this.#edits = new ManifestReader();
     }
     const descriptor = openSync(join(this.directory, manifest), "r");

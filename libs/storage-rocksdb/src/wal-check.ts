@@ -60,7 +60,8 @@ export function recordsOf(bytes: Buffer): Buffer[] | undefined {
   const records: Buffer[] = [];
   let parts: Buffer[] = [];
   const { soundAfter } = scan(bytes, (at, length) => {
-    const [type, payload] = [bytes[at + HEADER_BYTES - 1], bytes.subarray(at + HEADER_BYTES, at + length)];
+    const type = bytes[at + HEADER_BYTES - 1];
+    const payload = bytes.subarray(at + HEADER_BYTES, at + length);
     if (type === PART.whole) records.push(payload);
     else if (type === PART.first) parts = [payload];
     else if (type === PART.middle) parts.push(payload);

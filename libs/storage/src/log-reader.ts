@@ -85,7 +85,8 @@ export class LogReader {
     const entries: Entry[] = [];
     let bytes = 0;
     for (const span of spansOf(this.turn, from, to)) {
-      const [first, end] = [entryKey(span.from), entryKey(span.to + 1)];
+      const first = entryKey(span.from);
+      const end = entryKey(span.to + 1);
       using rows = this.#store.scan(span.column, first, end, { expect: span.to - span.from + 1 });
       for (let index = span.from; index <= span.to; index += 1) {
         const row = rows.next();

@@ -38,8 +38,11 @@ export class SlottedAnchor implements Anchor {
     let sequence = 0;
     let found: AnchorRecord | undefined;
     slots.forEach((slot, at) => {
-      if (slot.kind === "record" && slot.sequence > sequence)
-        [newest, sequence, found] = [at, slot.sequence, slot.record];
+      if (slot.kind === "record" && slot.sequence > sequence) {
+        newest = at;
+        sequence = slot.sequence;
+        found = slot.record;
+      }
     });
     this.found = found;
     this.damagedSlots = slots.filter(({ kind }) => kind === "damaged").length;

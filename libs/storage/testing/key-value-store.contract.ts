@@ -157,7 +157,8 @@ export function keyValueStoreContract(name: string, newPlace: () => Promise<KeyV
       });
 
       it("copy keys and values at once, so that the memory can be used again", () => {
-        const [key, value] = [utf8("a"), utf8("1")];
+        const key = utf8("a");
+        const value = utf8("1");
         const batch = store.batch();
         batch.put("one", key, value);
         key.set(utf8("b"));
@@ -198,7 +199,8 @@ export function keyValueStoreContract(name: string, newPlace: () => Promise<KeyV
       });
 
       it("stay separate if two are filled at the same time", () => {
-        const [first, second] = [store.batch(), store.batch()];
+        const first = store.batch();
+        const second = store.batch();
         first.put("one", utf8("a"), utf8("first"));
         second.put("one", utf8("a"), utf8("second"));
         second.write({ sync: false });
@@ -399,7 +401,8 @@ export function keyValueStoreContract(name: string, newPlace: () => Promise<KeyV
       const model = new Map<string, string>();
       const randomKey = (): string => "k".repeat(randomInteger(prng, 0, 2)) + randomInteger(prng, 0, 300);
       for (let step = 0; step < 300; step += 1) {
-        const [a, b] = [randomKey(), randomKey()];
+        const a = randomKey();
+        const b = randomKey();
         if (randomChance(prng, 0.05)) {
           store.clearRange("one", utf8(a), utf8(b));
           for (const key of [...model.keys()]) if (key >= a && key < b) model.delete(key);

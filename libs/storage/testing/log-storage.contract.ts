@@ -372,14 +372,19 @@ export function logStorageContract(name: string, newPlace: () => Promise<LogStor
 
     it("reads, truncates and restarts anywhere while entries come and old ones are removed", async () => {
       const prng = seededPrng(7);
-      let [term, first, last] = [1, 1, 0];
+      let term = 1;
+      let first = 1;
+      let last = 0;
       const indexes = (from: number, to: number): number[] =>
         Array.from({ length: to - from + 1 }, (_, at) => from + at);
       const all = new Map<number, Entry>();
       for (let step = 0; step < 400; step += 1) {
         const truncateFrom =
           randomChance(prng, 0.1) && last >= first ? index(randomInteger(prng, first, last)) : undefined;
-        if (truncateFrom !== undefined) [term, last] = [term + 1, truncateFrom - 1];
+        if (truncateFrom !== undefined) {
+          term = term + 1;
+          last = truncateFrom - 1;
+        }
         const entries = indexes(last + 1, last + randomInteger(prng, 1, 6)).map((at) =>
           entryOf(at, term, `${at} in step ${step}`),
         );

@@ -45,7 +45,8 @@ export async function startNatsServer(options: NatsServerOptions = {}): Promise<
   const configFile = join(directory, "nats.conf");
   await writeFile(configFile, `host: "127.0.0.1"\nport: ${port}\nmax_payload: ${maxPayload}\n${config}\n`);
   let ready = Promise.withResolvers<void>();
-  let [log, pid] = ["", 0];
+  let log = "";
+  let pid = 0;
   const broker = new SupervisedProcess({
     launch: () => ({
       command: [findNatsServer() ?? "nats-server", "--config", configFile],

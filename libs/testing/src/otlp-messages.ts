@@ -73,7 +73,9 @@ export function metricsIn(request: Buffer): ExportedMetric[] {
         attributes: attributesOf(point, 7),
         value: point.doubles(4)[0] ?? point.fixed64s(6)[0] ?? NaN,
       }));
-    const [gauge, sum, histogram] = [metric.message(5), metric.message(7), metric.message(9)];
+    const gauge = metric.message(5);
+    const sum = metric.message(7);
+    const histogram = metric.message(9);
     return [
       ...numbers(gauge, "gauge"),
       ...numbers(sum, sum.integer(2) === CUMULATIVE && sum.integer(3) === 1 ? "counter" : "other"),

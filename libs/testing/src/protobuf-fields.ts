@@ -23,7 +23,8 @@ export class ProtobufFields {
     };
     while (at < message.length) {
       const tag = Number(varint());
-      const [field, type] = [tag >>> 3, tag & 7];
+      const field = tag >>> 3;
+      const type = tag & 7;
       if (type === WIRE.varint) this.#varints.set(field, varint());
       else if (type === WIRE.fixed64) take(field, 8);
       else if (type === WIRE.fixed32) take(field, 4);

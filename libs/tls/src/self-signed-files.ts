@@ -57,7 +57,8 @@ function filesIn(directory: string): { readonly cert: string; readonly key: stri
 }
 
 function isUsable(files: { readonly cert: string; readonly key: string }): boolean {
-  const [cert, key] = [read(files.cert), read(files.key)];
+  const cert = read(files.cert);
+  const key = read(files.key);
   if (cert === undefined || key === undefined) return false;
   try {
     const certificate = new X509Certificate(cert);

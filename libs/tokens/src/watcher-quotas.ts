@@ -133,7 +133,8 @@ export class WatcherQuotas {
     const { claims, awaited, toldLimits, timer } = this.#round!;
     timer.cancel();
     const limits = this.dependencies.limits?.() ?? toldLimits;
-    const [totals, held] = [this.#sum(true), this.#sum(false)];
+    const totals = this.#sum(true);
+    const held = this.#sum(false);
     const undecided: Claim[] = [];
     for (const claim of claims) {
       const { user, count, done } = claim;
@@ -184,7 +185,8 @@ export class WatcherQuotas {
   /** Every message has all counts, so a lost one does no lasting harm. @param asked Users whose limits the receiver needs. */
   #tell(fields: Counts, asked: readonly string[] = []): void {
     const { transport, subjects, clock } = this.dependencies;
-    const [held, limits] = [this.dependencies.held(), this.dependencies.limits?.()];
+    const held = this.dependencies.held();
+    const limits = this.dependencies.limits?.();
     const claims = Map.groupBy(this.#round?.claims ?? [], ({ user }) => user);
     const users = [...new Set([...held.keys(), ...claims.keys(), ...asked])].map((user) => ({
       user,

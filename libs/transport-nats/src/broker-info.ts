@@ -32,7 +32,8 @@ export async function askBroker(
   settings: BrokerTlsSettings | BrokerTls = {},
 ): Promise<BrokerInfo> {
   const server = splitLogin(url).address;
-  const [done, greeted] = [new AbortController(), new AbortController()];
+  const done = new AbortController();
+  const greeted = new AbortController();
   try {
     const tls = settings instanceof BrokerTls ? settings : BrokerTls.of([server], settings);
     const plain = readGreeting(server, {

@@ -129,7 +129,8 @@ export class BrokerTls {
    * @returns True if the attempt has the wrong order, and later ones will have the other. Never rejects.
    */
   async findOrder(timeoutMs: number, signal: AbortSignal, isReconnect: boolean): Promise<boolean> {
-    const [before, greetings] = [this.#isHandshakeFirst, this.#greetings];
+    const before = this.#isHandshakeFirst;
+    const greetings = this.#greetings;
     try {
       await silence(isReconnect && !before ? RECONNECT_SILENCE_MS : SILENCE_MS, signal);
       if (this.#greetings > greetings) return false;

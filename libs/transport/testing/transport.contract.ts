@@ -134,7 +134,8 @@ export function transportContract(name: string, start: () => Promise<TransportCo
       it("gives each message to one member of a queue group and to every plain subscription", async () => {
         const [receiver, sender] = await pair();
         const other = await connect("other");
-        const [members, plain] = [new Inbox(), new Inbox()];
+        const members = new Inbox();
+        const plain = new Inbox();
         receiver.subscribe(subject, members.add("a"), { queue: "workers" });
         other.subscribe(subject, members.add("b"), { queue: "workers" });
         other.subscribe(subject, plain.add(""));
@@ -149,7 +150,8 @@ export function transportContract(name: string, start: () => Promise<TransportCo
 
       it("runs no handler after unsubscribe", async () => {
         const [receiver, sender] = await pair();
-        const [stopped, kept] = [new Inbox(), new Inbox()];
+        const stopped = new Inbox();
+        const kept = new Inbox();
         const subscription = receiver.subscribe(subject, (message) => {
           stopped.add("")(message);
           subscription.unsubscribe();

@@ -17,7 +17,8 @@ export class KeyPrefixes {
   /** True if the range has one of the keys. */
   overlaps(range: KeyRange): boolean {
     const { from, to } = PackedRange.of(range);
-    let [low, high] = [0, this.#prefixes.length];
+    let low = 0;
+    let high = this.#prefixes.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if (this.#prefixes[middle]! <= from) low = middle + 1;

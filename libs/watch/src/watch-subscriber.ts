@@ -254,7 +254,10 @@ export class WatchSubscriber {
     let first: Watched | undefined;
     for (const watched of this.#watchers.values()) {
       if (watched.confirmed) first = watched;
-      else if (first !== undefined) [watched.next, watched.nextSub] = [first.next, first.nextSub];
+      else if (first !== undefined) {
+        watched.next = first.next;
+        watched.nextSub = first.nextSub;
+      }
       if (watched.spec.mergeWithNext !== true) first = undefined;
     }
   }

@@ -8,7 +8,8 @@ export const SAMPLE_CLUSTER = parseClusterName("c");
 const subjects = new Subjects(SAMPLE_CLUSTER);
 /** The member id of every user in the samples that is a node. OTHER is another member. */
 export const SAMPLE_MEMBER = "a";
-const [OWN, OTHER] = [0xan, 0xbn];
+const OWN = 0xan;
+const OTHER = 0xbn;
 /** Stands for the user's own name in inbox subjects. */
 export const SAMPLE_LOGIN = "OWN";
 const GATEWAY = "kv-gateway";

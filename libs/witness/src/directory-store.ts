@@ -101,7 +101,8 @@ export class DirectoryStore implements WitnessStore {
    * user ids. Many shares have no owners and refuse this. If it was needed, the test of the store fails.
    */
   async #share(path: string, modeMax: number): Promise<void> {
-    const [{ mode, gid }, own] = [await stat(this.directory), await stat(path)];
+    const { mode, gid } = await stat(this.directory);
+    const own = await stat(path);
     const hasGroup = await chown(path, -1, gid).then(
       () => true,
       () => false,

@@ -71,7 +71,11 @@ export type BackupNotice =
 export function summaryOf(backup: BackupRecord): BackupSummary {
   const { id, kind, parent, revision, createdAt, data, keys, encryption } = backup;
   return {
-    ...{ id, kind, revision, createdAt, keys },
+    id,
+    kind,
+    revision,
+    createdAt,
+    keys,
     parent: parent?.id,
     bytes: data.bytes,
     encrypted: encryption !== undefined,

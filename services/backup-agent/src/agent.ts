@@ -138,7 +138,11 @@ export class BackupAgent {
       { store, repository, catalog, source: this.#source },
     ));
     const shared = {
-      ...{ ...basics, guard, source: this.#source, health: this.#health, marks: this.#marks },
+      ...basics,
+      guard,
+      source: this.#source,
+      health: this.#health,
+      marks: this.#marks,
       metrics: () => this.#metrics,
       drawName: () => drawHex(4),
     };
@@ -166,7 +170,13 @@ export class BackupAgent {
     this.#scheduler = new BackupScheduler(
       { retryMs: STORE_RETRY_MS },
       {
-        ...{ ...shared, abort, continuous, merger, watch, evidence, due: this.#due },
+        ...shared,
+        abort,
+        continuous,
+        merger,
+        watch,
+        evidence,
+        due: this.#due,
         old: new OldBackups(retention, { ...shared, watch }),
         run: new BackupRun(options, {
           ...shared,

@@ -164,7 +164,12 @@ async function startBound(
       scratchDirectory: options.scratchDirectory ?? tmpdir(),
     },
     {
-      ...{ transport, logger, tracer, registry, store, subjects },
+      transport,
+      logger,
+      tracer,
+      registry,
+      store,
+      subjects,
       clock: systemClock,
       wall: systemWallClock,
       drawHex: (bytes) => randomBytes(bytes).toString("hex"),

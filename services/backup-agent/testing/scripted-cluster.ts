@@ -177,7 +177,10 @@ export class ScriptedCluster {
       effectHash: 0,
     };
     return encodeSnapshotChunk({
-      ...{ transfer, sequence, rows, chain },
+      transfer,
+      sequence,
+      rows,
+      chain,
       summary: sequence === parts.length - 1 ? summary : undefined,
     });
   }
@@ -186,24 +189,26 @@ export class ScriptedCluster {
     const { clusterId, revision, compactRevision } = this;
     const { appliedIndex } = this.lagging.get(memberId) ?? this;
     return {
-      ...{ clusterId, memberId, revision, compactRevision, leader: this.hasLeader ? MEMBERS[0] : undefined },
-      ...{
-        term: 1,
-        lastIndex: Math.max(appliedIndex, this.lastIndex),
-        commitIndex: appliedIndex,
-        appliedIndex,
-        effectHash: 0,
-        incarnation: 1,
-      },
-      ...{
-        dbSizeBytes: 0,
-        storedBytes: this.storedBytes,
-        quotaBytes: 0,
-        alarms: [],
-        unsafeOptions: [],
-        repairing: false,
-      },
-      ...{ version: "0.1.0", clusterVersion: 2, clusterVersionMax: 2 },
+      clusterId,
+      memberId,
+      revision,
+      compactRevision,
+      leader: this.hasLeader ? MEMBERS[0] : undefined,
+      term: 1,
+      lastIndex: Math.max(appliedIndex, this.lastIndex),
+      commitIndex: appliedIndex,
+      appliedIndex,
+      effectHash: 0,
+      incarnation: 1,
+      dbSizeBytes: 0,
+      storedBytes: this.storedBytes,
+      quotaBytes: 0,
+      alarms: [],
+      unsafeOptions: [],
+      repairing: false,
+      version: "0.1.0",
+      clusterVersion: 2,
+      clusterVersionMax: 2,
       members: MEMBERS.map((id) => ({ id, name: `n${id}`, peerUrls: [], clientUrls: [], role: "voter" })),
       integrity: { stateScrubs: 0, logScrubs: 0, hashChecks: 0 },
     } as unknown as NodeStatus;

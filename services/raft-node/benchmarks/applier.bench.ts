@@ -144,9 +144,16 @@ function applierOn(state: AppliedState, directory: string): ApplierActor {
   };
   const clock = systemClock;
   const options = {
-    ...{ clusterId: 1n << 62n, memberId: (1n << 61n) as MemberId, firstAnswerId: 1n, mayHaveAppliedUpTo: 0 },
-    ...{ background: BACKGROUND_WORK_DEFAULTS, syncEntries: 1000, syncBytes: 16 * MIB },
-    ...{ sliceBytesMax: MIB, largeSliceBytesMax: 8 * MIB, sliceRowsMax: 10_000 },
+    clusterId: 1n << 62n,
+    memberId: (1n << 61n) as MemberId,
+    firstAnswerId: 1n,
+    mayHaveAppliedUpTo: 0,
+    background: BACKGROUND_WORK_DEFAULTS,
+    syncEntries: 1000,
+    syncBytes: 16 * MIB,
+    sliceBytesMax: MIB,
+    largeSliceBytesMax: 8 * MIB,
+    sliceRowsMax: 10_000,
   };
   const snapshots = new SnapshotHandler({ chunkBytesMax: MIB, windowChunks: 1 }, { state, reports, clock });
   const marks = new FileHoldMarks(directory);

@@ -406,7 +406,10 @@ export function parseNodeOptions(argv: readonly string[], env: Environment): Giv
   return {
     ...given,
     ...storeOptionsOf(given),
-    ...{ givenIds, mustJoin, initialCluster, initialClusterState: state },
+    givenIds,
+    mustJoin,
+    initialCluster,
+    initialClusterState: state,
     autoHeal: given.autoHeal || mustJoin,
     // With ids in its flags, a standby that a person has removed does not add itself again.
     requestedRole: givenIds === undefined || mustJoin ? requestedRoleOf(given) : "return",

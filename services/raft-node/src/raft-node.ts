@@ -299,7 +299,9 @@ export class RaftNode {
     this.#sites = new SiteOrders(
       { ancestors: [], ...options.lineage, clusterId },
       {
-        ...{ ...dependencies, raft, view },
+        ...dependencies,
+        raft,
+        view,
         isWorking: () => (this.isServing || this.#awaitsRecovery) && this.#applyFailures.heldIndex === 0,
         writtenAt: () => dependencies.timeline?.newestWrite.latest,
       },

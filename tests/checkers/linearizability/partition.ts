@@ -50,7 +50,8 @@ class Groups {
   }
 
   join(a: string, b: string): void {
-    const [from, to] = [this.of(a), this.of(b)];
+    const from = this.of(a);
+    const to = this.of(b);
     if (from !== to) this.#parents.set(from, to);
   }
 }

@@ -102,7 +102,8 @@ function contradictions(key: string, seen: readonly SeenVersion[]): ListAnomaly[
   return sorted.slice(1).flatMap((later, at): ListAnomaly[] => {
     const earlier = sorted[at]!;
     const isSame = earlier.version.modRevision === later.version.modRevision;
-    const [short, long] = [earlier.version.elements, later.version.elements];
+    const short = earlier.version.elements;
+    const long = later.version.elements;
     const fits =
       short.every((element, place) => element === long[place]) &&
       (isSame ? short.length === long.length : short.length < long.length);

@@ -128,7 +128,8 @@ function configurationOf(
   gateways: readonly string[],
   timing: PatroniTiming,
 ): unknown {
-  const [api, postgres] = [`127.0.0.1:${ports.api}`, `127.0.0.1:${ports.postgres}`];
+  const api = `127.0.0.1:${ports.api}`;
+  const postgres = `127.0.0.1:${ports.postgres}`;
   return {
     scope: "shop",
     name,

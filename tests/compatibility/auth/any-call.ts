@@ -34,7 +34,8 @@ export class AnyCaller {
   /** Returns the first response or the error. A stream is then left. */
   call(operation: string, request: object): Promise<Outcome> {
     const schema = rpcSchemaOf(operation);
-    const [sent, received] = [messageType(schema.request), messageType(schema.response)];
+    const sent = messageType(schema.request);
+    const received = messageType(schema.response);
     // Also for operations without streams: the bytes are the same.
     const stream = this.#client.makeBidiStreamRequest(
       `/${operation}`,

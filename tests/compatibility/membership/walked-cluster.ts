@@ -264,7 +264,8 @@ export class WalkedCluster implements AsyncDisposable {
 
   async #plan(peerUrl: string): Promise<WalkedMember> {
     this.#names += 1;
-    const [clientUrl, natsUrl] = [await this.#freeUrl(), await this.#freeUrl("nats")];
+    const clientUrl = await this.#freeUrl();
+    const natsUrl = await this.#freeUrl("nats");
     return {
       name: `m${this.#names}`,
       id: "",

@@ -49,7 +49,8 @@ export class EtcdInstance {
     progress: Progress,
     ledger: Ledger,
   ) {
-    const [writes, watch] = [progress.add("puts of etcd"), new Deliveries(progress.add("watch of etcd"))];
+    const writes = progress.add("puts of etcd");
+    const watch = new Deliveries(progress.add("watch of etcd"));
     this.parts = [writes, watch.part];
     this.#streams = [
       etcdctl(
@@ -101,7 +102,8 @@ export class EtcdInstance {
       range: (request) => client().range(request),
       put: async (request) => {
         await pause(PUT_PAUSE_MS);
-        const [key, calledAt] = [Buffer.from(request.key!).toString(), performance.now()];
+        const key = Buffer.from(request.key!).toString();
+        const calledAt = performance.now();
         try {
           const answer = await part.attempt(() => client().put(request));
           const revision = Number(answer.header!.revision);

@@ -65,7 +65,8 @@ export class ExtraClients implements AsyncDisposable {
   }
 
   async #startLibraryClient(machine: Machine): Promise<void> {
-    const [name, progress] = [`c${(ExtraClients.#started += 1)}`, this.#library];
+    const name = `c${(ExtraClients.#started += 1)}`;
+    const progress = this.#library;
     const client = this.#running.use(await this.#connectAt(machine));
     note(`${name} begins at the broker of ${machine.name}.`);
     this.#running.use(probeLibrary(name, client, progress));
@@ -91,7 +92,8 @@ export class ExtraClients implements AsyncDisposable {
 
   /** A client that knows only one machine, as an API server of Kubernetes does with the etcd beside it. */
   async #startEtcdClient(machine: Machine): Promise<void> {
-    const [name, progress] = [`etcd${(ExtraClients.#started += 1)}@${machine.name}`, new Progress()];
+    const name = `etcd${(ExtraClients.#started += 1)}@${machine.name}`;
+    const progress = new Progress();
     this.#etcd.set(machine, progress);
     const address = this.installation.addressOf(machine.name);
     const certificate = this.installation.profile.certificateOf(USER);

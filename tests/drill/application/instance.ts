@@ -29,7 +29,8 @@ export class Instance {
     this.informer = client.informer(prefix(KEYS.all), { decode: ({ text }) => text });
     // With one queue for all instances, the other workers would hide one that has stopped taking jobs.
     const queue = client.queue(KEYS.queues + name, { attemptsMax: 1000 });
-    const [receipts, jobs] = [new Deliveries(this.#part("informer")), new Deliveries(this.#part("worker"))];
+    const receipts = new Deliveries(this.#part("informer"));
+    const jobs = new Deliveries(this.#part("worker"));
     this.#run(receipts.part, this.#listen(receipts));
     this.#run(
       jobs.part,
@@ -79,7 +80,8 @@ export class Instance {
   }
 
   async #record(below: string, step: number, write: (key: string) => Promise<unknown>): Promise<void> {
-    const [key, calledAt] = [`${below}${this.name}/${step}`, performance.now()];
+    const key = `${below}${this.name}/${step}`;
+    const calledAt = performance.now();
     await write(key);
     this.ledger.add({ key, calledAt, returnedAt: performance.now() });
   }

@@ -28,7 +28,8 @@ export class Probe implements Disposable {
 
   constructor(name: string, { put, get, list }: ProbeCalls, progress: Progress) {
     const key = (this.key = KEYS.probes + name);
-    const [writes, reads] = [progress.add(`writes of ${name}`), progress.add(`reads of ${name}`)];
+    const writes = progress.add(`writes of ${name}`);
+    const reads = progress.add(`reads of ${name}`);
     this.watched = new Deliveries(progress.add(`watch of ${name}`));
     let count = 0;
     this.#step = () => {

@@ -41,7 +41,9 @@ export function longestWait(calls: readonly Call[], period: Period, promptMs = P
 }
 
 function longestStretch(spans: readonly Span[]): number {
-  let [longest, since, until] = [0, 0, -Infinity];
+  let longest = 0;
+  let since = 0;
+  let until = -Infinity;
   for (const { from, to, isTroubled } of spans) {
     if (isTroubled && from - until >= CALM_MS) since = from;
     if (isTroubled) until = Math.max(until, to);

@@ -149,7 +149,8 @@ export abstract class Installation implements OperatedCluster {
 
   /** Admits new secrets, hands them out, and then takes the access of the old ones away. */
   async rotateSecrets(): Promise<void> {
-    const [old, next] = [this.secretGeneration, (this.secretGeneration += 1)];
+    const old = this.secretGeneration;
+    const next = (this.secretGeneration += 1);
     await this.#admitSecrets([old, next]);
     this.profile.handOutSecrets(this.secretKinds, next);
     await this.#admitSecrets([next]);

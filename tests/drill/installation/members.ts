@@ -37,7 +37,8 @@ export class Members extends Installation {
         "--nats-url=nats://127.0.0.1:4223",
         `--broker-credentials=${join(machine.disk, "broker/backup.nkey")}`,
       ];
-    const [clientUrl, peerUrl] = [`https://${this.addressOf(machine.name)}`, peerUrlOf(machine)];
+    const clientUrl = `https://${this.addressOf(machine.name)}`;
+    const peerUrl = peerUrlOf(machine);
     return [
       ...[...program, `--data-dir=${machine.disk}`, `--initial-cluster-token=${this.cluster}`],
       ...[`--listen-client-urls=${clientUrl}`, `--advertise-client-urls=${clientUrl}`],

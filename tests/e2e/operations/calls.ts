@@ -156,7 +156,8 @@ export const CALLS: Readonly<Record<OperationName, Call | ((scenario: Scenario) 
 
   "quorate.api.v1.Sites/Switch": async ({ members, operator }) => {
     await members.ended("m2");
-    const [first, standby] = [members.planOf("m1").peerUrl, members.planOf("m3").peerUrl];
+    const first = members.planOf("m1").peerUrl;
+    const standby = members.planOf("m3").peerUrl;
     await succeed(operator, "m1", "member", "add", "m3", "--learner", `--peer-urls=${standby}`);
     members.start("m3", "--site=east", "--standby", `--initial-cluster=m1=${first},m3=${standby}`);
     await operator.untilWhole(["m1"], ["m3"]);

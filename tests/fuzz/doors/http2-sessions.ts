@@ -6,8 +6,12 @@ import { JSON_PATHS, ODD_HEADERS, ODD_PATHS } from "./http1-sessions";
 import { jsonText } from "./json-texts";
 import { latin1, mostly, times, type Session } from "./session";
 
-const [DATA, HEADERS, SETTINGS, CONTINUATION] = [0, 1, 4, 9];
-const [END_STREAM, END_HEADERS] = [1, 4];
+const DATA = 0;
+const HEADERS = 1;
+const SETTINGS = 4;
+const CONTINUATION = 9;
+const END_STREAM = 1;
+const END_HEADERS = 4;
 const FRAME_BYTES = 16_384;
 const NUMBERS = [0, 1, 5, 16_384, 2 ** 24, 2 ** 31 - 1, 2 ** 32 - 1];
 

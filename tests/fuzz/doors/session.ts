@@ -34,7 +34,8 @@ export async function play(
 ): Promise<string> {
   const bytes = Buffer.concat(session.map((part) => broken(part, prng, 0.3 / session.length)));
   const pieceBytes = Math.max(mostly(prng, Infinity, [1, 7, 1000]), Math.ceil(bytes.length / 200));
-  const [reads, ending] = [randomChance(prng, 0.9), mostly(prng, "close", ["reset", "half-close"])];
+  const reads = randomChance(prng, 0.9);
+  const ending = mostly(prng, "close", ["reset", "half-close"]);
   const socket = connect({ host: "127.0.0.1", port, noDelay: true });
   socket.on("error", () => undefined);
   const late = setTimeout(() => socket.destroy(), SENDING_MS_MAX);

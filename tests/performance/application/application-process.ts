@@ -17,7 +17,8 @@ export class Application {
 
   /** @returns Calls a second. */
   async call(name: CallName, callers: number, calls: number): Promise<number> {
-    const [call, startedAt] = [this.#client.calls[name]!, now()];
+    const call = this.#client.calls[name]!;
+    const startedAt = now();
     let left = calls;
     await Promise.all(
       Array.from({ length: callers }, async (_, caller) => {

@@ -108,7 +108,8 @@ async function jetStream({
     ...JETSTREAM_LOGIN,
     tls: natsTls(certificates),
   });
-  const [streams, manager] = [connection.jetstream(), await connection.jetstreamManager()];
+  const streams = connection.jetstream();
+  const manager = await connection.jetstreamManager();
   const stream = { retention: RetentionPolicy.Workqueue, storage: StorageType.File, num_replicas: 3 };
   await manager.streams.add({ name, subjects: [name], ...stream });
   await manager.consumers.add(name, { durable_name: name, ack_policy: AckPolicy.Explicit });

@@ -43,7 +43,8 @@ function start(cleanUp: AsyncDisposableStack, logPath: string, ...command: strin
 async function startServices(cleanUp: AsyncDisposableStack, build?: string): Promise<Servers> {
   const certificates = cleanUp.use(await certificatesFolder()).path;
   const at = (...names: string[]): string => join(certificates, ...names);
-  const [cluster, nodes] = ["bench", ["n1", "n2", "n3"]];
+  const cluster = "bench";
+  const nodes = ["n1", "n2", "n3"];
   const [port, clientPort, ...healthPorts] = await freePorts(7);
   const users = ["--clients=a", "--nodes=a=*", "--gateways=a", "--fanouts=a"];
   await succeed(nodeExecutable, [
@@ -117,7 +118,8 @@ async function startMembers(cleanUp: AsyncDisposableStack): Promise<Servers> {
 async function startRedis(cleanUp: AsyncDisposableStack): Promise<Servers> {
   const certificates = cleanUp.use(await certificatesFolder()).path;
   const at = (name: string): string => join(certificates, name);
-  const [ports, password] = [await freePorts(3), "secret"];
+  const ports = await freePorts(3);
+  const password = "secret";
   const redis = ports.map((port, number) => {
     mkdirSync(at(`${port}`));
     const settings = {

@@ -32,7 +32,8 @@ async function main({ flood, door, connections, warmUpSeconds, victimSeconds }: 
     void repeat(callerOf(at, calls[at % connections]!, all[at % connections]!));
   if (warmUpSeconds > 0) await pause(warmUpSeconds * 1000);
   counts = { answered: 0, refused: 0 };
-  const [from, cpuBefore] = [performance.now(), process.cpuUsage()];
+  const from = performance.now();
+  const cpuBefore = process.cpuUsage();
   process.send!("warm");
   const ownVictim = await victim?.(victimSeconds!);
   if (ownVictim === undefined) await new Promise((resolve) => process.once("message", resolve));

@@ -24,7 +24,9 @@ export type Victim = (seconds: number) => Promise<VictimFigures>;
 
 /** Returns a client with small calls. They start by the clock, because one after the other would leave few samples of a long wait. */
 export async function prepareVictim(calls: Calls): Promise<Victim> {
-  const [put, get, lease] = [putRequest(KEY, VALUE_BYTES), rangeRequest(KEY), await grantLease(calls)];
+  const put = putRequest(KEY, VALUE_BYTES);
+  const get = rangeRequest(KEY);
+  const lease = await grantLease(calls);
   const make: Record<VictimCall, () => Promise<void>> = {
     put: () => calls.call("kv.put", put),
     get: () => calls.call("kv.range", get),

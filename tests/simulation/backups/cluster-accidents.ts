@@ -109,7 +109,8 @@ export const CLUSTER_ACCIDENTS = {
   },
   "the members replay their logs": async (world, site) => {
     if (site.partition !== undefined) return;
-    const [{ state }, from] = [site.life, world.time.now()];
+    const { state } = site.life;
+    const from = world.time.now();
     burst(world, site.life);
     site.replayFrom(state);
     await requestDuring(world, site);
@@ -167,7 +168,8 @@ export const CLUSTER_ACCIDENTS = {
     else replaceData(world, site, life);
   },
   "a backup is restored": async (world, site) => {
-    const [{ prng, ledger }, operator] = [world, new Operator(world)];
+    const { prng, ledger } = world;
+    const operator = new Operator(world);
     const contents = await operator.repository.list();
     if (contents.histories.length === 0) return;
     const { id: history, made } = randomPick(prng, contents.histories);

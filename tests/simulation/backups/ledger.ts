@@ -91,7 +91,8 @@ export class Ledger {
 
   /** Whether a blob can be read with the agents' key file. */
   isWhole(backup: TrueBackup, part: string): boolean {
-    const [name, keyId] = [blobOf(backup, part), backup.manifest.encryption?.keyId];
+    const name = blobOf(backup, part);
+    const keyId = backup.manifest.encryption?.keyId;
     const blob = this.target.blobs.get(name);
     const hasKey =
       this.world.key?.withId(keyId ?? "") !== undefined || (keyId ?? this.world.key) === undefined;

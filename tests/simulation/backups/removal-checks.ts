@@ -55,7 +55,8 @@ function checkRemoval(world: World, agent: AgentFacts, backup: TrueBackup): void
     return world.report(`${name} deletes ${backup.id}, which is of another history`);
   // No agent can know of corruption that has come after its last listing.
   if (world.damagedAt >= access.listedAt && now - world.damagedAt <= NOTICE_MS) return;
-  const [before, after] = [restorableOf(usable), restorableOf(usable.filter((other) => other !== backup))];
+  const before = restorableOf(usable);
+  const after = restorableOf(usable.filter((other) => other !== backup));
   for (const other of before) {
     if (other === backup || after.has(other) || isLeftOver(other)) continue;
     // The target has no locks. What another agent has just added is to that agent a loss like any other.

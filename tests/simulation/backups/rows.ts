@@ -78,7 +78,8 @@ export async function replay(
         }
         if (column !== "event" || kind === "full") continue;
         for (const [at, key] of keys.entries()) {
-          const [revision, write] = [readUint64(key, 0), writes[readUint32(values[at]!, PUT.length)]!];
+          const revision = readUint64(key, 0);
+          const write = writes[readUint32(values[at]!, PUT.length)]!;
           if (revision <= last!.revision || revision > wanted) continue;
           if (write.before !== last)
             throw new Violation(`a chain joins two histories, or has a hole, at revision ${revision}`);

@@ -56,7 +56,8 @@ export async function runBackups(seed: number, { focus, trace }: RunOptions = {}
   await watch(world, 30 * SECOND);
   for (let step = 0; step < STEPS_OF_A_KIND * Math.max(2, kinds.length); step += 1) {
     for (const site of world.sites) site.copies.push(site.life.state);
-    const [kind, site] = [randomPick(prng, kinds), randomPick(prng, [...world.sites])];
+    const kind = randomPick(prng, kinds);
+    const site = randomPick(prng, [...world.sites]);
     world.disturb();
     if (randomChance(prng, 0.4)) skipTime(world);
     world.trace(`${site.name}: ${kind}`);

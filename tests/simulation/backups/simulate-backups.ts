@@ -41,7 +41,8 @@ async function main(): Promise<void> {
       console.log(`failed: npm run simulate:backups -- --first ${seed} --seeds 1`);
     }
   }
-  const [hours, days] = [total.tickedMs / (3600 * SECOND), total.skippedMs / DAY];
+  const hours = total.tickedMs / (3600 * SECOND);
+  const days = total.skippedMs / DAY;
   console.log(
     `${total.passed} of ${total.passed + total.failed} seeds passed, with ${hours.toFixed(1)} hours ticked and ${days.toFixed(0)} days skipped`,
   );

@@ -150,7 +150,8 @@ export class Site implements MemberViews, SiteFacts {
   #begin(life: Life): void {
     this.lives.push({ life, at: this.world.time.now() });
     life.setClock(this.#clockErrorMs);
-    [this.knownBackups, this.reportedBackup] = [[], undefined];
+    this.knownBackups = [];
+    this.reportedBackup = undefined;
     const isCopy = life.source?.life.lineage === life.lineage;
     this.memory.start(life.source?.index ?? 0, (isCopy && this.#starts.get(life.source?.life)) || []);
     this.#starts.set(life, this.memory.starts);
@@ -163,7 +164,8 @@ export class Site implements MemberViews, SiteFacts {
 
   /** `quorate backup now`. */
   requestBackup(full: boolean, beginAnew = false): void {
-    const [request, reply] = [utf8(JSON.stringify({ full, beginAnew })), `backup-now.${this.world.draw()}`];
+    const request = utf8(JSON.stringify({ full, beginAnew }));
+    const reply = `backup-now.${this.world.draw()}`;
     const { state } = this.life;
     this.isBeginningAnew ||= beginAnew;
     this.#client.subscribe(reply, ({ payload }) => {

@@ -101,13 +101,15 @@ export const TARGET_ACCIDENTS = {
     restartAgents(site);
   },
   "the operator discards a history": async (world) => {
-    const [{ ledger, target }, { repository }] = [world, new Operator(world)];
+    const { ledger, target } = world;
+    const { repository } = new Operator(world);
     const contents = await repository.list();
     if (contents.histories.length < 2 || target.refused.size > 0) return;
     const history = randomPick(world.prng, contents.histories);
     world.trace(`it is ${history.id}`);
     world.damagedAt = world.time.now();
-    const [{ usable }, gone] = [ledger, new Set(history.made.map(({ id }) => id))];
+    const { usable } = ledger;
+    const gone = new Set(history.made.map(({ id }) => id));
     for (const backup of planDiscard(contents, [history]).toReversed()) await repository.remove(backup);
     const after = restorableOf(ledger.usable);
     const lost = [...restorableOf(usable)].find(

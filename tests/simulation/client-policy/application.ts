@@ -15,7 +15,8 @@ import type { World } from "./world";
 import { WriteLedger } from "./write-ledger";
 
 /** Puts and reads use these keys, and transactions use the counters. */
-export const [KEYS, COUNTERS] = ["keys/", "counters/"];
+export const KEYS = "keys/";
+export const COUNTERS = "counters/";
 /** With fewer keys, so many calls overlap on one that the search for a linearization takes minutes. */
 const KEY_COUNT = 50;
 const TURN_MS = 250;
@@ -107,7 +108,8 @@ export class Application {
   }
 
   #put(key: string): void {
-    const [value, calledAt] = [this.#newName(), this.world.now];
+    const value = this.#newName();
+    const calledAt = this.world.now;
     this.#record({ kind: "put", key, value }, async () => {
       const { revision } = (await this.writes.note(key, value, this.client.put(key, value))).header;
       if (calledAt > this.lastPut.calledAt) this.lastPut = { calledAt, revision };

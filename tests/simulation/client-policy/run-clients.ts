@@ -125,7 +125,8 @@ class Run {
   /** Each client must then work as if nothing had happened, although the fault goes on. */
   async #playAtService(fault: (typeof SERVICE_FAULTS)[number]): Promise<{ mayCostLeases: false }> {
     const { world } = this;
-    const [machine, since] = [randomPick(world.prng, world.machines), world.now];
+    const machine = randomPick(world.prng, world.machines);
+    const since = world.now;
     world.note(`${fault} of ${machine.name}${machine.leads ? " (leader)" : ""} fails`);
     if (fault === "lone gateway") world.cutGatewayOff(machine);
     else world.silence(machine, fault, SERVICE_FAULT_MS);
@@ -246,7 +247,8 @@ class Run {
     );
     expect(verdicts.filter(({ kind }) => kind !== "kept")).toEqual([]);
     check(new Set(own.map(({ value }) => value)).size === own.length, "a put takes effect twice");
-    const [counts, applied] = [new Map<string, number>(), new Set<string>()];
+    const counts = new Map<string, number>();
+    const applied = new Set<string>();
     for (const { key, value } of log.filter((change) => change.key.startsWith(COUNTERS))) {
       const [count, name] = value!.split(" ") as [string, string];
       check(Number(count) === (counts.get(key) ?? 0) + 1, `the transaction ${name} loses an update`);

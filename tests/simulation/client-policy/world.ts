@@ -83,7 +83,8 @@ export class World {
   /** Machines reach each other only if they are on the same side. @returns The function that ends the partition. */
   partition(sideOf: (machine: Machine) => unknown, noticedAfterMs: number): () => void {
     const set = (sides: typeof sideOf, isNoticed: boolean): void => {
-      [this.#sideOf, this.#isNoticed] = [sides, isNoticed];
+      this.#sideOf = sides;
+      this.#isNoticed = isNoticed;
       this.#updateRoutes();
     };
     set(sideOf, false);
@@ -141,7 +142,8 @@ export class World {
     const connection = { name, transport, home };
     this.#connections.push(connection);
     this.#updateRoutes();
-    const [request, flush] = [transport.request.bind(transport), transport.flush.bind(transport)];
+    const request = transport.request.bind(transport);
+    const flush = transport.flush.bind(transport);
     transport.request = (subject, ...rest) => request(this.#route(connection.home, subject), ...rest);
     transport.flush = () => pause(connection.home.pausedUntil - this.now, this.cluster.time).then(flush);
     const broker = () => ({ name: connection.home.name, address: connection.home.name, version: "" });

@@ -132,7 +132,8 @@ export class Accidents {
     swapVolumes: (machine: Machine) => {
       const other = machine.node?.peers()[0]?.machine as Machine | undefined;
       if (other === undefined || this.world.isSeparateNode || !this.machines.includes(other)) return;
-      const [one, another] = [machine.disk, other.disk];
+      const one = machine.disk;
+      const another = other.disk;
       this.#swap(machine, another);
       this.#swap(other, one);
     },

@@ -22,7 +22,8 @@ function checkLoss(
   [chosen, chosenFound]: [Holder, FoundData],
   sight: Sight,
 ): void {
-  const [data, chosenData] = [other.disk.data!, chosen.disk.data!];
+  const data = other.disk.data!;
+  const chosenData = chosen.disk.data!;
   const origin = data.origin!;
   // After a disk has gone back in time, only the changes themselves tell two copies apart.
   const seesChanges = sight === "whole" && other.kind !== "backup" && chosen.kind !== "backup";

@@ -156,7 +156,8 @@ export class Node {
     // A removed member goes on voting while the others haven't applied its removal.
     let isRemoved = peers.length === 0 && this.membership.removed.includes(this.id);
     for (const peer of peers) {
-      const [own, other] = [this.data.origin, peer.data.origin];
+      const own = this.data.origin;
+      const other = peer.data.origin;
       check(!own || !other || own === other, () => `${own!.name} takes messages of ${other!.name}`);
       const { starts } = this.data;
       const known = peer.#starts.get(this.id);

@@ -85,7 +85,8 @@ export class Clients {
   }
 
   #write(clusterId: bigint, { gateway }: Client): void {
-    const [key, sentAt] = [`key ${this.#turns} of ${clusterId.toString(16)}`, this.world.now];
+    const key = `key ${this.#turns} of ${clusterId.toString(16)}`;
+    const sentAt = this.world.now;
     const seen = this.writes.findLast((write) => write.clusterId === clusterId)?.revision ?? 0;
     gateway.write({ kind: "put", bytes: PutRequest.encode({ key: utf8(key) }).finish() }, (outcome) => {
       if (outcome.kind !== "ok") return;

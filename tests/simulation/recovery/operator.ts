@@ -78,7 +78,8 @@ export class Operator {
   async failOver(at: Machine, asked: () => void): Promise<void> {
     const { world } = this;
     const { network, subjects } = world;
-    const [name, clock] = [`operator at ${at.name}`, world.newProcess()];
+    const name = `operator at ${at.name}`;
+    const clock = world.newProcess();
     const binding = new ClusterBinding({}, { clock, logger: world.loggerOf(name) });
     const transport = clock.over(network.connect(name, withinCluster(binding, false)));
     const gateway = new SimulatedGateway({ id: 1n, timeoutMs: 7000 }, { time: clock, subjects, transport });

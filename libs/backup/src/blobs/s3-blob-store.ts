@@ -100,7 +100,9 @@ export class S3BlobStore implements BlobStore {
   /** If the connection breaks, the rest is read with another one. */
   async *read(name: string): AsyncGenerator<Uint8Array> {
     checkBlobName(name);
-    let [at, size, failures] = [0, Infinity, 0];
+    let at = 0;
+    let size = Infinity;
+    let failures = 0;
     using trouble = this.bucket.troubles.ofNewRequest();
     while (at < size) {
       const command = new GetObjectCommand({
@@ -198,7 +200,8 @@ export class S3BlobStore implements BlobStore {
         }
         if (page.IsTruncated !== true || !page.NextKeyMarker || page.NextKeyMarker === KeyMarker)
           return swept;
-        [KeyMarker, UploadIdMarker] = [page.NextKeyMarker, page.NextUploadIdMarker];
+        KeyMarker = page.NextKeyMarker;
+        UploadIdMarker = page.NextUploadIdMarker;
       }
     } catch (error) {
       if (hasCode(error, NOT_OFFERED)) return swept;

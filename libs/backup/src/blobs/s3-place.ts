@@ -106,7 +106,8 @@ function profileFiles(): ProfileFiles {
 
 /** @throws {BlobStoreError} `AWS_PROFILE` names no profile. The SDK would go on to other credentials, such as those of the machine. */
 async function ownProfile(shown: string, warn: (text: string) => void): Promise<Profile> {
-  const [files, name] = [profileFiles(), process.env["AWS_PROFILE"]];
+  const files = profileFiles();
+  const name = process.env["AWS_PROFILE"];
   const profile = await readProfile(files, name || "default", warn);
   if (name && profile === undefined)
     throw new BlobStoreError(

@@ -54,7 +54,8 @@ export function commandOf(line: string): Command | undefined {
   const [min, max] = ARGUMENTS.get(verb) ?? [];
   if (min === undefined || max === undefined || words.length < min || words.length > max) return undefined;
   if (verb !== "PUB" && verb !== "HPUB") return { verb, words, headerBytes: 0 };
-  const [headerBytes, bytes] = [verb === "HPUB" ? words.at(-2)! : "0", words.at(-1)!];
+  const headerBytes = verb === "HPUB" ? words.at(-2)! : "0";
+  const bytes = words.at(-1)!;
   if (!SIZE.test(headerBytes) || !SIZE.test(bytes)) return undefined;
   const reply = words.length === max ? words[1] : undefined;
   return { verb, words, reply, payloadBytes: Number(bytes), headerBytes: Number(headerBytes) };

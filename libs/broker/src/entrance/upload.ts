@@ -91,7 +91,8 @@ export class Upload implements IncompleteRequest, LargeRequest {
   close(): void {
     if (this.#bytes > 0) {
       this.dependencies.incomplete?.release(this);
-      [this.#pieces, this.#bytes] = [[], 0];
+      this.#pieces = [];
+      this.#bytes = 0;
     }
     if (!this.#isLarge) return;
     this.#isLarge = false;

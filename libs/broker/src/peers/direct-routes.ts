@@ -86,7 +86,9 @@ export function brokerTls(options: PeerOptions): BrokerTls {
     throw new TypeError("a broker needs a certificate, its key and a CA");
   const { cipherSuites: suites, tlsMinVersion } = options;
   return {
-    ...{ cert: resolve(cert), key: resolve(key), trustedCa: resolve(trustedCa) },
+    cert: resolve(cert),
+    key: resolve(key),
+    trustedCa: resolve(trustedCa),
     // Without a suite for TLS 1.2, a broker accepts only TLS 1.3.
     ...(tlsMinVersion === "TLS1.3" && { cipherSuites: SUITES_OF_13 }),
     ...(tlsMinVersion !== "TLS1.3" &&

@@ -55,7 +55,8 @@ export async function relayedRoutes(
   const dialer = isEncrypted ? peerDialerOf(options, { logger, revoked }) : undefined;
   for (const url of options.listenPeerUrls) await relay.accept(spoken(url), brokerPort, tls);
   for (const url of others) routes.add(url, await addressFor(url));
-  const [cert, key] = [join(folder, "loopback.pem"), join(folder, "loopback.key")];
+  const cert = join(folder, "loopback.pem");
+  const key = join(folder, "loopback.key");
   await writeFile(cert, loopback.cert, { mode: 0o600 });
   await writeFile(key, loopback.key, { mode: 0o600 });
   return {

@@ -23,7 +23,8 @@ export function claimKeys(
 ): void {
   const owners = OWNERS.getOrInsertComputed(root, () => ({ bucket: new Map(), queue: new Map() }));
   const full = (text: string): string => binaryString(keys.prefix) + binaryString(utf8(text));
-  const [own, fullName] = [owners[kind], full(name)];
+  const own = owners[kind];
+  const fullName = full(name);
   if (own.has(fullName)) return;
   const claimed = prefixes.map(full);
   const otherKind = kind === "bucket" ? "queue" : "bucket";

@@ -255,7 +255,8 @@ function isSame(one: unknown, other: unknown, seen = new Map<unknown, unknown>()
   if (!areAlike) return isDeepStrictEqual(one, other);
   if (seen.get(one) === other) return true;
   seen.set(one, other);
-  const [left, right] = [one as Fields, other as Fields];
+  const left = one as Fields;
+  const right = other as Fields;
   return Object.keys({ ...left, ...right }).every((name) => isSame(left[name], right[name], seen));
 }
 

@@ -116,7 +116,8 @@ export class CallSender {
   ): Promise<T> {
     const operation = batchOperation(request.kind);
     const trace = this.#dependencies.spans.startCall(operation, request);
-    const [{ waitsFor }, headers] = [call, this.#headersOf(call)];
+    const { waitsFor } = call;
+    const headers = this.#headersOf(call);
     return this.#startIn(trace, call, options, {
       bytes: request.bytes.length,
       transmit: (pending, place) =>

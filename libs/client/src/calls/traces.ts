@@ -149,8 +149,15 @@ function remoteSpan(context: SpanContext): object {
   const span = {
     spanContext: () => context,
     isRecording: () => false,
-    ...{ setAttribute: same, setAttributes: same, addEvent: same, addLink: same, addLinks: same },
-    ...{ setStatus: same, updateName: same, recordException: same, end: same },
+    setAttribute: same,
+    setAttributes: same,
+    addEvent: same,
+    addLink: same,
+    addLinks: same,
+    setStatus: same,
+    updateName: same,
+    recordException: same,
+    end: same,
   };
   return span;
 }

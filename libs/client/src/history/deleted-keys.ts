@@ -76,7 +76,9 @@ export async function deletedKeysOf(
       },
       compacted: (revision) => {
         found.clear();
-        [more, lastRevision, compactRevision] = [false, 0, revision];
+        more = false;
+        lastRevision = 0;
+        compactRevision = revision;
         return Promise.resolve();
       },
     },

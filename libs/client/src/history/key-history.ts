@@ -70,7 +70,9 @@ export async function historyOf(
       event: add,
       // The history begins with the version that the key had then.
       compacted: async (revision, signal) => {
-        [versions, more, compactRevision] = [[], false, revision];
+        versions = [];
+        more = false;
+        compactRevision = revision;
         const { keyValues } = await range(wanted, { revision, signal });
         for (const keyValue of keyValues) {
           const { modRevision, createRevision } = keyValue;

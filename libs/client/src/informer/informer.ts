@@ -128,7 +128,8 @@ export class Informer<T> implements AsyncDisposable {
       this.#connection = this.#connect();
     } catch (error) {
       // Like every failure it is thrown where the caller waits.
-      [this.#watched, this.#connection] = [everyKey(), NO_STREAM];
+      this.#watched = everyKey();
+      this.#connection = NO_STREAM;
       this.#finish(error as Error);
       return;
     }

@@ -49,7 +49,8 @@ export async function putIf(
 ): Promise<PutResult> {
   const { ttlSeconds, keepTtl, lease, previous, ignoreValue, ignoreLease, ...callOptions } = options;
   if (ttlSeconds !== undefined) refuseLeaseBesideTtl(lease);
-  const [key, value] = [copyIfBytes(given.key), copyIfBytes(givenValue)];
+  const key = copyIfBytes(given.key);
+  const value = copyIfBytes(givenValue);
   const put = (leasing: PutOptions, hasLease: boolean | undefined, call: CallOptions = callOptions) => {
     const write = operation.put(key, value, { previous, ignoreValue, ...leasing });
     return attempt({ ...given, key, write, hasLease }, call, client) as Promise<PutResult | undefined>;

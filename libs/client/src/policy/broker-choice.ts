@@ -155,8 +155,13 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     const wantedAt = this.clock.now();
     if (this.#search !== undefined) return Object.assign(this.#search, { wantedAt });
     const search: Search<Connection> = (this.#search = {
-      ...{ wantedAt, isPinging: false, isSilent: false },
-      ...{ candidates: new Map(), failures: new Map(), checked: new Set(), timers: new Set() },
+      wantedAt,
+      isPinging: false,
+      isSilent: false,
+      candidates: new Map(),
+      failures: new Map(),
+      checked: new Set(),
+      timers: new Set(),
     });
     this.#after(search, 0, () => this.#tick(search));
     return search;

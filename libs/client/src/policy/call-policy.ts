@@ -58,7 +58,8 @@ export class CallPolicy {
     private readonly choice: LeaderSearch | undefined,
     clock: Clock,
   ) {
-    const [writes, reads] = [new Lane(clock), new Lane(clock)];
+    const writes = new Lane(clock);
+    const reads = new Lane(clock);
     this.#lanes = { log: writes, "read index": reads, "one member": new Lane(clock) };
     this.admission = new Admission(options.pendingCallsMax, { writes, reads }, clock);
     this.watchThrottles = newWatchThrottles(clock);

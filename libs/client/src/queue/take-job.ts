@@ -115,7 +115,8 @@ async function findTake(
 
 /** Returns the first revision up to `now` at which a key that was written at `written` had changed, and that isn't compacted. */
 async function endOfReady(key: string, written: number, now: number, run: Run): Promise<number> {
-  let [before, after] = [written, now];
+  let before = written;
+  let after = now;
   while (after - before > 1) {
     const revision = Math.floor((before + after) / 2);
     const hasChanged = await run(operation.get(key, { revision })).then(

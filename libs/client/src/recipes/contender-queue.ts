@@ -123,12 +123,14 @@ export class ContenderQueue {
     for (;;) {
       const read = await this.store.read(plan);
       if (!read.succeeded) return undefined;
-      let [header, before] = [read.header, keyValueOf(read.results[0])];
+      let header = read.header;
+      let before = keyValueOf(read.results[0]);
       if (this.#isOtherKey(before)) {
         const listed = await this.store.contenders!(this.#keys);
         const at = listed.keyValues.findIndex((one) => one.createRevision === contender.createRevision);
         if (at < 0) return undefined;
-        [header, before] = [listed.header, listed.keyValues[at - 1]];
+        header = listed.header;
+        before = listed.keyValues[at - 1];
       }
       if (before === undefined) return header;
       await this.store.untilDeleted([before.key, contender.key], header.revision + 1);

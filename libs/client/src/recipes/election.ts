@@ -90,7 +90,8 @@ export class Election {
   }
 
   async #first({ signal, timeoutMs, onHeader }: CallOptions): Promise<Contenders> {
-    const [{ client }, keys] = [this.dependencies, contenderKeys(this.#name)];
+    const { client } = this.dependencies;
+    const keys = contenderKeys(this.#name);
     const oldest = await client.range(keys, { ...FIRST_CONTENDER, signal, timeoutMs, onHeader });
     const isFound = oldest.keyValues.every((keyValue) => isContender(keys, keyValue));
     return isFound ? oldest : readContenders(client, keys, { signal, timeoutMs });

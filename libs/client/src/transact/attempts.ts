@@ -103,7 +103,8 @@ export class Attempts<T> {
 
   /** @param isLast The last attempt ignores reservations: it fails only if something has changed. */
   async next(isLast: boolean): Promise<AttemptResult<T>> {
-    const [{ turns, clock }, { signal, turn }] = [this.dependencies, this.options];
+    const { turns, clock } = this.dependencies;
+    const { signal, turn } = this.options;
     this.#count += 1;
     for (;;) {
       this.#forecast = undefined;

@@ -255,7 +255,8 @@ function nextIn({
   let [behind, count]: [SentWrite | undefined, number] = [undefined, 0];
   for (const place of places) {
     if (place.sent === undefined) return { place, behind };
-    [behind, count] = [place.sent, count + 1];
+    behind = place.sent;
+    count = count + 1;
     if (count > window) break;
   }
   return undefined;

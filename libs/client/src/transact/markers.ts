@@ -161,7 +161,8 @@ export class Markers {
 
   /** A lease without markers is renewed, because that writes nothing to the log. */
   async #prepare(): Promise<void> {
-    const [lease, sentAt] = [this.#lease, this.clock.now()];
+    const lease = this.#lease;
+    const sentAt = this.clock.now();
     if (this.#spareMs > AHEAD_MS) return;
     if (lease?.made === 0) {
       const onHeader = ({ revision }: { readonly revision: number }): void =>

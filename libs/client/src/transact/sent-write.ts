@@ -37,7 +37,8 @@ export class SentWrite {
 
   /** @param header `undefined` if the write has failed, or if its outcome is unknown. */
   ended(header: ResponseHeader | undefined): void {
-    [this.header, this.hasEnded] = [header, true];
+    this.header = header;
+    this.hasEnded = true;
     this.#ended.resolve();
   }
 }

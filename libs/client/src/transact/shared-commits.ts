@@ -73,7 +73,9 @@ export class SharedCommits {
       }
       if (keys.size + part.keys.length > this.#writesMax || bytes + size > BYTES_MAX) {
         void this.#send(group);
-        [group, keys, bytes] = [[], new Set(), 0];
+        group = [];
+        keys = new Set();
+        bytes = 0;
       }
       group.push(part);
       for (const key of part.keys) keys.add(key);

@@ -168,7 +168,8 @@ export class TransactionScope implements Transaction {
     const checked = TX_PUT.check(given);
     const { ttlSeconds, lease } = checked;
     if (ttlSeconds !== undefined) refuseLeaseBesideTtl(lease);
-    const [ownKey, ownValue] = [bytesOf(copyIfBytes(key), "key"), bytesOf(copyIfBytes(value))];
+    const ownKey = bytesOf(copyIfBytes(key), "key");
+    const ownValue = bytesOf(copyIfBytes(value));
     const id = binaryString(ownKey);
     // Without a read this is a plain put, because to learn the lease it would need a round trip and the permission to read.
     const isKnown = this.#writes.has(id) || (this.#found.get(id)?.lease ?? 0n) !== 0n;
@@ -278,7 +279,8 @@ export class TransactionScope implements Transaction {
   /** Returns a key that the function has read and puts, before and after; `undefined` if it is missing at either time. */
   changeOf(key: Uint8Array): { readonly before: KeyValue; readonly after: KeyValue } | undefined {
     const id = binaryString(key);
-    const [before, after] = [this.#found.get(id), this.#writes.get(id)?.after];
+    const before = this.#found.get(id);
+    const after = this.#writes.get(id)?.after;
     return before && after && { before, after };
   }
 

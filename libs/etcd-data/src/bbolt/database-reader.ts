@@ -159,7 +159,8 @@ function noTree(): DamagedDatabaseError {
 
 /** The number of the page's keys that are less than `key`. */
 function countBelow(page: Page, key: Uint8Array): number {
-  let [low, high] = [0, page.count];
+  let low = 0;
+  let high = page.count;
   while (low < high) {
     const middle = (low + high) >>> 1;
     const element = page.kind === "leaf" ? page.leafElement(middle) : page.branchElement(middle);

@@ -78,7 +78,9 @@ function metaAt(readAt: ReadAt, offset: number): Meta | undefined {
   if (view.getBigUint64(CHECKSUM, true) !== fnv64a(bytes.subarray(0, CHECKSUM))) return undefined;
   const pageBytes = view.getUint32(8, true);
   const isPageSize = pageBytes >= PAGE_BYTES_MIN && pageBytes <= PAGE_BYTES_MAX && isPowerOfTwo(pageBytes);
-  const [root, highWater, transaction] = [readWord(view, 16), readWord(view, 40), readWord(view, 48)];
+  const root = readWord(view, 16);
+  const highWater = readWord(view, 40);
+  const transaction = readWord(view, 48);
   if (!isPageSize || root === undefined || highWater === undefined || transaction === undefined)
     return undefined;
   // 2^64-1 means that the file has no freelist.

@@ -106,7 +106,15 @@ function v2Request(bytes: Uint8Array): V2Request {
     (nanoseconds) => Number(unsignedId(nanoseconds)) / 1e6,
   );
   return {
-    ...{ kind: "v2", method, path, value, isDirectory, isRecursive, isRefresh, prevValue, time },
+    kind: "v2",
+    method,
+    path,
+    value,
+    isDirectory,
+    isRecursive,
+    isRefresh,
+    prevValue,
+    time,
     prevIndex: saturatingNumber(request.prevIndex),
     prevExists: Object.hasOwn(request, "prevExists") ? request.prevExists : undefined,
     expiresAt: expiresAt === 0 ? undefined : expiresAt,

@@ -28,6 +28,7 @@ export function revisionKey({ main, sub, isTombstone }: EtcdRevision): Uint8Arra
 export function revisionOfKey(key: Uint8Array): EtcdRevision | undefined {
   const isTombstone = key.length === REVISION_BYTES + 1 && key[REVISION_BYTES] === TOMBSTONE;
   if ((key.length !== REVISION_BYTES && !isTombstone) || key[8] !== SEPARATOR) return undefined;
-  const [main, sub] = [readUint64(key, 0), readUint64(key, 9)];
+  const main = readUint64(key, 0);
+  const sub = readUint64(key, 9);
   return Number.isSafeInteger(main) && Number.isSafeInteger(sub) ? { main, sub, isTombstone } : undefined;
 }

@@ -70,7 +70,8 @@ export class EtcdSnapshot implements AsyncDisposable {
   async add(sections: readonly ColumnRows[]): Promise<void> {
     for (const section of sections) {
       for (let index = 0; index < section.keys.length; index += 1) {
-        const [key, value] = [section.keys[index]!, section.values[index]!];
+        const key = section.keys[index]!;
+        const value = section.values[index]!;
         if (section.column === "event" && this.#stage !== "changes") {
           this.#beginValues();
           const kv = valueBefore(key, value, this.#compactRevision());

@@ -70,7 +70,8 @@ export class KeptVersions implements AsyncDisposable {
         await this.output.relieve();
         const batch = await this.#batches.next();
         if (batch.done === true) break;
-        [this.#batch, this.#next] = [batch.value, 0];
+        this.#batch = batch.value;
+        this.#next = 0;
       } else if (version.main < main) {
         this.#write(version);
         this.#next += 1;

@@ -15,7 +15,8 @@ export interface SnapshotStatus {
 /** Reads the whole database. @throws {DamagedDatabaseError} */
 export function snapshotStatus(reader: DatabaseReader): SnapshotStatus {
   const revision = new EtcdHistory(reader).lastRevision();
-  let [hash, totalKey] = [0, 0];
+  let hash = 0;
+  let totalKey = 0;
   for (const name of reader.bucketNames()) {
     hash = crc32c(name, hash);
     for (const { key, value } of reader.bucket(name)!.rows()) {

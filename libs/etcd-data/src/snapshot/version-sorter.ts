@@ -86,7 +86,8 @@ export class VersionSorter implements AsyncDisposable {
       if (!least.advance()) await least.refill();
       if (batch.length < BATCH_VERSIONS && batchBytes < BATCH_BYTES) continue;
       yield batch;
-      [batch, batchBytes] = [[], 0];
+      batch = [];
+      batchBytes = 0;
     }
     yield batch;
   }

@@ -212,7 +212,8 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     let from = 0;
     for (; block.length - from > FRAME_BYTES; from += FRAME_BYTES) {
       this.#output.frame(type, flags, stream.id, block.subarray(from, from + FRAME_BYTES));
-      [type, flags] = [FrameType.CONTINUATION, 0];
+      type = FrameType.CONTINUATION;
+      flags = 0;
     }
     this.#output.frame(type, flags | Flag.END_HEADERS, stream.id, from === 0 ? block : block.subarray(from));
   }

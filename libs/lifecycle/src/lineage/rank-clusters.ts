@@ -17,7 +17,8 @@ export function supersedes(one: Lineage, other: Lineage): boolean {
  * the earlier cluster, nobody has confirmed the loss of any write there.
  */
 export function replacementOf(successor: Lineage, own: Lineage): Ancestor | undefined {
-  const [named, reverse] = [ancestorIn(successor, own), ancestorIn(own, successor)];
+  const named = ancestorIn(successor, own);
+  const reverse = ancestorIn(own, successor);
   if (isSameCluster(successor, own)) return undefined;
   if ((named === undefined) !== (reverse === undefined)) return named;
   const order = orderedAt(successor) - orderedAt(own) || Number(successor.clusterId - own.clusterId);

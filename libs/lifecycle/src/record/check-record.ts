@@ -67,7 +67,8 @@ export function statesOf(record: MemberRecord, clusterId: bigint | undefined): S
 /** Checks a new record against the tables and the invariants. @throws {InvariantError} */
 export function checkTransitions(before: States, after: States, record: MemberRecord): void {
   for (const machine of Object.keys(STATE_MACHINES) as Name[]) {
-    const [from, to] = [before[machine], after[machine]];
+    const from = before[machine];
+    const to = after[machine];
     if (from === to) continue;
     const transitions: StateMachine<{ state: string }> = STATE_MACHINES[machine];
     const isListed = transitions.some(([sources, target]) => target === to && sources.includes(from));

@@ -39,7 +39,8 @@ export function parseInitialCluster(text: string): Founder[] {
   const urls = new Map<string, string[]>();
   for (const part of text.split(",")) {
     const at = part.indexOf("=");
-    const [name, url] = [part.slice(0, at).trim(), part.slice(at + 1).trim()];
+    const name = part.slice(0, at).trim();
+    const url = part.slice(at + 1).trim();
     urls.getOrInsert(name, []).push(url);
   }
   return [...urls].map(([name, peerUrls]) => ({ name, peerUrls: peerUrls.sort() }));

@@ -41,7 +41,8 @@ export class RemovedKeys {
   finish(main: Revision): void {
     const names = this.#names;
     if (names.length === 0) return;
-    const [first, last] = [bytesOfBinaryString(names[0]!), bytesOfBinaryString(names.at(-1)!)];
+    const first = bytesOfBinaryString(names[0]!);
+    const last = bytesOfBinaryString(names.at(-1)!);
     const { lowest = first, highest = last } = this.#bounds ?? {};
     this.#bounds = {
       lowest: compareBytes(first, lowest) < 0 ? first : lowest,

@@ -69,7 +69,8 @@ export class CountedSegments {
     const segments = this.#segments;
     const first = this.#indexAfter(from) - 1;
     const end = to === undefined ? segments.length : this.#indexAt(to);
-    const [head, last] = [segments[first], segments[end - 1]];
+    const head = segments[first];
+    const last = segments[end - 1];
     if (head === undefined || last === undefined || first >= end) return undefined;
     if (!equalBytes(head.from, from) || !isSameBorder(last.to, to)) return undefined;
     let { count, bytes } = head;
@@ -101,7 +102,8 @@ export class CountedSegments {
   tail(from: Uint8Array, to: Uint8Array | undefined, keys: number): Tail | undefined {
     if (this.sum(from, to) === undefined) return undefined;
     const tail = { from, to, count: 0 };
-    const [first, end] = [this.#indexAt(from), to === undefined ? this.#segments.length : this.#indexAt(to)];
+    const first = this.#indexAt(from);
+    const end = to === undefined ? this.#segments.length : this.#indexAt(to);
     for (let index = end - 1; index >= first && tail.count < keys; index -= 1) {
       const segment = this.#segments[index]!;
       if (segment.count === 0) continue;

@@ -219,7 +219,8 @@ export class KeyCounts {
 
   #countSegments(from: Uint8Array, to: Uint8Array | undefined, readMax: number): KeySize {
     let read = this.#cutAt(from) + (to === undefined ? 0 : this.#cutAt(to));
-    let [count, bytes] = [0, 0];
+    let count = 0;
+    let bytes = 0;
     for (let position = from; ;) {
       const segment = this.#segments.at(position);
       if (segment === undefined) {
@@ -258,7 +259,9 @@ export class KeyCounts {
     using keys = this.#open(from, to);
     const segments: Segment[] = [];
     let start = from;
-    let [count, bytes, read] = [0, 0, 0];
+    let count = 0;
+    let bytes = 0;
+    let read = 0;
     for (let row = keys.next(); row !== undefined; row = keys.next()) {
       if (count >= this.#segments.segmentKeys && row.key.length <= BORDER_BYTES_MAX) {
         const border = Uint8Array.from(row.key);

@@ -82,7 +82,8 @@ function* partWith(view: CountedView, key: Uint8Array, prefix: Uint8Array): Step
 
 function* measure(view: CountedView, name: Uint8Array): Steps<PartSize> {
   const end = afterPrefix(name);
-  let [keys, bytes] = [0, 0];
+  let keys = 0;
+  let bytes = 0;
   for (let from: Uint8Array | undefined = name; from !== undefined;) {
     while (view.countAround(from, STEP_ROWS) || (end && view.countAround(end, STEP_ROWS))) yield STEP_ROWS;
     const size = view.measure(from, end, STEP_ROWS);

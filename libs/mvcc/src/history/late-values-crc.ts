@@ -65,7 +65,8 @@ export class LateValuesCrc implements Disposable {
 
   addLate({ column, rowKey, length }: UnreadValue): void {
     invariant(column === "event", "only values in events are read late");
-    const [main, sub] = [mainOfEventRowKey(rowKey), subOfEventRowKey(rowKey)];
+    const main = mainOfEventRowKey(rowKey);
+    const sub = subOfEventRowKey(rowKey);
     const bytes = this.#endBytes + length;
     const piece = { main, sub, valueBytes: length, bytes, crc: this.#endCrc | 0, place: -1 };
     this.#pieces.push(piece);
@@ -79,7 +80,10 @@ export class LateValuesCrc implements Disposable {
     if (unread !== undefined) return this.#read(unread);
     const { crc, bytes } = this.#pieces[this.#joinedPieces++]!;
     this.#joinedCrc = joinCrc32c(this.#joinedCrc, crc, bytes);
-    if (this.#joinedPieces === this.#pieces.length) [this.#pieces, this.#joinedPieces] = [[], 0];
+    if (this.#joinedPieces === this.#pieces.length) {
+      this.#pieces = [];
+      this.#joinedPieces = 0;
+    }
     return 0;
   }
 

@@ -117,11 +117,13 @@ export function* readRangeEvents(
       knownBytes += change.version?.value.length ?? 0;
       if (known.push(change) < READ_AHEAD.events && knownBytes < READ_AHEAD.bytes) continue;
       yield* eventsOf(view, known);
-      [known, knownBytes] = [[], 0];
+      known = [];
+      knownBytes = 0;
     }
     if (isOrdered) continue;
     yield* eventsOf(view, known);
-    [known, knownBytes] = [[], 0];
+    known = [];
+    knownBytes = 0;
     worked(ROWS_PER_REVISION);
     for (const event of readEvents(view, main, fromSub, main)) yield marked(event);
   }

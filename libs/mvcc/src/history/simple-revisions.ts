@@ -42,7 +42,10 @@ export class SimpleRevisions {
     for (const event of events) {
       const { main, sub } = event;
       if (main >= this.#knownFrom) this.#knownFrom = Math.min(this.#knownFrom, run.from);
-      if ((main - run.main || sub - run.sub) > 0) [run.main, run.sub] = [main, sub];
+      if ((main - run.main || sub - run.sub) > 0) {
+        run.main = main;
+        run.sub = sub;
+      }
       if (!isFirstChange(event, event.kind === "put" ? event.kv : undefined))
         run.from = Math.max(run.from, main + 1);
       yield event;

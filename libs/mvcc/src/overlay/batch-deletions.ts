@@ -124,7 +124,8 @@ export class BatchDeletions {
    */
   #deleteMany(names: readonly string[], scanned: readonly Uint8Array[], deletion: Deletion): void {
     const { base, entries } = this.dependencies;
-    const [first, last] = [keyOfName(names[0]!, ROWS), keyOfName(names.at(-1)!, ROWS)];
+    const first = keyOfName(names[0]!, ROWS);
+    const last = keyOfName(names.at(-1)!, ROWS);
     const mayBeRemoved = entries.removed.overlaps(first, successorOf(last));
     const missing: Uint8Array[] = [];
     const found: (LatestEntry | Uint8Array | undefined)[] = [];

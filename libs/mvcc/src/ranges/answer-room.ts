@@ -58,7 +58,10 @@ export class AnswerRoom {
     const at = request.revision > 0 ? request.revision : current;
     const versions = openStoredVersions(view, request, at, current, wanted);
     try {
-      let [scanned, passed, largest, bytes] = [0, 0, 0, 0];
+      let scanned = 0;
+      let passed = 0;
+      let largest = 0;
+      let bytes = 0;
       for (let version = versions.next(); version !== undefined; version = versions.next()) {
         const size = sizeOf(version, needsNoValues(request));
         scanned += size;

@@ -69,7 +69,9 @@ function bytesOf({ view, revision }: AnswerLimits, { keys, range }: Returned, en
   const isCut = range === undefined || (range.sortOrder === "none" && !isFiltered(range));
   const versions = openStoredVersions(view, keys, at, revision, isCut ? limit : undefined);
   try {
-    let [bytes, largest, count] = [0, 0, 0];
+    let bytes = 0;
+    let largest = 0;
+    let count = 0;
     // A sorted range may return any of them, so each counts like the largest.
     const returned = (): number => Math.min(bytes, limit * largest);
     while (returned() <= enough && !(isCut && count === limit)) {

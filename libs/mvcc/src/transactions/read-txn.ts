@@ -130,7 +130,8 @@ export class ReadTxn implements Disposable {
   *#range(request: RangeRequest): Steps<RangeResponse | undefined> {
     const { limit } = request;
     const kvs: KeyValue[] = [];
-    let [count, more] = [0, false];
+    let count = 0;
+    let more = false;
     for (let key: Uint8Array | undefined = request.key; key !== undefined;) {
       if (this.#answerBytes >= this.source.answerBytesMax) return undefined;
       while (isSpent(this.#budget)) yield;

@@ -36,7 +36,8 @@ const NAMED_EVENTS_MAX = 3;
 
 /** A chart whose values are read by pointer, finger or arrow keys. To a screen reader it is a slider over time. */
 export function Chart({ title, times, lines, scale, events, chosen, choose }: ChartProps): VNode {
-  const [first, last] = [times[0]!, times.at(-1)!];
+  const first = times[0]!;
+  const last = times.at(-1)!;
   const within = (time: number): number => Math.min(last, Math.max(first, Math.round(time)));
   const time = within(chosen ?? last);
   const marks = events.filter((event) => event.time / 1000 >= first);

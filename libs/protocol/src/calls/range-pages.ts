@@ -39,7 +39,10 @@ export function rangePageOf(response: Uint8Array): RangePage {
 function pageOf(response: Uint8Array): RangePage {
   const reader = Reader.create(response);
   let header = response.subarray(0, 0);
-  let [start, end, keys, count] = [0, 0, 0, 0];
+  let start = 0;
+  let end = 0;
+  let keys = 0;
+  let count = 0;
   let more = false;
   while (reader.pos < reader.len) {
     const at = reader.pos;

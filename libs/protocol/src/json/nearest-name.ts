@@ -6,7 +6,10 @@ export function nearestName(given: string, names: Iterable<string>): string | un
   let least = Math.max(1, Math.floor(wanted.length / 3)) + 1;
   for (const name of names) {
     const distance = editDistance(wanted, plain(name));
-    if (distance < least) [nearest, least] = [name, distance];
+    if (distance < least) {
+      nearest = name;
+      least = distance;
+    }
   }
   return nearest;
 }

@@ -26,7 +26,11 @@ function otherBytesOf(items: readonly WatchItem[]): number {
   for (const item of items) {
     if (item.kind !== "events") continue;
     for (const { buffer, byteOffset, length } of item.events) {
-      if (buffer !== last) [bytes, last, end] = [bytes + buffer.byteLength, buffer, 0];
+      if (buffer !== last) {
+        bytes = bytes + buffer.byteLength;
+        last = buffer;
+        end = 0;
+      }
       // Several items may have the same event, which fills its part of the memory only once.
       if (byteOffset < end) continue;
       bytes -= length;

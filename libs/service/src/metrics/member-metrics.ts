@@ -16,7 +16,8 @@ export function registerMemberMetrics(registry: MetricRegistry, status: () => No
         const known = status();
         return known && read(known);
       });
-  const [gauge, counter] = [metric("gauge"), metric("counter")];
+  const gauge = metric("gauge");
+  const counter = metric("counter");
 
   gauge("quorate_build_info", "Version and commit of the home member.", (known) => {
     const [version = "", commit = ""] = known.version.split("+");

@@ -70,7 +70,8 @@ function countedCheck(probe: Probe, check: HealthCheck, registry: MetricRegistry
       ...labels,
       status,
     });
-  const [success, error] = [counterOf("success"), counterOf("error")];
+  const success = counterOf("success");
+  const error = counterOf("error");
   let last: number | undefined;
   registry.observe(
     "gauge",

@@ -82,7 +82,8 @@ export class ExportThread implements LogDestination {
   /** Blocks until everything is sent, or the time is over. Only for a process that ends. */
   flush(): void {
     if (this.#worker === undefined) return;
-    const [begun, done] = [sharedFlag(), sharedFlag()];
+    const begun = sharedFlag();
+    const done = sharedFlag();
     this.#post({ kind: "flush", begun, done });
     Atomics.wait(begun, 0, 0, THREAD_START_MS);
     const { collector } = (this.settings.logs ?? this.settings.metrics)!;

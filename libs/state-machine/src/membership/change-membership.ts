@@ -286,7 +286,10 @@ function recovered(
   return {
     ...membership,
     ...(mayBeCopy && membership.witness && { witness: { formerObjects: [] } }),
-    ...{ founded: true, clusterId, isUnused: true, interimVoter: votes(source) ? undefined : source.id },
+    founded: true,
+    clusterId,
+    isUnused: true,
+    interimVoter: votes(source) ? undefined : source.id,
     clusterVersion: Math.max(former.clusterVersion, CLUSTER_VERSION_MIN),
     removed: membership.removed.filter((id) => id !== source.id),
   };

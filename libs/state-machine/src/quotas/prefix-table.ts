@@ -82,7 +82,8 @@ export class PrefixTable<Value> {
 
   /** The number of entries that are not after `name`. */
   #countUpTo(name: string): number {
-    let [low, high] = [0, this.#entries.length];
+    let low = 0;
+    let high = this.#entries.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if (this.#entries[middle]!.name <= name) low = middle + 1;

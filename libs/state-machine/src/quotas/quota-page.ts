@@ -40,7 +40,8 @@ export function quotaPage(accounts: Accounts, query: QuotaQuery, by: Asker, at: 
 
 function* askedFor({ prefixes, users }: Accounts, { prefix, user, from }: QuotaQuery): Generator<Account> {
   const isAll = prefix.length === 0 && user === "";
-  const [isAtUsers, first] = [from[0] === TAGS.user, from.subarray(1)];
+  const isAtUsers = from[0] === TAGS.user;
+  const first = from.subarray(1);
   if (!isAtUsers && (isAll || prefix.length > 0))
     for (const account of prefixes.from(compareBytes(first, prefix) > 0 ? first : prefix)) {
       if (!equalBytes(account.name.subarray(0, prefix.length), prefix)) break;

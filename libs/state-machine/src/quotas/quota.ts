@@ -116,7 +116,8 @@ function faultOfLimits(limits: QuotaLimits, subject: "prefix" | "user"): string 
   const given = QUOTA_LIMIT_NAMES.filter((name) => limits[name] !== undefined);
   if (given.length === 0) return `the quota of a ${subject} needs one of these limits: ${fitting.join(", ")}`;
   for (const name of given) {
-    const [{ label }, limit] = [LIMITS[name], limits[name]!];
+    const { label } = LIMITS[name];
+    const limit = limits[name]!;
     if (!fits(name)) return `a ${subject} has no limit of ${label}, only of ${fitting.join(", ")}`;
     if (limit < 1) return `the limit of ${label} must be at least 1; for no limit, leave it out`;
     if (limit > QUOTA_LIMIT_MAX)

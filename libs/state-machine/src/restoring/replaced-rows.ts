@@ -61,7 +61,9 @@ export class ReplacedRows {
       if (value.length === 0) batch.del("lease", key);
       else batch.put("lease", key, value);
     batch.write({ sync: false });
-    [this.#meta, this.#leases, this.#hasAllLeases] = [new Map(), new Map(), false];
+    this.#meta = new Map();
+    this.#leases = new Map();
+    this.#hasAllLeases = false;
   }
 }
 

@@ -8,7 +8,8 @@ import { STEP_ROWS, type RestoringStore } from "./restoring-store";
 
 /** Counts the use of all prefixes again. A backup has it as of its end, and the keys may be those of an earlier revision. */
 export function* recountQuotas(store: RestoringStore, revision: Revision): Generator<void, void> {
-  const [keys, rows] = [new ScratchMemory(), new ScratchMemory()];
+  const keys = new ScratchMemory();
+  const rows = new ScratchMemory();
   const batch = store.batch();
   for (const account of storedAccounts(store, "prefix")) {
     account.uncount();
@@ -22,7 +23,8 @@ export function* recountQuotas(store: RestoringStore, revision: Revision): Gener
 
 /** Stores quotas without their use. The first leader has their keys counted, as for new ones. */
 export function storeUncounted(batch: StateBatch, quotas: readonly QuotaDefinition[]): void {
-  const [keys, rows] = [new ScratchMemory(), new ScratchMemory()];
+  const keys = new ScratchMemory();
+  const rows = new ScratchMemory();
   for (const { prefix, user, limits } of quotas) {
     const account =
       user === "" ? new Account("prefix", prefix, limits) : new Account("user", utf8(user), limits);

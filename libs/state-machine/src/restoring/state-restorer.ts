@@ -267,7 +267,8 @@ export class StateRestorer {
   #replay(): void {
     const changes = this.#changes;
     if (changes.length === 0) return;
-    [this.#changes, this.#changedBytes] = [[], 0];
+    this.#changes = [];
+    this.#changedBytes = 0;
     const session = new ReplaySession(
       { revision: this.#storedRevision, layout: this.#layout },
       { view: this.#store, recorder: this.#recorder },

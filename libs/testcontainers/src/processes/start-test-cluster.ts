@@ -116,7 +116,8 @@ async function planProcesses(plan: ClusterPlan, held: PortReservations): Promise
   for (const name of plan.names) peerUrls.set(name, await freeUrl());
   const processes: LocalProcess[] = [];
   for (const [name, peerUrl] of peerUrls) {
-    const [natsUrl, advertisedClientUrl] = [await freeUrl("nats"), await freeUrl()];
+    const natsUrl = await freeUrl("nats");
+    const advertisedClientUrl = await freeUrl();
     const shared = { name, cluster, peerUrls, natsUrl, advertisedClientUrl, dataDir: join(folder, name) };
     const place = { name, env, folder };
     const config = join(folder, `${name}-broker.conf`);

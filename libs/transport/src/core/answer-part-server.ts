@@ -102,7 +102,9 @@ export function fetchHeld(
   settled: (whole: Uint8Array | undefined) => void,
 ): void {
   const whole = new Uint8Array(bytes);
-  let [asked, arrived, partBytes] = [0, 0, 0];
+  let asked = 0;
+  let arrived = 0;
+  let partBytes = 0;
   let isOver = false;
   const pace = new PartPace(PACE, clock);
   const end = (result: Uint8Array | undefined): void => {

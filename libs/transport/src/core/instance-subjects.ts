@@ -161,15 +161,18 @@ export class InstanceSubjects {
   }
 
   #remember(reply: string): void {
-    if (this.#replies.size === REPLIES_KEPT)
-      [this.#earlierReplies, this.#replies] = [this.#replies, new Set()];
+    if (this.#replies.size === REPLIES_KEPT) {
+      this.#earlierReplies = this.#replies;
+      this.#replies = new Set();
+    }
     this.#replies.add(reply);
   }
 
   #tokenFor(served: Served, groupSubject: string): string {
     const at = this.clock.now();
     const [newest, expired] = served.tokens.get(groupSubject) ?? [];
-    const [issued, connection] = [this.#issued.get(newest ?? ""), this.#connection];
+    const issued = this.#issued.get(newest ?? "");
+    const connection = this.#connection;
     if (issued?.connection === connection && at - issued.at < RENEW_MS) return newest!;
     const token = `s.${groupSubject.replaceAll(".", DOT)}${DOT}${newSecret()}`;
     if (expired !== undefined) this.#issued.delete(expired);

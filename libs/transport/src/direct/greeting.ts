@@ -79,6 +79,7 @@ export function proofOf(key: Uint8Array, text: string): string {
 }
 
 export function isProof(given: string, key: Uint8Array, text: string): boolean {
-  const [actual, expected] = [Buffer.from(given), Buffer.from(proofOf(key, text))];
+  const actual = Buffer.from(given);
+  const expected = Buffer.from(proofOf(key, text));
   return actual.length === expected.length && timingSafeEqual(actual, expected);
 }

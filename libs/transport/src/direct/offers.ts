@@ -46,7 +46,8 @@ export class Offers {
     const { addresses } = this.channels;
     if (addresses.length === 0 || this.#open.size >= OFFERS_MAX) return undefined;
     const { inbox } = greeting;
-    const [id, secret] = [this.drawSecret(), this.drawSecret()];
+    const id = this.drawSecret();
+    const secret = this.drawSecret();
     const key = channelKey(greeting.secret, secret);
     const expected = this.channels.expect({ id, key }, (channel) => {
       this.#end(id);

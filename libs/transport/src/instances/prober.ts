@@ -48,7 +48,8 @@ export class Prober {
 
   /** Lets the broker pick an instance. */
   draw(): void {
-    const [number, sentAt] = [(this.#draws += 1), this.dependencies.clock.now()];
+    const number = (this.#draws += 1);
+    const sentAt = this.dependencies.clock.now();
     this.#openDraws += 1;
     this.probe(this.groupSubject, (result, told) => {
       this.#openDraws = Math.max(0, this.#openDraws - 1);

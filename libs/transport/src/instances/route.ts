@@ -155,7 +155,8 @@ export class Route {
 
   #place(request: Request): void {
     if (this.#phase === "stopped") return this.#send(request, this.#lastResort);
-    const [now, instance] = [this.#now, this.#usable];
+    const now = this.#now;
+    const instance = this.#usable;
     if (instance?.isHeardLately(now) !== true || this.#waitsForBetter(request, instance))
       return this.#hold(request);
     this.#send(request, instance);
@@ -176,7 +177,9 @@ export class Route {
   }
 
   #hold(request: Request): void {
-    const [now, { holdMs }, instance] = [this.#now, this.options, this.#usable];
+    const now = this.#now;
+    const { holdMs } = this.options;
+    const instance = this.#usable;
     const leftMs = request.deadline - now;
     const until = now + (holdMs === undefined ? leftMs : Math.min(holdMs, leftMs / 2));
     this.#held.set(request, until);
@@ -215,7 +218,8 @@ export class Route {
   #send(request: Request, instance: Instance<Request>): void {
     const { payload, options, deadline } = request;
     if (payload === undefined) return request.callback(emptyAnswer(undefined));
-    const [sentAt, { subject }] = [this.#now, instance];
+    const sentAt = this.#now;
+    const { subject } = instance;
     const timeoutMs = Math.max(1, deadline - sentAt);
     this.dependencies.transport.request(subject, payload, { ...options, timeoutMs }, (result) => {
       if (result.kind === "answer") instance.heard(sentAt, this.#now);
@@ -308,7 +312,8 @@ export class Route {
   }
 
   #check(instance: Instance<Request>): void {
-    const [sentAt, { subject }] = [this.#now, instance];
+    const sentAt = this.#now;
+    const { subject } = instance;
     if (this.#phase !== "choosing" || sentAt - instance.checkedAt < CHECK_EVERY_MS) return;
     instance.checked(sentAt);
     if (subject === this.subject) return this.#draw();
@@ -329,7 +334,8 @@ export class Route {
   }
 
   #searchIfNeeded(): void {
-    const [now, usable] = [this.#now, this.#usable];
+    const now = this.#now;
+    const usable = this.#usable;
     const isFailing = [...this.#instances.values()].some(
       (one) =>
         one.isFailing(now) &&
@@ -392,7 +398,8 @@ export class Route {
 
   /** Called when a draw has found `instance`. */
   #consider(instance: Instance<Request>): void {
-    const [now, usable] = [this.#now, this.#usable];
+    const now = this.#now;
+    const usable = this.#usable;
     const isReady = instance.state !== "unready";
     const hasTurn = usable?.id === this.subject || (usable !== undefined && this.#hasStayed(usable, now));
     if (

@@ -68,7 +68,8 @@ export function decodeMembershipOrder(bytes: Uint8Array): MembershipChangeReques
     return { order: { kind: "move-leader", to: memberId(moveLeader) }, skipHealthCheck };
   if (witness != null) return { order: { kind: "witness", address: witness }, skipHealthCheck };
   if (site) {
-    const [isFailover, dryRun] = [site.isFailover === true, site.dryRun === true];
+    const isFailover = site.isFailover === true;
+    const dryRun = site.dryRun === true;
     return {
       order: {
         kind: "site",
@@ -263,8 +264,11 @@ function changeOf(entry: WireEntry): MembershipChange {
   if (entry.recover) {
     const { clusterId, member, revision, sites } = entry.recover;
     return {
-      ...{ kind: "recover", clusterId: unsignedId(clusterId ?? 0), member: clusterMemberOf(member) },
-      ...{ revision: counterOf(revision, "revision"), sites: sites ?? [] },
+      kind: "recover",
+      clusterId: unsignedId(clusterId ?? 0),
+      member: clusterMemberOf(member),
+      revision: counterOf(revision, "revision"),
+      sites: sites ?? [],
     };
   }
   if (entry.raiseVersion != null) return { kind: "raise-version", version: entry.raiseVersion };
@@ -272,7 +276,8 @@ function changeOf(entry: WireEntry): MembershipChange {
 }
 
 function admissionOf(admit: quorate.internal.v1.AdmitMember.$Properties): MembershipChange {
-  const [replaces, former] = [knownMember(admit.replaces ?? 0), knownMember(admit.former ?? 0)];
+  const replaces = knownMember(admit.replaces ?? 0);
+  const former = knownMember(admit.former ?? 0);
   const standing = (["joining", "spare", "standby"] as const).find((name) => admit[name]);
   const member: ClusterMember = {
     ...clusterMemberOf(admit.member),

@@ -105,7 +105,9 @@ export class BackupRun {
       if (signal.aborted) throw new BackupAbortedError();
       try {
         const { view, known, join } = await this.#awaitCurrent(begunAt, control);
-        const [{ isCurrent }, { branch }, { newestRestorable }] = [view, catalog.own!, catalog];
+        const { isCurrent } = view;
+        const { branch } = catalog.own!;
+        const { newestRestorable } = catalog;
         if (!isCurrent && newestRestorable !== undefined && view.appliedIndex < newestRestorable.appliedIndex)
           return { kind: "nothing-new", since: newestRestorable, isCurrent };
         this.#refuseReplacement(view);
@@ -167,7 +169,8 @@ export class BackupRun {
     // Under load, followers never catch up with the index of the same survey. A member that replays its log may know earlier voters.
     const awaited = new Map<string, number>();
     for (;;) {
-      const [known, join] = [new Set(catalog.backups), this.dependencies.joining?.()];
+      const known = new Set(catalog.backups);
+      const join = this.dependencies.joining?.();
       const view = await this.#step("survey", control.trace, () => tracker.track());
       const { clusterId, statuses, acknowledgedIndex, appliedIndex, hasLeader } = view;
       const voters = [clusterId, ...votersOf(voterSetsIn(statuses))].join();

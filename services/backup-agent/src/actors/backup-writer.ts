@@ -148,7 +148,10 @@ export class BackupWriter {
     const createdAt = wall.wallNow();
     return {
       id: backupId(kind, createdAt, reading.revision, drawName()),
-      ...{ kind, cluster: this.cluster, version: QUORATE_VERSION, createdAt },
+      kind,
+      cluster: this.cluster,
+      version: QUORATE_VERSION,
+      createdAt,
       ...(stream === undefined
         ? { parent: parent && { id: parent.id, sha256: parent.data.sha256 } }
         : { parent: undefined, stream: { id: stream, sinceIndex: since?.appliedIndex ?? 0, pieces: 1 } }),

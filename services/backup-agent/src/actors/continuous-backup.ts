@@ -95,7 +95,8 @@ export class ContinuousBackup {
     const { catalog, repository } = this.dependencies;
     await this.#work;
     this.#end = undefined;
-    const [last, { own }] = [catalog.backups.at(-1), catalog];
+    const last = catalog.backups.at(-1);
+    const { own } = catalog;
     if (own === undefined || last?.stream === undefined || last.encryption?.keyId !== repository.key?.id)
       return;
     const { revision, appliedIndex, endDigest, starts } = last;
@@ -142,7 +143,11 @@ export class ContinuousBackup {
     return (view, { revision, appliedIndex }, branch) => {
       this.#check(view, before?.stream === this.#end?.stream ? before : this.#end);
       this.#end ??= {
-        ...{ stream: this.dependencies.drawStream(), lineage: view.lineage, branch, revision, appliedIndex },
+        stream: this.dependencies.drawStream(),
+        lineage: view.lineage,
+        branch,
+        revision,
+        appliedIndex,
         checkedIndex: appliedIndex,
         starts: view.starts,
         addedKeys: { sinceRevision: revision, count: 0 },
@@ -190,7 +195,8 @@ export class ContinuousBackup {
   }
 
   get #chain(): BackupRecord[] | undefined {
-    const [{ backups }, end] = [this.dependencies.catalog, this.#end];
+    const { backups } = this.dependencies.catalog;
+    const end = this.#end;
     if (end === undefined) return undefined;
     if (this.#cached?.backups !== backups || this.#cached.end !== end)
       this.#cached = { backups, end, chain: chainToEnd(backups, end) };
@@ -265,7 +271,11 @@ export class ContinuousBackup {
     if (this.#end === end)
       this.#end = {
         ...end,
-        ...{ revision, appliedIndex, endDigest, starts: view.starts, branch: piece.branch! },
+        revision,
+        appliedIndex,
+        endDigest,
+        starts: view.starts,
+        branch: piece.branch!,
         checkedIndex: appliedIndex,
         metaDigest: reading.metaDigest,
         addedKeys: end.addedKeys && { ...end.addedKeys, count: end.addedKeys.count + reading.total.keys },

@@ -160,7 +160,8 @@ export class HistoryTracker {
       if (revision > view.revision || appliedIndex > view.appliedIndex) return false;
       return this.#isKept(backup, view) ?? (endDigest !== undefined && compacted <= revision);
     });
-    let [shared, abandoned] = [-1, candidates.length];
+    let shared = -1;
+    let abandoned = candidates.length;
     while (abandoned - shared > 1) {
       const middle = Math.floor((shared + abandoned) / 2);
       if ((await this.#continues(candidates[middle]!, view)) === true) shared = middle;

@@ -30,7 +30,8 @@ export class RevisionMarks {
    */
   add(time: number, view: ClusterView): void {
     this.follow(view);
-    const [marks, { revision }] = [this.#marks, view];
+    const marks = this.#marks;
+    const { revision } = view;
     const last = marks.at(-1);
     if (last !== undefined && revision < last.revision) return; // a member that lags has answered
     this.#view = view;
@@ -50,7 +51,8 @@ export class RevisionMarks {
   }
 
   clear(): void {
-    [this.#marks, this.#view] = [[], undefined];
+    this.#marks = [];
+    this.#view = undefined;
   }
 }
 

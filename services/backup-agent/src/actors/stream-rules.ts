@@ -18,7 +18,8 @@ export function breakOf(
   end: StreamEnd,
   view: Pick<ClusterView, "lineage" | "revision" | "appliedIndex" | "statuses" | "startLists">,
 ): string | undefined {
-  const [own, now] = [end.lineage, view.lineage];
+  const own = end.lineage;
+  const now = view.lineage;
   if (!isSameCluster(own, now)) return "the last backup is of another cluster";
   if (lastOrderIn(now) > lastOrderIn(own)) return KEPT_IN_PLACE;
   const isRolledBack = view.appliedIndex >= end.appliedIndex && hasKept(end, view.startLists) === false;

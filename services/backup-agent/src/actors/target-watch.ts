@@ -139,7 +139,8 @@ export class TargetWatch {
       logger.error("backup cannot be used", { id, reason: error.message });
     // A target that refuses only writes keeps its fault.
     if (this.#failure !== undefined) health.targetFault = undefined;
-    [this.#listedAt, this.#failure] = [clock.now(), undefined];
+    this.#listedAt = clock.now();
+    this.#failure = undefined;
   }
 
   async #round(): Promise<void> {

@@ -154,7 +154,8 @@ export class Verification {
       0,
       backups.findIndex(({ id }) => id === full.id),
     );
-    const [last, links] = [earlier.at(-1), linksOf(backups)];
+    const last = earlier.at(-1);
+    const links = linksOf(backups);
     // Retention removes a chain from its end, so only a loss leaves pieces behind a hole.
     const base = earlier.findLast((backup) => backup.kind === "full" && isSameStream(backup, full));
     const cutOff =

@@ -129,8 +129,13 @@ export class MemberReading implements Disposable {
     if (summary === undefined) throw new SourceError("lost", "The state was not read to its end");
     const { revision, index, term, rows, bytes } = summary;
     return {
-      ...{ revision, appliedIndex: index, appliedTerm: term, keys: this.#keys, endDigest: this.#end.text },
-      ...{ rows: rows - this.#leftOut.rows, rowBytes: bytes - this.#leftOut.bytes },
+      revision,
+      appliedIndex: index,
+      appliedTerm: term,
+      keys: this.#keys,
+      endDigest: this.#end.text,
+      rows: rows - this.#leftOut.rows,
+      rowBytes: bytes - this.#leftOut.bytes,
     };
   }
 

@@ -53,7 +53,13 @@ export class MemberSource {
       return memory === undefined ? [] : [{ memberId, ...memory }];
     });
     return {
-      ...{ clusterId, lineage, members, statuses, appliedIndex, effectHash, acknowledgedIndex },
+      clusterId,
+      lineage,
+      members,
+      statuses,
+      appliedIndex,
+      effectHash,
+      acknowledgedIndex,
       revision: maxOf(counted.map(({ revision }) => revision)),
       hasLeader: statuses.some(({ leader }) => leader !== undefined),
       isCurrent: appliedIndex >= (acknowledgedIndex ?? Infinity),

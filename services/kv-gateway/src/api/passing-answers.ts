@@ -25,7 +25,8 @@ export class PassingAnswers {
       connection,
       () => new AnswerBudget({ bytesMax: this.bytesMax / 2 }),
     );
-    const [ofConnection, ofAll] = [own.open(share), this.#all.open(share)];
+    const ofConnection = own.open(share);
+    const ofAll = this.#all.open(share);
     const release = (): void => {
       ofAll.release();
       ofConnection.release();

@@ -78,7 +78,8 @@ export class GatewayReporter {
     if (member === undefined) return;
     this.#tellRefusals(member);
     if (offerNote !== undefined) return;
-    const [note, at] = [this.#note(), this.clock.now()];
+    const note = this.#note();
+    const at = this.clock.now();
     if (note.json === this.#kept?.json && at - this.#kept.at < REPEAT_MS) return;
     this.gateway.queries.leaveNote(member, note, EVERY_MS, (isKept) => {
       if (isKept) this.#kept = { json: note.json, at };

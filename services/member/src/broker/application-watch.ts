@@ -53,7 +53,8 @@ export class ApplicationWatch {
     try {
       if (isSettled && stamp !== this.#read) {
         this.#logins = this.#readLogins({ mayBeEmpty: true });
-        [this.#read, this.#logged] = [stamp, undefined];
+        this.#read = stamp;
+        this.#logged = undefined;
       }
     } catch (error) {
       this.#logOnce(stamp, error);

@@ -115,7 +115,8 @@ function findingsOf(
 
 /** An upper estimate, because free pages count, too. */
 function workOf({ reader: { meta }, history, revision }: EtcdStore): Work {
-  let [rows, sampled] = [0, 0];
+  let rows = 0;
+  let sampled = 0;
   for (let sample = 0; sample < SAMPLES; sample += 1) {
     const end = rows + SAMPLE_ROWS;
     for (const { row } of history.changes(Math.floor((revision * sample) / SAMPLES))) {

@@ -16,7 +16,8 @@ export function checkSyncLatency(dataDir: string, forMs: number): Finding {
   const path = join(fileSystemOf(dataDir).path, `.quorate-check-${process.pid}`);
   try {
     const times = measure(path, forMs);
-    const [median, p99] = [quantile(times, 0.5), quantile(times, 0.99)];
+    const median = quantile(times, 0.5);
+    const p99 = quantile(times, 0.99);
     const text = `${p99.toFixed(1)} ms at the 99th percentile, ${median.toFixed(1)} ms at the median, of ${times.length} syncs`;
     if (p99 <= P99_MS_MAX) return ok("sync latency", text);
     return warning("sync latency", {

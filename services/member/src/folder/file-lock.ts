@@ -1,7 +1,9 @@
 /* eslint-disable quorate/no-blocking-calls -- runs only at the start, or in a command */
 import { closeSync, openSync } from "node:fs";
 
-const [SHARED, EXCLUSIVE, NO_WAIT] = [1, 2, 4];
+const SHARED = 1;
+const EXCLUSIVE = 2;
+const NO_WAIT = 4;
 
 let flock: ((descriptor: number, operation: number) => number) | undefined;
 

@@ -248,7 +248,8 @@ export class MemberHost extends NodeHost implements WatchedHost {
       const isTakingOver = etcdId !== undefined && network.brokerCluster === network.cluster;
       const title = { ancestors: network.ancestors, etcdClusterId: isTakingOver ? etcdId : undefined };
       const options = { ...this.given, brokerCluster: network.brokerCluster };
-      const [peers, avoided] = [network.peers.filter(isUsableUrl), network.avoided];
+      const peers = network.peers.filter(isUsableUrl);
+      const avoided = network.avoided;
       this.broker = await startMemberBroker(options, {
         ...this.dependencies,
         settings,
@@ -294,7 +295,9 @@ export class MemberHost extends NodeHost implements WatchedHost {
     const takeover = new Takeover(
       { name, cluster, folder: this.#etcd!, dataDir, nodeDir, electionTimeoutMs, isAlone, keepRevisions },
       {
-        ...{ clock: systemClock, logger, checkName: () => sharedName.check() },
+        clock: systemClock,
+        logger,
+        checkName: () => sharedName.check(),
         connect: async () => ({
           cluster: await this.#view(),
           transport: this.#client!,
@@ -391,7 +394,8 @@ export class MemberHost extends NodeHost implements WatchedHost {
   }
 
   async #tellOfRetiredData(): Promise<void> {
-    const [copy, record] = [this.#ownData, this.record()];
+    const copy = this.#ownData;
+    const record = this.record();
     const { identity } = record;
     if (typeof copy !== "object" || this.broker === undefined || this.#copyServer !== undefined) return;
     if (identity === undefined || retirementIn(record, identity.clusterId) === undefined) return;

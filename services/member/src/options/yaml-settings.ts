@@ -57,7 +57,8 @@ function settingsOf(map: YAMLMap, document: Document, depth: number): Settings {
       for (const [inner, setting] of merged(value, document, depth + 1)) settings.set(inner, setting);
       continue;
     }
-    const [before, setting] = [settings.get(name), settingOf(value, document, depth + 1)];
+    const before = settings.get(name);
+    const setting = settingOf(value, document, depth + 1);
     // Two spellings of a group are two keys to YAML, so neither replaces the other.
     const isSecond = isSettings(before) && spelling !== (spellings.get(name) ?? name);
     settings.set(name, isSecond && isSettings(setting) ? new Map([...before, ...setting]) : setting);

@@ -116,7 +116,8 @@ export async function stage(
   source: Source,
 ): Promise<void> {
   const { name, peerUrls, cluster, formerIds, formerPeers } = order;
-  const [memberId, clusterId] = [parseHexId(order.memberId), parseHexId(order.clusterId)];
+  const memberId = parseHexId(order.memberId);
+  const clusterId = parseHexId(order.clusterId);
   const directory = join(folder, STAGED);
   const record = dataPlaceAt(folder).read();
   // It overrides the `--member-id` of a raft-node that has healed.
@@ -125,8 +126,11 @@ export async function stage(
   try {
     await restoreMembers({
       cluster: {
-        ...{ cluster, clusterId, members: [{ id: memberId, name, peerUrls }] },
-        ...{ source: hexId(clusterId), formerIds: formerIds.map((id) => parseHexId(id)) },
+        cluster,
+        clusterId,
+        members: [{ id: memberId, name, peerUrls }],
+        source: hexId(clusterId),
+        formerIds: formerIds.map((id) => parseHexId(id)),
         bumpRevision: Math.max(1, order.revision - state.revision),
       },
       places: [{ memberId, directory }],
@@ -199,7 +203,8 @@ export async function carryOutOrder(folder: string): Promise<"done" | "busy" | "
   if (place.isSeparateNode) swapInside(folder);
   else if (existsSync(join(folder, STAGED))) swap(place, order.aside);
   const { name, cluster } = order;
-  const [memberId, clusterId] = [parseHexId(order.memberId), parseHexId(order.clusterId)];
+  const memberId = parseHexId(order.memberId);
+  const clusterId = parseHexId(order.clusterId);
   const identity = {
     name,
     memberId,
@@ -252,7 +257,8 @@ function swapInside(folder: string): void {
 }
 
 function swap({ folder, nodeDir }: DataPlace, aside: string): void {
-  const [dataDir, former] = [dirname(nodeDir), join(folder, aside)];
+  const dataDir = dirname(nodeDir);
+  const former = join(folder, aside);
   if (existsSync(nodeDir)) {
     mkdirSync(former, { recursive: true, mode: 0o700 });
     if (existsSync(join(dataDir, MEMBER_FILE)))

@@ -35,7 +35,10 @@ export async function askEtcdForHash(
     agent: false,
     signal: AbortSignal.timeout(ANSWER_MS),
     // Go trusts an intermediate CA without its root.
-    ...{ cert, key, ca, allowPartialTrustChain: true },
+    cert,
+    key,
+    ca,
+    allowPartialTrustChain: true,
     // With certificates that they make themselves, members of etcd don't verify each other.
     rejectUnauthorized: !options.peerAutoTls || cert !== undefined,
   });

@@ -43,7 +43,8 @@ export async function settleFolder(
   { logger }: Dependencies,
 ): Promise<void> {
   const { folder } = options;
-  const [member, dataDir] = [join(folder, "member"), join(folder, INSIDE_ETCD)];
+  const member = join(folder, "member");
+  const dataDir = join(folder, INSIDE_ETCD);
   for (const directory of [folder, dataDir]) mustBeFree(directory);
   if (options.autoHeal === true && !hasTakenOver(folder)) quarantineCorruptIdentity(folder, { logger });
   const verdict = verdictOn(options);
@@ -96,7 +97,8 @@ async function quarantineFormer(
   { logger }: Dependencies,
 ): Promise<void> {
   const { folder } = options;
-  const [member, dataDir] = [join(folder, "member"), join(folder, INSIDE_ETCD)];
+  const member = join(folder, "member");
+  const dataDir = join(folder, INSIDE_ETCD);
   const contents = contentsOf(folder);
   // New data that can't be read are refused before anything is changed.
   if (contents === "etcd") readEtcdFolder(options);

@@ -329,7 +329,10 @@ export class Takeover {
     const { memberId, clusterId } = this.#folder;
     const { index, term, revision, effectHash } = position;
     await continueCluster(nodeDir, {
-      ...{ cluster, clusterId, memberId, memberName: name },
+      cluster,
+      clusterId,
+      memberId,
+      memberName: name,
       directoryId: this.#directoryId,
       directories,
       configuration: membership.configuration,

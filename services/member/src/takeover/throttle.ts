@@ -32,7 +32,8 @@ export class Throttle {
   /** @param step `index`: etcd's consistent index. `isUrgent`: only the rate counts. @returns Milliseconds. */
   pauseAfter(step: { readonly bytes: number; readonly index: number; readonly isUrgent: boolean }): number {
     const { bytesPerSecond, processors } = this.options;
-    const [now, processorMs] = [this.dependencies.now(), this.dependencies.processorMs()];
+    const now = this.dependencies.now();
+    const processorMs = this.dependencies.processorMs();
     if (step.index !== (this.#index ?? step.index)) this.#busyUntil = now + IDLE_MS;
     const usedMs = Math.min(processorMs - this.#processorMs, STEP_PROCESSOR_MS_MAX);
     const isShared = bytesPerSecond === undefined && now < this.#busyUntil && !step.isUrgent;

@@ -41,7 +41,8 @@ export async function verifyCopy(
     });
     const versions = loader.versionsOf(rows.map(({ stored }) => stored.key));
     for (const [at, row] of rows.entries()) {
-      const [change, version] = [changeOf(row), versions[at]];
+      const change = changeOf(row);
+      const version = versions[at];
       const isCurrent =
         change?.kind === "put" && version?.modRevision === row.main && version.version === change.kv.version;
       if (isCurrent) sum = (sum + hashOfVersion(change.kv)) >>> 0;

@@ -36,7 +36,8 @@ export async function readTransaction(isInteractive: boolean): Promise<string> {
     const title = titles.shift();
     if (title !== undefined) process.stdout.write(`${title}\n`);
   };
-  let [blocks, length] = [0, 0];
+  let blocks = 0;
+  let length = 0;
   printTitle();
   for await (const line of inputLines()) {
     length += line.length + LINE_COST;

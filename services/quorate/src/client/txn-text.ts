@@ -108,11 +108,9 @@ function parseCondition(line: string): Condition {
   const [, target, quotedKey = "", sign, quotedValue = ""] = CONDITION.exec(line) ?? [];
   if (target === undefined)
     throw usageError('This is not a condition like mod("key") = "0", with =, !=, < or >.');
-  const [key, operator, value] = [
-    wordBytes(operand(quotedKey)),
-    sign as CompareOperator,
-    operand(quotedValue),
-  ];
+  const key = wordBytes(operand(quotedKey));
+  const operator = sign as CompareOperator;
+  const value = operand(quotedValue);
   switch (target.toLowerCase()) {
     case "ver":
     case "version":

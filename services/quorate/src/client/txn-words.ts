@@ -6,14 +6,22 @@ const WORD = /"[^"\\]*(?:\\.[^"\\]*)*"|'[^']*'|[^\t\n\f\r ]+/gs;
 const QUOTED = /^(?:"[^"\\]*(?:\\.[^"\\]*)*"|'[^']*')$/s;
 const ESCAPE = /\\(?:x(\p{AHex}{2})|([0-3][0-7]{2})|u(\p{AHex}{4})|U(\p{AHex}{8})|.)/gsu;
 const ESCAPES: Readonly<Record<string, string>> = {
-  ...{ "\\a": "\x07", "\\b": "\b", "\\f": "\f", "\\n": "\n", "\\r": "\r", "\\t": "\t", "\\v": "\v" },
-  ...{ '\\"': '"', "\\\\": "\\" },
+  "\\a": "\x07",
+  "\\b": "\b",
+  "\\f": "\f",
+  "\\n": "\n",
+  "\\r": "\r",
+  "\\t": "\t",
+  "\\v": "\v",
+  '\\"': '"',
+  "\\\\": "\\",
 };
 const SPACE = /\p{White_Space}/u;
 
 /** Removes what Go counts as space around a line. JavaScript's `trim` would also remove U+FEFF from the end of a value. */
 export function trimmed(line: string): string {
-  let [start, end] = [0, line.length];
+  let start = 0;
+  let end = line.length;
   while (start < end && SPACE.test(line[start]!)) start += 1;
   while (start < end && SPACE.test(line[end - 1]!)) end -= 1;
   return line.slice(start, end);

@@ -62,9 +62,15 @@ export function installedMember(root = "/"): InstalledMember | undefined {
   if (name === undefined || cluster === undefined) return undefined;
   const agent = settingsIn(settingsFilesOf(root, `backup-agent@${name}`));
   const { QUORATE_TARGET: target, QUORATE_ENCRYPTION_KEY_FILE: key } = agent;
-  const [home, { uid, gid }] = [dirname(generated), statSync(generated)];
+  const home = dirname(generated);
+  const { uid, gid } = statSync(generated);
   return {
-    ...{ home, unit, cluster, name, owner: { uid, gid }, dataDir: join(root, DATA_DIRECTORY) },
+    home,
+    unit,
+    cluster,
+    name,
+    owner: { uid, gid },
+    dataDir: join(root, DATA_DIRECTORY),
     members: settingsIn([join(home, RESTORE_SETTINGS)])["MEMBERS"] ?? membersWithoutList(member),
     backups: target
       ? { target, encryptionKeyFile: key || undefined, s3Files: s3SettingsIn(agent) }
@@ -136,8 +142,11 @@ function readAdminDirectory(path: string): {
     cluster: plan.cluster,
     login: {
       natsUrl: plan.members.map(({ hosts }) => urlOf("tls", hosts, PORTS.nats)).join(),
-      ...{ cluster: plan.cluster, brokerCredentials: files.natsSecret },
-      ...{ brokerTrustedCaFile: cacert, brokerCertFile: cert, brokerKeyFile: key },
+      cluster: plan.cluster,
+      brokerCredentials: files.natsSecret,
+      brokerTrustedCaFile: cacert,
+      brokerCertFile: cert,
+      brokerKeyFile: key,
     },
     backups: {
       target: plan.backupTarget ?? LOCAL_BACKUPS,

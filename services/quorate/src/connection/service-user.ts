@@ -68,7 +68,8 @@ function copyOf(
   { uid, gid }: Owner,
 ): { readonly path: string; readonly isOnlyOne: boolean } | undefined {
   try {
-    const [stats, content] = [statSync(path), readSmallFile(path)];
+    const stats = statSync(path);
+    const content = readSmallFile(path);
     using directory = mkdtempDisposableSync(join(tmpdir(), "quorate-"));
     const file = openSync(join(directory.path, "copy"), "w+", 0o600);
     writeSync(file, content, 0, content.length, 0);

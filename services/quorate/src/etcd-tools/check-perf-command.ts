@@ -91,7 +91,8 @@ async function write(
   start: string,
   signal: AbortSignal,
 ): Promise<Measured> {
-  const [times, errors] = [[] as number[], new Map<string, number>()];
+  const times = [] as number[];
+  const errors = new Map<string, number>();
   const beganAt = performance.now();
   let nextAt = beganAt;
   const writer = async (): Promise<void> => {
@@ -114,7 +115,9 @@ async function write(
 export function verdictOn({ seconds, times, errors }: Measured, writesPerSecond: number): string[] {
   const meanOf = (values: readonly number[]): number =>
     values.reduce((sum, one) => sum + one, 0) / (values.length || 1);
-  const [rate, slowest, mean] = [times.length / seconds, Math.max(0, maxOf(times)), meanOf(times)];
+  const rate = times.length / seconds;
+  const slowest = Math.max(0, maxOf(times));
+  const mean = meanOf(times);
   const deviation = Math.sqrt(meanOf(times.map((time) => (time - mean) ** 2)));
   const lines = [
     ...(errors.size > 0 ? ["FAIL: too many errors"] : []),

@@ -52,7 +52,8 @@ function watchOptions(command: Command): Command {
 function orderOf(args: readonly string[], given: readonly string[], flags: Flags): WatchOrder {
   const { ETCDCTL_WATCH_KEY: presetKey, ETCDCTL_WATCH_RANGE_END: presetEnd } = process.env;
   const dashes = args.length - (given.includes("--") ? given.length - given.indexOf("--") - 1 : 0);
-  const [before, after] = [args.slice(0, dashes), args.slice(dashes)];
+  const before = args.slice(0, dashes);
+  const after = args.slice(dashes);
   const named = before.length > 0 || !presetKey ? before : [presetKey, ...(presetEnd ? [presetEnd] : [])];
   // Without a key before it, `--` protects a key that begins with a dash.
   const [keys, command] = named.length === 0 ? [after, []] : [named, after];

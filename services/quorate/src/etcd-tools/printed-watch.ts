@@ -93,7 +93,8 @@ export function responseRenderer(flags: WatchFlags): ResponseRenderer {
   const format = parseOutputFormat(flags.writeOut);
   const shown = resultEscaper(flags, format);
   return (response) => {
-    const [header, events] = [responseHeader(response), response.events.map(eventOf)];
+    const header = responseHeader(response);
+    const events = response.events.map(eventOf);
     if (format === "fields")
       return Buffer.concat([fieldLines(headerFields(header)), ...events.map(eventFieldLines)]);
     if (format !== "json") return Buffer.concat(events.map((event) => renderEvent(shown(event), format)));

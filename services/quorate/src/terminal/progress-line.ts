@@ -3,7 +3,8 @@ import { durationText } from "@quorate/inspection";
 type Output = Pick<NodeJS.WriteStream, "isTTY" | "write">;
 
 /** Time between two updates of a terminal's line, and between two lines in a log, in milliseconds. */
-const [EVERY_MS, LOGGED_EVERY_MS] = [200, 10_000];
+const EVERY_MS = 200;
+const LOGGED_EVERY_MS = 10_000;
 /** The pace of a shorter time says too little about the rest. */
 const ESTIMATE_AFTER_MS = 1000;
 const BAR_WIDTH = 20;
@@ -53,7 +54,8 @@ export class ProgressBar {
   }
 
   #timeLeft(now: number): string {
-    const [tookMs, gained] = [now - this.#start!.at, this.#share - this.#start!.share];
+    const tookMs = now - this.#start!.at;
+    const gained = this.#share - this.#start!.share;
     if (tookMs < ESTIMATE_AFTER_MS || gained <= 0 || this.#share >= 1) return "";
     return `, about ${durationText(Math.max(1, (tookMs * (1 - this.#share)) / gained / 1000))} left`;
   }

@@ -336,7 +336,8 @@ function positionsToBlame(state: AppliedState, entry: CommittedEntry, error: Err
 
 /** Splits the messages after `count` entries. */
 function splitAfter(messages: readonly ApplyMessage[], count: number): [ApplyMessage[], ApplyMessage[]] {
-  let [at, left] = [0, count];
+  let at = 0;
+  let left = count;
   for (; at < messages.length && messages[at]!.entries.length <= left; at += 1)
     left -= messages[at]!.entries.length;
   if (left === 0) return [messages.slice(0, at), messages.slice(at)];

@@ -40,7 +40,8 @@ function firstFailing(state: AppliedState, entry: CommittedEntry): number | unde
       return true;
     }
   };
-  let [sound, failing] = [0, entry.commands.length];
+  let sound = 0;
+  let failing = entry.commands.length;
   if (!fails(failing)) return undefined;
   while (failing - sound > 1) {
     const middle = (sound + failing) >>> 1;

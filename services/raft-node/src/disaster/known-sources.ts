@@ -89,14 +89,13 @@ export function withReport(
   const history = revision === last?.revision ? report.histories?.own : own?.history;
   const others = known.filter((one) => one !== own && !(isConfirmed && (one.revision ?? 0) <= revision));
   const latest = {
-    ...{
-      agent: active.name,
-      target,
-      cluster,
-      ...(revision > 0 && { revision }),
-      ...(history && { history }),
-    },
-    ...{ ...(encryptionKeyFile && { encryptionKeyFile }), ...(s3Files && { s3Files }) },
+    agent: active.name,
+    target,
+    cluster,
+    ...(revision > 0 && { revision }),
+    ...(history && { history }),
+    ...(encryptionKeyFile && { encryptionKeyFile }),
+    ...(s3Files && { s3Files }),
   };
   return [latest, ...others].slice(0, TARGETS_MAX);
 }
@@ -121,7 +120,8 @@ export class SourcesFile implements AsyncDisposable {
     }
     // A copy that was made a cluster of another name has nothing to do with these backups.
     const isOwn = ({ cluster }: Pick<KnownBackups, "cluster">): boolean => cluster === options.cluster;
-    const [backups, seen] = [this.#saved.backups.filter(isOwn), this.#saved.seen?.filter(isOwn)];
+    const backups = this.#saved.backups.filter(isOwn);
+    const seen = this.#saved.seen?.filter(isOwn);
     this.#sources = { backups, ...(seen && { seen }), ...(witnessFiles && { witnessFiles }) };
     this.#saveIfDue();
   }
@@ -169,7 +169,8 @@ export class SourcesFile implements AsyncDisposable {
   }
 
   #saveIfDue(): void {
-    const [sources, now] = [this.#sources, this.clock.now()];
+    const sources = this.#sources;
+    const now = this.clock.now();
     const partOf = now - this.#savedAt < SAVE_REVISION_MS ? placesIn : (all: KnownSources): unknown => all;
     if (this.#saving !== undefined || isDeepStrictEqual(partOf(sources), partOf(this.#saved))) return;
     this.#savedAt = now;
@@ -178,7 +179,8 @@ export class SourcesFile implements AsyncDisposable {
       storedJson(SOURCES_JSON, sources),
     ).then(
       () => {
-        [this.#saved, this.#saving] = [sources, undefined];
+        this.#saved = sources;
+        this.#saving = undefined;
         this.#saveIfDue(); // a command tells its target only once
       },
       () => (this.#saving = undefined), // the disk is full, and the next report tries again

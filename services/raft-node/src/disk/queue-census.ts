@@ -133,7 +133,8 @@ function readKeys(
 
 function countQueue(name: string, store: Pick<StateMachine, "inspect">): CountedQueue {
   const read = (part: string, limit = 0): RangeResponse => readPart(store, name, part, limit);
-  const [ready, delayed] = [read("ready", HEAD_JOBS).kvs, read("delayed", 1)];
+  const ready = read("ready", HEAD_JOBS).kvs;
+  const delayed = read("delayed", 1);
   // A delayed job has a key in `taken`, too.
   const running = Math.max(0, read("taken").count - delayed.count);
   const waiting = Math.max(0, read("jobs").count - running - delayed.count);

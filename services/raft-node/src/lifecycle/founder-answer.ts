@@ -7,8 +7,12 @@ import { parsedJson } from "../messages/parsed-json";
 
 export const QUESTION = z.object({ asker: ID, hasBegun: z.boolean() });
 const COPY = z.object({
-  ...{ clusterId: ID, mark: z.number().optional(), hasLeader: z.boolean() },
-  ...{ revision: z.number(), lastIndex: z.number(), appliedIndex: z.number() },
+  clusterId: ID,
+  mark: z.number().optional(),
+  hasLeader: z.boolean(),
+  revision: z.number(),
+  lastIndex: z.number(),
+  appliedIndex: z.number(),
 });
 const ANSWER = z.discriminatedUnion("state", [
   z.object({

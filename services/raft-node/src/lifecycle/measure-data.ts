@@ -52,7 +52,13 @@ export function measuredOf(
   const beforeStart = Math.max(earliest, (lastWrite && writtenBy(logTimes, lastWrite)) ?? Infinity);
   const wroteAt = Math.min(atLatest, beforeStart);
   return {
-    ...{ last, committed, revision: position.revision, fromRevision, isLearner, fork, lacksFork },
+    last,
+    committed,
+    revision: position.revision,
+    fromRevision,
+    isLearner,
+    fork,
+    lacksFork,
     // A state that names another cluster has nothing of its own cluster yet.
     isUnused: membership.isUnused === true || membership.clusterId !== identity.clusterId,
     ledAt: lastLeadership(timeline, now),

@@ -16,8 +16,17 @@ export function nodeFlagsOf(options: GivenNodeOptions): Flags {
   const { backupTarget, ignoreBackupsUntil } = options;
   const ids = founders.map(({ id }) => id);
   return {
-    ...{ name, cluster, givenIds, founders, autoHeal, forceNewCluster, mustJoin, requestedRole },
-    ...{ givenCluster: cluster, givenPeers: [], hasOwnBroker: false },
+    name,
+    cluster,
+    givenIds,
+    founders,
+    autoHeal,
+    forceNewCluster,
+    mustJoin,
+    requestedRole,
+    givenCluster: cluster,
+    givenPeers: [],
+    hasOwnBroker: false,
     callWaitMs: autoHeal && givenIds === undefined && founders.length === 1 ? HEALING_LONE_WAIT_MS : 0,
     isSeparateNode: options.isInMember !== true,
     peerUrls: givenIds === undefined ? peerUrls : [],
@@ -57,7 +66,10 @@ export function decidedOptions(options: GivenNodeOptions, { identity, lineage, d
   const isFounder = origin === "founder" && options.initialCluster.some(({ id }) => id === memberId);
   return {
     ...options,
-    ...{ clusterId, memberId, lineage, forceNewCluster: data === "force" },
+    clusterId,
+    memberId,
+    lineage,
+    forceNewCluster: data === "force",
     cluster: parseClusterName(identity.cluster),
     initialCluster: isFounder ? options.initialCluster : [],
     initialClusterState: data !== "create" ? "existing" : isFounder ? "new" : "join",

@@ -301,7 +301,9 @@ export class RivalClusterMonitor implements Disposable {
     }
     const at = { name: facts.flags.name, dataDir: host.givenDir };
     this.quorumLoss = {
-      ...{ kind: "restore-majority", at, standbySite: standbySite() },
+      kind: "restore-majority",
+      at,
+      standbySite: standbySite(),
       // A member that waits for the source of a recovery still lists the voters of the replaced cluster.
       silent: facts.writes.isUnused ? undefined : silent,
     };
@@ -328,7 +330,11 @@ export class RivalClusterMonitor implements Disposable {
   #facts(heard: RunningFacts["heard"]): RunningFacts {
     const { host, status, clock } = this.dependencies;
     return {
-      ...{ ...this.options, heard, flags: host.flags(), record: this.#record, own: this.#own() },
+      ...this.options,
+      heard,
+      flags: host.flags(),
+      record: this.#record,
+      own: this.#own(),
       lineage: this.#lineage,
       writes: this.dependencies.writes(),
       members: status().members,

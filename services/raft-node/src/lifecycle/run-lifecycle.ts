@@ -99,7 +99,8 @@ export async function runLifecycle(
   };
   for (;;) {
     const elapsedMs = clock.now() - startedAt;
-    const [flags, folder] = [host.flags(), host.folder()];
+    const flags = host.flags();
+    const folder = host.folder();
     const step = decide({
       flags,
       folder,

@@ -60,9 +60,14 @@ export function answerOfCopy(
   const { configuration } = membership;
   return {
     copy: {
-      ...{ name: identity.memberName, ...place, last, committed, revision: position.revision },
+      name: identity.memberName,
+      ...place,
+      last,
+      committed,
+      revision: position.revision,
       ...recordedFacts(record, identity.clusterId),
-      ...{ changes: copy.recentChanges(), isLogShort: copy.isLogShort },
+      changes: copy.recentChanges(),
+      isLogShort: copy.isLogShort,
     },
     memberId: identity.memberId,
     cluster: identity.clusterName,

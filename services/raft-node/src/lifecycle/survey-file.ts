@@ -11,7 +11,8 @@ import { replaceFileAsync } from "@quorate/files";
 import { decodeNodeStatus, encodeNodeStatus, type NodeStatus } from "@quorate/wire";
 import * as z from "zod";
 
-const [QUESTION, ANSWER] = ["survey.ask", "survey.json"];
+const QUESTION = "survey.ask";
+const ANSWER = "survey.json";
 const POLL_MS = 100;
 const SURVEY = z.object({
   statuses: z.array(z.base64()),
@@ -43,7 +44,8 @@ export async function answerSurvey(nodeDir: string, survey: () => Promise<Runnin
 
 /** @returns `undefined` without a response. */
 export async function askForSurvey(nodeDir: string, withinMs: number): Promise<RunningSurvey | undefined> {
-  const [question, answer] = [join(nodeDir, QUESTION), join(nodeDir, ANSWER)];
+  const question = join(nodeDir, QUESTION);
+  const answer = join(nodeDir, ANSWER);
   for (const path of [question, answer]) await rm(path, { force: true });
   // Root may run this in a directory of another user, and must not follow a symbolic link.
   await writeFile(question, "", { flag: "wx" });

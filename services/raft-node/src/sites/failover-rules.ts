@@ -88,8 +88,12 @@ export function judgeFailover(
     reserveNote(running.length),
   ].filter((note) => note !== false);
   return {
-    ...{ site, voters: running.map(nameOf).sort(), notes, clusterId: membership.clusterId },
-    ...{ sourceId: source.id, sites },
+    site,
+    voters: running.map(nameOf).sort(),
+    notes,
+    clusterId: membership.clusterId,
+    sourceId: source.id,
+    sites,
     ...(life === undefined && { source: sourceName }),
   };
 }

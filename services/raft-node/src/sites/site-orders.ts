@@ -255,7 +255,11 @@ export class SiteOrders {
     // This member may lack the entry of the last recovery, whose revisions clients have seen.
     const newest = Math.max(revision, this.lineage.ancestors[0]?.nextRevision ?? 0);
     return orderFor({
-      ...{ clusterId, at, sites, isFailover: true, source: this.lineage },
+      clusterId,
+      at,
+      sites,
+      isFailover: true,
+      source: this.lineage,
       fork: { term: last.term, index: last.index, revision },
       others: abandoned.map((id) => ({ clusterId: id, ancestors: [] })),
       revision: revisionAfterFailover(newest, at),

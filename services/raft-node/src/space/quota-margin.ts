@@ -68,7 +68,8 @@ function withoutAlarms(
 ): ProposedEntry {
   const changes = (action: AlarmRequest["action"]): RawCommand[] =>
     alarms.map((alarm) => ({ kind: "alarm", bytes: encodeAlarmRequest({ action, ...alarm }) }));
-  const [deactivations, activations] = [changes("deactivate"), changes("activate")];
+  const deactivations = changes("deactivate");
+  const activations = changes("activate");
   const all = commands.flatMap((one) => (isMarked(one) ? [...deactivations, one, ...activations] : [one]));
   const answer = (bytes: Uint8Array): void => {
     const whole = decodeNodeAnswer(bytes);

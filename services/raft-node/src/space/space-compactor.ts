@@ -214,7 +214,8 @@ export class SpaceCompactor {
 
   #sample(): void {
     const { quotaBytes, keptMs } = this.policy;
-    const [last, present] = [this.#samples.at(-1)!, this.#present()];
+    const last = this.#samples.at(-1)!;
+    const present = this.#present();
     const isDue =
       present.writtenBytes - last.writtenBytes >= SAMPLE_EVERY.quotaPart * quotaBytes ||
       present.at - last.at >= SAMPLE_EVERY.keptPart * keptMs;

@@ -19,7 +19,12 @@ type PackedReport =
   | { readonly kind: "lease-list"; readonly term: Term; readonly packed: PackedLeases };
 
 /** The first number of a record. */
-const [APPLY, READ, APPLIED, ANSWERS, READ_ANSWER, FEED] = [0, 1, 2, 3, 4, 5];
+const APPLY = 0;
+const READ = 1;
+const APPLIED = 2;
+const ANSWERS = 3;
+const READ_ANSWER = 4;
+const FEED = 5;
 /** Larger responses and events move to the other thread with their buffers, which costs less than copying them. */
 const COPIED_BYTES_MAX = 16 * 1024;
 const NONE: readonly never[] = [];

@@ -31,7 +31,10 @@ export interface LaneEnd {
 const SHARED_BYTES = 64 * 1024;
 
 /** The counters of a lane: messages that were sent and taken, and the positions of the waiting records. */
-const [SENT, TAKEN, FIRST, END] = [0, 1, 2, 3];
+const SENT = 0;
+const TAKEN = 1;
+const FIRST = 2;
+const END = 3;
 
 /**
  * Opens a lane: the way for messages from one thread to another, in order. Small frequent messages lie in shared memory,

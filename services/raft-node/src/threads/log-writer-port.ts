@@ -44,7 +44,8 @@ const MESSAGES: LaneCodec<LogWriterMessage> = {
   unpack: (message) => message,
 };
 
-const [PERSISTED, FETCHED] = [0, 1];
+const PERSISTED = 0;
+const FETCHED = 1;
 
 const REPORTS: LaneCodec<LogWriterReport | LogWriterBegun> = {
   write(report, record) {

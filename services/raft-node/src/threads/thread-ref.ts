@@ -64,7 +64,8 @@ export class ThreadRef<Message, Report, Started> implements ActorRef<Message> {
   #waiting: Message[] = [];
 
   constructor(options: ThreadOptions, handlers: ThreadHandlers<Message, Report>) {
-    const [messages, reports] = [openLane(), openLane()];
+    const messages = openLane();
+    const reports = openLane();
     const lanes = { messages: messages.receiving, reports: reports.sending };
     this.#sender = new LaneSender(messages.sending, handlers.codecs.messages);
     const receiver = new LaneReceiver(reports.receiving, handlers.codecs.reports, (arrived) => {

@@ -1,7 +1,8 @@
 import { type Clock, type Timer, everyBeat } from "@quorate/base";
 
 /** The cells of a pulse: ticks of the thread's timer, and its calls of the storage engine. */
-const [TICKS, CALLS] = [0, 1];
+const TICKS = 0;
+const CALLS = 1;
 const ROUND_MS = 1000;
 /** A member isn't ready after this many rounds without a sign of life from a thread. */
 const STALLED_ROUNDS = 5;

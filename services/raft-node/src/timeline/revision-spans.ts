@@ -1,7 +1,10 @@
 import type { RevisionSpan, RevisionTime } from "@quorate/inspection";
 import type { Revision } from "@quorate/mvcc";
 
-const [SECOND, MINUTE, HOUR, DAY] = [1000, 60_000, 3_600_000, 86_400_000];
+const SECOND = 1000;
+const MINUTE = 60_000;
+const HOUR = 3_600_000;
+const DAY = 86_400_000;
 /** Spans are joined as they grow old. The age counts from the newest span, so that all members join alike. */
 const STEPS = [
   { ageMs: 5 * MINUTE, stepMs: SECOND },
@@ -79,7 +82,8 @@ export function agesOf(spans: readonly RevisionSpan[], now: number): { revision:
 
 /** Returns the position of the first span that ends at `revision` or later. */
 function firstWith(spans: readonly RevisionSpan[], revision: number): number {
-  let [low, high] = [0, spans.length];
+  let low = 0;
+  let high = spans.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (spans[middle]![1] < revision) low = middle + 1;

@@ -65,7 +65,9 @@ export class TimelineStore {
   }
 
   #addEvents(events: readonly EventRecord[]): void {
-    const [before, known, lastChange] = [new Set(this.events), this.#versions, this.#change];
+    const before = new Set(this.events);
+    const known = this.#versions;
+    const lastChange = this.#change;
     const shortened = events.map((event) => ({ ...event, text: event.text.slice(0, EVENT_TEXT_MAX) }));
     this.events = mergedRecords([...this.events, ...shortened]);
     this.#versions = new Map(

@@ -298,7 +298,8 @@ export class Timeline {
     const isLeader = this.#leading !== undefined;
     // Only the leader insists. Otherwise two members that see different things would correct each other for ever.
     if ((found.isTold && !isLeader) || (!answers && now - found.since < SILENCE_MS)) return;
-    const [name, memberId] = [this.#name(member), hexId(member)];
+    const name = this.#name(member);
+    const memberId = hexId(member);
     // A member without a leader may itself be the one that is cut off.
     const down = isLeader ? `${name} is down` : `${name} doesn't answer ${this.options.name}`;
     const event = answers

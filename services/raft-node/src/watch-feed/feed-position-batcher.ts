@@ -32,7 +32,8 @@ export class FeedPositionBatcher {
   }
 
   flush(): void {
-    const [span, traces] = [this.#span, this.#traces];
+    const span = this.#span;
+    const traces = this.#traces;
     this.clear();
     if (span !== undefined) this.dependencies.publish(span, traces);
   }

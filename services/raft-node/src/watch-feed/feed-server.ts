@@ -191,7 +191,12 @@ export class FeedServer {
     transport.publish(
       reply,
       encodeFeedPosition({
-        ...{ clusterId, memberId, term, leader, revision, compactRevision },
+        clusterId,
+        memberId,
+        term,
+        leader,
+        revision,
+        compactRevision,
         isAuthEnabled: condition.isAuthEnabled,
         authVersion: condition.authVersion,
         atOwnSubject,

@@ -167,7 +167,8 @@ export class NodeWitness {
   }
 
   #warnOfIgnoredFlag(): void {
-    const [given, stored] = [this.options.address, this.#membership.witness?.address];
+    const given = this.options.address;
+    const stored = this.#membership.witness?.address;
     if (given !== undefined && stored !== undefined && given !== stored)
       this.dependencies.logger.warn("--witness has no effect, because the cluster has another setting", {
         witness: stored || "none",

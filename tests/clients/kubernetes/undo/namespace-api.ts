@@ -10,7 +10,8 @@ import {
   type Objects,
 } from "./objects";
 
-const [NOT_FOUND, CONFLICT] = [404, 409];
+const NOT_FOUND = 404;
+const CONFLICT = 409;
 
 /** Calls the API server for the objects of one namespace. Each method throws if the server refuses the call. */
 export class NamespaceApi {

@@ -91,7 +91,8 @@ export class UndoCommand {
   /** Kills the command when it has sent this share of the plan's bytes. A proxy counts them, so the point doesn't depend on timing. */
   async interrupt(plan: Plan, share: number): Promise<Finished> {
     const killer = new AbortController();
-    let [bytesLeft, isWriting] = [share * plan.bytes, false];
+    let bytesLeft = share * plan.bytes;
+    let isWriting = false;
     await using proxy = createServer((near) => {
       const far = connect(Number(this.address.split(":")[1]), "127.0.0.1");
       for (const socket of [near, far]) socket.setNoDelay(true).on("error", () => undefined);

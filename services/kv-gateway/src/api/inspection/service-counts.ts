@@ -21,7 +21,8 @@ export function serviceCountsOf({ running, all, currentNotes }: SeparateServices
         ({ ageMs, process }) => ageMs <= OVERDUE_MS || members.some((each) => isSameProcess(each, process)),
       )
       .map(({ process }) => process);
-  const [gateways, fanouts] = [withoutPresence("gateway"), withoutPresence("fanout")];
+  const gateways = withoutPresence("gateway");
+  const fanouts = withoutPresence("fanout");
   const processes = [...members, ...present.map(({ process }) => process), ...gateways, ...fanouts];
   const brokers = new Set(processes.flatMap((process) => process.broker?.name ?? []));
   const isDevelopment = brokers.size === 1 && brokers.has(DEVELOPMENT_BROKER + PRIVATE_BROKER_SUFFIX);

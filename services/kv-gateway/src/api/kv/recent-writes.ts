@@ -48,8 +48,10 @@ export class RecentWrites {
   }
 
   of(client: string, prefix: string): Written {
-    const [present, before] = [this.#present.get(client), this.#before.get(client)];
-    const [now, earlier] = [present?.byPrefix.get(prefix), before?.byPrefix.get(prefix)];
+    const present = this.#present.get(client);
+    const before = this.#before.get(client);
+    const now = present?.byPrefix.get(prefix);
+    const earlier = before?.byPrefix.get(prefix);
     return {
       clientBytes: (present?.bytes ?? 0) + (before?.bytes ?? 0),
       prefixBytes: (now?.bytes ?? 0) + (earlier?.bytes ?? 0),

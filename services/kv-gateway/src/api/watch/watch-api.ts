@@ -151,7 +151,8 @@ export class WatchApi {
 
   /** The lag of the slowest client, and the number of watchers whose clients lag. */
   get lag(): { readonly revisions: number; readonly watchers: number } {
-    let [revisions, watchers] = [0, 0];
+    let revisions = 0;
+    let watchers = 0;
     for (const { lagRevisions, watcherCount } of this.#streams) {
       revisions = Math.max(revisions, lagRevisions);
       if (lagRevisions > 0) watchers += watcherCount;

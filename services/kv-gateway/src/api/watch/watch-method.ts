@@ -9,7 +9,8 @@ import type { WatchApi } from "./watch-api";
 /** `Watch.Watch`: a stream with any number of watchers. */
 export function watchMethod(api: WatchApi, traces: RequestTraces): StreamMethod {
   return (context, sink) => {
-    let [isFull, isBusy] = [false, false];
+    let isFull = false;
+    let isBusy = false;
     const steer = (): void => (isFull || isBusy ? sink.pause() : sink.resume());
     // A client that doesn't read can't send requests either, or their responses would pile up here.
     const pauseIfFull = (hasRoom: boolean): boolean => {

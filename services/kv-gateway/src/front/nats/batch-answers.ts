@@ -119,7 +119,8 @@ export class BatchAnswers {
   #readAll(done: () => void): void {
     const waiting = [...this.#unread!];
     this.#unread = undefined;
-    let [reading, readingBytes] = [0, 0];
+    let reading = 0;
+    let readingBytes = 0;
     const readMore = (): void => {
       while (waiting.length > 0 && reading < JOINED_MAX && readingBytes < READING_BYTES) {
         const [at, parts] = waiting.shift()!;

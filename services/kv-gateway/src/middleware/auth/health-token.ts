@@ -19,7 +19,8 @@ export function userOfHealthToken(state: AuthState, token: string, now: number):
   const [, name = "", endsAt] = TOKEN.exec(token) ?? [];
   const user = state.users.get(Buffer.from(name, "base64url").toString());
   if (endsAt === undefined || Number(endsAt) < now || !user?.passwordHash) return undefined;
-  const [given, right] = [Buffer.from(token), Buffer.from(signed(state, user, Number(endsAt)))];
+  const given = Buffer.from(token);
+  const right = Buffer.from(signed(state, user, Number(endsAt)));
   return given.length === right.length && timingSafeEqual(given, right) ? user.name : undefined;
 }
 

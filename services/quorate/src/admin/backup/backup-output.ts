@@ -15,7 +15,8 @@ export function renderBackups(
   now: number,
   isJson: boolean,
 ): Uint8Array {
-  const [{ histories }, spoiled] = [contents, spoiledIn(contents)];
+  const { histories } = contents;
+  const spoiled = spoiledIn(contents);
   const rows = histories.flatMap(({ id, made }) => made.map((manifest) => ({ manifest, history: id })));
   const links = linksOf(rows.map(({ manifest }) => manifest).filter(({ id }) => !spoiled.has(id)));
   if (isJson)
@@ -102,7 +103,11 @@ export function summaryText({ id, bytes, revision }: BackupSummary): string {
 function backupJson(manifest: Manifest, link: BackupLink<Manifest> | undefined): JsonObject {
   const { id, kind, parent, revision, createdAt, data, keys, encryption, clusterId, hashKv } = manifest;
   return {
-    ...{ id, kind, revision, createdAt, keys },
+    id,
+    kind,
+    revision,
+    createdAt,
+    keys,
     parent: parent?.id,
     clusterId: hexId(clusterId),
     bytes: data.bytes,
@@ -115,7 +120,8 @@ function backupJson(manifest: Manifest, link: BackupLink<Manifest> | undefined):
 }
 
 function ageText(ms: number): string {
-  const [size, future] = [Math.abs(ms), ms < 0];
+  const size = Math.abs(ms);
+  const future = ms < 0;
   const text =
     size < MINUTE_MS
       ? `${Math.round(size / 1000)} s`

@@ -70,7 +70,8 @@ async function readAll(repository: BackupRepository): Promise<void> {
   // Reading finds the faults of the others.
   const faults = problems.filter((problem) => !listed.some((one) => one.id === problem.id));
   for (const { error } of faults) process.stderr.write(textLine(error.message));
-  const [links, bad] = [linksOf(manifests), new Set<Manifest>()];
+  const links = linksOf(manifests);
+  const bad = new Set<Manifest>();
   const bar = new ProgressBar(process.stderr);
   const totalBytes = manifests.reduce((sum, { data }) => sum + data.bytes, 0);
   let earlierBytes = 0;

@@ -61,7 +61,8 @@ export function signUsers(
     };
     const claims = earlier.get(name);
     if (claims !== undefined && isDeepStrictEqual(claims.nats, nats)) return claims.iss;
-    const [signer, seed] = [newNkeySeed("Account"), newNkeySeed("User")];
+    const signer = newNkeySeed("Account");
+    const seed = newNkeySeed("User");
     const jwt = signNatsJwt(signer, { name, sub: publicKeyOfSeed(seed), iat, nats });
     replaceFile(pathOf(name), credsBlock("NATS USER JWT", jwt) + credsBlock("USER NKEY SEED", seed));
     if (claims !== undefined)

@@ -85,7 +85,8 @@ function prefixOf(tokens: string): string {
 export function replacedSecrets(before: Rights, after: Rights): { who: string; from: string; to: string }[] {
   return [...after].flatMap(([who, rights]) => {
     if (who === ANONYMOUS || who.startsWith("account-")) return [];
-    const [from, to] = [inboxIn(before.get(who) ?? []), inboxIn(rights)];
+    const from = inboxIn(before.get(who) ?? []);
+    const to = inboxIn(rights);
     return from === undefined || to === undefined || from === to ? [] : [{ who, from, to }];
   });
 }

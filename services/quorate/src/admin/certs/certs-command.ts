@@ -51,10 +51,8 @@ function createCommand(): Command {
     .option("--days <days>", "how long new certificates are valid", DAYS)
     .option("--ca-days <days>", "how long a new CA is valid", AUTHORITY_DAYS)
     .action((flags: CreateFlags) => {
-      const [days, caDays] = [
-        wholeNumber("--days", flags.days, DAYS_ALLOWED),
-        wholeNumber("--ca-days", flags.caDays, DAYS_ALLOWED),
-      ];
+      const days = wholeNumber("--days", flags.days, DAYS_ALLOWED);
+      const caDays = wholeNumber("--ca-days", flags.caDays, DAYS_ALLOWED);
       const owners = plannedOwners(flags);
       const folder = new CertificateFolder(flags.dir);
       for (const owner of owners) checkHosts(owner, folder);

@@ -106,7 +106,10 @@ function overviewFromStatuses({ members, alarms }: ClusterFacts): BasicOverview 
       ...(name === "" && { isUnstarted: true }),
       role: shownRole(roleOfLearnerFlag(isLearner), status?.leaderId === id),
       state: status && {
-        ...{ usedBytes: 0, quotaBytes: 0, clusterVersion: 0, ...status },
+        usedBytes: 0,
+        quotaBytes: 0,
+        clusterVersion: 0,
+        ...status,
         version: status.build ?? status.version,
         lagEntries: committed - status.appliedIndex,
         fault: status.leaderId === 0n ? "it sees no leader" : undefined,

@@ -114,7 +114,9 @@ async function exportKeys(
   };
   const leases = new Set<bigint>();
   const progress = new ProgressLine(process.stderr);
-  let [revision, keys, total] = [0, 0, 0];
+  let revision = 0;
+  let keys = 0;
+  let total = 0;
   for await (const page of keyPages(client, wanted.range, wanted.revision)) {
     if (revision === 0) {
       ({ revision, left: total } = page);

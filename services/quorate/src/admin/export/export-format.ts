@@ -53,7 +53,8 @@ const keyAndValue = {
 const history = { createRevision: count, modRevision: count, version: count };
 
 const key = z.object({ ...keyAndValue, ...history, lease: id.optional() }).transform((line, context) => {
-  const [name, value] = [line.key ?? line.keyBase64, line.value ?? line.valueBase64];
+  const name = line.key ?? line.keyBase64;
+  const value = line.value ?? line.valueBase64;
   if (name === undefined || value === undefined || name.length === 0) {
     context.addIssue("has no key or no value");
     return z.NEVER;
@@ -65,7 +66,8 @@ const key = z.object({ ...keyAndValue, ...history, lease: id.optional() }).trans
 const typedKey = z
   .strictObject({ ...keyAndValue, ...z.object(history).partial().shape })
   .transform((line, context) => {
-    const [name, value] = [line.key ?? line.keyBase64, line.value ?? line.valueBase64];
+    const name = line.key ?? line.keyBase64;
+    const value = line.value ?? line.valueBase64;
     const isTwice = (line.key && line.keyBase64) ?? (line.value && line.valueBase64);
     if (name?.length && value && !isTwice) return { key: name, value };
     context.addIssue("needs one key that isn't empty, and one value");

@@ -35,7 +35,9 @@ export async function* keyPages(
   range: KeyRange,
   revision: number,
 ): AsyncGenerator<KeyPage> {
-  let [from, at, limit] = [range, revision, FIRST_PAGE_KEYS];
+  let from = range;
+  let at = revision;
+  let limit = FIRST_PAGE_KEYS;
   let isBegun = false;
   for (;;) {
     // The first call isn't repeated, so that a user without a cluster hears of it at once.

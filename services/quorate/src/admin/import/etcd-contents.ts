@@ -20,7 +20,8 @@ export class EtcdContents implements ImportSource {
 
   /** @throws {DamagedDatabaseError} */
   constructor(private readonly reader: DatabaseReader) {
-    let [revision, at] = [0, 0];
+    let revision = 0;
+    let at = 0;
     for (const { main, isTombstone, stored } of etcdChanges(reader)) {
       at += 1;
       const key = binaryString(stored.key);

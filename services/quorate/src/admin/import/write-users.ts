@@ -15,7 +15,8 @@ export async function writeUsers(
   beforeEnabling?: () => Promise<void>,
 ): Promise<readonly string[]> {
   const options = { timeoutMs: CALL_TIMEOUT_MS };
-  const [existingRoles, existingUsers] = [await auth.roles(options), await auth.users(options)];
+  const existingRoles = await auth.roles(options);
+  const existingUsers = await auth.users(options);
   for (const { name, permissions } of roles) {
     if (existingRoles.includes(name)) continue;
     await auth.addRole(name, options);

@@ -165,7 +165,9 @@ export class ClusterDirectory {
     const { cacert, cert, key } = new AdminFiles(this.#admin).certificate;
     const variables = {
       ETCDCTL_ENDPOINTS: members.map(({ hosts }) => urlOf("https", hosts, PORTS.clients)).join(),
-      ...{ ETCDCTL_CACERT: cacert, ETCDCTL_CERT: cert, ETCDCTL_KEY: key },
+      ETCDCTL_CACERT: cacert,
+      ETCDCTL_CERT: cert,
+      ETCDCTL_KEY: key,
       QUORATE_ADMIN_DIR: resolve(this.#admin),
     };
     const lines = Object.entries(variables).map(([name, value]) => `export ${name}=${shellWord(value)}\n`);

@@ -57,7 +57,8 @@ function titleOf(quota: Quota): string {
 function limitRows({ limits, use }: Quota): Record<"resource" | "used" | "limit" | "share", string>[] {
   return QUOTA_LIMIT_NAMES.flatMap((resource) => {
     const field = QUOTA_LIMITS[resource];
-    const [limit, used] = [limits[field], (use as Quota["limits"])[field]];
+    const limit = limits[field];
+    const used = (use as Quota["limits"])[field];
     if (limit === undefined) return [];
     return {
       resource,

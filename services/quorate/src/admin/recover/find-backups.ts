@@ -109,7 +109,9 @@ async function backupsIn(
     encryptionKeyFile = known.encryptionKeyFile,
   } = flags;
   const choice = {
-    ...{ from: known.target, s3Files: known.s3Files, remembered: rememberedOf(known) },
+    from: known.target,
+    s3Files: known.s3Files,
+    remembered: rememberedOf(known),
     ...(clusterOf && { clusterOf }),
     ...(history && { history }),
     ...(backup && { backup }),
@@ -151,7 +153,8 @@ function historyFor(
   histories: readonly History<Manifest>[],
   cluster: ClusterIdentity | undefined,
 ): History<Manifest> | undefined {
-  const [newest, own] = [histories.at(-1), cluster && historyOfCluster(histories, cluster)];
+  const newest = histories.at(-1);
+  const own = cluster && historyOfCluster(histories, cluster);
   if (cluster === undefined || newest?.rivals.length === 0) return cluster && newest;
   return own?.isReplaced === true ? histories.findLast(({ predecessors }) => predecessors.has(own)) : own;
 }

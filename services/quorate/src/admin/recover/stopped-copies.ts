@@ -39,10 +39,8 @@ export async function readQuarantined(folder: string): Promise<SurveyAnswer[]> {
         folder,
         readRecord(directory),
       );
-      const [name, quarantined] = [
-        `${copy.name}/${place}`,
-        { directory, name: copy.name, cluster, memberId },
-      ];
+      const name = `${copy.name}/${place}`;
+      const quarantined = { directory, name: copy.name, cluster, memberId };
       answers.push({ ...found, copy: { ...copy, name, where: `quarantined in ${directory}`, quarantined } });
     } catch (error) {
       answers.push({

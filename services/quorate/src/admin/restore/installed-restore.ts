@@ -28,8 +28,13 @@ export function withInstalled(given: GivenRestoreFlags, installed: InstalledMemb
     );
   const { target: from, encryptionKeyFile, s3Files } = backups;
   return {
-    ...{ from, name, dataDir, clusterOf: cluster, initialClusterToken: cluster },
-    ...{ ...(encryptionKeyFile && { encryptionKeyFile }), ...(s3Files && { s3Files }) },
+    from,
+    name,
+    dataDir,
+    clusterOf: cluster,
+    initialClusterToken: cluster,
+    ...(encryptionKeyFile && { encryptionKeyFile }),
+    ...(s3Files && { s3Files }),
     ...(needsMembers && { initialCluster: members! }),
     ...given,
   };

@@ -39,7 +39,8 @@ export async function restoredAccess(
   const chosen = usersFrom && found[usersFrom];
   if (chosen !== undefined) return chosen;
   const choices = (["earlier", "later"] as const).flatMap((name) => {
-    const [side, access] = [sides[name], found[name]];
+    const side = sides[name];
+    const access = found[name];
     if (side === undefined || access === undefined) return [];
     const state = `authentication ${access.auth.isEnabled ? "on" : "OFF, so that anybody can read all keys"}`;
     const what = `those of ${timeText(side.createdAt)}, at revision ${side.revision} (${state})`;

@@ -74,20 +74,22 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
   const moment = given ?? (snapshot && { revision: snapshot.revision });
   await withClient(flags, async (client, { cluster }) => {
     const asked = moment && {
-      ...{ range: selection.range, namespace: namespace?.name, moment, replaced, rerun },
+      range: selection.range,
+      namespace: namespace?.name,
+      moment,
+      replaced,
+      rerun,
       clusterId: (await currentHeader(selection, client)).clusterId,
     };
     const earlier = asked && flags.plan !== undefined ? planNamed(flags.plan, asked) : undefined;
     const wanted = { flags, selection, namespace, snapshot, moment, earlier };
     const past = await pastOf(wanted, client, cluster);
     const request = {
-      ...{
-        selection,
-        replaced,
-        rerun,
-        kubernetesPrefix: namespace?.prefix,
-        earlierPlanAt: earlier?.plannedAt,
-      },
+      selection,
+      replaced,
+      rerun,
+      kubernetesPrefix: namespace?.prefix,
+      earlierPlanAt: earlier?.plannedAt,
       onlyMissing: moment === undefined,
       isUnseen: earlier?.isUnseen ?? flags.yes === true,
       time: Date.now(),

@@ -130,7 +130,9 @@ async function foundLog(
     directoryId: randomUUID(),
   };
   await createLogBehindState(directory, {
-    ...{ identity, configuration, seed },
+    identity,
+    configuration,
+    seed,
     at: { term: FIRST_TERM, index },
   });
 }
