@@ -18,8 +18,8 @@ const TIERS = {
   quick: [
     "libs/",
     "services/",
-    "tests/checkers/",
-    "tests/past-bugs/",
+    "tests/consistency/checkers/",
+    "tests/consistency/past-bugs/",
     "tests/structure/",
     "tests/docs/links.spec.ts",
     "tests/docs/supported-upgrades.spec.ts",
@@ -32,45 +32,45 @@ const TIERS = {
   /** `npm run test:integration`. */
   integration: [
     "tests/integration/",
-    "tests/compatibility/",
-    "tests/containers/",
+    "tests/compatibility/etcd/",
+    "tests/faults/containers/",
     "tests/performance/steps.spec.ts",
     ...CORE_END_TO_END,
   ],
   /** `npm run test:kubernetes`, which gives these specs a network of their own. No other command runs them. */
   kubernetes: ["tests/kubernetes/"],
   /** `npm run test:memory`. These need a control group, and the whole machine. No other command runs them. */
-  memory: ["tests/memory/"],
+  memory: ["tests/faults/memory/"],
   /** `npm run test:processors`. Emulated clusters need the whole machine. No other command runs them. */
-  processors: ["tests/release/processors.spec.ts"],
+  processors: ["tests/packaging/artifacts/processors.spec.ts"],
 };
 
 /** The specs of the tiers `integration` and `system` that `.ci/run` runs. */
 const GATE = [
-  "tests/compatibility/",
+  "tests/compatibility/etcd/",
   ...CORE_END_TO_END,
-  "tests/chaos/first-round.spec.ts",
+  "tests/faults/chaos/first-round.spec.ts",
   "tests/drill/short.spec.ts",
-  "tests/faults-shim/power-loss.spec.ts",
-  "tests/fuzz/doors.spec.ts",
-  "tests/released/",
-  ...["released-data", "released-topologies", "last-release"].map((name) => `tests/upgrade/${name}.spec.ts`),
+  "tests/faults/disks-and-clocks/power-loss.spec.ts",
+  "tests/faults/fuzz/listeners.spec.ts",
+  "tests/upgrades/public-api/",
+  ...["released-data", "released-topologies", "last-release"].map((name) => `tests/upgrades/data-and-members/${name}.spec.ts`),
 ];
 
 /** This comparison with etcd takes minutes. The gate has a shorter one. */
-const NOT_IN_GATE = ["tests/compatibility/membership/long-walk.spec.ts"];
+const NOT_IN_GATE = ["tests/compatibility/etcd/membership/long-walk.spec.ts"];
 
 /** These suites first build the release or the images. They have a part of their own in `.ci/run --all`, so that only one part does that. */
-const PACKAGING = ["tests/release/", "tests/containers/"];
+const PACKAGING = ["tests/packaging/artifacts/", "tests/faults/containers/"];
 
 /** `npm run test:portable` repeats these specs of other tiers on the portable RocksDB, which is the one that a release ships. */
 const PORTABLE = [
   "libs/storage-rocksdb/",
   "tests/integration/storage-",
-  "tests/faults-shim/power-loss.spec.ts",
-  "tests/faults-shim/failing-disks.spec.ts",
-  "tests/chaos/first-round.spec.ts",
-  "tests/chaos/other-rounds.spec.ts",
+  "tests/faults/disks-and-clocks/power-loss.spec.ts",
+  "tests/faults/disks-and-clocks/failing-disks.spec.ts",
+  "tests/faults/chaos/first-round.spec.ts",
+  "tests/faults/chaos/other-rounds.spec.ts",
 ];
 
 /** These specs stand beside quick ones, but are slow. They belong to `system`, so that `npm test` and the gate stay short. */

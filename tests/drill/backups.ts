@@ -8,11 +8,11 @@ import {
   type RestorePoint,
 } from "@quorate/backup";
 
-import { clientTls } from "../harness/certificate-folder";
+import { clientTls } from "../harness/certificate-directory";
 import { succeed } from "../harness/child-process";
 import { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
-import { KeptProcess } from "../harness/kept-process";
+import { KeptProcess } from "../harness/supervised-process";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 import { checkEqual, readContents } from "./contents";
 import type { Installation } from "./installation/installation";

@@ -4,7 +4,7 @@ import { seededPrng } from "@quorate/base";
 
 import { buildEarlier, lastCommit } from "../harness/earlier-build";
 import { repositoryRoot } from "../harness/repository";
-import { TestNetwork } from "../networks/test-network";
+import { TestNetwork } from "../faults/networks/test-network";
 import { Application } from "./application/application";
 import { note } from "./application/progress";
 import { untilBackedUp } from "./backups";

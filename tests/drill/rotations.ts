@@ -3,7 +3,7 @@ import { copyFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import type { ConnectOptions } from "@quorate/client";
 
-import { clientPaths } from "../harness/certificate-folder";
+import { clientPaths } from "../harness/certificate-directory";
 import { authMethods } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
 import { USER, WORKS_WITHIN_MS } from "./application/application";

@@ -1,6 +1,6 @@
 import type { Prng } from "@quorate/base";
 
-import type { TestNetwork } from "../networks/test-network";
+import type { TestNetwork } from "../faults/networks/test-network";
 import type { Application } from "./application/application";
 import type { Installation } from "./installation/installation";
 import type { SingleFailure } from "./single-failure";

@@ -1,4 +1,4 @@
-import { describeWithNetwork } from "../networks/test-network";
+import { describeWithNetwork } from "../faults/networks/test-network";
 import { runPlan } from "./run-plan";
 import type { EventName } from "./table";
 

@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 
-import { orderViolations } from "../e2e/write-load";
+import { orderViolations } from "../e2e/support/write-load";
 import type { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
-import type { Count } from "../workloads/lock-contender";
+import type { Count } from "../consistency/workloads/lock-contender";
 import { WORKS_WITHIN_MS, type Application } from "./application/application";
 import { ExtraClients } from "./application/extra-clients";
 import { KEYS } from "./application/keys";

@@ -6,7 +6,7 @@ import { EtcdWatch } from "../harness/etcd-watch";
 import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
 import { nodeExecutable, serviceMain } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder } from "../harness/temporary-directory";
 import { untilWritable } from "../harness/until-writable";
 
 const WAIT = { withinMs: 30_000 };

@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 
 import { compileLibrary } from "./preloaded-library";
 
-// Changes the wall clock of real processes, see tests/faults-shim/clock-jumps.c.
+// Changes the wall clock of real processes, see tests/faults/disks-and-clocks/clock-jumps.c.
 
 /**
  * Returns environment variables that give a process and its children their own wall clock. The clock is correct until

@@ -14,7 +14,7 @@ import { basename, dirname, join } from "node:path";
 
 import { compileLibrary } from "./preloaded-library";
 
-// Makes the disks of real processes fail. LD_PRELOAD loads a small library (tests/faults-shim/disk-faults.c) into
+// Makes the disks of real processes fail. LD_PRELOAD loads a small library (tests/faults/disks-and-clocks/disk-faults.c) into
 // them. A disk is the data directory of one member. All disks of a cluster are in one directory, the root. A second
 // directory, `<root>-faults`, stores the current faults and the data that have reached the disk.
 

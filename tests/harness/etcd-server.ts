@@ -3,13 +3,13 @@ import { join } from "node:path";
 
 import { findProgram as findIn, pathFolders } from "@quorate/programs";
 
-import { clientTls, memberTlsFlags } from "./certificate-folder";
+import { clientTls, memberTlsFlags } from "./certificate-directory";
 import type { AdvertisedHost } from "./advertised-host";
 import { CapturedOutput, killAndWait, run } from "./child-process";
 import { EtcdClient } from "./etcd-client";
 import { eventually } from "./eventually";
 import { freePorts } from "./ports";
-import { temporaryFolder, type TemporaryFolder } from "./temporary-folder";
+import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
 
 /** Returns the full path of a program on the PATH, or `undefined` if it isn't installed. */
 export function findProgram(name: string): string | undefined {

@@ -5,7 +5,7 @@ import { freeze } from "@quorate/testing";
 import { diskFaultsEnvironment } from "./disk-faults";
 import { losePower, type PowerLoss } from "./power-loss";
 import { QuorateCluster, type QuorateOptions } from "./quorate-cluster";
-import { temporaryFolder } from "./temporary-folder";
+import { temporaryFolder } from "./temporary-directory";
 
 /** Returns options for a cluster with faulty disks. `diskOf` returns a disk for the functions of disk-faults.ts. */
 export async function onFaultyDisks(options: QuorateOptions): Promise<QuorateOptions> {

@@ -3,10 +3,10 @@ import { join } from "node:path";
 
 import { run } from "./child-process";
 import { eventually } from "./eventually";
-import { KeptProcess } from "./kept-process";
+import { KeptProcess } from "./supervised-process";
 import { freePorts } from "./ports";
 import { nodeExecutable, serviceMain } from "./repository";
-import { temporaryFolder, type TemporaryFolder } from "./temporary-folder";
+import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
 
 /** The same cluster name as in the subject samples of libs/wire. */
 const NAME = "c";

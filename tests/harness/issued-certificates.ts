@@ -2,7 +2,7 @@ import { cpSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ChannelCredentials } from "@grpc/grpc-js";
 
-import { clientPaths, clientTls } from "./certificate-folder";
+import { clientPaths, clientTls } from "./certificate-directory";
 import { run } from "./child-process";
 import { nodeExecutable, serviceMain } from "./repository";
 

@@ -1,6 +1,6 @@
 import { connect, type KV, type NatsConnection, StorageType } from "nats";
 
-import { natsTls } from "./certificate-folder";
+import { natsTls } from "./certificate-directory";
 
 /** Servers with TLS demand this login. */
 export const JETSTREAM_LOGIN = { user: "bench", pass: "secret" };

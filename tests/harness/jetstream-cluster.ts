@@ -7,7 +7,7 @@ import { findProgram } from "./etcd-server";
 import { eventually } from "./eventually";
 import { JETSTREAM_LOGIN, JetStreamBucket } from "./jetstream-bucket";
 import { freePorts } from "./ports";
-import { temporaryFolder, type TemporaryFolder } from "./temporary-folder";
+import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
 
 /** The first version that can sync each write before it acknowledges it. */
 const SYNCS_FROM = [2, 10] as const;

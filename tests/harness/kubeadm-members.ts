@@ -5,10 +5,10 @@ import { parse } from "yaml";
 import { succeed } from "./child-process";
 import { eventually } from "./eventually";
 import { HttpCaller } from "./http-caller";
-import { KeptProcess } from "./kept-process";
+import { KeptProcess } from "./supervised-process";
 import { freePorts } from "./ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "./repository";
-import { temporaryFolder, type TemporaryFolder } from "./temporary-folder";
+import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
 import { TestAuthority, writePair } from "./test-authority";
 
 export interface KubeadmMember {

@@ -5,7 +5,7 @@ import { brokerConfig, type RoutesPlan } from "@quorate/broker";
 import { accepts, findNatsServer } from "@quorate/programs";
 
 import { eventually } from "./eventually";
-import { KeptProcess } from "./kept-process";
+import { KeptProcess } from "./supervised-process";
 import { freePorts } from "./ports";
 import { TcpLink } from "./tcp-link";
 

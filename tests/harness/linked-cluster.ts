@@ -4,15 +4,15 @@ import { join } from "node:path";
 
 import { EtcdClient, etcdMethods, type EtcdClientOptions } from "./etcd-client";
 import { eventually } from "./eventually";
-import { KeptProcess } from "./kept-process";
+import { KeptProcess } from "./supervised-process";
 import { LinkedBrokers, type BrokerTls, type Route } from "./linked-brokers";
 import { SMALL_BALLAST } from "./member-cluster";
-import { clientTls } from "./certificate-folder";
+import { clientTls } from "./certificate-directory";
 import { freePorts } from "./ports";
 import type { ClusterProcess, ProcessVerb, RunningCluster } from "./quorate-cluster";
 import { nodeExecutable, serviceMain } from "./repository";
 import { TcpLink } from "./tcp-link";
-import { temporaryFolder, type TemporaryFolder } from "./temporary-folder";
+import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
 import { untilWritable } from "./until-writable";
 
 export interface LinkedClusterOptions {

@@ -3,14 +3,14 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { freeze } from "@quorate/testing";
-import { clientTls, memberTlsFlags } from "./certificate-folder";
+import { clientTls, memberTlsFlags } from "./certificate-directory";
 import type { AdvertisedHost } from "./advertised-host";
 import { CapturedOutput, inheritedEnvironment, killAndWait, run, type Finished } from "./child-process";
 import { EtcdClient } from "./etcd-client";
 import { eventually } from "./eventually";
 import { freePorts } from "./ports";
 import { nodeExecutable, serviceMain } from "./repository";
-import { temporaryFolder, type TemporaryFolder } from "./temporary-folder";
+import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
 
 export interface MemberPlan {
   readonly name: string;

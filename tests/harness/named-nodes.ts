@@ -4,11 +4,11 @@ import { join } from "node:path";
 import { succeed } from "./child-process";
 import { EtcdClient } from "./etcd-client";
 import { eventually } from "./eventually";
-import { KeptProcess } from "./kept-process";
+import { KeptProcess } from "./supervised-process";
 import { freePorts } from "./ports";
 import { nodeExecutable, serviceMain } from "./repository";
 import { NATS_SERVER } from "./team-brokers";
-import { temporaryFolder } from "./temporary-folder";
+import { temporaryFolder } from "./temporary-directory";
 
 const QUORATE = serviceMain("quorate");
 const WAIT = { withinMs: 120_000 };

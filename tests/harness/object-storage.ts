@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { CreateBucketCommand, HeadBucketCommand, S3Client } from "@aws-sdk/client-s3";
 
 import { eventually } from "./eventually";
-import { KeptProcess } from "./kept-process";
+import { KeptProcess } from "./supervised-process";
 import { freePorts } from "./ports";
-import { temporaryFolder } from "./temporary-folder";
+import { temporaryFolder } from "./temporary-directory";
 
 const ACCESS_KEY = "quorate-tests";
 const SECRET_KEY = "not-much-of-a-secret";

@@ -6,14 +6,14 @@ import { text } from "node:stream/consumers";
 import type { ClusterEvent } from "@quorate/inspection";
 import { wireId } from "@quorate/protocol";
 
-import { clientFiles, clientTls } from "./certificate-folder";
+import { clientFiles, clientTls } from "./certificate-directory";
 import { run, type Finished } from "./child-process";
 import { authMethods, EtcdClient, etcdMethods } from "./etcd-client";
 import { EtcdWatch } from "./etcd-watch";
 import { eventually } from "./eventually";
 import { writeCertificates } from "./kubeadm-members";
 import { nodeExecutable, serviceMain } from "./repository";
-import { temporaryFolder, type TemporaryFolder } from "./temporary-folder";
+import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
 import { TestAuthority } from "./test-authority";
 
 /** A cluster as its operator sees it. A member's name also stands for its gateway. */

@@ -34,7 +34,7 @@ export function describeWithPreloading(title: string, suite: () => void): void {
 /**
  * Compiles a library, unless this was done before.
  *
- * @param name A file in `tests/faults-shim`, without `.c`.
+ * @param name A file in `tests/faults/disks-and-clocks`, without `.c`.
  * @returns The path of the library.
  * @throws {Error} There is no compiler, or it failed. The message contains its output.
  */

@@ -15,7 +15,7 @@ import { eventually } from "./eventually";
 import { NatsCaller } from "./nats-caller";
 import { freePorts } from "./ports";
 import { nodeExecutable, serviceMain } from "./repository";
-import { temporaryFolder, type TemporaryFolder } from "./temporary-folder";
+import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
 import { untilWritable } from "./until-writable";
 
 const STOP_MS = 20_000;

@@ -4,7 +4,7 @@ import { run, type Finished } from "./child-process";
 import { MemberCluster, type MemberClusterOptions } from "./member-cluster";
 import { certificatesFolder, Operator, type OperatedCluster } from "./operator";
 import { nodeExecutable, serviceMain } from "./repository";
-import type { TemporaryFolder } from "./temporary-folder";
+import type { TemporaryFolder } from "./temporary-directory";
 
 export interface SecuredOptions extends Omit<MemberClusterOptions, "isEncrypted"> {
   /** The number of additional members that may join later. */

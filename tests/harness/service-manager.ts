@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { CapturedOutput, killAndWait } from "./child-process";
 import { eventually } from "./eventually";
 import { findProgram } from "./etcd-server";
-import { temporaryFolder, type TemporaryFolder } from "./temporary-folder";
+import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
 
 /** Prints each message with the process that sent it. Node has no datagram sockets for unix addresses. */
 const RECEIVER = `

@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { temporaryFolder, type TemporaryFolder } from "./temporary-folder";
+import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
 
 /** Like `describe`, but skipped if `smallFileSystem` doesn't work: only root can mount a file system. */
 export function onLinuxAsRoot(title: string, suite: () => void): void {

@@ -6,7 +6,7 @@ import { startNatsServer } from "@quorate/testing";
 import { brokerAccess, NatsTransport, type BrokerSettings } from "@quorate/transport-nats";
 import { eventually } from "../harness/eventually";
 import { TestAuthority, writePair } from "../harness/test-authority";
-import { temporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder } from "../harness/temporary-directory";
 
 /**
  * A broker and its client trust exactly one certificate of each other. Both are replaced while the broker is down, and the client's key

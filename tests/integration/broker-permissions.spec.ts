@@ -15,7 +15,7 @@ import { BrokerProbe, PLAIN, textOf, type Attempt } from "../harness/broker-prob
 import { run, succeed } from "../harness/child-process";
 import { runNscScript } from "../harness/nsc-stand-in";
 import { nodeExecutable, serviceMain } from "../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-directory";
 
 /** The first characters of an nkey, which name its user in inboxes. */
 const LOGIN = /nkey: "(U\w{15})\w{40}"/;

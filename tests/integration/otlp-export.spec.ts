@@ -7,7 +7,7 @@ import { testCertificate, testKey, TraceCollector } from "@quorate/testing";
 
 import { run, type Finished } from "../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder } from "../harness/temporary-directory";
 
 const TRACE = { traceId: "a".repeat(32), spanId: "b".repeat(16) };
 

@@ -6,7 +6,7 @@ import { startNatsServer } from "@quorate/testing";
 import { BrokerProbe } from "../harness/broker-probe";
 import { succeed } from "../harness/child-process";
 import { nodeExecutable, serviceMain } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder } from "../harness/temporary-directory";
 
 describe("a broker with the operator of quorate broker-config", () => {
   it("ends the access of removed, narrowed and replaced JWTs at a reload, and keeps the others", async () => {

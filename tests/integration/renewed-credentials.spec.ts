@@ -14,7 +14,7 @@ import {
 import { eventually } from "../harness/eventually";
 import { NatsOperator } from "../harness/nats-operator";
 import { startReloadedBroker, type ReloadedBroker } from "../harness/reloaded-broker";
-import { temporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder } from "../harness/temporary-directory";
 import { TestAuthority, writePair } from "../harness/test-authority";
 
 const WAIT = { withinMs: 30_000 };

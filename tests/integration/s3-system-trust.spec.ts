@@ -6,7 +6,7 @@ import { join } from "node:path";
 
 import { run } from "../harness/child-process";
 import { nodeExecutable, serviceMain } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder } from "../harness/temporary-directory";
 import { TestAuthority } from "../harness/test-authority";
 
 // Node reads the CAs of the system once, so this takes processes. SSL_CERT_FILE stands for the system's file.

@@ -1,7 +1,7 @@
 import { startNameServer, startProxies } from "./add-ons";
 import { QUORATE } from "./kubernetes";
 import { NAME, Release } from "./release";
-import { Scene } from "./scene";
+import { Scene } from "./scenario";
 import { until } from "./shell";
 
 describe("the chart with two members and a witness", () => {

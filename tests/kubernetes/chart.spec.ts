@@ -2,7 +2,7 @@ import { startNameServer, startProxies } from "./add-ons";
 import { QUORATE } from "./kubernetes";
 import { CHART_MANUAL } from "./manual";
 import { NAME, Release } from "./release";
-import { Scene } from "./scene";
+import { Scene } from "./scenario";
 import { shell, until } from "./shell";
 
 describe.each(["stacked", "external"])("the chart, %s,", (topology) => {

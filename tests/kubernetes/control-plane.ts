@@ -5,7 +5,7 @@ import { repositoryRoot } from "../harness/repository";
 import { isReady, type Kubernetes } from "./kubernetes";
 import type { Machine } from "./machine";
 import { KUBEADM_MANUAL } from "./manual";
-import type { Scene } from "./scene";
+import type { Scene } from "./scenario";
 import { shell, until } from "./shell";
 
 // What an operator does with the store of a control plane.

@@ -1,6 +1,6 @@
 import { backUp, connectToStore, inPod, untilStoreRuns } from "./control-plane";
 import { NEXT_TAG, QUORATE } from "./kubernetes";
-import { Scene } from "./scene";
+import { Scene } from "./scenario";
 
 // The short scene that CI runs.
 describe("one control plane", () => {

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { repositoryRoot } from "../harness/repository";
 import { connectToStore, untilStoreRuns } from "./control-plane";
 import { ETCD, NEXT_TAG } from "./kubernetes";
-import { Scene } from "./scene";
+import { Scene } from "./scenario";
 import { shell, until } from "./shell";
 
 describe("a control plane with the patch", () => {

@@ -7,7 +7,7 @@ import { TestAuthority } from "../harness/test-authority";
 import { create, volume } from "./add-ons";
 import { isReady, type Pod } from "./kubernetes";
 import { CHART_MANUAL } from "./manual";
-import type { Scene } from "./scene";
+import type { Scene } from "./scenario";
 import { shell, until } from "./shell";
 
 export const NAME = "store-quorate";

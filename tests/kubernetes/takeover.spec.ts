@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { connectToStore, installProgram, onAll, startAll, untilStoreRuns } from "./control-plane";
 import { ETCD, QUORATE } from "./kubernetes";
 import { KUBEADM_MANUAL } from "./manual";
-import { Scene } from "./scene";
+import { Scene } from "./scenario";
 import { shell } from "./shell";
 
 const ETCD_IMAGE = `${ETCD.imageRepository}/etcd:${ETCD.imageTag}`;

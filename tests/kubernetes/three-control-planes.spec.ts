@@ -13,7 +13,7 @@ import {
   untilStoreRuns,
 } from "./control-plane";
 import { NEXT_TAG, QUORATE } from "./kubernetes";
-import { Scene } from "./scene";
+import { Scene } from "./scenario";
 import { shell, until } from "./shell";
 
 describe("three control planes", () => {

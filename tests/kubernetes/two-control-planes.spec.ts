@@ -6,7 +6,7 @@ import { connectToStore, inPod, untilStoreRuns } from "./control-plane";
 import { QUORATE } from "./kubernetes";
 import { ROUTER } from "./machine";
 import { KUBEADM_MANUAL } from "./manual";
-import { Scene } from "./scene";
+import { Scene } from "./scenario";
 import { shell, until } from "./shell";
 
 describe("two control planes with a witness", () => {

@@ -2,13 +2,13 @@ import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 
-import { WriteLoad } from "../e2e/write-load";
+import { WriteLoad } from "../e2e/support/write-load";
 import { repositoryRoot } from "../harness/repository";
 import { connectToStore, etcdctl, inPod, installProgram, startAll, untilStoreRuns } from "./control-plane";
 import { QUORATE } from "./kubernetes";
 import { PAUSE_IMAGE } from "./machine";
 import { KUBEADM_MANUAL } from "./manual";
-import { Scene } from "./scene";
+import { Scene } from "./scenario";
 import { report, shell, until } from "./shell";
 
 /** Of a node's directories, only /var survives its power cut. */

@@ -133,7 +133,7 @@ function specsOf(suite: SpecSuite): string[] {
     case "core-random":
       return specs("raft", "random-cluster");
     case "search":
-      return specs("tests/search", undefined);
+      return specs("tests/consistency/model-checking", undefined);
     case "healing":
       return specs("tests/simulation", "healing");
     case "lives":
@@ -147,7 +147,7 @@ function specsOf(suite: SpecSuite): string[] {
     case "backups":
       return specs("tests/simulation", "simulation/backups/");
     case "kubernetes-undo":
-      return specs("tests/clients", "kubernetes/undo/undo.spec");
+      return specs("tests/compatibility/clients", "kubernetes/undo/undo.spec");
     case "scenes":
       return specs("tests/simulation", "corruption|disk-stall|fail-stop|refounding");
     default: {

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { repositoryRoot as root } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder } from "../harness/temporary-directory";
 
 /** Compiled, because it starts processes. */
 const command = join(root, "tests/dist/mutants/run-mutants.js");

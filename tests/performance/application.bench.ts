@@ -7,7 +7,7 @@ import { parseArgs } from "node:util";
 import { killAndWait } from "../harness/child-process";
 import { buildEarlier } from "../harness/earlier-build";
 import { eventually } from "../harness/eventually";
-import { temporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder } from "../harness/temporary-directory";
 import { threadUsage, usedSince } from "../harness/thread-usage";
 import type { Application } from "./application/application-process";
 import { SERVERS, type Servers } from "./application/servers";

@@ -3,7 +3,7 @@ import { parseArgs } from "node:util";
 
 import { MemberCluster } from "../harness/member-cluster";
 import { processUsage } from "../harness/process-usage";
-import { temporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder } from "../harness/temporary-directory";
 import { generateLoad } from "./generate-load";
 import { textTable } from "./text-table";
 

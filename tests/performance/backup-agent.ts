@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import type { AcknowledgedWrite } from "../e2e/write-load";
-import { KeptProcess } from "../harness/kept-process";
+import type { AcknowledgedWrite } from "../e2e/support/write-load";
+import { KeptProcess } from "../harness/supervised-process";
 import { nodeExecutable, serviceMain } from "../harness/repository";
 import type { BucketProxy } from "./bucket-proxy";
 

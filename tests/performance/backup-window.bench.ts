@@ -5,11 +5,11 @@ import { backupId, BackupRepository, clustersIn, openBlobStore, type Manifest } 
 
 import { succeed } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
-import { KeptProcess } from "../harness/kept-process";
+import { KeptProcess } from "../harness/supervised-process";
 import { MemberCluster } from "../harness/member-cluster";
 import { peakMemoryMib } from "../harness/process-memory";
 import { nodeExecutable, serviceMain } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder } from "../harness/temporary-directory";
 import { untilWritable } from "../harness/until-writable";
 import { textTable } from "./text-table";
 

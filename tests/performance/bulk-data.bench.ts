@@ -4,7 +4,7 @@ import { parseArgs } from "node:util";
 
 import { buildEarlier } from "../harness/earlier-build";
 import { serviceMain } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder } from "../harness/temporary-directory";
 import { BulkStore, type Cost } from "./bulk-store";
 import { ClusterTraffic } from "./cluster-traffic";
 import { percentile } from "./load";

@@ -2,14 +2,14 @@ import { randomBytes } from "node:crypto";
 import { parseArgs } from "node:util";
 import { BackupRepository, chainTo, openBlobStore, type Manifest } from "@quorate/backup";
 
-import { WriteLoad } from "../e2e/write-load";
+import { WriteLoad } from "../e2e/support/write-load";
 import { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
 import { MINIO, S3_CREDENTIALS, startObjectStorage } from "../harness/object-storage";
 import { forgetPeakMemory, peakMemoryMib } from "../harness/process-memory";
 import { processTree } from "../harness/process-tree";
-import { temporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder } from "../harness/temporary-directory";
 import { threadUsage, usedSince } from "../harness/thread-usage";
 import { BenchAgent, targetAt, worstRpoSeconds } from "./backup-agent";
 import { BucketProxy } from "./bucket-proxy";

@@ -4,7 +4,7 @@ import { Socket } from "node:net";
 import { join } from "node:path";
 import { isMainThread, MessagePort } from "node:worker_threads";
 
-import { watchCopies } from "../harness/copies";
+import { watchCopies } from "../harness/byte-copies";
 
 const file = openSync(join(process.env["STEPS_FOLDER"]!, `${process.pid}`), "a");
 const valueBytes = Number(process.env["STEPS_VALUE_BYTES"]);

@@ -1,12 +1,12 @@
 import { parseArgs } from "node:util";
 import { pause } from "@quorate/base";
 
-import { WriteLoad } from "../e2e/write-load";
+import { WriteLoad } from "../e2e/support/write-load";
 import { EtcdClient } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
 import { MemberCluster } from "../harness/member-cluster";
 import { MINIO, S3_CREDENTIALS, startObjectStorage } from "../harness/object-storage";
-import { temporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder } from "../harness/temporary-directory";
 import { BenchAgent, worstRpoSeconds } from "./backup-agent";
 import { BucketProxy, countByMethod, type BucketRequest } from "./bucket-proxy";
 import { textTable } from "./text-table";

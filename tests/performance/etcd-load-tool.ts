@@ -1,4 +1,4 @@
-import { clientFlags } from "../harness/certificate-folder";
+import { clientFlags } from "../harness/certificate-directory";
 import { run } from "../harness/child-process";
 import { endedChildrenCpuSeconds } from "../harness/process-usage";
 import { measureSettled, type Loaded, type Suite } from "./measure-scenario";

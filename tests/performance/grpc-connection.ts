@@ -3,8 +3,8 @@ import { connect as connectWithTls } from "node:tls";
 
 import { Deque } from "@quorate/base";
 
-import { clientFiles } from "../harness/certificate-folder";
-import { GrpcAnswer, type SpareMemory } from "./grpc-answer";
+import { clientFiles } from "../harness/certificate-directory";
+import { GrpcAnswer, type SpareMemory } from "./grpc-response";
 import { frame as grpcFrame, Frames } from "./grpc-frames";
 import { grpcRequestHeaders } from "./grpc-request-headers";
 import { FrameFlag, frameOf, FrameReader, FrameType, Setting, uint32Payload } from "./http2-frames";

@@ -4,8 +4,8 @@ import { Agent, request } from "node:https";
 import { text } from "node:stream/consumers";
 import { finished } from "node:stream/promises";
 
-import { ControlPlane } from "../clients/kubernetes/control-plane";
-import { clientPaths } from "../harness/certificate-folder";
+import { ControlPlane } from "../compatibility/clients/kubernetes/control-plane";
+import { clientPaths } from "../harness/certificate-directory";
 import { percentile } from "./load";
 import { measureSettled, type Loaded, type Suite } from "./measure-scenario";
 import type { StackedTarget } from "./stacked-targets";

@@ -3,7 +3,7 @@ import { TraceIdRatioBasedSampler, TracerProvider } from "@opentelemetry/sdk-tra
 import { between, exactly, operation, QuorateClient } from "@quorate/client";
 import { etcdserverpb } from "@quorate/protocol";
 
-import { clientPaths, clientTls } from "../harness/certificate-folder";
+import { clientPaths, clientTls } from "../harness/certificate-directory";
 import { EtcdClient } from "../harness/etcd-client";
 import { JetStreamBucket } from "../harness/jetstream-bucket";
 import { GrpcConnection } from "./grpc-connection";

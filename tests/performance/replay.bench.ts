@@ -7,10 +7,10 @@ import { openState } from "@quorate/restore";
 import { run } from "../harness/child-process";
 import { MINIO, S3_CREDENTIALS, startObjectStorage } from "../harness/object-storage";
 import { nodeExecutable, serviceMain } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder } from "../harness/temporary-directory";
 import { targetAt } from "./backup-agent";
 import { BucketProxy } from "./bucket-proxy";
-import { DayOfPieces } from "./day-of-pieces";
+import { DayOfPieces } from "./day-of-segments";
 import { median } from "./figures";
 import { textTable } from "./text-table";
 

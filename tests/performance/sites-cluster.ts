@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 
 import { EtcdClient, etcdMethods } from "../harness/etcd-client";
 import { eventually } from "../harness/eventually";
-import { TestNetwork, type Host } from "../networks/test-network";
+import { TestNetwork, type Host } from "../faults/networks/test-network";
 
 export type Store = "quorate" | "etcd";
 export type Site = "main" | "far";

@@ -11,7 +11,7 @@ import { HttpCaller } from "../harness/http-caller";
 import { MemberCluster } from "../harness/member-cluster";
 import { certificatesFolder } from "../harness/operator";
 import { repositoryRoot } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder } from "../harness/temporary-directory";
 import { threadUsage } from "../harness/thread-usage";
 import { ClusterTraffic } from "./cluster-traffic";
 

@@ -4,7 +4,7 @@ import { maxOf, pause } from "@quorate/base";
 
 import { eventually } from "../harness/eventually";
 import { MINIO, S3_CREDENTIALS, startObjectStorage } from "../harness/object-storage";
-import { relayStorage } from "../networks/storage-relay";
+import { relayStorage } from "../faults/networks/storage-relay";
 import { median } from "./figures";
 import { SitesCluster, type SiteMember } from "./sites-cluster";
 import { textTable } from "./text-table";

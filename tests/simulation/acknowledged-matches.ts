@@ -1,6 +1,6 @@
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { decodePeerEnvelope } from "@quorate/wire";
-import { HistoryViolation } from "../checkers/violation";
+import { HistoryViolation } from "../consistency/checkers/violation";
 
 /** The last acknowledgement of a process to a leader. */
 interface Acknowledgement {

@@ -2,7 +2,7 @@ import { crc32, textOf, utf8 } from "@quorate/base";
 import type { Event, Revision } from "@quorate/mvcc";
 import type { MemberId } from "@quorate/raft";
 import type { AppliedPosition } from "@quorate/state-machine";
-import { HistoryViolation } from "../checkers/violation";
+import { HistoryViolation } from "../consistency/checkers/violation";
 import type { CommitChecker } from "./commit-checker";
 import type { QuorumChecker } from "./quorum-checker";
 import type { SimulatedMember } from "./simulated-member";

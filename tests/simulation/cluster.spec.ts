@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { run, succeed } from "../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder } from "../harness/temporary-directory";
 import { runSeed } from "./run-seed";
 import type { Schedule } from "./schedule";
 import { LAST_SEED_WITHOUT_WITNESS } from "./seed-options";

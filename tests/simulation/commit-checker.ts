@@ -1,5 +1,5 @@
 import type { Configuration, EntryId, MemberId } from "@quorate/raft";
-import { HistoryViolation } from "../checkers/violation";
+import { HistoryViolation } from "../consistency/checkers/violation";
 import { isAtLeast } from "./log-order";
 import type { CheckedMember } from "./checked-member";
 

@@ -2,7 +2,7 @@ import type { ActorRef } from "@quorate/base";
 import type { MemberId, Message } from "@quorate/raft";
 import type { InboundMessage } from "@quorate/transport";
 import { decodePeerEnvelope } from "@quorate/wire";
-import { HistoryViolation } from "../checkers/violation";
+import { HistoryViolation } from "../consistency/checkers/violation";
 import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import type { RaftNode } from "../../services/raft-node/src/raft-node";
 import type { SimulatedStart } from "./simulated-start";

@@ -11,7 +11,7 @@ import {
 import { STATE_COLUMNS } from "@quorate/state-machine";
 import type { NodeStatus } from "@quorate/wire";
 import type { AppliedState } from "../../services/raft-node/src/disk/applied-state";
-import { HistoryViolation } from "../checkers/violation";
+import { HistoryViolation } from "../consistency/checkers/violation";
 import { expectExactUse } from "./quota-setter";
 import type { SimulatedMember } from "./simulated-member";
 

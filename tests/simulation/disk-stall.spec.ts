@@ -3,7 +3,7 @@ import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import { Subjects } from "@quorate/wire";
-import { isOk, mayChange } from "../checkers/history";
+import { isOk, mayChange } from "../consistency/checkers/history";
 import { SimulatedClient } from "./simulated-client";
 import { SimulatedGateway } from "./simulated-gateway";
 import { SimulatedMember } from "./simulated-member";

@@ -2,7 +2,7 @@ import type { ActorRef } from "@quorate/base";
 import type { Entry, EntryId, HardState, LogIndex, MemberId, Message, Term } from "@quorate/raft";
 import type { MemoryLogDisk } from "../../libs/storage/testing/memory-log-storage";
 import { decodeMembershipEntry, decodePeerEnvelope } from "@quorate/wire";
-import { HistoryViolation } from "../checkers/violation";
+import { HistoryViolation } from "../consistency/checkers/violation";
 import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import type { StartDecision } from "../../services/raft-node/src/startup/start-up";
 import { isAtLeast } from "./log-order";

@@ -2,9 +2,9 @@
 // When a seed passes, find out why. If its bug is fixed, move it to the rare seeds of `life/life.spec.ts`.
 //
 // This file is not in `life/`, because mutants run the specs there. A seed that only fails differently would seem to catch a mutant.
-import type { Topology } from "./life/chronicle";
-import { runLife } from "./life/run-life";
-import { Violation } from "./life/violation";
+import type { Topology } from "./lifecycle/chronicle";
+import { runLife } from "./lifecycle/run-life";
+import { Violation } from "./lifecycle/violation";
 
 interface ExpectedFailure {
   readonly seed: number;

@@ -1,5 +1,5 @@
-import { isOk, isSerializable, type Operation } from "../checkers/history";
-import { HistoryViolation } from "../checkers/violation";
+import { isOk, isSerializable, type Operation } from "../consistency/checkers/history";
+import { HistoryViolation } from "../consistency/checkers/violation";
 
 /**
  * Checks that every response includes all revisions that any member had reached when the request was sent. This is

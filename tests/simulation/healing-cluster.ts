@@ -6,7 +6,7 @@ import type { Membership } from "@quorate/state-machine";
 import { Subjects } from "@quorate/wire";
 import { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import type { Placement } from "../../services/raft-node/src/sites/placements";
-import { HistoryViolation } from "../checkers/violation";
+import { HistoryViolation } from "../consistency/checkers/violation";
 import { ClusterObserver } from "./cluster-observer";
 import { CommitChecker } from "./commit-checker";
 import { areLevel, expectAgreement } from "./convergence";

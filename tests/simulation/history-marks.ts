@@ -1,5 +1,5 @@
-import { isOk, mayChange, type Change, type Operation } from "../checkers/history";
-import type { WatchRecord } from "../checkers/watches";
+import { isOk, mayChange, type Change, type Operation } from "../consistency/checkers/history";
+import type { WatchRecord } from "../consistency/checkers/watches";
 import type { Marks } from "./marks";
 
 /** The recorded calls and watches of all clients. */

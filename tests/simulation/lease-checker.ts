@@ -11,7 +11,7 @@ import {
   decodeRawCommandBatch,
   type LeaseQuery,
 } from "@quorate/wire";
-import { HistoryViolation } from "../checkers/violation";
+import { HistoryViolation } from "../consistency/checkers/violation";
 import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import type { ApplierMessage, ApplierReport } from "../../services/raft-node/src/messages/applier-messages";
 

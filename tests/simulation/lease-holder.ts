@@ -2,10 +2,10 @@ import { type Prng, randomChance, randomInteger, type VirtualTime } from "@quora
 import { encodeLeaseGrantRequest } from "@quorate/wire";
 import type { LeaseId } from "@quorate/lease";
 import { etcdserverpb, saturatingNumber, wireId } from "@quorate/protocol";
-import type { Operation } from "../checkers/history";
-import type { HeldLease } from "../checkers/leases";
-import { HistoryViolation } from "../checkers/violation";
-import { encodeStoreRequest } from "../workloads/store-messages";
+import type { Operation } from "../consistency/checkers/history";
+import type { HeldLease } from "../consistency/checkers/leases";
+import { HistoryViolation } from "../consistency/checkers/violation";
+import { encodeStoreRequest } from "../consistency/workloads/store-messages";
 import { outcomeOf } from "./simulated-client";
 import type { SimulatedGateway } from "./simulated-gateway";
 

@@ -2,10 +2,10 @@ import { type Prng, randomInteger, type VirtualTime } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
 import { etcdserverpb, wireId } from "@quorate/protocol";
 import { encodeLeaseGrantRequest } from "@quorate/wire";
-import type { Operation, PutStep } from "../checkers/history";
-import type { HeldLease } from "../checkers/leases";
-import { HistoryViolation } from "../checkers/violation";
-import { encodeStoreRequest } from "../workloads/store-messages";
+import type { Operation, PutStep } from "../consistency/checkers/history";
+import type { HeldLease } from "../consistency/checkers/leases";
+import { HistoryViolation } from "../consistency/checkers/violation";
+import { encodeStoreRequest } from "../consistency/workloads/store-messages";
 import { outcomeOf } from "./simulated-client";
 import type { SimulatedGateway } from "./simulated-gateway";
 

@@ -2,7 +2,7 @@ import type { Prng, VirtualTime } from "@quorate/base";
 import { parseClusterName } from "@quorate/protocol";
 import type { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import { Subjects } from "@quorate/wire";
-import { HistoryViolation } from "../checkers/violation";
+import { HistoryViolation } from "../consistency/checkers/violation";
 import { foreignClusterOf } from "./faults/foreign-cluster";
 import type { Crashable } from "./faults/world";
 import { LeaseHolder } from "./lease-holder";

@@ -1,8 +1,8 @@
 import { binaryString } from "@quorate/base";
 import type { RangeRequest, Revision } from "@quorate/mvcc";
 import type { StateMachine } from "@quorate/state-machine";
-import type { Change } from "../checkers/history";
-import { HistoryViolation } from "../checkers/violation";
+import type { Change } from "../consistency/checkers/history";
+import { HistoryViolation } from "../consistency/checkers/violation";
 
 const EVERYTHING: Omit<RangeRequest, "revision"> = {
   key: Uint8Array.of(0),

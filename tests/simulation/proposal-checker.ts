@@ -2,7 +2,7 @@ import { type ActorRef, binaryString } from "@quorate/base";
 import type { Entry, LogIndex, Term } from "@quorate/raft";
 import type { InboundMessage } from "@quorate/transport";
 import { decodeProposeRequest, decodeNodeAnswer, decodeRawCommandBatch } from "@quorate/wire";
-import { HistoryViolation } from "../checkers/violation";
+import { HistoryViolation } from "../consistency/checkers/violation";
 import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import type { CheckedMember } from "./checked-member";
 

@@ -1,7 +1,7 @@
 import type { EntryId, LogIndex, MemberId } from "@quorate/raft";
 import type { InboundMessage } from "@quorate/transport";
 import { decodeNodeAnswer, decodeReadRequest, type Subjects } from "@quorate/wire";
-import { HistoryViolation } from "../checkers/violation";
+import { HistoryViolation } from "../consistency/checkers/violation";
 import type { CommitChecker, IsQuorum } from "./commit-checker";
 import type { CheckedMember } from "./checked-member";
 import { AcknowledgedMatches } from "./acknowledged-matches";

@@ -11,7 +11,7 @@ import {
 import { liveBytesOf } from "@quorate/mvcc";
 import { quorate } from "@quorate/protocol";
 import { listedQuotas } from "../../libs/state-machine/testing/quota-commands";
-import { HistoryViolation } from "../checkers/violation";
+import { HistoryViolation } from "../consistency/checkers/violation";
 import type { SimulatedGateway } from "./simulated-gateway";
 import type { SimulatedMember } from "./simulated-member";
 

@@ -7,9 +7,9 @@ import {
   type Outcome,
   type StoreRequest,
   type Version,
-} from "../checkers/history";
-import { drawRequest, noteSeen, type Mix } from "../workloads/draw-request";
-import { decodeStoreAnswer, encodeStoreRequest } from "../workloads/store-messages";
+} from "../consistency/checkers/history";
+import { drawRequest, noteSeen, type Mix } from "../consistency/workloads/random-request";
+import { decodeStoreAnswer, encodeStoreRequest } from "../consistency/workloads/store-messages";
 import type { SimulatedGateway, SimulatedReadKind } from "./simulated-gateway";
 
 export interface SimulatedClientOptions {

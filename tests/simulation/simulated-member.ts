@@ -14,7 +14,7 @@ import type { MemorySnapshotStorage } from "../../libs/storage/testing/memory-sn
 import type { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import type { Transport } from "@quorate/transport";
 import { Subjects } from "@quorate/wire";
-import { HistoryViolation } from "../checkers/violation";
+import { HistoryViolation } from "../consistency/checkers/violation";
 import type { RaftNode } from "../../services/raft-node/src/raft-node";
 import {
   rewriteAnchor,

@@ -11,10 +11,10 @@ import type { KeyRange, Revision } from "@quorate/mvcc";
 import { etcdserverpb, saturatingNumber, signedId, type mvccpb, type WireInt64 } from "@quorate/protocol";
 import type { WatchSink, WatchStream } from "../../services/kv-gateway/src/api/watch/watch-stream";
 import { AnswerJoiner } from "../../services/kv-gateway/testing/answer-joiner";
-import type { KeySpan } from "../checkers/history";
-import { HistoryViolation } from "../checkers/violation";
-import type { WatchRecord } from "../checkers/watches";
-import { seenEventOf } from "../workloads/store-messages";
+import type { KeySpan } from "../consistency/checkers/history";
+import { HistoryViolation } from "../consistency/checkers/violation";
+import type { WatchRecord } from "../consistency/checkers/watches";
+import { seenEventOf } from "../consistency/workloads/store-messages";
 import type { SimulatedWatchGateway } from "./simulated-watch-gateway";
 
 /** A range that the client keeps watching. If the stream breaks, it resumes the watch as etcd's client does. */

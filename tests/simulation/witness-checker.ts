@@ -1,5 +1,5 @@
 import type { Configuration, MemberId } from "@quorate/raft";
-import { HistoryViolation } from "../checkers/violation";
+import { HistoryViolation } from "../consistency/checkers/violation";
 import type { Marks } from "./marks";
 import type { SimulatedMember } from "./simulated-member";
 import type { SimulatedWitness } from "./simulated-witness";

@@ -4,7 +4,7 @@ import { dirname, join, relative } from "node:path";
 import { TOPOLOGIES } from "../drill/table";
 import { run, succeed } from "../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-directory";
 import { MUTANTS } from "../mutants/all-mutants";
 
 const STUBBED = [

@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { run, succeed } from "../harness/child-process";
 import { eventually } from "../harness/eventually";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-directory";
 
 const WAIT = { withinMs: 30_000 };
 
@@ -224,7 +224,7 @@ const WAIT = { withinMs: 30_000 };
   });
 
   it("run only the specs that have not passed, and print their times", async () => {
-    const [first, second] = ["tests/checkers/effort.spec.ts", "tests/checkers/leases.spec.ts"];
+    const [first, second] = ["tests/consistency/checkers/effort.spec.ts", "tests/consistency/checkers/leases.spec.ts"];
     const jest = `QUORATE_TIER=quick '${nodeExecutable}' node_modules/jest/bin/jest.js --config tests/jest.config.cjs --runInBand`;
     declareSteps(
       `specs() { (cd '${repositoryRoot}' && ${jest} $(<"$OLDPWD/specs.log") 2>&1) && work end; }`,

@@ -6,7 +6,7 @@ import ts from "typescript";
 
 import { run, succeed } from "../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
-import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder, type TemporaryFolder } from "../harness/temporary-directory";
 
 const PAGES = [
   "docs/tasks/clients/client-library.md",

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 
 import { quorateProgram } from "../../services/quorate/src/program";
-import { CALLS } from "../release/every-command";
+import { CALLS } from "../packaging/artifacts/every-command";
 
 function namesBelow(parent: Command, path: readonly string[] = []): string[] {
   return parent.commands.flatMap((command) => {

@@ -6,7 +6,7 @@ import { join } from "node:path";
 
 import { succeed } from "../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder } from "../harness/temporary-directory";
 
 const script = (body: string, environment = {}) =>
   succeed(

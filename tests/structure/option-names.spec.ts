@@ -34,7 +34,7 @@ function refusedBy(parse: Parser, flags: string[]): string[] {
   return flags.filter((flag) => String(thrownBy(parse, [`--${flag}=1`])).includes("unknown option"));
 }
 
-// tests/released checks that each released flag and variable is still there.
+// tests/upgrades/public-api checks that each released flag and variable is still there.
 describe.each(SERVICES)("%s", (_, parse, ownFlags) => {
   it("names its options as a member does", () => {
     const flags = (thrownBy(parse, ["--help"]) as InformationRequest).options.map(({ flag }) => flag);

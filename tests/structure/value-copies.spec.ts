@@ -24,7 +24,7 @@ import { FeedServer } from "../../services/raft-node/src/watch-feed/feed-server"
 import { FeedSource } from "../../services/raft-node/src/watch-feed/feed-source";
 import { KeptHistory } from "../../services/raft-node/src/watch-feed/kept-history";
 import { Fanout } from "../../services/watch-fanout/src/fanout";
-import { countCopies } from "../harness/copies";
+import { countCopies } from "../harness/byte-copies";
 
 // These tests count steps, not time. Lower a number when a step is gone. Raise none.
 

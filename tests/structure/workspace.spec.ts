@@ -5,7 +5,7 @@ import { loadSync } from "@grpc/proto-loader";
 
 import { succeed } from "../harness/child-process";
 import { nodeExecutable, repositoryRoot } from "../harness/repository";
-import { temporaryFolder } from "../harness/temporary-folder";
+import { temporaryFolder } from "../harness/temporary-directory";
 
 describe("the directory proto", () => {
   const folder = join(repositoryRoot, "proto");

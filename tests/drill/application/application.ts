@@ -1,6 +1,6 @@
 import { QuorateClient, type ConnectOptions } from "@quorate/client";
 
-import { clientPaths } from "../../harness/certificate-folder";
+import { clientPaths } from "../../harness/certificate-directory";
 import { eventually } from "../../harness/eventually";
 import type { Installation } from "../installation/installation";
 import { EtcdInstance } from "./etcd-instance";

@@ -1,8 +1,8 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { SupervisedProcess } from "@quorate/programs";
 
-import { WriteLoad, type WritingClient } from "../../e2e/write-load";
-import { clientFlags, clientTls } from "../../harness/certificate-folder";
+import { WriteLoad, type WritingClient } from "../../e2e/support/write-load";
+import { clientFlags, clientTls } from "../../harness/certificate-directory";
 import { EtcdClient } from "../../harness/etcd-client";
 import { KEYS } from "./keys";
 import type { Ledger } from "./ledger";

@@ -7,7 +7,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { QuorateClient } from "@quorate/client";
 
-import { clientTls } from "../../harness/certificate-folder";
+import { clientTls } from "../../harness/certificate-directory";
 import { succeed } from "../../harness/child-process";
 import { EtcdClient } from "../../harness/etcd-client";
 import { eventually } from "../../harness/eventually";

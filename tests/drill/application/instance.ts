@@ -1,7 +1,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { prefix, type Informer, type QuorateClient, type Session } from "@quorate/client";
 
-import { countOnce, isOutage, type Count } from "../../workloads/lock-contender";
+import { countOnce, isOutage, type Count } from "../../consistency/workloads/lock-contender";
 import { KEYS } from "./keys";
 import type { Ledger } from "./ledger";
 import { Deliveries, type Part, type Progress } from "./progress";

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { clientPaths } from "../../harness/certificate-folder";
+import { clientPaths } from "../../harness/certificate-directory";
 import { repositoryRoot } from "../../harness/repository";
 import { NATS_SERVER } from "../../harness/team-brokers";
 import { Installation } from "./installation";

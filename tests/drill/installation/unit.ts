@@ -1,9 +1,9 @@
 import { existsSync, readFileSync } from "node:fs";
 import { freeze } from "@quorate/testing";
 
-import { KeptProcess } from "../../harness/kept-process";
+import { KeptProcess } from "../../harness/supervised-process";
 import { brokerOf, processTree } from "../../harness/process-tree";
-import type { Host } from "../../networks/test-network";
+import type { Host } from "../../faults/networks/test-network";
 
 export interface Machine {
   readonly name: string;

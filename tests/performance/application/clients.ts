@@ -4,7 +4,7 @@ import { QuorateClient } from "@quorate/client";
 import { Queue, Worker } from "bullmq";
 import { AckPolicy, connect, RetentionPolicy, StorageType } from "nats";
 
-import { clientFiles, clientPaths, natsTls } from "../../harness/certificate-folder";
+import { clientFiles, clientPaths, natsTls } from "../../harness/certificate-directory";
 import { JETSTREAM_LOGIN } from "../../harness/jetstream-bucket";
 
 /** In a form that can be sent to another process. All use the certificates of this directory. */

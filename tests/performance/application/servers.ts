@@ -2,11 +2,11 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import { clientPaths } from "../../harness/certificate-folder";
+import { clientPaths } from "../../harness/certificate-directory";
 import { succeed } from "../../harness/child-process";
 import { eventually } from "../../harness/eventually";
 import { JetStreamCluster } from "../../harness/jetstream-cluster";
-import { KeptProcess } from "../../harness/kept-process";
+import { KeptProcess } from "../../harness/supervised-process";
 import { certificatesFolder } from "../../harness/operator";
 import { freePorts } from "../../harness/ports";
 import { nodeExecutable, repositoryRoot, serviceMain } from "../../harness/repository";

@@ -2,7 +2,7 @@ import { connect, createInbox, headers } from "nats";
 import { etcdserverpb, parseClusterName, PublicSubjects, wireId } from "@quorate/protocol";
 import { brokerAccess } from "@quorate/transport-nats";
 
-import { natsTls } from "../../harness/certificate-folder";
+import { natsTls } from "../../harness/certificate-directory";
 import { GrpcConnection } from "../grpc-connection";
 import { KeepAliveStream } from "../keep-alive-stream";
 import type { Secrets } from "../stacked-members";

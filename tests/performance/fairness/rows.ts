@@ -1,4 +1,4 @@
-import { clientFlags } from "../../harness/certificate-folder";
+import { clientFlags } from "../../harness/certificate-directory";
 import { succeed } from "../../harness/child-process";
 import { forgetPeakMemory, peakMemoryMib } from "../../harness/process-memory";
 import { nodeExecutable, serviceMain } from "../../harness/repository";

@@ -1,4 +1,4 @@
-import { clientTls } from "../../harness/certificate-folder";
+import { clientTls } from "../../harness/certificate-directory";
 import { EtcdClient } from "../../harness/etcd-client";
 import { EtcdServer } from "../../harness/etcd-server";
 import { certificatesFolder } from "../../harness/operator";

@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 
 import { etcdserverpb } from "@quorate/protocol";
 
-import { ControlPlane } from "../../clients/kubernetes/control-plane";
+import { ControlPlane } from "../../compatibility/clients/kubernetes/control-plane";
 import { NAMESPACE_KEYS } from "./data-set";
 import { label, type Row, type Scale } from "./row";
 import type { Run } from "./run";

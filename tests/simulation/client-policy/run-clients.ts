@@ -1,11 +1,11 @@
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
 import { prefix } from "../../../libs/client/src/values/key-range";
-import { checkRun } from "../../checkers/check-run";
-import type { Change } from "../../checkers/history";
-import { HistoryRecorder } from "../../checkers/history-recorder";
-import { SEARCH_LIMITS } from "../../checkers/linearizability/check-linearizable";
-import { EMPTY_RUN } from "../../checkers/recorded-run";
-import { HistoryViolation } from "../../checkers/violation";
+import { checkRun } from "../../consistency/checkers/check-run";
+import type { Change } from "../../consistency/checkers/history";
+import { HistoryRecorder } from "../../consistency/checkers/history-recorder";
+import { SEARCH_LIMITS } from "../../consistency/checkers/linearizability/check-linearizable";
+import { EMPTY_RUN } from "../../consistency/checkers/recorded-run";
+import { HistoryViolation } from "../../consistency/checkers/violation";
 import { Application, COUNTERS, KEYS } from "./application";
 import { GATEWAY_TIMEOUT_MS, type Machine, type Service } from "./machine";
 import { World } from "./world";

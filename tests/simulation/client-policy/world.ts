@@ -2,8 +2,8 @@ import { pause, randomInteger, randomPick, seededPrng, textOf, type Prng } from 
 import { readEvents, type Revision } from "@quorate/mvcc";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
-import type { Change } from "../../checkers/history";
-import { HistoryViolation } from "../../checkers/violation";
+import type { Change } from "../../consistency/checkers/history";
+import { HistoryViolation } from "../../consistency/checkers/violation";
 import { SmallCluster } from "../small-cluster";
 import { Machine, SERVICES, type Service } from "./machine";
 

@@ -1,5 +1,5 @@
-import type { Change } from "../../checkers/history";
-import { HistoryViolation } from "../../checkers/violation";
+import type { Change } from "../../consistency/checkers/history";
+import { HistoryViolation } from "../../consistency/checkers/violation";
 
 interface Write {
   readonly key: string;

@@ -1,7 +1,7 @@
 // Goal: a write that has failed never undoes a later one, and the writes of a key keep their order. Method: the real client library, gateways
 // and members on virtual time. One hop on the way of a write pauses for longer than the writers wait, and then delivers all that it held.
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
-import { HistoryRecorder } from "../../checkers/history-recorder";
+import { HistoryRecorder } from "../../consistency/checkers/history-recorder";
 import { Application } from "./application";
 import type { Machine } from "./machine";
 import { World } from "./world";

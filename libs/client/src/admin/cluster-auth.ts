@@ -10,7 +10,7 @@ import type { CallOptions } from "../calls/pending-call";
 
 export type KeyAccess = "read" | "write" | "readwrite";
 
-/** What a role allows. */
+/** A role's permission: one kind of access to one key range. */
 export interface KeyPermission {
   readonly access: KeyAccess;
   readonly range: KeyRange;
@@ -23,7 +23,7 @@ export interface AuthStatus {
   readonly revision: number;
 }
 
-/** Sends one request to a method of etcd's Auth service. Reads are repeated while the cluster is unavailable. */
+/** Sends one request to a method of etcd's Auth service. Reads are retried while the cluster is unavailable. */
 export type SendAuth = <T>(
   method: string,
   request: Uint8Array,
@@ -37,14 +37,11 @@ interface MessageType<Request> {
 }
 
 const { READ, WRITE, READWRITE } = authpb.Permission.Type;
-const TYPES = { read: READ, write: WRITE, readwrite: READWRITE } as const satisfies Record<KeyAccess, number>;
-const ACCESSES = Object.keys(TYPES) as KeyAccess[];
-const UNBOUNDED = new Uint8Array([0]);
+const PERMISSION_TYPES = { read: READ, write: WRITE, readwrite: READWRITE } as const satisfies Record<KeyAccess, number>;
+const ACCESS_KINDS = Object.keys(PERMISSION_TYPES) as KeyAccess[];
+const UNBOUNDED_RANGE_END = new Uint8Array([0]);
 
-/**
- * Manages users, roles and permissions, and whether requests need a user. They are etcd's, and count for the whole cluster. In a
- * namespace, the ranges of permissions are its own keys.
- */
+/** Manages etcd's RBAC: users, roles, permissions, and whether authentication is enabled. These apply to the whole cluster. In a namespace, the ranges of permissions are relative to the namespace. */
 export class ClusterAuth {
   readonly #send: SendAuth;
   readonly #privacyError: PrivacyCheck;
@@ -60,17 +57,17 @@ export class ClusterAuth {
     this.#privacyError = dependencies.secrecy;
   }
 
-  /** Makes every request need a user. There must be a user `root` with the role `root`. */
+  /** Enables authentication, so that every request needs a user. There must be a user `root` with the role `root`. */
   async enable(options: CallOptions = {}): Promise<void> {
     return this.#change("authenable", etcdserverpb.AuthEnableRequest, {}, options);
   }
 
-  /** Lets everybody do everything again. Users and roles stay. */
+  /** Disables authentication, so that every request is allowed. Users and roles stay. */
   async disable(options: CallOptions = {}): Promise<void> {
     return this.#change("authdisable", etcdserverpb.AuthDisableRequest, {}, options);
   }
 
-  /** Gives the cluster a new key for its tokens. All tokens end, and clients with a password log in again. */
+  /** Rotates the key that signs auth tokens. All tokens become invalid, and clients with a password log in again. */
   async replaceTokenKey(options: CallOptions = {}): Promise<void> {
     return this.#change("replacetokenkey", quorate.api.v1.ReplaceKeyRequest, {}, options);
   }
@@ -94,7 +91,7 @@ export class ClusterAuth {
 
   /** Returns the roles of a user. */
   async rolesOf(user: string, options: CallOptions = {}): Promise<string[]> {
-    const request = etcdserverpb.AuthUserGetRequest.encode({ name: nameOf("user", user) }).finish();
+    const request = etcdserverpb.AuthUserGetRequest.encode({ name: checkName("user", user) }).finish();
     return this.#send("userget", request, options, false, (payload) => [
       ...decodeMessage("AuthUserGetResponse", etcdserverpb.AuthUserGetResponse, payload).roles,
     ]);
@@ -102,7 +99,7 @@ export class ClusterAuth {
 
   /** Returns the bcrypt hash of a password, to give the user the same one elsewhere. `undefined`: the user has none. Only for root. */
   async passwordHashOf(user: string, options: CallOptions = {}): Promise<string | undefined> {
-    const request = { name: nameOf("user", user), withHashedPassword: true };
+    const request = { name: checkName("user", user), withHashedPassword: true };
     this.#requirePrivateTransport();
     const bytes = etcdserverpb.AuthUserGetRequest.encode(request).finish();
     return this.#send("userget", bytes, options, false, (payload) => {
@@ -121,31 +118,31 @@ export class ClusterAuth {
     password: string | { readonly hash: string } | undefined,
     options: CallOptions = {},
   ): Promise<void> {
-    const name = nameOf("user", user);
-    const secret = password === undefined ? { options: { noPassword: true } } : secretOf(password);
+    const name = checkName("user", user);
+    const secret = password === undefined ? { options: { noPassword: true } } : toPasswordFields(password);
     if (password !== undefined) this.#requirePrivateTransport();
     return this.#change("useradd", etcdserverpb.AuthUserAddRequest, { name, ...secret }, options);
   }
 
   async removeUser(user: string, options: CallOptions = {}): Promise<void> {
-    const name = nameOf("user", user);
+    const name = checkName("user", user);
     return this.#change("userdelete", etcdserverpb.AuthUserDeleteRequest, { name }, options);
   }
 
-  /** Changes a password, and ends the tokens that the user has. */
+  /** Changes a user's password, and invalidates the user's tokens. */
   async changePassword(user: string, password: string, options: CallOptions = {}): Promise<void> {
-    const request = { name: nameOf("user", user), password: passwordOf(password) };
+    const request = { name: checkName("user", user), password: checkPassword(password) };
     this.#requirePrivateTransport();
     return this.#change("userchangepassword", etcdserverpb.AuthUserChangePasswordRequest, request, options);
   }
 
   async grantRole(user: string, role: string, options: CallOptions = {}): Promise<void> {
-    const request = { user: nameOf("user", user), role: nameOf("role", role) };
+    const request = { user: checkName("user", user), role: checkName("role", role) };
     return this.#change("usergrantrole", etcdserverpb.AuthUserGrantRoleRequest, request, options);
   }
 
   async revokeRole(user: string, role: string, options: CallOptions = {}): Promise<void> {
-    const request = { name: nameOf("user", user), role: nameOf("role", role) };
+    const request = { name: checkName("user", user), role: checkName("role", role) };
     return this.#change("userrevokerole", etcdserverpb.AuthUserRevokeRoleRequest, request, options);
   }
 
@@ -159,22 +156,22 @@ export class ClusterAuth {
 
   /** Returns what a role allows. */
   async permissionsOf(role: string, options: CallOptions = {}): Promise<KeyPermission[]> {
-    const request = etcdserverpb.AuthRoleGetRequest.encode({ role: nameOf("role", role) }).finish();
+    const request = etcdserverpb.AuthRoleGetRequest.encode({ role: checkName("role", role) }).finish();
     return this.#send("roleget", request, options, false, (payload) =>
       decodeMessage("AuthRoleGetResponse", etcdserverpb.AuthRoleGetResponse, payload).perm.flatMap(
-        (permission) => permissionIn(this.#keys, permission) ?? [],
+        (permission) => toKeyPermission(this.#keys, permission) ?? [],
       ),
     );
   }
 
   async addRole(role: string, options: CallOptions = {}): Promise<void> {
-    const name = nameOf("role", role);
+    const name = checkName("role", role);
     return this.#change("roleadd", etcdserverpb.AuthRoleAddRequest, { name }, options);
   }
 
   /** Removes a role, also from all users who have it. */
   async removeRole(role: string, options: CallOptions = {}): Promise<void> {
-    const request = { role: nameOf("role", role) };
+    const request = { role: checkName("role", role) };
     return this.#change("roledelete", etcdserverpb.AuthRoleDeleteRequest, request, options);
   }
 
@@ -185,16 +182,16 @@ export class ClusterAuth {
     range: Bytes | KeyRange,
     options: CallOptions = {},
   ): Promise<void> {
-    if (!ACCESSES.includes(access))
-      throw invalidArgument(`The access must be one of ${ACCESSES.join(", ")}, not ${described(access)}`);
-    const perm = { permType: TYPES[access], ...wireRange(this.#keys.range(explicitRangeOf(range, "grant"))) };
-    const request = { name: nameOf("role", role), perm };
+    if (!ACCESS_KINDS.includes(access))
+      throw invalidArgument(`The access must be one of ${ACCESS_KINDS.join(", ")}, not ${described(access)}`);
+    const perm = { permType: PERMISSION_TYPES[access], ...wireRange(this.#keys.range(explicitRangeOf(range, "grant"))) };
+    const request = { name: checkName("role", role), perm };
     return this.#change("rolegrantpermission", etcdserverpb.AuthRoleGrantPermissionRequest, request, options);
   }
 
   /** Takes back a permission. @param range The same as when it was granted. */
   async revokePermission(role: string, range: Bytes | KeyRange, options: CallOptions = {}): Promise<void> {
-    const request = { role: nameOf("role", role), ...wireRange(this.#keys.range(rangeOf(range))) };
+    const request = { role: checkName("role", role), ...wireRange(this.#keys.range(rangeOf(range))) };
     return this.#change(
       "rolerevokepermission",
       etcdserverpb.AuthRoleRevokePermissionRequest,
@@ -204,8 +201,8 @@ export class ClusterAuth {
   }
 
   #requirePrivateTransport(): void {
-    const exposed = this.#privacyError();
-    if (exposed !== undefined) throw exposed;
+    const privacyError = this.#privacyError();
+    if (privacyError !== undefined) throw privacyError;
   }
 
   #change<Request>(
@@ -218,40 +215,40 @@ export class ClusterAuth {
   }
 }
 
-/** An empty name is refused here, because the cluster's text for it is the same as for a missing login. */
-function nameOf(what: "user" | "role", name: string): string {
+/** Validates the name of a user or role. An empty name is rejected here, because the cluster's error for it is the same as for a missing login. */
+function checkName(kind: "user" | "role", name: string): string {
   if (typeof name === "string" && name !== "") return name;
-  throw invalidArgument(`The name of a ${what} must be a text of at least one character`);
+  throw invalidArgument(`The name of a ${kind} must be a text of at least one character`);
 }
 
-function secretOf(
+function toPasswordFields(
   password: string | { readonly hash: string },
 ): Pick<etcdserverpb.AuthUserAddRequest.$Properties, "password" | "hashedPassword"> {
   if (typeof password !== "object" || typeof password?.hash !== "string")
-    return { password: passwordOf(password as string) };
-  // The cluster would take it for the empty password.
+    return { password: checkPassword(password as string) };
+  // The cluster would treat an empty hash as the empty password.
   if (password.hash === "") throw invalidArgument("The hash of a password must not be empty");
   return { hashedPassword: Buffer.from(password.hash).toString("base64") };
 }
 
-function passwordOf(password: string): string {
+function checkPassword(password: string): string {
   if (typeof password === "string") return password;
   throw invalidArgument(`The password must be a string, not ${described(password)}`);
 }
 
-/** An end that means no upper bound is a zero byte here. An empty one would mean a single key. */
+/** Converts a range to etcd's wire format. There, "no upper bound" is a zero byte, and an empty end means a single key. */
 function wireRange({ start, end }: KeyRange): { key: Uint8Array; rangeEnd?: Uint8Array } {
   if (end === undefined) return { key: start };
-  return { key: start, rangeEnd: isUnbounded(end) ? UNBOUNDED : end };
+  return { key: start, rangeEnd: isUnbounded(end) ? UNBOUNDED_RANGE_END : end };
 }
 
-function permissionIn(
+function toKeyPermission(
   keys: KeySpace,
   { permType, key, rangeEnd }: authpb.Permission.$Properties,
 ): KeyPermission | undefined {
-  const access = ACCESSES.find((name) => TYPES[name] === permType) ?? "read";
+  const access = ACCESS_KINDS.find((name) => PERMISSION_TYPES[name] === permType) ?? "read";
   const start = Uint8Array.from(key ?? EMPTY_BYTES);
-  const isSingle = rangeEnd == null || rangeEnd.length === 0;
-  const range = keys.ownPart(isSingle ? { start } : { start, end: Uint8Array.from(rangeEnd) });
+  const isSingleKey = rangeEnd == null || rangeEnd.length === 0;
+  const range = keys.ownPart(isSingleKey ? { start } : { start, end: Uint8Array.from(rangeEnd) });
   return range && { access, range: withJson(range) };
 }

@@ -6,7 +6,7 @@ import { BOOLEAN, CallDeclaration, ID, option, required, STRING, type OptionsOf 
 
 /** The result of a membership change. */
 export interface MembershipChange {
-  /** Its revision is always 0. */
+  /** The response header. Its revision is always 0. */
   readonly header: ResponseHeader;
   /** All members after the change. */
   readonly members: readonly Member[];
@@ -33,35 +33,35 @@ export const NEW_MEMBER_FIELDS = {
 export type NewMember = OptionsOf<typeof NEW_MEMBER_FIELDS>;
 
 export const SITE_FIELDS = {
-  /** Several sites are separated by commas. A failover needs it only if the standbys of several sites answer. */
+  /** The name of the target site. Separate several sites by commas. A failover needs it only if the standbys of several sites respond. */
   site: STRING,
-  /** Changes nothing, and only tells what would be done. */
+  /** Changes nothing, and only reports what would be done. */
   dryRun: BOOLEAN,
-  /** The source that a dry run has named. A failover is refused if it would take another one. */
+  /** The source member that a dry run reported. The failover is refused if it would use another member's data. */
   source: STRING,
 };
-/** Where the votes shall move. */
+/** The site whose standbys become the voters. */
 export type SiteChoice = OptionsOf<typeof SITE_FIELDS>;
 
-/** The further fields are those of a `Member`, which may be given as it is. */
+/** Validates the argument of `add`. It also accepts the other fields of a `Member`, so that a caller can pass one unchanged. */
 const NEW_MEMBER = new CallDeclaration("a new member", {
   ...NEW_MEMBER_FIELDS,
   id: ID,
   name: STRING,
   clientUrls: URLS,
 });
-const SITE = new CallDeclaration("a site", SITE_FIELDS);
+const SITE_CHOICE = new CallDeclaration("a site", SITE_FIELDS);
 
-/** A switch or a failover that has begun. It finishes by itself. */
+/** A site switchover or failover that has started. It finishes by itself. */
 export interface SiteMove {
   readonly site: string;
   /** The names of the running members that will vote. */
   readonly voters: readonly string[];
-  /** Sentences for the operator: what happens, and what may be lost. */
+  /** Messages for the operator: what happens, and what may be lost. */
   readonly notes: readonly string[];
   /** The id that the cluster has afterwards. A dry run gives the present one. */
   readonly clusterId: bigint;
-  /** The member with whose data a failover goes on. Empty for a switch, and in a dry run while the cluster lives. */
+  /** The member whose data a failover continues with. Empty for a switch, and in a dry run while the cluster is available. */
   readonly source: string;
 }
 
@@ -73,12 +73,12 @@ export type SendOnce = <T>(
   decode: (payload: Uint8Array) => T,
 ) => Promise<T>;
 
-/** Changes the members of the cluster and its leader. Changes aren't repeated, and the cluster makes one at a time. */
+/** Changes the members of the cluster and its leader. Changes aren't retried, and the cluster makes one at a time. */
 export class ClusterMembership {
-  readonly #ask: SendOnce;
+  readonly #send: SendOnce;
 
   constructor(dependencies: { readonly ask: SendOnce }) {
-    this.#ask = dependencies.ask;
+    this.#send = dependencies.ask;
   }
 
   /** Adds a member. Start it afterwards with the returned id and an empty data directory. */
@@ -86,26 +86,26 @@ export class ClusterMembership {
     const { peerUrls, isLearner = false } = NEW_MEMBER.check(member);
     const { MemberAddRequest, MemberAddResponse } = etcdserverpb;
     const request = MemberAddRequest.encode({ peerURLs: [...peerUrls], isLearner }).finish();
-    return this.#ask({ service: "cluster", method: "memberadd" }, request, options, (payload) => {
+    return this.#send({ service: "cluster", method: "memberadd" }, request, options, (payload) => {
       const response = decodeMessage("MemberAddResponse", MemberAddResponse, payload);
       const [added] = memberList({ members: response.member ? [response.member] : [] });
-      return { ...changeOf(response), member: added! };
+      return { ...toMembershipChange(response), member: added! };
     });
   }
 
   /** Removes a member for ever: its id can't be used again. If it runs, it stops. */
   async remove(id: bigint, options: CallOptions = {}): Promise<MembershipChange> {
     const request = etcdserverpb.MemberRemoveRequest.encode({ ID: wireId(givenId(id)) }).finish();
-    return this.#ask({ service: "cluster", method: "memberremove" }, request, options, (payload) =>
-      changeOf(decodeMessage("MemberRemoveResponse", etcdserverpb.MemberRemoveResponse, payload)),
+    return this.#send({ service: "cluster", method: "memberremove" }, request, options, (payload) =>
+      toMembershipChange(decodeMessage("MemberRemoveResponse", etcdserverpb.MemberRemoveResponse, payload)),
     );
   }
 
   /** Makes a learner a voter. Refused until the learner has caught up. */
   async promote(id: bigint, options: CallOptions = {}): Promise<MembershipChange> {
     const request = etcdserverpb.MemberPromoteRequest.encode({ ID: wireId(givenId(id)) }).finish();
-    return this.#ask({ service: "cluster", method: "memberpromote" }, request, options, (payload) =>
-      changeOf(decodeMessage("MemberPromoteResponse", etcdserverpb.MemberPromoteResponse, payload)),
+    return this.#send({ service: "cluster", method: "memberpromote" }, request, options, (payload) =>
+      toMembershipChange(decodeMessage("MemberPromoteResponse", etcdserverpb.MemberPromoteResponse, payload)),
     );
   }
 
@@ -117,23 +117,23 @@ export class ClusterMembership {
   ): Promise<MembershipChange> {
     const { MemberUpdateRequest, MemberUpdateResponse } = etcdserverpb;
     const request = MemberUpdateRequest.encode({ ID: wireId(givenId(id)), peerURLs: [...peerUrls] }).finish();
-    return this.#ask({ service: "cluster", method: "memberupdate" }, request, options, (payload) =>
-      changeOf(decodeMessage("MemberUpdateResponse", MemberUpdateResponse, payload)),
+    return this.#send({ service: "cluster", method: "memberupdate" }, request, options, (payload) =>
+      toMembershipChange(decodeMessage("MemberUpdateResponse", MemberUpdateResponse, payload)),
     );
   }
 
   /** Transfers the leadership to a voter. Resolves when it leads. */
   async moveLeader(id: bigint, options: CallOptions = {}): Promise<void> {
     const request = etcdserverpb.MoveLeaderRequest.encode({ targetID: wireId(givenId(id)) }).finish();
-    return this.#ask({ service: "maintenance", method: "moveleader" }, request, options, () => undefined);
+    return this.#send({ service: "maintenance", method: "moveleader" }, request, options, () => undefined);
   }
 
-  /** Moves all votes to a site of standbys, while both sites live. Nothing is lost. */
+  /** Moves all votes to a site of standbys, while both sites are up. Nothing is lost. */
   async switchSite(choice: SiteChoice, options: CallOptions = {}): Promise<SiteMove> {
     return this.#moveVotes("siteswitch", choice, options);
   }
 
-  /** Makes a site the cluster after the majority is lost. Writes that have not reached this site are lost. */
+  /** Fails over to a site of standbys after quorum loss. Writes that have not reached this site are lost. */
   async failOver(choice: SiteChoice, options: CallOptions = {}): Promise<SiteMove> {
     return this.#moveVotes("sitefailover", choice, options);
   }
@@ -145,31 +145,31 @@ export class ClusterMembership {
    */
   async setWitness(address: string, options: CallOptions = {}): Promise<void> {
     const request = quorate.api.v1.SetWitnessRequest.encode({ address }).finish();
-    return this.#ask({ service: "cluster", method: "witnessset" }, request, options, () => undefined);
+    return this.#send({ service: "cluster", method: "witnessset" }, request, options, () => undefined);
   }
 
   /** Removes the witness. Afterwards the cluster needs a majority again. */
   async removeWitness(options: CallOptions = {}): Promise<void> {
     const request = quorate.api.v1.RemoveWitnessRequest.encode({}).finish();
-    return this.#ask({ service: "cluster", method: "witnessremove" }, request, options, () => undefined);
+    return this.#send({ service: "cluster", method: "witnessremove" }, request, options, () => undefined);
   }
 
   #moveVotes(method: string, choice: SiteChoice, options: CallOptions): Promise<SiteMove> {
-    SITE.check(choice);
+    SITE_CHOICE.check(choice);
     const { SiteRequest, SiteResponse } = quorate.api.v1;
     const request = SiteRequest.encode({
       site: choice.site ?? "",
       dryRun: choice.dryRun ?? false,
       source: choice.source ?? "",
     }).finish();
-    return this.#ask({ service: "cluster", method }, request, options, (payload) => {
+    return this.#send({ service: "cluster", method }, request, options, (payload) => {
       const { site, voters, notes, clusterId, source } = decodeMessage("SiteResponse", SiteResponse, payload);
       return { site, voters, notes, source, clusterId: unsignedId(clusterId) };
     });
   }
 }
 
-function changeOf(
+function toMembershipChange(
   response: Pick<etcdserverpb.MemberListResponse.$Properties, "header" | "members">,
 ): MembershipChange {
   return { header: responseHeader(response), members: memberList(response) };

@@ -10,10 +10,10 @@ import { KeySpace } from "../kv/key-space";
 const { QuotaSetRequest, QuotaSetResponse, QuotaRemoveRequest, QuotaListRequest, QuotaListResponse } =
   quorate.api.v1;
 
-/** Whose quota it is. */
+/** The prefix or the user that a quota applies to. */
 export type QuotaOwner = { readonly prefix: Bytes } | { readonly user: string };
 
-/** Each limit is a whole number from 1 to 2^50. What is missing is not limited. */
+/** The limits of a quota. Each is an integer from 1 to 2^50. An omitted one means no limit. */
 export interface QuotaLimits {
   /** For a prefix: the bytes of its keys and their current values. */
   readonly bytes?: number | undefined;
@@ -21,7 +21,7 @@ export interface QuotaLimits {
   readonly keys?: number | undefined;
   /** For a prefix: the bytes of overwritten and deleted versions. Default: four times `bytes`. */
   readonly historyBytes?: number | undefined;
-  /** The bytes of keys and values that are put in a second. */
+  /** The bytes of keys and values that may be written per second. */
   readonly writeRate?: number | undefined;
   /** For a user: requests in a second. */
   readonly requestRate?: number | undefined;
@@ -31,7 +31,7 @@ export interface QuotaLimits {
   readonly watchers?: number | undefined;
 }
 
-/** A prefix has the first three, and a user has `leases`. `inspection.overview` tells the use of rates and watchers. */
+/** The current usage of a quota. A prefix has the first three fields, and a user has `leases`. `inspection.overview` reports the usage of rates and watchers. */
 export interface QuotaUse {
   readonly bytes?: number;
   readonly keys?: number;
@@ -49,13 +49,13 @@ export interface Quota {
   readonly isCounting: boolean;
 }
 
-const LIMITS = {
+const LIMIT_NAMES = {
   prefix: ["bytes", "keys", "historyBytes", "writeRate"],
   user: ["writeRate", "requestRate", "leases", "watchers"],
 } as const satisfies Record<string, readonly (keyof QuotaLimits)[]>;
 const LIMIT_MAX = 2 ** 50;
 
-/** Manages the quotas of prefixes and users. In a namespace, prefixes are those of its own keys, and the empty one is the namespace itself. */
+/** Manages the quotas of prefixes and users. In a namespace, prefixes are relative to the namespace, and the empty prefix is the namespace itself. */
 export class ClusterQuotas {
   readonly #send: SendAuth;
   readonly #keys: KeySpace;
@@ -67,18 +67,18 @@ export class ClusterQuotas {
 
   /** Sets a quota, in place of the one that the prefix or user had. Only for root. */
   async set(owner: QuotaOwner, limits: QuotaLimits, options: CallOptions = {}): Promise<Quota> {
-    const named = fieldsOf(owner, this.#keys);
-    checkLimits("user" in named ? "user" : "prefix", limits);
-    const given = Object.fromEntries(Object.entries(limits).filter(([, limit]) => limit !== undefined));
-    const request = QuotaSetRequest.encode({ ...named, limits: given }).finish();
+    const ownerFields = toOwnerFields(owner, this.#keys);
+    checkLimits("user" in ownerFields ? "user" : "prefix", limits);
+    const definedLimits = Object.fromEntries(Object.entries(limits).filter(([, limit]) => limit !== undefined));
+    const request = QuotaSetRequest.encode({ ...ownerFields, limits: definedLimits }).finish();
     return this.#send("quotaset", request, options, true, (payload) =>
-      quotaOf(decodeMessage("QuotaSetResponse", QuotaSetResponse, payload).quota ?? {}, this.#keys)!,
+      toQuota(decodeMessage("QuotaSetResponse", QuotaSetResponse, payload).quota ?? {}, this.#keys)!,
     );
   }
 
-  /** Only for root. @throws {QuorateError} NOT_FOUND: there is no such quota. */
+  /** Removes a quota. Only for root. @throws {QuorateError} NOT_FOUND: there is no such quota. */
   async remove(owner: QuotaOwner, options: CallOptions = {}): Promise<void> {
-    const request = QuotaRemoveRequest.encode(fieldsOf(owner, this.#keys)).finish();
+    const request = QuotaRemoveRequest.encode(toOwnerFields(owner, this.#keys)).finish();
     return this.#send("quotaremove", request, options, true, () => undefined);
   }
 
@@ -89,16 +89,16 @@ export class ClusterQuotas {
    * @param of Only the quota of this user, or those of this prefix and of the prefixes inside it.
    */
   async list(of?: QuotaOwner, options: CallOptions = {}): Promise<Quota[]> {
-    const named = of === undefined ? {} : fieldsOf(of, this.#keys);
+    const ownerFields = of === undefined ? {} : toOwnerFields(of, this.#keys);
     const quotas: Quota[] = [];
     let from: Uint8Array = EMPTY_BYTES;
     do {
-      const request = QuotaListRequest.encode({ ...named, from }).finish();
+      const request = QuotaListRequest.encode({ ...ownerFields, from }).finish();
       from = await this.#send("quotalist", request, options, false, (payload) => {
         const page = decodeMessage("QuotaListResponse", QuotaListResponse, payload);
         pushAll(
           quotas,
-          page.quotas.flatMap((quota) => quotaOf(quota, this.#keys) ?? []),
+          page.quotas.flatMap((quota) => toQuota(quota, this.#keys) ?? []),
         );
         return copyOf(page.next);
       });
@@ -107,7 +107,7 @@ export class ClusterQuotas {
   }
 }
 
-function fieldsOf(
+function toOwnerFields(
   owner: QuotaOwner,
   keys: KeySpace,
 ): { readonly prefix: Uint8Array } | { readonly user: string } {
@@ -123,12 +123,12 @@ function fieldsOf(
   );
 }
 
-/** A typo would silently leave a limit out, and a fraction would be sent as another number. */
-function checkLimits(kind: keyof typeof LIMITS, limits: QuotaLimits): void {
-  const names: readonly string[] = LIMITS[kind];
-  const given = Object.entries<unknown>({ ...limits }).filter(([, limit]) => limit !== undefined);
-  if (given.length === 0) throw invalidArgument(`A quota needs a limit. A ${kind} has: ${names.join(", ")}`);
-  for (const [name, limit] of given) {
+/** Validates names and values of limits. Otherwise a typo would silently omit a limit, and a fraction would be sent as another number. */
+function checkLimits(kind: keyof typeof LIMIT_NAMES, limits: QuotaLimits): void {
+  const names: readonly string[] = LIMIT_NAMES[kind];
+  const entries = Object.entries<unknown>({ ...limits }).filter(([, limit]) => limit !== undefined);
+  if (entries.length === 0) throw invalidArgument(`A quota needs a limit. A ${kind} has: ${names.join(", ")}`);
+  for (const [name, limit] of entries) {
     if (!names.includes(name))
       throw invalidArgument(`A ${kind} has no limit "${name}". It has: ${names.join(", ")}`);
     if (typeof limit !== "number" || !Number.isInteger(limit) || limit < 1 || limit > LIMIT_MAX)
@@ -138,22 +138,26 @@ function checkLimits(kind: keyof typeof LIMITS, limits: QuotaLimits): void {
   }
 }
 
-/** @returns `undefined` for a prefix outside of the namespace. */
-function quotaOf(
+/**
+ * Converts a quota from its protobuf form.
+ *
+ * @returns `undefined` for a prefix outside of the namespace.
+ */
+function toQuota(
   { prefix, user, limits, use }: quorate.api.v1.Quota.$Properties,
   keys: KeySpace,
 ): Quota | undefined {
   const ownPrefix = user ? undefined : keys.ownKey(copyOf(prefix ?? EMPTY_BYTES));
   if (!user && ownPrefix === undefined) return undefined;
-  const used = user ? (["leases"] as const) : (["bytes", "keys", "historyBytes"] as const);
-  const limited = LIMITS[user ? "user" : "prefix"].map(
+  const usageNames = user ? (["leases"] as const) : (["bytes", "keys", "historyBytes"] as const);
+  const limitEntries = LIMIT_NAMES[user ? "user" : "prefix"].map(
     (name) => [name, saturatingNumber(limits?.[name] ?? 0)] as const,
   );
   return withJson({
     prefix: ownPrefix,
     user: user || undefined,
-    limits: Object.fromEntries(limited.filter(([, limit]) => limit > 0)),
-    use: Object.fromEntries(used.map((name) => [name, saturatingNumber(use?.[name] ?? 0)])),
+    limits: Object.fromEntries(limitEntries.filter(([, limit]) => limit > 0)),
+    use: Object.fromEntries(usageNames.map((name) => [name, saturatingNumber(use?.[name] ?? 0)])),
     isCounting: use?.counting === true,
   });
 }

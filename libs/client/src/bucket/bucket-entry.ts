@@ -7,7 +7,7 @@ import { withJson } from "../json";
 
 /** A key of a bucket with its value. */
 export interface BucketEntry<T> {
-  /** Without the bucket's prefix. */
+  /** The key, without the bucket's prefix. */
   readonly key: string;
   readonly value: T;
   /** The revision of the put that wrote this value. `update` takes it. */
@@ -36,42 +36,42 @@ export class InvalidValueError extends QuorateError {
     /** The revision of the stored value, or 0 if it was to be written. */
     readonly revision: number,
     cause: unknown,
-    /** What doesn't fit, for the message. Default: the value of the key. */
+    /** The start of the message, which names the invalid value. Default: the value of the key. */
     subject?: string,
   ) {
-    const why = cause instanceof Error ? cause.message : String(cause);
-    const what =
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    const defaultSubject =
       revision === 0
         ? `Cannot store the value of ${JSON.stringify(key)}: its JSON`
         : `Cannot read the value of ${JSON.stringify(key)} at revision ${revision}: it`;
     const code = revision === 0 ? "INVALID_ARGUMENT" : "FAILED_PRECONDITION";
-    super(code, `${subject ?? what} doesn't fit the schema: ${why}`, "definite", { cause });
+    super(code, `${subject ?? defaultSubject} doesn't fit the schema: ${reason}`, "definite", { cause });
   }
 }
 
 /** Returns the JSON to store. It is a promise only if the schema is asynchronous. @param replaced The stored JSON that the value is a changed copy of. */
 export type Encoder = (replaced?: string) => string | Promise<string>;
 
-/** Converts the value at once, because the caller may change it after the call. The schema checks that JSON, as a reader will get it. */
-export function encoderOf(schema: Schema, value: unknown, refusal: (cause: unknown) => Error): Encoder {
-  const refuse = (cause: unknown): never => {
-    throw refusal(cause);
+/** Returns an encoder for `value`. The value is serialized now, because the caller may mutate it after the call. The schema later checks that JSON, which is what a reader will get. */
+export function encoderOf(schema: Schema, value: unknown, toError: (cause: unknown) => Error): Encoder {
+  const throwInvalid = (cause: unknown): never => {
+    throw toError(cause);
   };
-  const orRefuse = <T>(step: () => T): T => {
+  const wrapErrors = <T>(step: () => T): T => {
     try {
       return step();
     } catch (cause) {
-      return refuse(cause);
+      return throwInvalid(cause);
     }
   };
-  const json = orRefuse(() => exactJson(value));
+  const json = wrapErrors(() => exactJson(value));
   return (replaced) => {
-    const stored = orRefuse(() => storedJson(schema, json, replaced));
-    return typeof stored === "string" ? stored : stored.catch(refuse);
+    const stored = wrapErrors(() => storedJson(schema, json, replaced));
+    return typeof stored === "string" ? stored : stored.catch(throwInvalid);
   };
 }
 
-/** Converts the values of a bucket to JSON and back. Both ways the schema checks them. */
+/** Converts the values of a bucket to JSON and back. The schema validates them in both directions. */
 export class ValueCodec<S extends Schema> {
   constructor(
     /** The bucket's prefix, for errors. */
@@ -80,9 +80,9 @@ export class ValueCodec<S extends Schema> {
   ) {}
 
   /**
-   * Takes the value as it is now, and returns the step that makes the JSON to store: see `storedJson`.
+   * Snapshots the value, and returns a function that produces the JSON to store: see `toStoredJson`.
    *
-   * @throws {InvalidValueError} So does the step.
+   * @throws {InvalidValueError} The returned function can throw it too.
    */
   encoder(key: string, value: unknown): Encoder {
     return encoderOf(

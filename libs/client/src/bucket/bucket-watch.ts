@@ -50,7 +50,7 @@ export class BucketWatch<S extends Schema>
       if (done === true) return { done, value: undefined };
       try {
         const { traceparent } = event;
-        const value = await this.#eventOf(event);
+        const value = await this.#toBucketEvent(event);
         return {
           done: false,
           value: traceparent === undefined ? value : Object.assign(value, { traceparent }),
@@ -60,19 +60,19 @@ export class BucketWatch<S extends Schema>
           this.invalid(error);
           continue;
         }
-        await this.return(); // the loop doesn't do it after an error
+        await this.return(); // `for await` doesn't call return() when next() throws
         throw error;
       }
     }
   }
 
-  /** Calls `handler` for one event after the other, in the trace of its write. Resolves at the end. If the handler throws, that is the end. */
+  /** Calls `handler` for one event after the other, in the trace of the event's write. Resolves when the watch ends. If the handler throws, the watch ends. */
   forEach(handler: (event: BucketEvent<OutputOf<S>>) => unknown): Promise<void>;
   forEach(handler: (event: BucketEvent<OutputOf<S>>) => unknown, extra?: unknown): Promise<void> {
     return handleEach(this, handler, extra);
   }
 
-  /** Ends the watch. A loop calls it when it is left. */
+  /** Ends the watch. `for await` calls it when the loop exits. */
   async return(): Promise<IteratorReturnResult<undefined>> {
     await this.watch.return();
     return { done: true, value: undefined };
@@ -82,7 +82,7 @@ export class BucketWatch<S extends Schema>
     await this.return();
   }
 
-  async #eventOf({
+  async #toBucketEvent({
     type,
     revision,
     keyValue,

@@ -53,7 +53,7 @@ export type BucketPutOptions = CreateOptions & GuardOptions & CallOptions;
 export type BucketDeleteOptions = OptionsOf<typeof IF_REVISION_OPTIONS> & GuardOptions & CallOptions;
 
 export const INVALID_VALUE_OPTIONS = {
-  /** Gets each value that doesn't fit the schema, and the loop goes on. Default: the loop ends with the error. */
+  /** Called for each value that doesn't fit the schema, and the loop continues. Default: the loop ends with the error. */
   invalid: callback<(error: InvalidValueError) => void>(),
 };
 export type InvalidValueOptions = OptionsOf<typeof INVALID_VALUE_OPTIONS>;
@@ -70,20 +70,20 @@ const DELETE = new CallDeclaration(
   { ...IF_REVISION_OPTIONS, ...GUARD_OPTIONS, ...CALL_OPTIONS },
   WRITE_ADVICE,
 );
-const { keysOnly: _keysOnly, ...LIST_OF_VALUES } = LIST_OPTIONS;
+const { keysOnly: _keysOnly, ...BUCKET_LIST_OPTIONS } = LIST_OPTIONS;
 const LIST = new CallDeclaration(
   "bucket.list",
-  { ...LIST_OF_VALUES, ...INVALID_VALUE_OPTIONS, ...CALL_OPTIONS },
+  { ...BUCKET_LIST_OPTIONS, ...INVALID_VALUE_OPTIONS, ...CALL_OPTIONS },
   LIST_ADVICE,
 );
-const { previous: _previous, ...WATCH_OF_VALUES } = WATCH_OPTIONS;
+const { previous: _previous, ...BUCKET_WATCH_OPTIONS } = WATCH_OPTIONS;
 const WATCH = new CallDeclaration(
   "bucket.watch",
-  { ...WATCH_OF_VALUES, ...INVALID_VALUE_OPTIONS },
+  { ...BUCKET_WATCH_OPTIONS, ...INVALID_VALUE_OPTIONS },
   READ_ADVICE,
 );
 
-/** A bucket's part of a transaction. */
+/** The operations on a bucket inside a transaction. */
 export interface BucketTransaction<S extends Schema> {
   get(key: string): Promise<OutputOf<S> | undefined>;
   put(key: string, value: InputOf<S>, options?: TransactionPutOptions): Promise<void>;
@@ -100,20 +100,20 @@ export class Bucket<S extends Schema> {
   readonly #client: BucketClient;
   readonly #prefix: Uint8Array;
   readonly #codec: ValueCodec<S>;
-  readonly #outer: KeyHome;
+  readonly #parentNamespace: KeyHome;
 
   /**
    * @param client Sees the keys without the prefix.
    * @param outer The namespace of the client that has made the bucket.
    */
   constructor(prefix: Bytes, schema: S, client: BucketClient, outer: KeyHome) {
-    this.#outer = outer;
+    this.#parentNamespace = outer;
     this.#client = client;
     this.#prefix = bytesOf(copyIfBytes(prefix), "prefix");
     checkSchema(schema);
-    const shown = textOf(this.#prefix);
-    claimKeys(outer, "bucket", shown, [shown]);
-    this.#codec = new ValueCodec(shown, schema);
+    const prefixText = textOf(this.#prefix);
+    claimKeys(outer, "bucket", prefixText, [prefixText]);
+    this.#codec = new ValueCodec(prefixText, schema);
   }
 
   /** Reads one key. Returns `undefined` if it doesn't exist. */
@@ -122,25 +122,24 @@ export class Bucket<S extends Schema> {
     options: ReadOptions & CallOptions = {},
   ): Promise<BucketEntry<OutputOf<S>> | undefined> {
     const keyValue = await this.#client.get(key, GET.check(options));
-    return keyValue === undefined ? undefined : this.#entryOf(keyValue);
+    return keyValue === undefined ? undefined : this.#decodeEntry(keyValue);
   }
 
   async put(key: string, value: InputOf<S>, options: BucketPutOptions = {}): Promise<PutResult> {
-    const known = this.#guarded(PUT.check(options));
+    const checkedOptions = this.#withAbsoluteGuard(PUT.check(options));
     const json = this.#codec.encoder(key, value)();
-    return this.#write(key, json, known, (text, ordered) => this.#client.put(key, text, ordered));
+    return this.#write(key, json, checkedOptions, (text, ordered) => this.#client.put(key, text, ordered));
   }
 
   /** Writes a key that doesn't exist yet. @throws {KeyConflictError} ALREADY_EXISTS */
   async create(key: string, value: InputOf<S>, options: BucketPutOptions = {}): Promise<PutResult> {
-    const known = this.#guarded(PUT.check(options));
+    const checkedOptions = this.#withAbsoluteGuard(PUT.check(options));
     const json = this.#codec.encoder(key, value)();
-    return this.#write(key, json, known, (text, ordered) => this.#client.create(key, text, ordered));
+    return this.#write(key, json, checkedOptions, (text, ordered) => this.#client.create(key, text, ordered));
   }
 
   /**
-   * Writes a key whose value still has the given revision: that of an entry. Stored fields that the schema doesn't know are kept.
-   * So is the TTL, unless the options say otherwise.
+   * Writes a key only if it still has the given revision, which comes from a `BucketEntry`. Stored fields that the schema doesn't know are kept. So is the TTL, unless the options say otherwise.
    *
    * @throws {KeyConflictError} ABORTED
    */
@@ -150,22 +149,22 @@ export class Bucket<S extends Schema> {
     revision: number,
     options: BucketPutOptions = {},
   ): Promise<PutResult> {
-    const known = this.#guarded(PUT.check(options));
+    const checkedOptions = this.#withAbsoluteGuard(PUT.check(options));
     const encode = this.#codec.encoder(key, value);
-    const read = this.#client.get(key, { signal: known.signal, timeoutMs: known.timeoutMs });
+    const read = this.#client.get(key, { signal: checkedOptions.signal, timeoutMs: checkedOptions.timeoutMs });
     const json = read.then((stored) => encode(stored?.modRevision === revision ? stored.text : undefined));
-    return this.#write(key, json, known, (text, ordered) =>
+    return this.#write(key, json, checkedOptions, (text, ordered) =>
       this.#client.update(key, text, revision, ordered),
     );
   }
 
   /** Lets a key expire `ttlSeconds` from now, as `QuorateClient.touch` does. */
   async touch(key: string, ttlSeconds: number, options: GuardOptions & CallOptions = {}): Promise<PutResult> {
-    return this.#client.touch(key, ttlSeconds, this.#guarded(TOUCH.check(options)));
+    return this.#client.touch(key, ttlSeconds, this.#withAbsoluteGuard(TOUCH.check(options)));
   }
 
   async delete(key: string, options: BucketDeleteOptions = {}): Promise<DeleteResult> {
-    return this.#client.delete(key, this.#guarded(DELETE.check(options)));
+    return this.#client.delete(key, this.#withAbsoluteGuard(DELETE.check(options)));
   }
 
   /** Reads all keys, one, or a range of them, at one revision: `for await (const job of jobs.list())`. */
@@ -173,11 +172,11 @@ export class Bucket<S extends Schema> {
     range: string | KeyRange = everyKey(),
     options: Omit<ListOptions, "keysOnly"> & InvalidValueOptions & CallOptions = {},
   ): AsyncGenerator<BucketEntry<OutputOf<S>>, undefined> {
-    const { invalid, ...others } = LIST.check(options);
-    for await (const keyValue of this.#client.list(range, others)) {
+    const { invalid, ...listOptions } = LIST.check(options);
+    for await (const keyValue of this.#client.list(range, listOptions)) {
       let entry: BucketEntry<OutputOf<S>>;
       try {
-        entry = await this.#entryOf(keyValue);
+        entry = await this.#decodeEntry(keyValue);
       } catch (error) {
         if (!(error instanceof InvalidValueError) || invalid === undefined) throw error;
         invalid(error);
@@ -192,8 +191,8 @@ export class Bucket<S extends Schema> {
     range: string | KeyRange = everyKey(),
     options: Omit<WatchOptions, "previous"> & InvalidValueOptions = {},
   ): BucketWatch<S> {
-    const { invalid, ...others } = WATCH.check(options);
-    return new BucketWatch(this.#client.watch(range, others), this.#codec, invalid);
+    const { invalid, ...watchOptions } = WATCH.check(options);
+    return new BucketWatch(this.#client.watch(range, watchOptions), this.#codec, invalid);
   }
 
   /**
@@ -201,7 +200,7 @@ export class Bucket<S extends Schema> {
    * `client.transact(async (tx) => { const job = await jobs.in(tx).get("7"); … })`.
    */
   in(transaction: Transaction): BucketTransaction<S> {
-    const { root, keys } = this.#outer;
+    const { root, keys } = this.#parentNamespace;
     const tx = transactionAt(
       { root, keys: keys.within(this.#prefix) },
       transaction,
@@ -218,7 +217,7 @@ export class Bucket<S extends Schema> {
           const json = this.#codec.encoder(key, value)(knownText(tx, key));
           if (typeof json !== "string") return tx.put(key, await json, options);
           tx.put(key, json, options);
-          // A function that doesn't await this call fails with every schema, not only with an asynchronous one.
+          // Stay pending for one microtask, so that a transaction that forgets to await this call fails with every schema, not only with an asynchronous one.
           await Promise.resolve();
         }),
       delete: (key, options?: unknown) => {
@@ -228,7 +227,7 @@ export class Bucket<S extends Schema> {
     };
   }
 
-  /** Later writes of the key don't pass one that must wait for its JSON. */
+  /** Performs a write. If its JSON is still being validated, later writes of the same key wait, so that they can't overtake it. */
   #write(
     key: string,
     json: string | Promise<string>,
@@ -236,17 +235,17 @@ export class Bucket<S extends Schema> {
     write: (json: string, options: BucketPutOptions) => Promise<PutResult>,
   ): Promise<PutResult> {
     if (typeof json === "string") return write(json, options);
-    json.catch(() => undefined); // nobody awaits it if the key is refused
+    json.catch(() => undefined); // avoids an unhandled rejection if the key is invalid
     return this.#client.inOrder(key, options, async (ordered) => write(await json, ordered));
   }
 
-  /** The key of a guard is not in the bucket. */
-  #guarded<Options extends GuardOptions>(options: Options): Options {
-    const guard = absoluteGuard(options.guard, this.#outer.keys);
+  /** Resolves the guard's key in the parent namespace, because it is not relative to the bucket's prefix. */
+  #withAbsoluteGuard<Options extends GuardOptions>(options: Options): Options {
+    const guard = absoluteGuard(options.guard, this.#parentNamespace.keys);
     return guard === undefined ? options : { ...options, guard };
   }
 
-  async #entryOf(keyValue: KeyValue): Promise<BucketEntry<OutputOf<S>>> {
+  async #decodeEntry(keyValue: KeyValue): Promise<BucketEntry<OutputOf<S>>> {
     return entryOf(keyValue, await this.#codec.decode(keyValue));
   }
 }

@@ -1,4 +1,4 @@
-/** JSON that loses nothing without a word. `JSON.stringify` makes `{}` of a `Set` and `null` of `NaN`, and `JSON.parse` rounds long integers. */
+/** JSON conversion that never loses data silently. `JSON.stringify` turns a `Set` into `{}` and `NaN` into `null`, and `JSON.parse` rounds long integers. */
 import { types } from "node:util";
 import { described } from "../values/bytes";
 import { isRecord } from "../values/record";
@@ -6,7 +6,7 @@ import { isRecord } from "../values/record";
 /** The fields of an object, or the elements of an array. */
 export type Fields = Record<string, unknown>;
 
-/** Text that `JSON.stringify` writes as it is. Node has these functions, and the compiler's libraries for it lack them. */
+/** `JSON.rawJSON` wraps text that `JSON.stringify` writes verbatim. Node has these functions, but TypeScript's libraries don't declare them. */
 export const { rawJSON, isRawJSON } = JSON as JSON & {
   readonly rawJSON: (text: string) => object;
   readonly isRawJSON: (value: unknown) => boolean;
@@ -14,34 +14,38 @@ export const { rawJSON, isRawJSON } = JSON as JSON & {
 
 /** Like `JSON.stringify`. A field that is `undefined` is left out. @throws {TypeError} Names the path of a part that JSON can't hold. */
 export function exactJson(value: unknown): string {
-  const places = new Map<unknown, readonly [holder: object, name: string]>();
+  const parents = new Map<unknown, readonly [holder: object, name: string]>();
   const pathOf = (holder: object, name: string): string => {
-    const place = places.get(holder);
-    if (place === undefined) return "";
-    const outer = pathOf(...place);
-    return Array.isArray(holder) ? `${outer}[${name}]` : `${outer}${outer && "."}${name}`;
+    const parent = parents.get(holder);
+    if (parent === undefined) return "";
+    const parentPath = pathOf(...parent);
+    return Array.isArray(holder) ? `${parentPath}[${name}]` : `${parentPath}${parentPath && "."}${name}`;
   };
   return JSON.stringify(value, function (this: Fields, name: string, converted: unknown): unknown {
-    const isField = places.has(this) && !Array.isArray(this);
-    const loss = converted === undefined && isField ? undefined : lossOf(this[name], converted);
+    const isField = parents.has(this) && !Array.isArray(this);
+    const loss = converted === undefined && isField ? undefined : describeLoss(this[name], converted);
     if (loss !== undefined) throw new TypeError(`${pathOf(this, name) || "it"} is ${loss}`);
-    if (typeof converted === "object") places.set(converted, [this, name]);
+    if (typeof converted === "object") parents.set(converted, [this, name]);
     return converted;
   });
 }
 
-/** @param converted The result of the value's `toJSON`, if it has one. */
-function lossOf(given: unknown, converted: unknown): string | undefined {
-  const lost = (what: string, advice: string): string => `${what}, which JSON can't hold: ${advice}`;
-  if (typeof given === "object" && given !== null) {
-    if (types.isDate(given) && converted === null) return lost("an invalid Date", "give a valid one");
-    if (ArrayBuffer.isView(given)) return lost("bytes", "give them as text, such as base64");
-    if (typeof (given as Fields)["then"] === "function") return lost("a promise", "await it first");
+/**
+ * Describes what JSON would lose of a value. Returns `undefined` if it loses nothing.
+ *
+ * @param converted The result of the value's `toJSON`, if it has one.
+ */
+function describeLoss(original: unknown, converted: unknown): string | undefined {
+  const describe = (what: string, advice: string): string => `${what}, which JSON can't hold: ${advice}`;
+  if (typeof original === "object" && original !== null) {
+    if (types.isDate(original) && converted === null) return describe("an invalid Date", "give a valid one");
+    if (ArrayBuffer.isView(original)) return describe("bytes", "give them as text, such as base64");
+    if (typeof (original as Fields)["then"] === "function") return describe("a promise", "await it first");
   }
   if (converted === null || typeof converted === "string" || typeof converted === "boolean") return undefined;
   if (Number.isFinite(converted) || Array.isArray(converted) || isRecord(converted)) return undefined;
-  if (typeof converted === "bigint") return lost("a bigint", "give it as text");
-  return lost(
+  if (typeof converted === "bigint") return describe("a bigint", "give it as text");
+  return describe(
     described(converted),
     typeof converted === "object" ? "give an array or a plain object" : "give null, or leave it out",
   );
@@ -54,7 +58,7 @@ export function isPlain(value: unknown): value is Fields {
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
-/** False if all integers of a text are too short to be rounded. */
+/** A quick test for integers that `JSON.parse` might round. False if the text has no run of 16 digits. */
 export function mayHaveLongIntegers(json: string): boolean {
   return /\d{16}/.test(json);
 }

@@ -25,12 +25,12 @@ export interface ParseSchema<Output = unknown> {
 /** Describes the values of a bucket, or the payloads of a queue. */
 export type Schema = StandardSchema | ParseSchema;
 
-/** What a schema takes: the type of the values that are written. */
+/** A schema's input type: the type of the values that are written. */
 export type InputOf<S extends Schema> = S extends StandardSchema
   ? NonNullable<S["~standard"]["types"]>["input"]
   : ParsedBy<S>;
 
-/** What a schema makes of it: the type of the values that are read. */
+/** A schema's output type: the type of the values that are read. */
 export type OutputOf<S extends Schema> = S extends StandardSchema
   ? NonNullable<S["~standard"]["types"]>["output"]
   : ParsedBy<S>;
@@ -52,15 +52,15 @@ export function checkSchema(schema: Schema): void {
 export function parseWith(schema: Schema, value: unknown): unknown {
   if (!("~standard" in schema)) return schema.parse(value);
   const result = schema["~standard"].validate(value);
-  return types.isPromise(result) ? result.then(valueOf) : valueOf(result);
+  return types.isPromise(result) ? result.then(unwrapResult) : unwrapResult(result);
 }
 
-function valueOf(result: StandardResult<unknown>): unknown {
+function unwrapResult(result: StandardResult<unknown>): unknown {
   if (result.issues === undefined) return result.value;
-  throw new TypeError(result.issues.map(lineOf).join("; "));
+  throw new TypeError(result.issues.map(formatIssue).join("; "));
 }
 
-function lineOf({ message, path = [] }: StandardIssue): string {
+function formatIssue({ message, path = [] }: StandardIssue): string {
   const names = path.map((part) => String(typeof part === "object" ? part.key : part));
   return names.length === 0 ? message : `${names.join(".")}: ${message}`;
 }

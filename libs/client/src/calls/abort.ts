@@ -1,10 +1,7 @@
 import type { Clock } from "@quorate/base";
 import { cancelled, QuorateError } from "../errors";
 
-/**
- * A signal that is aborted with the first of several, and for the same reason. Unlike `AbortSignal.any`, it never ends
- * early by garbage collection. Disposing of it removes its listeners.
- */
+/** A signal that aborts when the first of several signals does, with the same reason. Unlike with `AbortSignal.any`, garbage collection can't disconnect it early. Disposing of it removes its listeners. */
 export class FirstAbort implements Disposable {
   readonly #controller = new AbortController();
   readonly #abort = ({ target }: Event): void => this.#controller.abort((target as AbortSignal).reason);
@@ -24,7 +21,7 @@ export class FirstAbort implements Disposable {
   }
 }
 
-/** Waits for `promise`, but no longer than until the signal is aborted. Whatever the promise stands for goes on. */
+/** Waits for `promise`, or rejects when the signal is aborted. The work behind the promise is not cancelled. */
 export function untilAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return promise;
   return new Promise((resolve, reject) => {
@@ -52,17 +49,17 @@ export async function withDeadline<T>(
   work: (signal: AbortSignal | undefined) => Promise<T>,
 ): Promise<T> {
   if (timeoutMs === undefined) return work(signal);
-  const late = new AbortController();
-  using either = new FirstAbort(signal === undefined ? [late.signal] : [signal, late.signal]);
+  const deadline = new AbortController();
+  using combined = new FirstAbort(signal === undefined ? [deadline.signal] : [signal, deadline.signal]);
   const message = "context deadline exceeded";
   const timer = clock.setTimer(timeoutMs, () => {
-    late.abort(new QuorateError("DEADLINE_EXCEEDED", message, "definite"));
+    deadline.abort(new QuorateError("DEADLINE_EXCEEDED", message, "definite"));
   });
   try {
-    return await work(either.signal);
+    return await work(combined.signal);
   } catch (error) {
-    const isLate = either.signal.reason === late.signal.reason && late.signal.aborted;
-    if (!isLate || !(error instanceof QuorateError && error.code === "CANCELLED")) throw error;
+    const hasTimedOut = combined.signal.reason === deadline.signal.reason && deadline.signal.aborted;
+    if (!hasTimedOut || !(error instanceof QuorateError && error.code === "CANCELLED")) throw error;
     throw new QuorateError("DEADLINE_EXCEEDED", message, error.outcome, { cause: error });
   } finally {
     timer.cancel();

@@ -6,11 +6,11 @@ import { quotaErrorOf } from "./quota-error";
  * - `permission-denied`: the user may not do this
  * - `wrong-password`: there is no such user, or the password is wrong
  * - `user-needed`: the cluster wants a user, and the client has no `credentials`
- * - `invalid-token`: the token has ended, also a new one if the client could get one
+ * - `invalid-token`: the token is expired or revoked, and so was a new one if the client could get one
  */
 export type AccessErrorReason = "permission-denied" | "wrong-password" | "user-needed" | "invalid-token";
 
-/** The cluster refuses the user of this client. Nothing was changed. */
+/** Authentication or authorization of the client's user failed. Nothing was changed. */
 export class AccessError extends QuorateError {
   constructor(
     readonly reason: AccessErrorReason,
@@ -31,7 +31,7 @@ const ACCESS_REASONS: Partial<Record<Failure, AccessErrorReason>> = {
   "auth-revision-old": "invalid-token",
 };
 
-/** Returns why the cluster refuses a user, or `undefined` for another failure. */
+/** Returns the reason of an auth failure, or `undefined` for any other failure. */
 export function accessReasonOf(failure: Failure | undefined): AccessErrorReason | undefined {
   return failure && ACCESS_REASONS[failure];
 }
@@ -41,7 +41,7 @@ export function needsLogin(error: QuorateError): boolean {
   return error instanceof AccessError && (error.reason === "invalid-token" || error.reason === "user-needed");
 }
 
-/** What a server has said about a failure, beside its code. */
+/** The details that a server sent with a failure, apart from its status code. */
 export interface FailureReport {
   readonly message: string;
   readonly name?: string | undefined;

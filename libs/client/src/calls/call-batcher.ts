@@ -17,25 +17,25 @@ import { attempt, failed } from "./transport-failure";
 import type { WriteStamper } from "./write-stamper";
 import type { WritePlace } from "./write-order";
 
-/** Encoded bytes of one batch. A larger call is sent alone, and the transport splits it. */
+/** The most encoded bytes in one batch. A larger call is sent alone, and the transport splits it. */
 const BATCH_BYTES_MAX = 512 * 1024;
 const BATCH_CALLS_MAX = 1000;
 
 export interface QueuedCall {
   readonly call: PendingCall<unknown>;
   readonly request: BatchCall;
-  /** A batch is answered with its slowest call. So it has only calls that wait for the same thing, and a slow one goes alone. */
+  /** What the call waits for on the server. A batch's response waits for its slowest call, so only calls with the same value share a batch, and a slow call is sent alone. */
   readonly waitsFor: WaitsFor;
-  /** The same for all calls that wait for the same thing. */
+  /** The message headers. They are equal for all calls with the same `waitsFor`. */
   readonly headers: Headers | undefined;
   readonly trace?: Pick<ClientSpan, "traceparent"> | undefined;
-  /** Set for a write of keys. */
+  /** The call's position in the order of writes to its keys. Set only for writes. */
   readonly place?: WritePlace | undefined;
 }
 
-/** The most bytes that a batch adds to a request. */
+/** The most bytes of framing that a batch adds to each request. */
 const ENVELOPE_BYTES = 16;
-/** What a trace context adds to that. */
+/** The bytes that a trace context adds to a request in a batch. */
 const TRACE_BYTES = 57;
 
 /**
@@ -49,10 +49,10 @@ export class CallBatcher {
     private readonly subject: string,
     private readonly transport: Pick<Transport, "request">,
     private readonly scheduler: Scheduler,
-    /** Gets one answer of each batch, which tells the id and the revision of the store. */
+    /** Called with one response of each batch. Its header has the cluster id and the store's revision. */
     private readonly answered: (response: Uint8Array) => void,
     private readonly stamper: WriteStamper,
-    /** `undefined`: the client has no credentials. */
+    /** The login state. `undefined` if the client has no credentials. */
     private readonly login?: RequestLogin,
   ) {}
 
@@ -66,7 +66,7 @@ export class CallBatcher {
     const queue = this.#queue;
     this.#queue = [];
     for (const { place } of queue) place?.dequeued();
-    for (const same of Map.groupBy(queue, ({ waitsFor }) => waitsFor).values()) this.#sendAll(same);
+    for (const group of Map.groupBy(queue, ({ waitsFor }) => waitsFor).values()) this.#sendAll(group);
   };
 
   #sendAll(queue: readonly QueuedCall[]): void {
@@ -97,10 +97,10 @@ export class CallBatcher {
   }
 
   #send(batch: readonly QueuedCall[]): void {
-    const shared = sharedContext(batch);
+    const sharedTraceparent = commonTraceparent(batch);
     const payload = encodeBatchRequest(
       batch.map(({ request, trace }) =>
-        trace?.traceparent === shared
+        trace?.traceparent === sharedTraceparent
           ? request
           : { kind: request.kind, bytes: request.bytes, traceparent: trace?.traceparent },
       ),
@@ -111,7 +111,7 @@ export class CallBatcher {
     const isWrite = batch.some(({ call }) => call.writes);
     const stamp = isWrite ? this.stamper.stamp(batch.some(({ place }) => place?.hasEarlier)) : undefined;
     for (const { call } of batch) call.markSent(session, stamp);
-    const headers = headersOf(session, batch[0]!.headers, shared);
+    const headers = headersOf(session, batch[0]!.headers, sharedTraceparent);
     const message = { subject: this.subject, payload, timeoutMs, headers, isWrite, stamp };
     attempt(this.transport, message, (result) => this.#settleAll(batch, result));
   }
@@ -124,17 +124,17 @@ export class CallBatcher {
     const answers = tryDecode(decodeBatchResponse, result.payload) ?? [];
     const last = answers.findLast((answer) => answer.ok);
     if (last !== undefined) this.answered(last.bytes);
-    for (let at = batch.length - 1; at > 0; at -= 1) {
-      const { place } = batch[at]!;
-      if (place?.hasEarlier === true && (place.isOvertaken || mayHaveHadEffect(answers[at])))
+    for (let index = batch.length - 1; index > 0; index -= 1) {
+      const { place } = batch[index]!;
+      if (place?.hasEarlier === true && (place.isOvertaken || mayHaveHadEffect(answers[index])))
         place.overtakeEarlier();
     }
-    batch.forEach(({ call }, at) => call.settle(attemptResultOfAnswer(answers[at])));
+    batch.forEach(({ call }, index) => call.settle(toAttemptResult(answers[index])));
   }
 }
 
-/** Returns the context for the header of a message, if all its calls are in one trace. */
-function sharedContext(batch: readonly QueuedCall[]): string | undefined {
+/** Returns the trace context for the header of a message, if all its calls are in one trace. */
+function commonTraceparent(batch: readonly QueuedCall[]): string | undefined {
   const first = batch[0]!.trace?.traceparent;
   if (first === undefined) return undefined;
   const id = traceIdOf(first);
@@ -145,7 +145,7 @@ function mayHaveHadEffect(answer: BatchAnswer | undefined): boolean {
   return answer === undefined || answer.ok || answer.unknownOutcome;
 }
 
-function attemptResultOfAnswer(answer: BatchAnswer | undefined): AttemptResult {
+function toAttemptResult(answer: BatchAnswer | undefined): AttemptResult {
   if (answer === undefined) return failed("INTERNAL", "Cannot read the gateway's answer", true);
   if (answer.ok) return { kind: "ok", payload: answer.bytes };
   return failed(errorCodeOf(answer.code), answer.message, answer.unknownOutcome, answer);

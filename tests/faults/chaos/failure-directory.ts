@@ -1,0 +1,37 @@
+import { cpSync, mkdirSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+
+import { historyLines } from "../../consistency/checkers/history-file";
+import type { RecordedRun } from "../../consistency/checkers/recorded-run";
+
+/**
+ * Keeps the evidence of a failed run: recorded calls, faults, logs and data directories. The directory is `QUORATE_CHAOS`,
+ * or a temporary one.
+ *
+ * @returns The directory of this run.
+ */
+export function keepFailure(failure: {
+  readonly cluster: { readonly dataDir: string };
+  readonly run: RecordedRun | undefined;
+  readonly journal: readonly string[];
+  readonly problems: readonly string[];
+  readonly command: string;
+}): string {
+  const { cluster, run, journal, problems, command } = failure;
+  const parent = process.env["QUORATE_CHAOS"] ?? join(tmpdir(), "quorate-chaos");
+  const folder = join(parent, new Date().toISOString().replaceAll(/[:.]/g, "-"));
+  mkdirSync(folder, { recursive: true });
+  cpSync(cluster.dataDir, join(folder, "cluster"), {
+    recursive: true,
+    // Sockets can't be copied.
+    filter: (path) => !path.endsWith(".sock"),
+    errorOnExist: false,
+  });
+  writeFileSync(join(folder, "journal.txt"), `${journal.join("\n")}\n`);
+  const check =
+    run === undefined ? "" : `node tests/dist/consistency/checkers/check-history.js ${folder}/history.jsonl\n`;
+  writeFileSync(join(folder, "README.txt"), `${problems.join("\n")}\n\n${command}\n${check}`);
+  if (run !== undefined) writeFileSync(join(folder, "history.jsonl"), historyLines(run));
+  return folder;
+}

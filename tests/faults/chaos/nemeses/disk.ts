@@ -1,0 +1,86 @@
+import { randomInteger, randomPick } from "@quorate/base";
+
+import { failSyncs, fillDisk, lieAboutSyncs, release, stallSyncs } from "../../../harness/disk-faults";
+import { losePower } from "../../../harness/power-loss";
+import { victims, type Nemesis, type Scene, type Whom } from "../nemesis";
+
+const RANDOM_STEPS = 1_000_000;
+
+/**
+ * Ends members at the same moment and removes unsynced data from their disks. The kernel may have written a part of it.
+ */
+export async function crashWithPowerLoss(scene: Scene, names: readonly string[]): Promise<string> {
+  const { cluster, prng } = scene;
+  // All members are frozen first, so that none can report the loss to another one.
+  for (const name of names) await cluster.tell("pause", name);
+  for (const name of names) await cluster.tell("kill", name);
+  const random = (): number => randomInteger(prng, 0, RANDOM_STEPS - 1) / RANDOM_STEPS;
+  const lost = names.map((name) => losePower(cluster.memberDir(name), { random }));
+  return `lost the power of ${names.map((name, at) => `${name} (${lost[at]!.bytes} bytes)`).join(", ")}`;
+}
+
+export function powerLoss(scene: Scene, whom: Whom): Nemesis {
+  let names: readonly string[] = [];
+  return {
+    async start() {
+      names = await victims(scene, whom);
+      return crashWithPowerLoss(scene, names);
+    },
+    async heal() {
+      for (const name of names) await scene.cluster.tell("start", name);
+    },
+  };
+}
+
+/** Makes syncs of one member fail. The member must end, and come back with all synced data. */
+export function fsyncFailure(scene: Scene): Nemesis {
+  return onDisk(scene, "syncs fail", (dir) => failSyncs(dir, { times: randomInteger(scene.prng, 1, 3) }));
+}
+
+/** Makes syncs slow, or lets them hang. */
+export function slowSync(scene: Scene): Nemesis {
+  const eachMs = randomInteger(scene.prng, 0, 4) === 0 ? undefined : randomInteger(scene.prng, 5, 700);
+  return onDisk(scene, `syncs take ${eachMs ?? "for ever"} ms`, (dir) =>
+    stallSyncs(dir, eachMs === undefined ? {} : { eachMs }),
+  );
+}
+
+/** Fills a disk. */
+export function diskFull(scene: Scene): Nemesis {
+  return onDisk(scene, "the disk is full", fillDisk);
+}
+
+/** The disks of all members report syncs that they didn't do, then the power fails. No store survives this. */
+export function lyingDisks(scene: Scene): Nemesis {
+  const { cluster } = scene;
+  const loss = powerLoss(scene, "all");
+  return {
+    async start() {
+      for (const name of cluster.members) lieAboutSyncs(cluster.memberDir(name));
+      return "disks lie";
+    },
+    async heal() {
+      await loss.start();
+      for (const name of cluster.members) release(cluster.memberDir(name));
+      await loss.heal();
+    },
+  };
+}
+
+function onDisk(scene: Scene, what: string, hurt: (memberDir: string) => void): Nemesis {
+  const { cluster, prng } = scene;
+  let names: readonly string[] = [];
+  return {
+    async start() {
+      names = await victims(scene, randomPick(prng, ["one", "leader"] as const));
+      for (const name of names) hurt(cluster.memberDir(name));
+      return `${what}: ${names.join(", ")}`;
+    },
+    async heal() {
+      for (const name of names) {
+        release(cluster.memberDir(name));
+        await cluster.tell("start", name);
+      }
+    },
+  };
+}

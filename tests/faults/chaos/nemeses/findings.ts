@@ -1,0 +1,89 @@
+import { randomPick } from "@quorate/base";
+
+import { eventually } from "../../../harness/eventually";
+import { leaderOf, memberAt } from "../../../harness/member-states";
+import { crashWithPowerLoss } from "./disk";
+import { shuffled, someLeader, type Nemesis, type Scene } from "../nemesis";
+
+/* Sequences of faults that broke other systems. */
+
+const STEP_MS = 10_000;
+/** More writes than members keep in their logs here: see `LOG_KEEP_ENTRIES`. */
+const ENTRIES_MISSED = 400;
+const ENTRIES_WRITTEN = 20;
+const SNAPSHOT_WITHIN_MS = 60_000;
+
+/** A flag of every raft-node. The value is so low that a member needs a snapshot after a few seconds offline. */
+export const LOG_KEEP_ENTRIES = 200;
+
+/**
+ * Stops a minority while the others acknowledge writes. Then one of these loses its unsynced data and restarts together
+ * with the minority alone. The two are a majority, so one of them must know every acknowledged write. (NATS JetStream:
+ * a split brain.)
+ */
+export function minorityWakes(scene: Scene): Nemesis {
+  const { cluster, prng } = scene;
+  let names: readonly string[] = [];
+  return {
+    async start() {
+      const leader = await someLeader(scene);
+      const [asleep, third] = shuffled(
+        prng,
+        cluster.members.filter((name) => name !== leader),
+      );
+      if (asleep === undefined || third === undefined) return "too few members to wake a minority";
+      names = [leader, asleep, third];
+      await cluster.tell("pause", asleep);
+      await someEntries(scene, leader, ENTRIES_WRITTEN);
+      await cluster.tell("pause", leader);
+      await crashWithPowerLoss(scene, [third]);
+      await cluster.tell("start", third);
+      await cluster.tell("resume", asleep);
+      return `${asleep} slept, ${third} lost its power and wakes with it, ${leader} sleeps`;
+    },
+    async heal() {
+      for (const name of names) {
+        await cluster.tell("resume", name);
+        await cluster.tell("start", name);
+      }
+    },
+  };
+}
+
+/** Isolates a member until the others have compacted the entries that it misses, so that it needs a snapshot. */
+export function blackholeUntilSnapshot(scene: Scene): Nemesis {
+  const { cluster, prng } = scene;
+  let name = "";
+  return {
+    async start() {
+      const leader = await someLeader(scene);
+      const followers = cluster.members.filter((member) => member !== leader);
+      if (followers.length === 0) return "nobody to cut off";
+      name = randomPick(prng, followers);
+      for (const link of cluster.linksOf(name)) {
+        link.shape("forth", { blocked: true });
+        link.shape("back", { blocked: true });
+      }
+      return `${name} hears nothing until it needs a snapshot`;
+    },
+    async heal() {
+      if (name === "") return;
+      const leader = await leaderOf(cluster, SNAPSHOT_WITHIN_MS).catch(() => undefined);
+      if (leader !== undefined) await someEntries(scene, leader, ENTRIES_MISSED);
+      for (const link of cluster.linksOf(name)) link.heal();
+      await eventually(`${name} to be alive`, { withinMs: SNAPSHOT_WITHIN_MS }, async () =>
+        memberAt(cluster, name, 0, 1000),
+      );
+    },
+  };
+}
+
+/** Lets clients write for a while. Writes may fail if other faults are active. */
+async function someEntries({ cluster }: Scene, leader: string, count: number): Promise<void> {
+  try {
+    const { appliedIndex } = await memberAt(cluster, leader, 0, STEP_MS);
+    await memberAt(cluster, leader, appliedIndex + count, STEP_MS);
+  } catch {
+    // The rest of the scene is still worth playing.
+  }
+}

@@ -1,0 +1,212 @@
+import { seededPrng } from "@quorate/base";
+
+import { checkRun } from "../../consistency/checkers/check-run";
+import { checkEffort } from "../../consistency/checkers/effort";
+import { isOk } from "../../consistency/checkers/history";
+import type { RecordedRun } from "../../consistency/checkers/recorded-run";
+import { NotCheckedError } from "../../consistency/checkers/violation";
+import { LinkedCluster } from "../../harness/linked-cluster";
+import type { AddressedCluster } from "../../harness/quorate-cluster";
+import { ClusterHistory } from "../../consistency/workloads/cluster-history";
+import { exitViolations } from "./exit-violations";
+import { keepFailure } from "./failure-directory";
+import type { Scene } from "./nemesis";
+import { type Fault, NODE_FLAGS, nodeEnvironment } from "./nemeses";
+import { CALL_TIMEOUT_MS, RoundLoads, type Workload } from "./round-loads";
+import { runSchedule } from "./schedule";
+
+export interface Topology {
+  readonly members: number;
+  readonly brokers: number;
+}
+
+export interface JudgedOptions {
+  readonly seed: number;
+  readonly seconds: number;
+  readonly workloads: readonly Workload[];
+  /** Repeats this round. */
+  readonly command: string;
+}
+
+export interface RoundOptions extends JudgedOptions {
+  readonly faults: readonly Fault[];
+  readonly topology: Topology;
+  readonly faultMsMax: number;
+  readonly inTurn?: boolean;
+}
+
+export interface Play {
+  readonly history: ClusterHistory;
+  readonly loads: RoundLoads;
+  readonly note: (line: string) => void;
+}
+
+/** A cluster and its faults, which have names of the type `Name`. */
+export interface Stage<Name> {
+  readonly cluster: AddressedCluster & AsyncDisposable & { readonly dataDir: string };
+  /** Waits until the cluster serves. Default: it does already. */
+  readonly ready?: () => Promise<void>;
+  readonly callEveryMs?: number;
+  /** Resolves when the cluster is whole again. @returns How often each fault came. */
+  readonly play: (play: Play) => Promise<ReadonlyMap<Name, number>>;
+  readonly exitViolations: (done: ReadonlyMap<Name, number>) => string[];
+}
+
+export interface RoundReport {
+  readonly kind: "kept" | "broken" | "not checked";
+  /** One line, or the violations. */
+  readonly text: string;
+  readonly operations: number;
+  readonly unknown: number;
+  readonly faults: number;
+}
+
+/** `checkRun` leaves out a checker for which the records have no data. These have data in every round. */
+const CHECKERS = ["revisions", "linearizability", "watches", "durability"];
+const GATEWAYS = 3;
+const FANOUTS = 2;
+/** Calls of each load before the first fault, and after the last one. A count, because a busy machine needs longer. */
+const CALM_OPERATIONS = 20;
+const CALM_WITHIN_MS = 60_000;
+
+/**
+ * Runs one round: a new cluster, loads and faults. Then all checkers read the records.
+ *
+ * @param note Called with a line for people at each event.
+ */
+export function runRound(options: RoundOptions, note: (line: string) => void): Promise<RoundReport> {
+  const { seed, faults, faultMsMax, inTurn = false } = options;
+  return judgeRound<Fault>(options, note, async () => {
+    const cluster = await LinkedCluster.start({
+      ...{ ...options.topology, gateways: GATEWAYS, fanouts: FANOUTS },
+      direct: seed % 2 === 0,
+      nodeFlags: NODE_FLAGS,
+      environmentOf: (membersDir, name) => nodeEnvironment(faults, membersDir, name),
+    });
+    return {
+      cluster,
+      play: ({ history, loads, note: noted }) => {
+        const scene: Scene = { cluster, prng: seededPrng(seed), compact: () => history.compact() };
+        const schedule = { faults, durationMs: options.seconds * 1000, faultMsMax, inTurn };
+        return runSchedule(schedule, scene, { note: noted, whole: () => loads.renew() });
+      },
+      exitViolations: (done) => exitViolations(cluster, done),
+    };
+  });
+}
+
+/** Starts a stage, lets it play under the loads, and gives the records to all checkers. */
+export async function judgeRound<Name>(
+  options: JudgedOptions,
+  note: (line: string) => void,
+  start: () => Promise<Stage<Name>>,
+): Promise<RoundReport> {
+  const journal: string[] = [];
+  const from = performance.now();
+  const noted = (line: string): void => {
+    journal.push(`${((performance.now() - from) / 1000).toFixed(1)} s ${line}`);
+    note(journal.at(-1)!);
+  };
+  const stage = await start();
+  await using cluster = stage.cluster;
+  await stage.ready?.().catch((cause: unknown) => {
+    const problems = [described(cause)];
+    const kept = keepFailure({ cluster, run: undefined, journal, problems, command: options.command });
+    throw new Error(`The cluster did not become ready. Everything is kept in ${kept}`, { cause });
+  });
+  noted("the cluster runs");
+  const title = `chaos ${options.workloads.join(" ")}`;
+  const { seed } = options;
+  await using history = await ClusterHistory.start({ title, seed, timeoutMs: CALL_TIMEOUT_MS }, cluster);
+  const loads = await RoundLoads.start(options.workloads, {
+    cluster,
+    history,
+    prng: seededPrng(seed + 1),
+    callEveryMs: stage.callEveryMs,
+  });
+  noted("the loads run");
+  const problems: string[] = [];
+  let run: RecordedRun | undefined;
+  let done: ReadonlyMap<Name, number> = new Map();
+  let vacuous: string | undefined;
+  try {
+    await loads.untilAnswered(CALM_OPERATIONS, CALM_WITHIN_MS);
+    done = await stage.play({ history, loads, note: noted });
+    await loads.untilAnswered(CALM_OPERATIONS, CALM_WITHIN_MS);
+    noted("everything is whole: comes to rest");
+    await loads.stop();
+    run = await history.collected();
+    noted("everything is collected");
+    problems.push(...loads.violations(run), ...stage.exitViolations(done));
+    const verdicts = checkRun(run);
+    for (const { checker, kind, text } of verdicts)
+      if (kind === "broken") problems.push(`${checker}: ${text}`);
+    const needed = [
+      ...CHECKERS,
+      ...(cluster.members.length > 1 ? ["logs agree", "hashes"] : []),
+      ...options.workloads.filter((name) => name === "list-append"),
+    ];
+    const idle = needed.filter((name) => !verdicts.some(({ checker }) => checker === name));
+    if (idle.length > 0) throw new NotCheckedError(`the records had nothing for ${idle.join(", ")}`);
+    const unchecked = verdicts.find(({ kind }) => kind === "not checked");
+    if (unchecked !== undefined) throw new NotCheckedError(`${unchecked.checker}: ${unchecked.text}`);
+    const effort = effortOf(options, run, {
+      ...loads.counts(run),
+      faults: { seen: sumOf(done), min: 1 },
+      "watch events": { seen: history.watchEvents, min: 50 },
+      "watches that were broken": { seen: history.watchesBroken, min: 0 },
+    });
+    if (problems.length === 0) return { kind: "kept", text: effort, ...figures(run, done) };
+  } catch (error) {
+    if (error instanceof NotCheckedError) vacuous = error.message;
+    else problems.push(described(error));
+    await loads.abandon();
+  }
+  const kind = problems.length > 0 ? "broken" : "not checked";
+  if (vacuous !== undefined) problems.push(vacuous);
+  const kept = keepFailure({ cluster, run, journal, problems, command: options.command });
+  const text = [...problems, `Everything is kept in ${kept}`, `Again: ${options.command}`].join("\n");
+  return { kind, text, ...figures(run, done) };
+}
+
+function effortOf(
+  options: JudgedOptions,
+  run: RecordedRun,
+  counts: Readonly<Record<string, { readonly seen: number; readonly min: number }>>,
+): string {
+  const times = run.operations.filter(isOk).map(({ returnedAt }) => returnedAt);
+  const from = times.reduce((low, time) => Math.min(low, time), Infinity);
+  const to = times.reduce((high, time) => Math.max(high, time), -Infinity);
+  const after = Math.max(from, to - 4000);
+  const isRecorded = options.workloads.some((name) => ["register", "txn", "list-append"].includes(name));
+  return checkEffort({
+    operations: run.operations,
+    phases: isRecorded
+      ? [
+          { name: "altogether", from, to, operationsPerSecondMin: 2 },
+          { name: "in the end", from: after, to: to + 1, operationsPerSecondMin: 1 },
+        ]
+      : [],
+    durationMsMin: Math.min(8000, options.seconds * 500),
+    counts,
+  });
+}
+
+function figures(
+  run: RecordedRun | undefined,
+  done: ReadonlyMap<unknown, number>,
+): Omit<RoundReport, "kind" | "text"> {
+  const operations = run?.operations ?? [];
+  const unknown = operations.filter(({ outcome }) => outcome.kind === "unknown").length;
+  return { operations: operations.length, unknown, faults: sumOf(done) };
+}
+
+function sumOf(counts: ReadonlyMap<unknown, number>): number {
+  return [...counts.values()].reduce((sum, count) => sum + count, 0);
+}
+
+function described(error: unknown): string {
+  if (!(error instanceof Error)) return String(error);
+  const cause = error.cause === undefined ? "" : ` (${described(error.cause)})`;
+  return `${error.name}: ${error.message}${cause}`;
+}

@@ -1,0 +1,256 @@
+import { hexId, maxOf, messageOf, randomChance, randomInteger, randomPick } from "@quorate/base";
+import { HistoryViolation } from "../../consistency/checkers/violation";
+import { Clients, type AcknowledgedWrite } from "./clients";
+import type { Machine } from "./machine";
+import { Operator } from "./operator";
+import { World } from "./world";
+
+/** After its last fault, a command must work within so many tries. */
+const TRIES = 3;
+/** By then all members have noticed that their leader is gone. */
+const NOTICE_MS = 4000;
+
+/** Plays one seed. @throws {HistoryViolation} With all that has happened. */
+export async function runRecovery(seed: number): Promise<void> {
+  const world = new World(seed);
+  try {
+    await new Story(world).play();
+  } catch (error) {
+    throw new HistoryViolation(`seed ${seed}: ${messageOf(error)}\n${world.story.join("\n")}`, {
+      cause: error,
+    });
+  }
+}
+
+/** A cluster loses its quorum, an operator recovers it against faults, and then the lost machines return. */
+class Story {
+  readonly #clients: Clients;
+  readonly #operator: Operator;
+  /** The machines that the operator reaches during the outage. */
+  #survivors: Machine[] = [];
+  readonly #failsOver: boolean;
+
+  constructor(private readonly world: World) {
+    this.#clients = new Clients(world);
+    this.#operator = new Operator(world);
+    this.#failsOver = world.hasSites && randomChance(world.prng, 0.75);
+  }
+
+  async play(): Promise<void> {
+    const { world } = this;
+    const { prng, machines } = world;
+    for (const machine of machines) machine.start();
+    if (!(await world.until(() => this.#isWhole(), 60_000))) throw new HistoryViolation("no cluster begins");
+    await world.pass(3000);
+    await this.#loseQuorum();
+    const before = this.#clients.writes.filter(({ sentAt }) => sentAt < world.now - NOTICE_MS);
+    for (let faults = randomInteger(prng, 0, 2); faults > 0; faults -= 1) await this.#disturbedCommand();
+    // Otherwise the lost machines return in the middle of the recovery.
+    if (randomChance(prng, 0.8)) {
+      await this.#repeatCommand();
+      await this.#expectKept(this.#anySurvivor(), before);
+    }
+    await world.pass(randomPick(prng, [0, 2000, 8000]));
+    await this.#regret();
+    await this.#settle();
+    await this.#checkHistory();
+  }
+
+  async #loseQuorum(): Promise<void> {
+    const { world } = this;
+    const { prng, machines } = world;
+    const standbys = machines.slice(3);
+    const voter = randomPick(prng, machines.slice(0, 3));
+    this.#survivors = world.hasSites && randomChance(prng, 0.5) ? standbys : [...standbys, voter];
+    // The copies differ: some survivors miss the last writes.
+    world.partition(randomPick(prng, [[], [randomPick(prng, this.#survivors)], standbys, standbys]));
+    await world.pass(randomInteger(prng, 500, 3000));
+    world.partition(this.#survivors);
+    if (randomChance(prng, 0.6))
+      for (const machine of machines) if (!this.#survivors.includes(machine)) machine.crash();
+    await world.pass(NOTICE_MS);
+  }
+
+  /** Crashes the command, its source or another survivor after a random step. The source may be lost for good. */
+  async #disturbedCommand(): Promise<void> {
+    const { world } = this;
+    const { prng } = world;
+    const operator = this.#operator;
+    if (!this.#failsOver && randomChance(prng, 0.5)) this.#anySurvivor().crash();
+    const isAimed = randomChance(prng, 0.3);
+    await this.#command(() => {
+      if (isAimed) return;
+      operator.stepsLeft = randomInteger(prng, 1, 6);
+      const victim = randomChance(prng, 0.6) ? operator.source! : this.#anySurvivor();
+      if (randomChance(prng, 0.7)) victim.stepsLeft = randomInteger(prng, 1, 7);
+      else world.time.setTimer(randomInteger(prng, 0, 4000), () => victim.crash());
+    });
+    const { source } = operator;
+    if (isAimed) {
+      // The source dies when the others have met its cluster, and may still lack its entry.
+      const others = this.#survivors.filter((machine) => machine !== source && machine.process !== undefined);
+      const met = new Set<Machine>();
+      await world.until(() => {
+        for (const machine of others)
+          if (machine.volume.record.notedSuccessor !== undefined) met.add(machine);
+        return met.size === others.length;
+      }, 4000);
+      source?.crash();
+    }
+    await world.pass(4000);
+    operator.stepsLeft = Infinity;
+    for (const machine of world.machines) machine.stepsLeft = Infinity;
+    if (source === undefined || source.process !== undefined || !world.hasSites) return;
+    if (world.live.length === world.machines.length && randomChance(prng, 0.5)) {
+      source.isLost = true;
+      world.note(`${source.name} is lost for good`);
+    }
+    // Otherwise it stays away, and returns with its order after the command was repeated.
+    if (source.isLost || (this.#survivors.length > 2 && randomChance(prng, 0.5)))
+      this.#survivors = this.#survivors.filter((machine) => machine !== source);
+  }
+
+  async #repeatCommand(): Promise<void> {
+    const { world } = this;
+    for (const machine of this.#survivors) machine.start();
+    await world.pass(3000);
+    for (let tries = 0; !this.#serves(this.#survivors); tries += 1) {
+      if (tries === TRIES) throw new HistoryViolation("the repeated command is a dead end");
+      await this.#command(() => undefined);
+      await world.until(() => this.#serves(this.#survivors), 20_000);
+    }
+  }
+
+  #command(asked: () => void): Promise<void> {
+    const at = this.#anySurvivor();
+    return this.#failsOver
+      ? this.#operator.failOver(at, asked)
+      : this.#operator.recover(at, false, { prompted: () => this.#whilePromptIsOpen(), ordering: asked });
+  }
+
+  /** Survivors that had crashed return, and perhaps with more than the chosen copy. Or another operator recovers the cluster. */
+  async #whilePromptIsOpen(): Promise<void> {
+    const { world } = this;
+    if (!world.hasSlowOperator) return;
+    if (randomChance(world.prng, 0.7)) for (const machine of this.#survivors) machine.start();
+    else await this.#operator.recover(this.#anySurvivor(), false);
+    await world.pass(randomInteger(world.prng, 0, 6000));
+  }
+
+  /** The lost machines return, and may serve on before they meet the survivors. */
+  async #regret(): Promise<void> {
+    const { world } = this;
+    const { prng, live } = world;
+    const others = live.filter((machine) => !this.#survivors.includes(machine));
+    const way = randomPick(prng, ["meet", "meet", "serve on", "serve on", "recover too"] as const);
+    if (way === "serve on") {
+      if (randomChance(prng, 0.4)) for (const machine of this.#survivors) machine.crash();
+      for (const machine of others) machine.start();
+    } else if (way === "recover too") {
+      // A second operator knows nothing of the first one.
+      const chosen = randomPick(
+        prng,
+        others.filter((machine) => !world.areLinked(machine, this.#survivors[0]!)),
+      );
+      for (const machine of others) machine.crash();
+      await this.#operator.recover(chosen, false);
+      chosen.start();
+    }
+    if (way !== "meet") await world.pass(randomInteger(prng, 2000, 10_000));
+    world.partition([]);
+    if (randomChance(prng, 0.5)) randomPick(prng, live).stepsLeft = randomInteger(prng, 1, 6);
+    for (const machine of live) world.time.setTimer(randomInteger(prng, 0, 3000), () => machine.start());
+    await world.pass(6000);
+  }
+
+  /** The operator starts all that is down, keeps a random side of a split brain, and recovers a cluster without a leader. */
+  async #settle(): Promise<void> {
+    const { world } = this;
+    const { prng, live } = world;
+    for (let tries = 0; ; tries += 1) {
+      for (const machine of live) {
+        machine.stepsLeft = Infinity;
+        machine.start();
+      }
+      if (await this.#becomesWhole()) return;
+      if (tries === TRIES)
+        throw new HistoryViolation(`no single cluster with all members: ${this.#describe()}`);
+      const sides = live.filter(({ volume }) => volume.record.splitBrain.state !== "none");
+      if (sides.length > 0) {
+        this.#operator.stepsLeft = tries === 0 ? randomInteger(prng, 1, 3) : Infinity;
+        await this.#operator.recover(randomPick(prng, sides), true);
+      } else if (!live.some(({ node }) => node?.raftStatus.leader !== undefined))
+        await this.#command(() => undefined);
+    }
+  }
+
+  /** A cluster looks around only every ten seconds, so it must stay whole for a while. */
+  async #becomesWhole(): Promise<boolean> {
+    const { world } = this;
+    if (!(await world.until(() => this.#isWhole(), 30_000))) return false;
+    this.#clients.moveAll();
+    return !(await world.until(() => !this.#isWhole(), 3000));
+  }
+
+  async #checkHistory(): Promise<void> {
+    const { clusterId } = this.world.live[0]!.node!.status();
+    const writes = [...this.#clients.writes];
+    const revision = await this.#expectKept(this.world.live[0]!, writes);
+    const own = writes.filter((write) => write.clusterId === clusterId);
+    if (own.at(-1)?.key !== writes.at(-1)!.key)
+      throw new HistoryViolation("the last cluster takes no writes");
+    // A cluster that outlives an unused recovery makes no jump. It can't know that an earlier recovery, which is lost, had clients.
+    const hasOutlived = this.world.live.some(({ volume }) => volume.record.lineage?.outlived !== undefined);
+    const seen = maxOf((hasOutlived ? own : writes).map((write) => write.revision));
+    if (revision < seen) throw new HistoryViolation(`the revision goes back from ${seen} to ${revision}`);
+  }
+
+  /** Checks that the cluster of this machine has all writes that the operator has not given up. @returns Its revision. */
+  async #expectKept({ node }: Machine, writes: readonly AcknowledgedWrite[]): Promise<number> {
+    const { keys, revision } = await this.#clients.read(node!.status().clusterId);
+    const lost = writes.filter((write) => !keys.has(write.key) && !this.#operator.hasGivenUp(write));
+    if (lost.length > 0)
+      throw new HistoryViolation(
+        `${lost.length} acknowledged writes are lost unasked, first ${lost[0]!.key} at revision ${lost[0]!.revision}`,
+      );
+    return revision;
+  }
+
+  /** Whether these machines serve as one cluster, under a leader among them. */
+  #serves(machines: readonly Machine[]): boolean {
+    const leader = machines.find(({ node }) => node?.raftStatus.role === "leader")?.node;
+    const follows = ({ node, volume: { record, order } }: Machine): boolean =>
+      node?.isServing === true &&
+      record.splitBrain.state === "none" &&
+      record.recovery.state !== "applying" &&
+      order === undefined &&
+      node.membership.clusterId === leader?.membership.clusterId &&
+      node.raftStatus.leader === leader.raftStatus.memberId &&
+      leader.membership.members.some(({ id }) => id === node.raftStatus.memberId);
+    return machines.every(follows);
+  }
+
+  /** With all machines, the cluster must also have three voters again. */
+  #isWhole(): boolean {
+    const { live, machines } = this.world;
+    if (!this.#serves(live)) return false;
+    const { incoming, outgoing } = live[0]!.node!.membership.configuration;
+    return outgoing.length === 0 && (incoming.length === 3 || live.length < machines.length);
+  }
+
+  #anySurvivor(): Machine {
+    return randomPick(this.world.prng, this.#survivors);
+  }
+
+  #describe(): string {
+    const describe = ({ name, node }: Machine): string => {
+      if (node === undefined) return `${name} waits`;
+      const { clusterId, leader, members, healing = "" } = node.status();
+      const listed = members.map(
+        (member) => `${member.name} ${member.role}${member.id === leader ? " leads" : ""}`,
+      );
+      return `${name} is in ${hexId(clusterId)} (${listed.join(", ")}) ${healing}`;
+    };
+    return this.world.live.map(describe).join("; ");
+  }
+}
