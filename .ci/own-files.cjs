@@ -13,11 +13,13 @@ const { dirname, join } = require("node:path");
 const BARE_ENDING = /^[*/]*(\.spec)?\.\w+$/;
 /** Mutants choose these specs by the names of jest's projects. */
 const SPECS_OF_MUTANTS =
-  /^(libs|services|tests\/simulation|tests\/search|tests\/clients\/kubernetes\/undo)\/.*\.spec\.ts$/;
+  /^(libs|services|tests\/(simulation|consistency\/model-checking|compatibility\/clients\/kubernetes\/undo))\/.*\.spec\.ts$/;
+/** A suite is a directory of `tests/`, or of one of the `GROUPS` in `tests/jest.config.cjs`. */
+const SUITE = /^tests\/((compatibility|consistency|faults|packaging|upgrades)\/)?[^/]+\//;
 
 const isSpec = (path) => /\.spec\.tsx?$/.test(path);
 const isPage = (path) => path.endsWith(".md") || path.startsWith("docs/");
-const suiteOf = (path) => /^tests\/[^/]+\//.exec(path)?.[0];
+const suiteOf = (path) => SUITE.exec(path)?.[0];
 const isOfSuite = (path) => suiteOf(path) !== undefined && /\.(ts|[cm]?js|sh|py)$/.test(path);
 const alwaysCounts = (path) =>
   !isSpec(path) &&

@@ -1,5 +1,5 @@
 "use strict";
-// One jest project for each directory that has specs. Specs run straight from TypeScript source. Processes and worker threads run the
+// One jest project for each library, service and suite. Specs run straight from TypeScript source. Processes and worker threads run the
 // bundles in `dist`, which the npm scripts bring up to date first. QUORATE_TIER selects a tier, or "all".
 const { existsSync, readdirSync } = require("node:fs");
 const { availableParallelism } = require("node:os");
@@ -34,15 +34,19 @@ const common = {
   modulePathIgnorePatterns: ["/dist/"],
 };
 
-const foldersIn = (group) =>
+const subdirectories = (group) =>
   readdirSync(join(root, group), { withFileTypes: true })
     .filter((entry) => entry.isDirectory() && !["dist", "node_modules"].includes(entry.name))
     .map(({ name }) => `${group}/${name}`);
 
-function projectOf(displayName, folder) {
-  const specs = existsSync(join(root, folder)) ? readdirSync(join(root, folder), { recursive: true }) : [];
+/** These directories only group suites. `SUITE` in `.ci/own-files.cjs` names them too. */
+const GROUPS = ["compatibility", "consistency", "faults", "packaging", "upgrades"].map((name) => `tests/${name}`);
+const suites = subdirectories("tests").flatMap((directory) => (GROUPS.includes(directory) ? subdirectories(directory) : directory));
+
+function projectOf(displayName, directory) {
+  const specs = existsSync(join(root, directory)) ? readdirSync(join(root, directory), { recursive: true }) : [];
   const testMatch = specs
-    .map((name) => `${folder}/${name}`)
+    .map((name) => `${directory}/${name}`)
     .filter((path) => path.endsWith(".spec.ts") && !path.includes("/node_modules/") && runs(tier, path))
     .map((path) => `<rootDir>/${path}`);
   if (testMatch.length === 0) return [];
@@ -51,16 +55,16 @@ function projectOf(displayName, folder) {
       ...common,
       displayName,
       rootDir: root,
-      roots: [join(root, folder)],
+      roots: [join(root, directory)],
       testMatch,
-      ...wholeRunHooks(folder),
+      ...wholeRunHooks(directory),
     },
   ];
 }
 
 /** What a suite does once, before and after all its specs, if it has such files. */
-function wholeRunHooks(folder) {
-  const [setup, teardown] = ["setup", "teardown"].map((when) => join(root, folder, `global-${when}.ts`));
+function wholeRunHooks(directory) {
+  const [setup, teardown] = ["setup", "teardown"].map((when) => join(root, directory, `global-${when}.ts`));
   return existsSync(setup) ? { globalSetup: setup, globalTeardown: teardown } : {};
 }
 
@@ -81,7 +85,7 @@ module.exports = {
   // A step may have been interrupted right after its last spec.
   passWithNoTests: passedSpecs().size > 0,
   projects: [
-    ...["libs", "services"].flatMap(foldersIn).flatMap((folder) => projectOf(folder.split("/")[1], folder)),
-    ...foldersIn("tests").flatMap((folder) => projectOf(folder, folder)),
+    ...["libs", "services"].flatMap(subdirectories).flatMap((directory) => projectOf(directory.split("/")[1], directory)),
+    ...suites.flatMap((directory) => projectOf(directory, directory)),
   ],
 };

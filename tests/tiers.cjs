@@ -2,15 +2,15 @@
 // Which specs each command runs. A spec belongs to the first tier that names the start of its path, and else to `system`.
 
 const CORE_END_TO_END = [
-  "shared-cluster",
-  "watch",
-  "leases",
-  "locks",
-  "users",
-  "member",
-  "membership",
-  "backup",
-  "restore",
+  "kv/shared-cluster",
+  "watch/watch",
+  "leases/leases",
+  "leases/locks",
+  "auth/users",
+  "process/member",
+  "membership/membership",
+  "backup/backup",
+  "restore/restore",
 ].map((name) => `tests/e2e/${name}.spec.ts`);
 
 const TIERS = {

@@ -39,7 +39,7 @@ export function describeWithPreloading(title: string, suite: () => void): void {
  * @throws {Error} There is no compiler, or it failed. The message contains its output.
  */
 export function compileLibrary(name: string): string {
-  const source = join(repositoryRoot, "tests", "faults-shim", `${name}.c`);
+  const source = join(repositoryRoot, "tests/faults/disks-and-clocks", `${name}.c`);
   const version = createHash("sha256").update(readFileSync(source)).digest("hex").slice(0, 16);
   const folder = join(repositoryRoot, "node_modules", ".cache", "quorate-faults-shim");
   const library = join(folder, `${name}-${version}.so`);

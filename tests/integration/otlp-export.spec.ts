@@ -17,7 +17,7 @@ function logging(
   script: string,
   variables: Record<string, string> = {},
 ): Promise<Finished> {
-  const folder = join(repositoryRoot, "libs/service/dist/telemetry");
+  const folder = join(repositoryRoot, "libs/telemetry/dist");
   const program = `
     const logger = require(${JSON.stringify(join(folder, "start-log"))}).startLog({ service: "raft-node", name: "n1", level: "info" }, process.env.DATA_DIR);
     const { dropped } = require(${JSON.stringify(join(folder, "export-failures"))}).EXPORT_FAILURES;

@@ -137,9 +137,9 @@ function specsOf(suite: SpecSuite): string[] {
     case "healing":
       return specs("tests/simulation", "healing");
     case "lives":
-      return specs("tests/simulation", "life/");
+      return specs("tests/simulation", "simulation/lifecycle/");
     case "recovery":
-      return specs("tests/simulation", "simulation/recovery/");
+      return specs("tests/simulation", "simulation/disaster-recovery/");
     case "client-policy":
       return specs("tests/simulation", "simulation/client-policy/client-policy");
     case "write-order":
@@ -149,7 +149,7 @@ function specsOf(suite: SpecSuite): string[] {
     case "kubernetes-undo":
       return specs("tests/compatibility/clients", "kubernetes/undo/undo.spec");
     case "scenes":
-      return specs("tests/simulation", "corruption|disk-stall|fail-stop|refounding");
+      return specs("tests/simulation", "corruption|disk-stall|fail-stop|force-new-cluster");
     default: {
       const [project, path] = suite.slice("unit:".length).split("/");
       return specs(project!, path);

@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/base";
+import { NO_TRACER, SILENT_LOGGER } from "@quorate/telemetry";
 import { newTokenProvider } from "@quorate/tokens";
-import { NO_TRACER, SILENT_LOGGER } from "@quorate/service";
 import type { SourceId } from "@quorate/watch";
 import { Fanout } from "../../services/watch-fanout/src/fanout";
 import { SmallCluster } from "./small-cluster";

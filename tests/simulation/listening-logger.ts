@@ -1,4 +1,4 @@
-import type { LogFacts, Logger } from "@quorate/service";
+import type { LogFacts, Logger } from "@quorate/telemetry";
 
 /**
  * A logger that prints nothing and passes every record to `heard`. The simulation finds events in a service by its log

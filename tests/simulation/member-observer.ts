@@ -1,7 +1,7 @@
 import type { ActorRef, Clock } from "@quorate/base";
 import { hasMarginMark } from "@quorate/protocol";
 import type { Entry } from "@quorate/raft";
-import type { LogFacts, Logger } from "@quorate/service";
+import type { LogFacts, Logger } from "@quorate/telemetry";
 import { decodeRawCommandBatch } from "@quorate/wire";
 import type { LogWriterMessage } from "../../services/raft-node/src/messages/log-writer-messages";
 import { listeningLogger } from "./listening-logger";

@@ -1,6 +1,7 @@
 import type { Clock, Prng, Scheduler } from "@quorate/base";
+import { NO_PRESSURE } from "@quorate/memory";
+import { NO_TRACER } from "@quorate/telemetry";
 import { newTokenProvider } from "@quorate/tokens";
-import { NO_PRESSURE, NO_TRACER } from "@quorate/service";
 import type { MemoryNetwork } from "../../libs/transport/testing/memory-network";
 import type { SourceId } from "@quorate/watch";
 import type { Subjects } from "@quorate/wire";

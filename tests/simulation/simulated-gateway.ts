@@ -1,6 +1,6 @@
 import { seededPrng, type Clock, type Scheduler } from "@quorate/base";
-import { NO_TRACER } from "@quorate/service";
 import type { LeaseId } from "@quorate/lease";
+import { NO_TRACER } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import type { RawCommand, RawLeaseQuery, RawRead, Subjects } from "@quorate/wire";
 import type { CallOutcome, WriteKind } from "../../services/kv-gateway/src/call/routed-call";

@@ -1,6 +1,6 @@
 import type { Actor, ActorRef, Prng } from "@quorate/base";
 import { RAFT_DEFAULTS } from "@quorate/raft";
-import { NO_TRACER } from "@quorate/service";
+import { NO_TRACER } from "@quorate/telemetry";
 import type { InboundMessage, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { sampleMachine } from "../../libs/inspection/testing/sample-machine";

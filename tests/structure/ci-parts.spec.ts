@@ -24,7 +24,7 @@ const ENTRIES = [
   ...["gate", "after-gate", "packaging", "portable", "processors", "memory"].map((tier) => `${tier}.spec.ts`),
   ...[
     "simulation/simulate.ts",
-    "simulation/life/simulate-lives.ts",
+    "simulation/lifecycle/simulate-lives.ts",
     "simulation/backups/simulate-backups.ts",
     "mutants/run-mutants.ts",
     "drill/drill.ts",

@@ -1,7 +1,7 @@
 import { mkdtempDisposableSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Environment, InformationRequest } from "@quorate/service";
+import type { Environment, InformationRequest } from "@quorate/options";
 import { parseAgentOptions } from "../../services/backup-agent/src/options";
 import { parseGatewayOptions } from "../../services/kv-gateway/src/options";
 import { parseMemberOptions } from "../../services/member/src/options/member-options";

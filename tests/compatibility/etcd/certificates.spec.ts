@@ -2,7 +2,8 @@ import { spawn, type ChildProcess } from "node:child_process";
 import dns from "node:dns";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { PageServer, pageServerOptions, SILENT_LOGGER } from "@quorate/service";
+import { PageServer, pageServerOptions } from "@quorate/http-server";
+import { SILENT_LOGGER } from "@quorate/telemetry";
 
 import { checkCertificate } from "../../../services/member/src/check/certificates";
 import { whyBrokerCannotRead } from "../../../libs/broker/src/peers/broker-readable";

@@ -145,7 +145,7 @@ export class RequestGenerator {
 
   /**
    * Avoids transactions that make etcd panic. They delete a key through an open-ended range, then put it with
-   * `ignore_value` or `ignore_lease`. `e2e/kv.shared.ts` sends them to Quorate alone.
+   * `ignore_value` or `ignore_lease`. `e2e/kv/kv.shared.ts` sends them to Quorate alone.
    */
   #txnThatEtcdSurvives(): etcdserverpb.TxnRequest.$Properties {
     for (;;) {

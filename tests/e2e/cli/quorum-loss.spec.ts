@@ -90,7 +90,7 @@ describe("the command line without a majority", () => {
     const file = join(dataDir, "../keys.jsonl");
     writeFileSync(
       file,
-      readFileSync(join(__dirname, "../../services/quorate/src/admin/import/testdata/format-2.jsonl")),
+      readFileSync(join(__dirname, "../../../services/quorate/src/admin/import/testdata/format-2.jsonl")),
     );
     const given: Readonly<Record<string, readonly string[]>> = {
       put: ["k", "v"],

@@ -21,7 +21,7 @@ import {
 } from "./controller/model";
 
 const convergeMaxMs = 30_000;
-const main = join(repositoryRoot, "tests", "dist", "e2e", "controller", "main.js");
+const main = join(repositoryRoot, "tests/dist/e2e/client-library/controller/main.js");
 
 /** A controller in its own process. Each start has another name, so that its writes can be told apart. */
 class ControllerProcess {

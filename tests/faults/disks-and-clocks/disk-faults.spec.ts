@@ -288,7 +288,7 @@ class Writer implements AsyncDisposable {
   readonly #answers: AsyncIterator<string>;
 
   constructor(root: string, disk: string) {
-    const program = join(repositoryRoot, "tests", "dist", "faults-shim", "writer.js");
+    const program = join(repositoryRoot, "tests/dist/faults/disks-and-clocks/writer.js");
     this.#child = spawn(nodeExecutable, [program, disk], {
       stdio: ["pipe", "pipe", "inherit"],
       env: { ...inheritedEnvironment(), ...diskFaultsEnvironment(root) },

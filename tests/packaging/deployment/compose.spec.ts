@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { InformationRequest, type Environment } from "@quorate/service";
+import { InformationRequest, type Environment } from "@quorate/options";
 import { parseAgentOptions } from "../../../services/backup-agent/src/options";
 import { parseGatewayOptions } from "../../../services/kv-gateway/src/options";
 import { parseMemberOptions } from "../../../services/member/src/options/member-options";

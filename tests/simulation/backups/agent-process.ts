@@ -1,6 +1,6 @@
 import type { BackupKey } from "@quorate/backup";
 import { randomInteger, type Clock } from "@quorate/base";
-import { MetricRegistry, NO_TRACER, type Logger } from "@quorate/service";
+import { MetricRegistry, NO_TRACER, type Logger } from "@quorate/telemetry";
 import type { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import { BackupAgent } from "../../../services/backup-agent/src/agent";
 import { cronSchedule } from "../../../services/backup-agent/src/cron-schedule";

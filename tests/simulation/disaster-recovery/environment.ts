@@ -1,7 +1,7 @@
 import { seededPrng, VirtualTime, type Prng } from "@quorate/base";
 import { parseClusterName } from "@quorate/protocol";
-import type { Logger } from "@quorate/service";
 import { jsonWithIds } from "@quorate/storage";
+import type { Logger } from "@quorate/telemetry";
 import { Subjects } from "@quorate/wire";
 import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import { listeningLogger } from "../listening-logger";

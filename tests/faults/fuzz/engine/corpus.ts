@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from "node:path";
 import { repositoryRoot } from "../../../harness/repository";
 
-const CORPUS = join(repositoryRoot, "tests", "fuzz", "corpus");
+const CORPUS = join(repositoryRoot, "tests/faults/fuzz/corpus");
 
 export interface CorpusInput {
   /** `seed-NN` is an input to start with. `failed-HASH` was a failure once. */
@@ -24,7 +24,7 @@ export function corpusOf(name: string): readonly CorpusInput[] {
 /** Saves `input`. @returns The path of its file, relative to the repository. */
 export function keepFailed(name: string, input: Uint8Array): string {
   const hash = createHash("sha256").update(input).digest("hex").slice(0, 12);
-  const file = join("tests", "fuzz", "corpus", name, `failed-${hash}`);
+  const file = join("tests/faults/fuzz/corpus", name, `failed-${hash}`);
   mkdirSync(join(CORPUS, name), { recursive: true });
   writeFileSync(join(repositoryRoot, file), input);
   return file;

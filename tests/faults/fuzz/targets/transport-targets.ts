@@ -1,5 +1,6 @@
 import { textOf, utf8, VirtualTime } from "@quorate/base";
 import { ClusterNameError, EVENT_SUBJECT_CHARACTERS_MAX, parseClusterName } from "@quorate/protocol";
+import { traceIdsOf } from "@quorate/telemetry";
 import {
   decodeFragment,
   encodeFragment,
@@ -8,7 +9,6 @@ import {
   Reassembler,
   subjectMatches,
 } from "@quorate/transport";
-import { traceIdsOf } from "@quorate/service";
 import { senderOf, Subjects } from "@quorate/wire";
 import { readHeaderBlock } from "../../../../libs/transport-nats/src/header-block";
 import { fuzzTarget, type FuzzTarget } from "../engine/fuzz-target";
