@@ -19,7 +19,7 @@ export const PARTS = Object.fromEntries(
 );
 /** OpenTelemetry's SDK. These bundles are beside each program's file, and only a process that exports loads them. */
 export const TELEMETRY = Object.fromEntries(
-  ["tracing.part", "threads/otlp-thread"].map((name) => [name, `libs/service/src/telemetry/${name}.ts`]),
+  ["tracing.part", "threads/otlp-thread"].map((name) => [name, `libs/telemetry/src/${name}.ts`]),
 );
 /** The threads of the services. A service looks for its threads in the directory `threads` beside the program's file. */
 const THREADS_OF = {

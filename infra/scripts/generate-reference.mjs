@@ -8,13 +8,13 @@ import { format, resolveConfig } from "prettier";
 import { systemClock, systemScheduler, VirtualTime } from "../../libs/base/dist/index.js";
 import {
   healthPage,
-  InformationRequest,
   instantCheck,
-  MetricRegistry,
   probePages,
-  keepMemoryLimit,
   registerProcessMetrics,
-} from "../../libs/service/dist/index.js";
+} from "../../libs/http-server/dist/index.js";
+import { keepMemoryLimit } from "../../libs/memory/dist/index.js";
+import { InformationRequest } from "../../libs/options/dist/index.js";
+import { MetricRegistry } from "../../libs/telemetry/dist/index.js";
 import { declaredRpcs, natsSubjectOf, operationNames } from "../../libs/protocol/dist/index.js";
 import { AgentMetrics } from "../../services/backup-agent/dist/agent-metrics.js";
 import { parseAgentOptions } from "../../services/backup-agent/dist/options.js";

@@ -8,18 +8,18 @@ import { coveredIn } from "./stream";
 
 type Problem = RepositoryProblem<BackupRecord>;
 
-interface Entry {
+interface CatalogEntry {
   /** `undefined` if the manifest can't be read. */
   readonly record: BackupRecord | undefined;
   readonly problem?: Problem | undefined;
-  /** What the listing showed of its blobs; `undefined` until the first listing after this process has made it. */
+  /** A fingerprint of the backup's blobs in the last listing. `undefined` for a backup that this process wrote and has not listed yet. */
   signature?: string | undefined;
-  /** Set if this process has made it. */
+  /** The sizes of the blobs, if this process wrote the backup. */
   readonly written?: PartSizes;
 }
 
-/** All that is derived from the entries. */
-interface Sorted {
+/** The views that are computed from the catalog's entries, and cached until an entry changes. */
+interface CatalogViews {
   readonly histories: readonly History<BackupRecord>[];
   ofAllKeys?: readonly History<BackupRecord>[];
   readonly own: History<BackupRecord> | undefined;
@@ -29,15 +29,12 @@ interface Sorted {
   readonly problems: readonly Problem[];
 }
 
-/**
- * What an agent knows of its target. A backup is read once, and again only if the listing shows a change of its blobs. So one more backup
- * takes as many requests with a thousand others as with none.
- */
+/** A backup agent's in-memory index of the backups in its target. A manifest is read once, and again only if a listing shows that the backup's blobs changed. So a new backup costs the same number of requests however many others exist. */
 export class BackupCatalog {
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries = new Map<string, CatalogEntry>();
   #running: RunningCluster | undefined;
   #isLoaded = false;
-  #cached: Sorted | undefined;
+  #cachedViews: CatalogViews | undefined;
   #refreshing: Promise<unknown> = Promise.resolve();
 
   constructor(private readonly dependencies: { readonly repository: BackupRepository }) {}
@@ -52,49 +49,49 @@ export class BackupCatalog {
   }
 
   get histories(): readonly History<BackupRecord>[] {
-    return this.#sorted.histories;
+    return this.#views.histories;
   }
 
-  /** The same with the backups of other keys. They show a stranger in the target, and a rollback from before a key was replaced. */
+  /** Like `histories`, but including backups that are encrypted with other keys. Those can reveal an unrelated cluster in the target, or a rollback from before a key rotation. */
   get historiesOfAllKeys(): readonly History<BackupRecord>[] {
-    const sorted = this.#sorted;
-    const others = sorted.problems.flatMap(({ unverified }) => unverified ?? []);
-    if (others.length === 0) return sorted.histories;
-    return (sorted.ofAllKeys ??= historiesOf(
-      [...sorted.histories.flatMap(({ made }) => made), ...others],
+    const views = this.#views;
+    const others = views.problems.flatMap(({ unverified }) => unverified ?? []);
+    if (others.length === 0) return views.histories;
+    return (views.ofAllKeys ??= historiesOf(
+      [...views.histories.flatMap(({ made }) => made), ...others],
       this.#running,
     ));
   }
 
-  /** The history of the running cluster. Until `follow` has named that, the one that a restore would take. */
+  /** The history of the running cluster. Until `setRunningCluster` is called, the history that a restore would choose. */
   get own(): History<BackupRecord> | undefined {
-    return this.#sorted.own;
+    return this.#views.own;
   }
 
-  /** The backups that were made of the own history and have their data, oldest first. */
+  /** The usable backups of `ownHistory`, without inherited ones, oldest first. */
   get backups(): readonly BackupRecord[] {
-    return this.#sorted.backups;
+    return this.#views.backups;
   }
 
   /** The newest of `backups` that has a complete chain. */
   get newestRestorable(): BackupRecord | undefined {
-    return this.#sorted.newestRestorable;
+    return this.#views.newestRestorable;
   }
 
-  /** Pieces of the own history that a merged backup has replaced. `backups` and `histories` leave them out. */
+  /** Segments of `ownHistory` that a merged backup has replaced. `backups` and `histories` leave them out. */
   get covered(): ReadonlySet<BackupRecord> {
-    return this.#sorted.covered;
+    return this.#views.covered;
   }
 
   /** The backups that can't be used, by id. */
   get problems(): readonly Problem[] {
-    return this.#sorted.problems;
+    return this.#views.problems;
   }
 
   /**
-   * Finds backups that others have added, changed or removed.
+   * Lists the target, to find backups that other processes have added, changed or removed.
    *
-   * @param retriesUnreadable Also reads those again that the store has refused. A listing may not show that the cause is gone.
+   * @param retriesUnreadable Also rereads the backups that the store refused before. A listing may not show that the cause is gone.
    * @returns The problems that are new.
    * @throws {BlobStoreError}
    */
@@ -105,19 +102,23 @@ export class BackupCatalog {
     return refreshed;
   }
 
-  /** @param running `undefined`: it is unknown again, because another agent looks after it. */
+  /**
+   * Sets the cluster that is being backed up.
+   *
+   * @param running `undefined` if it is no longer known, because another agent backs it up.
+   */
   follow(running: RunningCluster | undefined): void {
     this.#running = running;
-    this.#cached = undefined;
+    this.#cachedViews = undefined;
   }
 
   /** Adds a backup that was just made. */
   add(manifest: Manifest): void {
     const written = this.dependencies.repository.sizesOf(manifest);
-    this.#set(manifest.id, { record: recordOf(manifest), written });
+    this.#set(manifest.id, { record: toRecord(manifest), written });
   }
 
-  /** Notes that reading a backup has shown corruption which no listing shows. */
+  /** Records corruption that was found by reading a backup, and that a listing can't show. */
   distrust(record: BackupRecord, error: Problem["error"]): void {
     const entry = this.#entries.get(record.id);
     if (entry !== undefined)
@@ -132,7 +133,7 @@ export class BackupCatalog {
   /** Makes the next `refresh` read all backups again. */
   forgetAll(): void {
     this.#entries.clear();
-    this.#cached = undefined;
+    this.#cachedViews = undefined;
   }
 
   async remove(backup: BackupRecord): Promise<void> {
@@ -142,7 +143,7 @@ export class BackupCatalog {
 
   async #refresh(retriesUnreadable: boolean): Promise<readonly Problem[]> {
     // Backups that this process adds meanwhile may be missing from the listing.
-    const before = [...this.#entries.keys()];
+    const idsBefore = [...this.#entries.keys()];
     const isKnown = (id: string, listed: ListedBackup): boolean => {
       const entry = this.#entries.get(id);
       if (entry === undefined) return false;
@@ -152,37 +153,37 @@ export class BackupCatalog {
       return entry.signature === signatureOf(listed);
     };
     const { listing, manifests, problems } = await this.dependencies.repository.loadAll(() => false, isKnown);
-    const fresh = problems.filter(({ id }) => this.#entries.get(id)?.problem === undefined);
-    for (const id of before) if (!listing.has(id)) this.#set(id, undefined);
-    const read = new Map<string, Entry>(manifests.map((one) => [one.id, { record: recordOf(one) }]));
+    const newProblems = problems.filter(({ id }) => this.#entries.get(id)?.problem === undefined);
+    for (const id of idsBefore) if (!listing.has(id)) this.#set(id, undefined);
+    const loadedEntries = new Map<string, CatalogEntry>(manifests.map((manifest) => [manifest.id, { record: toRecord(manifest) }]));
     for (const { id, error, manifest, unverified } of problems) {
-      const record = read.get(id)?.record;
-      read.set(id, {
+      const record = loadedEntries.get(id)?.record;
+      loadedEntries.set(id, {
         record,
-        problem: { id, error, manifest: manifest && record, unverified: unverified && recordOf(unverified) },
+        problem: { id, error, manifest: manifest && record, unverified: unverified && toRecord(unverified) },
       });
     }
-    for (const [id, entry] of read) this.#set(id, { ...entry, signature: signatureOf(listing.get(id)!) });
+    for (const [id, entry] of loadedEntries) this.#set(id, { ...entry, signature: signatureOf(listing.get(id)!) });
     this.#isLoaded = true;
-    return fresh;
+    return newProblems;
   }
 
-  #set(id: string, entry: Entry | undefined): void {
+  #set(id: string, entry: CatalogEntry | undefined): void {
     if (entry === undefined) this.#entries.delete(id);
     else this.#entries.set(id, entry);
-    this.#cached = undefined;
+    this.#cachedViews = undefined;
   }
 
-  get #sorted(): Sorted {
-    return (this.#cached ??= sorted([...this.#entries.values()], this.#running));
+  get #views(): CatalogViews {
+    return (this.#cachedViews ??= computeViews([...this.#entries.values()], this.#running));
   }
 }
 
-function sorted(entries: readonly Entry[], running: RunningCluster | undefined): Sorted {
+function computeViews(entries: readonly CatalogEntry[], running: RunningCluster | undefined): CatalogViews {
   const records = entries.flatMap(({ record }) => record ?? []);
-  const all = entries.flatMap(({ problem }) => problem ?? []);
-  const spoiled = spoiledIn({ problems: all });
-  const covered = coveredIn(records, spoiled);
+  const allProblems = entries.flatMap(({ problem }) => problem ?? []);
+  const unusableIds = spoiledIn({ problems: allProblems });
+  const covered = coveredIn(records, unusableIds);
   const histories = historiesOf(
     records.filter((record) => !covered.has(record)),
     running,
@@ -193,7 +194,7 @@ function sorted(entries: readonly Entry[], running: RunningCluster | undefined):
       : branchesOf(histories, running.lineage).findLast(
           ({ branch }) => branch.rollbacks === running.branch.rollbacks,
         );
-  const backups = (own?.made ?? []).filter(({ id }) => !spoiled.has(id));
+  const backups = (own?.made ?? []).filter(({ id }) => !unusableIds.has(id));
   const streams = new Set(own?.backups.map(({ stream }) => stream?.id));
   return {
     histories,
@@ -201,12 +202,12 @@ function sorted(entries: readonly Entry[], running: RunningCluster | undefined):
     backups,
     newestRestorable: [...linksOf(backups).values()].at(-1)?.backup,
     covered: new Set([...covered].filter(({ stream }) => streams.has(stream?.id))),
-    problems: all
+    problems: allProblems
       .filter(({ manifest }) => manifest === undefined || !covered.has(manifest))
       .sort((one, other) => (one.id < other.id ? -1 : 1)),
   };
 }
 
-function recordOf({ marks: _marks, members: _members, ...record }: Manifest): BackupRecord {
+function toRecord({ marks: _marks, members: _members, ...record }: Manifest): BackupRecord {
   return record;
 }

@@ -8,17 +8,21 @@ const KEY_BYTES = 32;
 /** The maximum size of a key file: that of a thousand keys. */
 const FILE_BYTES_MAX = 64 * 1024;
 const HEX_KEY = /^[0-9a-f]{64}$/i;
-const OTHERS = 0o077;
-/** For files of root, whose group may read them: Kubernetes mounts secrets like this for other users. */
-const OTHERS_OF_ROOTS = 0o037;
+/** The permission bits of the group and of other users. */
+const GROUP_AND_OTHER_BITS = 0o077;
+/** The forbidden bits for a file owned by root. Its group may read it, because Kubernetes mounts secrets that way for non-root users. */
+const FORBIDDEN_BITS_IF_ROOT_OWNS = 0o037;
 
-/** The encryption key of backups: 32 bytes in a file that isn't stored with the backups. It knows the keys that it has replaced. */
+/** The encryption key of backups: 32 bytes in a file that isn't stored with the backups. It also carries the former keys from before a rotation. */
 export class BackupKey {
   readonly #bytes: Uint8Array;
   /** Identifies the key without revealing it: the beginning of a hash. */
   readonly id: string;
 
-  /** @param bytes 32. @param former They only decrypt. */
+  /**
+   * @param bytes Exactly 32 bytes.
+   * @param formerKeys Keys that are used only to decrypt.
+   */
   constructor(
     bytes: Uint8Array,
     private readonly former: readonly BackupKey[] = [],
@@ -50,7 +54,12 @@ export class BackupKey {
     return BackupKey.fromContent(content, path);
   }
 
-  /** @param path For messages. @throws {KeyFileError} The content is no key. */
+  /**
+   * Parses the content of a key file.
+   *
+   * @param path Only for error messages.
+   * @throws {KeyFileError} The content is not a key.
+   */
   static fromContent(content: Buffer, path: string): BackupKey {
     if (content.length === KEY_BYTES) return new BackupKey(content);
     const lines = editedText(content)
@@ -68,11 +77,11 @@ export class BackupKey {
       );
     }
     // If a mistyped first line were skipped, new backups would get the key that it is to replace.
-    const bad = lines.findIndex((line) => line !== "" && !HEX_KEY.test(line));
-    if (bad >= 0)
+    const badLineIndex = lines.findIndex((line) => line !== "" && !HEX_KEY.test(line));
+    if (badLineIndex >= 0)
       throw new KeyFileError(
         path,
-        `its line ${bad + 1} is neither a key of 64 hexadecimal digits nor a comment that begins with #`,
+        `its line ${badLineIndex + 1} is neither a key of 64 hexadecimal digits nor a comment that begins with #`,
       );
     return new BackupKey(
       first,
@@ -101,5 +110,5 @@ export function isPrivate(
   mode: number,
   { owner, user }: { readonly owner: number; readonly user: number },
 ): boolean {
-  return (mode & (owner === 0 && user !== 0 ? OTHERS_OF_ROOTS : OTHERS)) === 0;
+  return (mode & (owner === 0 && user !== 0 ? FORBIDDEN_BITS_IF_ROOT_OWNS : GROUP_AND_OTHER_BITS)) === 0;
 }

@@ -16,7 +16,7 @@ import type { BlobUnreadableError } from "./blobs/errors";
 import { inParallel } from "./in-parallel";
 import { CLUSTER_NAME } from "./manifest";
 
-/** In bytes; `undefined`: the backup has no such blob. */
+/** The size of each blob of a backup, in bytes. `undefined` means that the backup has no such blob. */
 export type PartSizes = Readonly<Partial<Record<Part, number>>>;
 
 /** The blobs in the directory of one backup. */
@@ -26,10 +26,12 @@ export interface ListedBackup
   refusal?: BlobUnreadableError;
 }
 
+/** A directory of segments, as a listing shows it. See `segment-directories.ts`. */
 export interface ListedFolder {
   readonly name: string;
-  /** The blobs that say that it is open, and then its floors. */
+  /** Its marker blobs: first those that mark it as open, then its floor markers. */
   readonly notes: readonly BlobInfo[];
+  /** The lowest number that a backup in this directory can still have. */
   readonly floor: number;
   readonly backups: readonly ListedBackup[];
 }
@@ -41,46 +43,50 @@ export interface ClusterListing {
 }
 
 /**
- * Merges move changes from single pieces to merged ones, and on to lasting backups. Listed in that order, none is missed on its way.
+ * Lists all backups of a cluster. Merging moves changes from single segments to merged segments, and from there to permanent backups. Listing them in that order misses no change that moves during the listing.
  *
  * @throws {BlobStoreError}
  */
 export async function listCluster(store: BlobStore, cluster: string): Promise<ClusterListing> {
-  const open = new Map<string, BlobInfo[]>();
-  const notesOf = (name: string): BlobInfo[] => open.getOrInsert(name.split("/")[2]!, []);
-  for await (const blob of store.list(`${cluster}/${OPEN}/`, (refusal) => notesOf(refusal.blob)))
-    notesOf(blob.name).push(blob);
-  // Where it costs nothing, a directory is found even if its notes are lost.
+  const markersByDirectory = new Map<string, BlobInfo[]>();
+  const markersOf = (name: string): BlobInfo[] => markersByDirectory.getOrInsert(name.split("/")[2]!, []);
+  for await (const blob of store.list(`${cluster}/${OPEN}/`, (refusal) => markersOf(refusal.blob)))
+    markersOf(blob.name).push(blob);
+  // In a store without delete markers a full listing is cheap, and finds a directory even if its marker blobs are lost.
   if (store.hasNoMarkers === true)
-    for await (const { name } of store.list(`${cluster}/${PIECES}/`, (refusal) => notesOf(refusal.blob)))
-      if (partsOfName(name) !== undefined) notesOf(name);
+    for await (const { name } of store.list(`${cluster}/${PIECES}/`, (refusal) => markersOf(refusal.blob)))
+      if (partsOfName(name) !== undefined) markersOf(name);
   const listAll = (isMerged: boolean): Promise<ListedFolder[]> =>
     inParallel(
-      [...open].filter(([name]) => name.includes("-merged-") === isMerged),
-      ([name, notes]) => listFolder(store, cluster, name, notes),
+      [...markersByDirectory].filter(([name]) => name.includes("-merged-") === isMerged),
+      ([name, markers]) => listFolder(store, cluster, name, markers),
     );
   const folders = [...(await listAll(false)), ...(await listAll(true))];
-  const lasting = await inParallel(ID_PREFIXES, (prefix) => listBackups(store, `${cluster}/${prefix}`));
+  const permanent = await inParallel(ID_PREFIXES, (prefix) => listBackups(store, `${cluster}/${prefix}`));
   const backups = new Map<string, ListedBackup>();
-  // A person may have copied a piece out of its directory.
-  for (const backup of [...lasting.flat(), ...folders.flatMap((folder) => folder.backups)])
+  // An operator may have copied a segment out of its directory.
+  for (const backup of [...permanent.flat(), ...folders.flatMap((folder) => folder.backups)])
     if (backups.get(backup.id)?.manifest === undefined) backups.set(backup.id, backup);
   return { backups, folders };
 }
 
-/** @throws {BlobStoreError} */
+/**
+ * Lists one directory of segments, from its floor on.
+ *
+ * @throws {BlobStoreError}
+ */
 export async function listFolder(
   store: BlobStore,
   cluster: string,
   name: string,
-  openNotes: readonly BlobInfo[] = [],
+  openMarkers: readonly BlobInfo[] = [],
 ): Promise<ListedFolder> {
   const prefix = `${cluster}/${folderPath(name)}`;
   const floors: BlobInfo[] = [];
   for await (const blob of store.list(`${prefix}${FLOOR}`, () => undefined)) floors.push(blob);
   const floor = Number(floors.at(-1)?.name.slice(prefix.length + FLOOR.length)) || 0;
   const backups = await listBackups(store, prefix, `${prefix}${numberText(floor)}`);
-  return { name, notes: [...openNotes, ...floors], floor, backups };
+  return { name, notes: [...openMarkers, ...floors], floor, backups };
 }
 
 /** Finds the backups and the unfinished data below a prefix. @throws {BlobStoreError} */
@@ -92,11 +98,11 @@ export async function listBackups(
   const listed = new Map<string, ListedBackup>();
   const backupOf = ({ id, path, number }: BackupName): ListedBackup =>
     listed.getOrInsert(path, { id, path, number });
-  const skipped = (refusal: BlobUnreadableError): void => {
+  const onUnreadable = (refusal: BlobUnreadableError): void => {
     const name = partsOfName(refusal.blob);
     if (name !== undefined) backupOf(name).refusal = refusal;
   };
-  for await (const blob of store.list(prefix, skipped, { startAfter })) {
+  for await (const blob of store.list(prefix, onUnreadable, { startAfter })) {
     const name = partsOfName(blob.name);
     if (name?.part !== undefined) backupOf(name)[name.part] = blob;
   }
@@ -116,36 +122,36 @@ export function signatureOf(listed: ListedBackup): string {
 }
 
 /**
- * Names the clusters that have backups in a store, in order.
+ * Returns the sorted names of the clusters that have backups in a store.
  *
- * @param skipped Is told of each directory that can't be read, and that may be another cluster's.
- * @throws {BlobStoreError} Also if such a directory is all that there is.
+ * @param onSkipped Called for each unreadable directory, which may belong to another cluster.
+ * @throws {BlobStoreError} Also if the store has nothing but such directories.
  */
 export async function clustersIn(
   store: BlobStore,
-  skipped: (reason: string) => void = () => undefined,
+  onSkipped: (reason: string) => void = () => undefined,
 ): Promise<readonly string[]> {
   const clusters = new Set<string>();
-  const unopened = new Set<string>();
-  const closed: BlobUnreadableError[] = [];
-  const refused = (error: BlobUnreadableError): void => {
+  const unlistedDirectories = new Set<string>();
+  const unreadable: BlobUnreadableError[] = [];
+  const onUnreadable = (error: BlobUnreadableError): void => {
     const { blob } = error;
     const cluster = partsOfName(blob)?.cluster;
     if (cluster !== undefined) clusters.add(cluster);
-    else if (!blob.includes("/")) closed.push(error);
+    else if (!blob.includes("/")) unreadable.push(error);
   };
-  for await (const { name } of store.list("", refused, { foundFolder: (folder) => unopened.add(folder) })) {
+  for await (const { name } of store.list("", onUnreadable, { foundFolder: (folder) => unlistedDirectories.add(folder) })) {
     const parts = partsOfName(name);
     if (parts?.part === "manifest") clusters.add(parts.cluster);
   }
   await inParallel(
-    [...unopened].filter((folder) => CLUSTER_NAME.test(folder)),
+    [...unlistedDirectories].filter((folder) => CLUSTER_NAME.test(folder)),
     async (folder) => {
       const { backups } = await listCluster(store, folder);
       if (backups.values().some(({ manifest }) => manifest !== undefined)) clusters.add(folder);
     },
   );
-  if (clusters.size === 0 && closed.length > 0) throw closed[0]!;
-  for (const { message } of closed) skipped(message);
+  if (clusters.size === 0 && unreadable.length > 0) throw unreadable[0]!;
+  for (const { message } of unreadable) onSkipped(message);
   return [...clusters].toSorted();
 }

@@ -1,5 +1,5 @@
 /**
- * The names of a cluster's blobs. `piece-folders.ts` explains the directories.
+ * The names of a cluster's blobs. `segment-directories.ts` explains the directories.
  *
  *   CLUSTER/ID/PART                     a backup that stays until retention removes it
  *   CLUSTER/pieces/FOLDER/NNNN-ID/PART  a backup that waits for a merge
@@ -27,7 +27,7 @@ export interface BackupName {
   readonly id: string;
   /** The backup's directory below that of the cluster. */
   readonly path: string;
-  /** Its place in a directory of pieces. */
+  /** The backup's sequence number in a directory of segments. */
   readonly number: number | undefined;
   readonly part: Part | undefined;
 }
@@ -40,12 +40,12 @@ export function partsOfName(name: string): BackupName | undefined {
   return { cluster, id, path, number: number === undefined ? undefined : Number(number), part };
 }
 
-/** The path of a directory of pieces, with a slash at its end. */
+/** Returns the path of a directory of segments, with a trailing slash. */
 export function folderPath(folder: string): string {
   return `${PIECES}/${folder}/`;
 }
 
-/** Numbers of one length sort like their names. */
+/** Pads a sequence number with zeros, so that names sort in numeric order. */
 export function numberText(number: number): string {
   return `${number}`.padStart(NUMBER_DIGITS, "0");
 }

@@ -20,10 +20,14 @@ export function byAge(one: BackupRecord, other: BackupRecord): number {
   );
 }
 
-/** @param backups Of one history, oldest first. */
+/**
+ * Finds neighbouring backups whose times contradict their order.
+ *
+ * @param backups The backups of one history, oldest first.
+ */
 export function clockJumps<B extends BackupRecord>(backups: readonly B[]): ClockJump<B>[] {
-  return backups.flatMap((after, at) => {
-    const before = backups[at - 1];
+  return backups.flatMap((after, index) => {
+    const before = backups[index - 1];
     return before === undefined || before.createdAt - after.createdAt <= SKEW_MS ? [] : [{ before, after }];
   });
 }

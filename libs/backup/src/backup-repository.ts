@@ -48,7 +48,7 @@ export interface RepositoryProgress {
   readonly phase: "write" | "verify";
   /** Stored bytes. */
   readonly bytes: number;
-  /** The part of this phase that is done, from 0 to 1. Only whoever knows the source can add it. */
+  /** The fraction of this phase that is done, from 0 to 1. The repository doesn't know the total, so only a caller that knows the source sets it. */
   readonly share?: number;
 }
 
@@ -56,45 +56,45 @@ export interface RepositoryProgress {
 export interface RepositoryProblem<B extends BackupRecord = Manifest> {
   readonly id: string;
   readonly error: BackupDamagedError | BackupFormatError | BackupKeyError | BackupUnreadableError;
-  /** Set if its data are at fault. */
+  /** The backup's manifest, if that is intact and the problem is in the data. */
   readonly manifest?: B | undefined;
-  /** The manifest of a backup with another key. Nothing vouches for it, so it may cause a warning, but no restore or removal. */
+  /** The manifest of a backup that is encrypted with another key. It can't be authenticated, so it may cause a warning, but never a restore or a removal. */
   readonly unverified?: B | undefined;
 }
 
 export interface RepositoryContents {
-  /** All that could be read, also of backups with a problem. */
+  /** All manifests that could be read, including those of backups with a problem. */
   readonly manifests: readonly Manifest[];
   readonly problems: readonly RepositoryProblem[];
   /** The ids of data without a manifest: of a backup that is being written or removed, has failed, or has lost its manifest. */
   readonly unfinished: readonly string[];
-  /** The directories that were opened for a piece, and show no trace of one. */
+  /** The directories that are marked as open for segments, but show no trace of any segment. */
   readonly emptyFolders?: readonly string[] | undefined;
 }
 
-/** How a backup is stored. */
+/** Options for storing a backup. */
 export interface Storing {
-  /** A small backup is not read back, so it takes only two requests. The caller must read it later. It implies `awaitsMerge`. */
+  /** Skips reading a small backup back, so that it takes only two requests. The caller must verify it later. Implies `awaitsMerge`. */
   readonly isUrgent?: boolean;
-  /** It will soon be merged and removed, so it goes into a directory of pieces. */
+  /** The backup will soon be merged and removed, so it goes into a directory of segments. */
   readonly awaitsMerge?: boolean;
-  /** Names the key for it. Default: the first one. */
+  /** Selects the encryption key. The default is the first key of the key file. */
   readonly encryption?: Manifest["encryption"];
 }
 
-/** Enough to find a backup's blobs. */
-type Located = Pick<Manifest, "id" | "path">;
+/** The fields that are needed to find a backup's blobs. */
+type BackupRef = Pick<Manifest, "id" | "path">;
 
-/** Nothing is set for a backup that was removed meanwhile. */
-interface Loaded {
+/** The result of loading one backup. Both fields are unset if it was removed meanwhile. */
+interface LoadResult {
   readonly manifest?: Manifest;
   readonly problem?: RepositoryProblem | undefined;
 }
 
-/** An urgent backup of more stored bytes is read back all the same: it is late anyway. */
+/** An urgent backup that is larger than this is still read back, because it is late anyway. */
 const URGENT_BYTES_MAX = 16 * 1024 * 1024;
-/** A backup tells its progress after so many bytes of rows. */
-const NOTICE_BYTES = 1024 * 1024;
+/** Progress is reported after every this many bytes of rows. */
+const PROGRESS_INTERVAL_BYTES = 1024 * 1024;
 /** Unfinished data is deleted after this many milliseconds. */
 const ORPHAN_MS = 24 * 60 * 60 * 1000;
 
@@ -105,16 +105,16 @@ const ORPHAN_MS = 24 * 60 * 60 * 1000;
 export class BackupRepository {
   /** May be replaced while no call is running. */
   key: BackupKey | undefined;
-  readonly #folders: PieceFolders;
-  /** The last backup that could not be written into a directory. Its writer knows no path with which to remove it. */
-  #failed: Located | undefined;
+  readonly #segmentDirectories: PieceFolders;
+  /** The last backup whose write into a directory of segments failed. It is kept because the caller doesn't know the path that `remove` needs. */
+  #lastFailedWrite: BackupRef | undefined;
 
   constructor(
     private readonly options: BackupRepositoryOptions,
     private readonly dependencies: { readonly store: BlobStore },
   ) {
     this.key = options.key;
-    this.#folders = new PieceFolders(options.cluster, dependencies.store);
+    this.#segmentDirectories = new PieceFolders(options.cluster, dependencies.store);
   }
 
   /** The name of the cluster whose backups these are. */
@@ -140,16 +140,16 @@ export class BackupRepository {
     if (!ID_PREFIXES.includes(id[0]!)) throw new BackupDamagedError(id, "the clock is past the year 2999");
     if (!(awaitsMerge ?? head.isUrgent))
       return await this.#write({ ...head, path: undefined }, chunks, end, progress);
-    return await this.#folders.add(head, (path) =>
+    return await this.#segmentDirectories.add(head, (path) =>
       this.#write({ ...head, path }, chunks, end, progress).catch((error: unknown) => {
-        this.#failed = { id, path };
+        this.#lastFailedWrite = { id, path };
         throw error;
       }),
     );
   }
 
   async #write(
-    { isUrgent = false, encryption, ...head }: BackupHead & Storing & Located,
+    { isUrgent = false, encryption, ...head }: BackupHead & Storing & BackupRef,
     chunks: AsyncIterable<Uint8Array>,
     end: () => Promise<BackupEnd> | BackupEnd,
     progress: (progress: RepositoryProgress) => void,
@@ -157,10 +157,10 @@ export class BackupRepository {
     const { store } = this.dependencies;
     const { id, path } = head;
     const key = keyOf({ id, encryption }, this.key);
-    const wrote = (): void => progress({ phase: "write", bytes: counted.bytes });
+    const reportWritten = (): void => progress({ phase: "write", bytes: counted.bytes });
     // At a low rate, minutes pass until the first frames are stored. Watchdogs must not take that for a standstill.
-    const counted: CountedBytes = new CountedBytes(encodeData({ id, key }, noticed(chunks, wrote)), wrote);
-    await store.write(this.#name(head, "data"), counted, { isUrgent });
+    const counted: HashingStream = new HashingStream(encodeData({ id, key }, withProgress(chunks, reportWritten)), reportWritten);
+    await store.write(this.#blobName(head, "data"), counted, { isUrgent });
     const manifest: Manifest = {
       ...head,
       ...(await end()),
@@ -175,7 +175,7 @@ export class BackupRepository {
     decodeManifest(id, encoded, key);
     if (!isUrgent || counted.bytes > URGENT_BYTES_MAX)
       await this.verify(manifest, (bytes) => progress({ phase: "verify", bytes }));
-    await store.write(this.#name(head, "manifest"), each([encoded]), { isUrgent });
+    await store.write(this.#blobName(head, "manifest"), toAsyncIterable([encoded]), { isUrgent });
     return manifest;
   }
 
@@ -188,29 +188,28 @@ export class BackupRepository {
   }
 
   /**
-   * All backups in the order of their histories. `covered` has the pieces that were merged and wait for their removal, which the other
-   * fields leave out.
+   * Lists all backups, ordered by history. `covered` has the segments that were merged and wait for removal. The other fields leave those out.
    *
-   * @param wantsMarks The marks of a month of continuous backup take hundreds of MiB. Default: all are kept.
+   * @param wantsTimestamps Chooses the manifests that keep all their timestamps. Those of a month of continuous backup take hundreds of MiB. By default all are kept.
    * @throws {BlobStoreError}
    */
-  async list(wantsMarks: WantsMarks = () => true): Promise<
+  async list(wantsTimestamps: WantsMarks = () => true): Promise<
     RepositoryContents & {
       readonly histories: readonly History<Manifest>[];
       readonly covered: readonly Manifest[];
     }
   > {
-    const all = await this.loadAll(wantsMarks);
-    const covered = coveredIn(all.manifests, spoiledIn(all));
-    const histories = historiesOf(all.manifests.filter((manifest) => !covered.has(manifest)));
-    const problems = all.problems.filter(({ manifest }) => manifest === undefined || !covered.has(manifest));
+    const contents = await this.loadAll(wantsTimestamps);
+    const covered = coveredIn(contents.manifests, spoiledIn(contents));
+    const histories = historiesOf(contents.manifests.filter((manifest) => !covered.has(manifest)));
+    const problems = contents.problems.filter(({ manifest }) => manifest === undefined || !covered.has(manifest));
     return {
       manifests: histories.flatMap(({ made }) => made),
       problems,
       histories,
       covered: [...covered],
-      unfinished: all.unfinished,
-      emptyFolders: all.emptyFolders,
+      unfinished: contents.unfinished,
+      emptyFolders: contents.emptyFolders,
     };
   }
 
@@ -222,13 +221,13 @@ export class BackupRepository {
    * @throws {BlobStoreError}
    */
   async loadAll(
-    wantsMarks: WantsMarks,
+    wantsTimestamps: WantsMarks,
     isKnown: (id: string, listed: ListedBackup) => boolean = () => false,
   ): Promise<RepositoryContents & { readonly listing: ReadonlyMap<string, ListedBackup> }> {
-    const loaded = new Array<Loaded>();
+    const loaded = new Array<LoadResult>();
     const tried = new Set<string>();
     for (;;) {
-      const { backups: listing, folders } = await this.#folders.list();
+      const { backups: listing, folders } = await this.#segmentDirectories.list();
       const emptyFolders = folders.flatMap(({ name, floor, backups }) =>
         floor + backups.length === 0 ? name : [],
       );
@@ -236,18 +235,18 @@ export class BackupRepository {
         manifest || refusal ? [] : id,
       );
       for (const id of unfinished) listing.delete(id);
-      const wanted = [...listing].filter(([id, listed]) => !tried.has(id) && !isKnown(id, listed));
-      for (const [id] of wanted) tried.add(id);
+      const toLoad = [...listing].filter(([id, listed]) => !tried.has(id) && !isKnown(id, listed));
+      for (const [id] of toLoad) tried.add(id);
       let failures = 0;
-      const round = await inParallel(wanted, ([id, listed]) =>
-        this.#load(listed, wantsMarks).catch((error: unknown): Loaded => {
+      const results = await inParallel(toLoad, ([id, listed]) =>
+        this.#load(listed, wantsTimestamps).catch((error: unknown): LoadResult => {
           // A server may fail for a single object. The next listing shows whether it works otherwise.
           if (!(error instanceof BlobStoreError) || (failures += 1) >= REQUESTS_AT_ONCE) throw error;
           return { problem: { id, error: new BackupUnreadableError(id, error.message, error) } };
         }),
       );
-      pushAll(loaded, round);
-      if (failures > 0 || round.some(({ manifest, problem }) => !manifest && !problem)) continue;
+      pushAll(loaded, results);
+      if (failures > 0 || results.some(({ manifest, problem }) => !manifest && !problem)) continue;
       const manifests = loaded.flatMap(({ manifest }) => manifest ?? []).filter(({ id }) => listing.has(id));
       const problems = loaded.flatMap(({ problem }) => problem ?? []).filter(({ id }) => listing.has(id));
       return { listing, manifests, problems, unfinished, emptyFolders };
@@ -255,28 +254,28 @@ export class BackupRepository {
   }
 
   /** Whether a backup has a manifest that can be used. @throws {BlobStoreError} */
-  async has(backup: Located): Promise<boolean> {
+  async has(backup: BackupRef): Promise<boolean> {
     try {
-      await this.#manifest(backup);
+      await this.#readManifest(backup);
       return true;
     } catch (error) {
-      if (error instanceof BlobMissingError || isAboutBackup(error)) return false;
+      if (error instanceof BlobMissingError || isBackupProblem(error)) return false;
       throw error;
     }
   }
 
   /**
-   * Reads a manifest with all its marks.
+   * Reads a manifest with all its timestamps.
    *
-   * @param backup An id alone takes a listing.
+   * @param backup A bare id costs an extra listing.
    * @throws {NoSuchBackupError} Also throws the errors of a corrupt or unreadable manifest.
    */
-  async find(backup: Located | string): Promise<Manifest> {
+  async find(backup: BackupRef | string): Promise<Manifest> {
     const id = typeof backup === "string" ? backup : backup.id;
     if (!isBackupId(id)) throw new NoSuchBackupError(`"${id}" is not the name of a backup`);
     try {
-      const located = typeof backup === "string" ? (await this.#folders.list()).backups.get(id) : backup;
-      return await this.#manifest(located ?? { id });
+      const located = typeof backup === "string" ? (await this.#segmentDirectories.list()).backups.get(id) : backup;
+      return await this.#readManifest(located ?? { id });
     } catch (error) {
       if (!(error instanceof BlobMissingError)) throw error;
       const { cluster } = this.options;
@@ -306,8 +305,8 @@ export class BackupRepository {
     if (encryption === undefined && key !== undefined) throw notEncrypted(id);
     if (encryption !== undefined && key === undefined)
       throw new BackupKeyError(id, "it is encrypted: give its key as --encryption-key-file");
-    const counted = new CountedBytes(
-      fetched ? each(await fetched) : this.#stored(manifest),
+    const counted = new HashingStream(
+      fetched ? toAsyncIterable(await fetched) : this.#readData(manifest),
       progress,
       data.bytes,
       id,
@@ -317,16 +316,20 @@ export class BackupRepository {
       throw new BackupDamagedError(id, "its data doesn't match its manifest");
   }
 
-  /** Fetches the data of a small backup for {@link read}, which checks them. @throws As `read`. */
+  /**
+   * Fetches the data of a small backup into memory, for {@link read}, which checks it.
+   *
+   * @throws The same errors as `read`.
+   */
   async fetch(manifest: BackupRecord): Promise<readonly Uint8Array[]> {
-    const pieces: Uint8Array[] = [];
+    const chunks: Uint8Array[] = [];
     let bytes = 0;
-    for await (const piece of this.#stored(manifest)) {
-      pieces.push(piece);
-      bytes += piece.length;
+    for await (const chunk of this.#readData(manifest)) {
+      chunks.push(chunk);
+      bytes += chunk.length;
       if (bytes > manifest.data.bytes) break;
     }
-    return pieces;
+    return chunks;
   }
 
   /** Reads and checks the whole backup. @throws As {@link read}. */
@@ -335,18 +338,22 @@ export class BackupRepository {
   }
 
   /** Deletes the manifest first, so the backup stops existing at once. */
-  async remove(backup: Located & Partial<Pick<Manifest, "formatVersion">>): Promise<void> {
+  async remove(backup: BackupRef & Partial<Pick<Manifest, "formatVersion">>): Promise<void> {
     const { store } = this.dependencies;
-    const located = backup.id === this.#failed?.id ? this.#failed : backup;
-    await store.delete(this.#name(located, "manifest"));
-    await store.delete(this.#name(located, "data"));
-    if ((backup.formatVersion ?? BACKUP_FORMAT) <= 2) await store.delete(this.#name(located, "lineage"));
-    if (located.path !== undefined) this.#folders.removed(located.path);
+    const located = backup.id === this.#lastFailedWrite?.id ? this.#lastFailedWrite : backup;
+    await store.delete(this.#blobName(located, "manifest"));
+    await store.delete(this.#blobName(located, "data"));
+    if ((backup.formatVersion ?? BACKUP_FORMAT) <= 2) await store.delete(this.#blobName(located, "lineage"));
+    if (located.path !== undefined) this.#segmentDirectories.removed(located.path);
   }
 
-  /** Lets listings skip the backups that were removed since the last listing. @throws {BlobStoreError} */
+  /**
+   * Updates the floor markers, so that listings skip the backups that were removed since the last listing.
+   *
+   * @throws {BlobStoreError}
+   */
   tidy(): Promise<void> {
-    return this.#folders.tidy();
+    return this.#segmentDirectories.tidy();
   }
 
   /**
@@ -358,40 +365,40 @@ export class BackupRepository {
   async sweep(now: number): Promise<number> {
     const { store } = this.dependencies;
     const { cluster } = this.options;
-    const listing = [...(await this.#folders.list()).backups.values()];
+    const listing = [...(await this.#segmentDirectories.list()).backups.values()];
     const blobsOf = ({ data, lineage, manifest }: ListedBackup) =>
       [data ?? [], lineage ?? [], manifest ?? []].flat();
     // The clocks of the store and this process may differ. Data is old only if both say so.
-    const today = Math.min(now, maxOf([0, ...listing.flatMap(blobsOf).map(({ modifiedAt }) => modifiedAt)]));
+    const safeNow = Math.min(now, maxOf([0, ...listing.flatMap(blobsOf).map(({ modifiedAt }) => modifiedAt)]));
     let swept = await store.sweep(ORPHAN_MS, cluster, (name) => partsOfName(name)?.cluster === cluster);
     for (const { name, modifiedAt } of listing.filter(({ manifest }) => !manifest).flatMap(blobsOf)) {
-      if (today - modifiedAt < ORPHAN_MS) continue;
+      if (safeNow - modifiedAt < ORPHAN_MS) continue;
       await store.delete(name);
       swept += 1;
     }
-    await this.#folders.tidy(today);
+    await this.#segmentDirectories.tidy(safeNow);
     return swept;
   }
 
-  async #load(listed: ListedBackup, wantsMarks: WantsMarks): Promise<Loaded> {
+  async #load(listed: ListedBackup, wantsTimestamps: WantsMarks): Promise<LoadResult> {
     const { id, path, refusal } = listed;
     if (refusal) return { problem: { id, error: new BackupUnreadableError(id, refusal.why, refusal) } };
     let manifest: Manifest | undefined;
     try {
-      manifest = await this.#manifest(listed, wantsMarks);
+      manifest = await this.#readManifest(listed, wantsTimestamps);
       // A listing is no snapshot, so it may have missed the blobs that were written just before the manifest.
-      const [sure] =
+      const [confirmed] =
         listed.data?.bytes === manifest.data.bytes
           ? [listed]
           : await listBackups(this.dependencies.store, `${this.options.cluster}/${path}`);
-      if (sure?.manifest === undefined) return {};
-      const lineage = await this.#lineageBeside(manifest, sure);
+      if (confirmed?.manifest === undefined) return {};
+      const lineage = await this.#readLineageBlob(manifest, confirmed);
       manifest = { ...manifest, ...lineage.found };
-      await this.#checkData(manifest, sure);
+      await this.#checkData(manifest, confirmed);
       return { manifest, problem: lineage.problem };
     } catch (error) {
       if (error instanceof BlobMissingError || error instanceof BackupRemovedError) return {};
-      if (!isAboutBackup(error)) throw error;
+      if (!isBackupProblem(error)) throw error;
       if (error instanceof BackupKeyError && this.key !== undefined) {
         const keyless = new BackupRepository({ ...this.options, key: undefined }, this.dependencies);
         return { problem: { id, error, unverified: (await keyless.#load(listed, () => false)).manifest } };
@@ -400,8 +407,8 @@ export class BackupRepository {
     }
   }
 
-  /** Only format 2 has this blob, and a backup can be restored without it. */
-  async #lineageBeside(
+  /** Reads the `lineage` blob. Only format 2 has it, and a backup can be restored without it. */
+  async #readLineageBlob(
     manifest: Manifest,
     listed: ListedBackup,
   ): Promise<{ readonly found?: BackupLineage; readonly problem?: RepositoryProblem }> {
@@ -411,7 +418,7 @@ export class BackupRepository {
         ? {
             found: decodeLineageBlob(
               manifest,
-              await this.#small(manifest, "lineage"),
+              await this.#readSmallBlob(manifest, "lineage"),
               keyOf(manifest, this.key),
             ),
           }
@@ -423,41 +430,45 @@ export class BackupRepository {
     }
   }
 
-  /** Checks what a listing can show. @throws As {@link read}. */
+  /**
+   * Checks that the listing shows the data blob with the right size, and that a doubtful one can be opened.
+   *
+   * @throws The same errors as {@link read}.
+   */
   async #checkData(manifest: Manifest, { data }: ListedBackup): Promise<void> {
     const { id, data: written } = manifest;
     if (data === undefined) throw new BackupDamagedError(id, "its data are missing");
     if (data.bytes !== written.bytes)
       throw new BackupDamagedError(id, `its data have ${data.bytes} bytes instead of ${written.bytes}`);
-    if (data.mayBeUnreadable === true) for await (const _bytes of this.#stored(manifest)) return;
+    if (data.mayBeUnreadable === true) for await (const _bytes of this.#readData(manifest)) return;
   }
 
-  #name({ id, path = id }: Located, part: Part): string {
+  #blobName({ id, path = id }: BackupRef, part: Part): string {
     return `${this.options.cluster}/${path}/${part}`;
   }
 
-  async #small(backup: Located, part: Exclude<Part, "data">): Promise<Uint8Array> {
-    const pieces: Uint8Array[] = [];
+  async #readSmallBlob(backup: BackupRef, part: Exclude<Part, "data">): Promise<Uint8Array> {
+    const chunks: Uint8Array[] = [];
     let bytes = 0;
-    for await (const piece of this.#blob(backup, part)) {
-      bytes += piece.length;
+    for await (const chunk of this.#readBlob(backup, part)) {
+      bytes += chunk.length;
       if (bytes > MANIFEST_BYTES_MAX) throw new BackupDamagedError(backup.id, `its ${part} is too large`);
-      pieces.push(piece);
+      chunks.push(chunk);
     }
-    return Buffer.concat(pieces);
+    return Buffer.concat(chunks);
   }
 
-  async #manifest(backup: Located, wantsMarks?: WantsMarks): Promise<Manifest> {
+  async #readManifest(backup: BackupRef, wantsTimestamps?: WantsMarks): Promise<Manifest> {
     const { id, path = id } = backup;
-    const manifest = decodeManifest(id, await this.#small(backup, "manifest"), this.key, wantsMarks);
+    const manifest = decodeManifest(id, await this.#readSmallBlob(backup, "manifest"), this.key, wantsTimestamps);
     if (manifest.cluster !== this.options.cluster)
       throw new BackupDamagedError(id, `it is of the cluster "${manifest.cluster}"`);
     return { ...manifest, path: path === id ? undefined : path };
   }
 
-  async *#stored(backup: BackupRecord): AsyncGenerator<Uint8Array> {
+  async *#readData(backup: BackupRecord): AsyncGenerator<Uint8Array> {
     try {
-      yield* this.#blob(backup, "data");
+      yield* this.#readBlob(backup, "data");
     } catch (error) {
       if (!(error instanceof BlobMissingError)) throw error;
       if (backup.stream && !(await this.has(backup))) throw new BackupRemovedError(backup.id);
@@ -465,9 +476,9 @@ export class BackupRepository {
     }
   }
 
-  async *#blob(backup: Located, part: Part): AsyncGenerator<Uint8Array> {
+  async *#readBlob(backup: BackupRef, part: Part): AsyncGenerator<Uint8Array> {
     try {
-      yield* this.dependencies.store.read(this.#name(backup, part));
+      yield* this.dependencies.store.read(this.#blobName(backup, part));
     } catch (error) {
       throw error instanceof BlobUnreadableError
         ? new BackupUnreadableError(backup.id, error.why, error)
@@ -477,7 +488,7 @@ export class BackupRepository {
 }
 
 /** Counts and hashes the bytes that pass through. */
-class CountedBytes implements AsyncIterable<Uint8Array> {
+class HashingStream implements AsyncIterable<Uint8Array> {
   readonly #hash = createHash("sha256");
   #digest: string | undefined;
   bytes = 0;
@@ -494,18 +505,18 @@ class CountedBytes implements AsyncIterable<Uint8Array> {
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array> {
-    for await (const piece of this.content) {
-      this.bytes += piece.length;
+    for await (const chunk of this.content) {
+      this.bytes += chunk.length;
       if (this.bytes > this.bytesMax)
         throw new BackupDamagedError(this.id, "there are more data than its manifest means");
-      this.#hash.update(piece);
-      yield piece;
+      this.#hash.update(chunk);
+      yield chunk;
       this.progress(this.bytes);
     }
   }
 }
 
-function isAboutBackup(error: unknown): error is RepositoryProblem["error"] {
+function isBackupProblem(error: unknown): error is RepositoryProblem["error"] {
   return (
     error instanceof BackupDamagedError ||
     error instanceof BackupFormatError ||
@@ -514,18 +525,18 @@ function isAboutBackup(error: unknown): error is RepositoryProblem["error"] {
   );
 }
 
-/** Calls `notice` after each {@link NOTICE_BYTES}. */
-async function* noticed(chunks: AsyncIterable<Uint8Array>, notice: () => void): AsyncGenerator<Uint8Array> {
+/** Passes the chunks through, and calls `onProgress` after every {@link PROGRESS_INTERVAL_BYTES}. */
+async function* withProgress(chunks: AsyncIterable<Uint8Array>, onProgress: () => void): AsyncGenerator<Uint8Array> {
   let bytes = 0;
   for await (const chunk of chunks) {
     yield chunk;
     bytes += chunk.length;
-    if (bytes < NOTICE_BYTES) continue;
+    if (bytes < PROGRESS_INTERVAL_BYTES) continue;
     bytes = 0;
-    notice();
+    onProgress();
   }
 }
 
-async function* each(pieces: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
-  yield* pieces;
+async function* toAsyncIterable(chunks: readonly Uint8Array[]): AsyncGenerator<Uint8Array> {
+  yield* chunks;
 }

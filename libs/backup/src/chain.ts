@@ -25,9 +25,9 @@ export interface BackupChain<B extends BackupRecord = Manifest> {
   readonly chain: readonly B[];
   /** The revision at which the restore stops. The last backup may go further. */
   readonly revision: number;
-  /** The last log entry of the backup, or of the piece of a merged one, with which the restore ends. */
+  /** The last log index of the backup with which the restore ends, or of the segment if that backup is a merged one. */
   readonly index: number;
-  /** Chooses this backup or piece again, also after a merge. */
+  /** An id that selects this backup or segment again, even after a merge. */
   readonly id: string;
   /** When it was made, in milliseconds since 1970. */
   readonly createdAt: number;
@@ -42,19 +42,19 @@ export interface RestorePoint extends BackupChain {
    * time. `undefined`: no backup covers the time.
    */
   readonly next: RevisionMark | undefined;
-  /** For a target time: a member without a leader had the revision at `time`, so the cluster may have had a later one. */
+  /** For a target time: `revision` was read from a member without a leader, so the cluster may have had a later one at `time`. */
   readonly isLeaderless?: boolean | undefined;
 }
 
-/** A state with which a restore can end: that of a backup, or of a piece of a merged one. */
+/** A state at which a restore can end: the end of a backup, or of one segment of a merged backup. */
 export interface RestorableEnd<B extends BackupRecord> extends PieceEnd {
   readonly link: BackupLink<B>;
 }
 
-/** A backup that was made by hand may be covered by the agent's next piece. Its id then chooses a piece that is at most so far from its time. */
+/** How far a segment's time may be from the time in the id that selects it. The agent's next segment may cover a manual backup, whose id must then still select a segment. */
 export const PIECE_NEAR_MS = 60_000;
 
-/** Only the newest ranges are in the error text. */
+/** The maximum number of revision ranges in an error message. The newest ones are shown. */
 const SPANS_SHOWN_MAX = 8;
 
 /**
@@ -67,25 +67,25 @@ const SPANS_SHOWN_MAX = 8;
 export function chainTo(manifests: readonly Manifest[], target: RestoreTarget): RestorePoint {
   const links = [...linksOf(manifests).values()];
   const newest = links.at(-1)?.backup;
-  if (newest === undefined) throw new NoSuchBackupError(noneAtAll(manifests));
+  if (newest === undefined) throw new NoSuchBackupError(noBackupsMessage(manifests));
   if (target !== "newest" && "time" in target) {
-    const moment = timelineIn(links).at(target.time);
-    if (moment === undefined) throw new NoSuchBackupError(noneBefore(links, target.time));
+    const moment = timelineOfLinks(links).at(target.time);
+    if (moment === undefined) throw new NoSuchBackupError(noBackupBeforeMessage(links, target.time));
     return { ...nearestChain(links, moment.revision, target.time), ...moment };
   }
-  const way = nearestChain(links, target === "newest" ? newest.revision : target.revision);
-  return { ...way, time: timelineIn(links).writtenBy(way.revision) ?? way.createdAt, next: undefined };
+  const chain = nearestChain(links, target === "newest" ? newest.revision : target.revision);
+  return { ...chain, time: timelineOfLinks(links).writtenBy(chain.revision) ?? chain.createdAt, next: undefined };
 }
 
 /** The chain that ends with this backup. @throws {NoSuchBackupError} The backup or a part of its chain is missing. */
 export function chainOf<B extends BackupRecord>(backups: readonly B[], id: string): BackupChain<B> {
-  const found = findChain(backups, id);
-  if (found === undefined) throw new NoSuchBackupError(`There is no backup ${id}`);
-  return found;
+  const chain = findChain(backups, id);
+  if (chain === undefined) throw new NoSuchBackupError(`There is no backup ${id}`);
+  return chain;
 }
 
 /**
- * The same, or `undefined` if there is no such backup. The id of a piece stays valid after its merge, if `backups` have their marks.
+ * Returns the chain that ends with this backup, or `undefined` if there is no such backup. A segment's id stays valid after a merge, if `backups` include their timestamps.
  *
  * @throws {NoSuchBackupError} A part of the chain is missing.
  */
@@ -95,7 +95,7 @@ export function findChain<B extends BackupRecord>(
 ): BackupChain<B> | undefined {
   const last = backups.find((backup) => backup.id === id);
   const links = linksOf(backups);
-  if (last === undefined) return chainToPiece(backups, [...links.values()], id);
+  if (last === undefined) return chainToMergedSegment(backups, [...links.values()], id);
   const link = links.get(id);
   if (link !== undefined) return chainToEnd(backups, { ...endOf(last), link }, last.revision);
   const why = last.parent
@@ -104,8 +104,8 @@ export function findChain<B extends BackupRecord>(
   throw new NoSuchBackupError(`Backup ${id} can't be restored: ${why}`);
 }
 
-/** An id tells the second and the revision of its piece. */
-function chainToPiece<B extends BackupRecord>(
+/** Finds the chain to a segment that was merged, by the time and the revision in its id. */
+function chainToMergedSegment<B extends BackupRecord>(
   backups: readonly B[],
   links: readonly BackupLink<B>[],
   id: string,
@@ -113,49 +113,49 @@ function chainToPiece<B extends BackupRecord>(
   const { time, revision } = partsOfId(id) ?? {};
   if (time === undefined || revision === undefined || id.includes("-full-")) return undefined;
   const distance = (end: PieceEnd): number => Math.abs(Math.floor(end.time / 1000) * 1000 - time);
-  const near = endsAround(
+  const candidates = endsReaching(
     links.filter(({ oldestBase }) => oldestBase !== undefined),
     revision,
   )
     .filter((end) => distance(end) <= PIECE_NEAR_MS)
     .reverse()
     .sort((one, other) => distance(one) - distance(other));
-  const end = near.find((one) => idOfEnd({ ...one, revision }) === id) ?? near[0];
+  const end = candidates.find((candidate) => idOfEnd({ ...candidate, revision }) === id) ?? candidates[0];
   return end && chainToEnd(backups, end, revision);
 }
 
 /** All states with which a restore can end, oldest first. @param backups Of one history. */
 export function endsOf<B extends BackupRecord>(backups: readonly B[]): RestorableEnd<B>[] {
   return [...linksOf(backups).values()]
-    .flatMap(endsIn)
+    .flatMap(restorableEndsOfLink)
     .sort((one, other) => one.revision - other.revision || one.index - other.index);
 }
 
-function endsIn<B extends BackupRecord>(link: BackupLink<B>): RestorableEnd<B>[] {
+function restorableEndsOfLink<B extends BackupRecord>(link: BackupLink<B>): RestorableEnd<B>[] {
   return pieceEndsOf(link.backup)
     .filter(({ index }) => index >= (link.oldestBase?.appliedIndex ?? 0))
     .map((end) => ({ ...end, link }));
 }
 
 /** The ends from which a restore can reach this revision, in the order of `links`. */
-function endsAround<B extends BackupRecord>(
+function endsReaching<B extends BackupRecord>(
   links: readonly BackupLink<B>[],
   revision: number,
 ): RestorableEnd<B>[] {
   return links.flatMap((link) => {
     const { backup } = link;
-    if (revision > backup.revision || revision < Math.min(startOf(link), backup.revision)) return [];
-    const ends = endsIn(link);
+    if (revision > backup.revision || revision < Math.min(baseRevisionOf(link), backup.revision)) return [];
+    const ends = restorableEndsOfLink(link);
     // The last revision of a backup is always available. A full backup also has the earlier ones that aren't compacted.
     return ends.filter(
-      (end, at) =>
+      (end, position) =>
         end.revision === revision ||
-        (end.revision > revision && revision > (ends[at - 1]?.revision ?? startOf(link))),
+        (end.revision > revision && revision > (ends[position - 1]?.revision ?? baseRevisionOf(link))),
     );
   });
 }
 
-/** Returns the chain for a revision that this end has. */
+/** Returns the chain that restores `revision` from this end, which must contain that revision. */
 export function chainToEnd<B extends BackupRecord>(
   backups: readonly B[],
   end: RestorableEnd<B>,
@@ -164,7 +164,7 @@ export function chainToEnd<B extends BackupRecord>(
   const { link, index, time: createdAt } = end;
   const { backup } = link;
   if (link.oldestBase === undefined)
-    return { chain: chainIn(link), revision, index, createdAt, id: backup.id };
+    return { chain: linkToChain(link), revision, index, createdAt, id: backup.id };
   return {
     chain: chainInStream(backups, backup, index)!,
     revision,
@@ -185,59 +185,56 @@ export function linksOf<B extends BackupRecord>(backups: readonly B[]): Readonly
   const byId = new Map(backups.map((backup) => [backup.id, backup]));
   const links = new Map<string, BackupLink<B> | undefined>();
   for (const link of streamsOf(backups).flatMap(linksInStream)) links.set(link.backup.id, link);
-  for (const backup of backups.filter((one) => !isInStream(one))) {
+  for (const backup of backups.filter((candidate) => !isInStream(candidate))) {
     const path: B[] = [];
-    for (let at: B | undefined = backup; at !== undefined && !links.has(at.id); at = parentIn(byId, at)) {
-      links.set(at.id, undefined); // a circle never leads to a full backup
-      path.push(at);
+    for (let current: B | undefined = backup; current !== undefined && !links.has(current.id); current = findParent(byId, current)) {
+      links.set(current.id, undefined); // stops at a cycle, which never leads to a full backup
+      path.push(current);
     }
-    for (const each of path.toReversed()) {
-      const before = links.get(parentIn(byId, each)?.id ?? "");
-      if (each.parent === undefined || before !== undefined)
-        links.set(each.id, { backup: each, before, length: (before?.length ?? 0) + 1 });
+    for (const step of path.toReversed()) {
+      const before = links.get(findParent(byId, step)?.id ?? "");
+      if (step.parent === undefined || before !== undefined)
+        links.set(step.id, { backup: step, before, length: (before?.length ?? 0) + 1 });
     }
   }
-  const found = backups.flatMap(({ id }) => links.get(id) ?? []);
-  return new Map(found.map((link) => [link.backup.id, link]));
+  const completeLinks = backups.flatMap(({ id }) => links.get(id) ?? []);
+  return new Map(completeLinks.map((link) => [link.backup.id, link]));
 }
 
 /** @returns `undefined` if the parent is missing, or if its hash, revision or cluster isn't the expected one. */
-function parentIn<B extends BackupRecord>(byId: ReadonlyMap<string, B>, backup: B): B | undefined {
+function findParent<B extends BackupRecord>(byId: ReadonlyMap<string, B>, backup: B): B | undefined {
   const { parent, sinceRevision, clusterId } = backup;
   const before = parent && byId.get(parent.id);
   if (before === undefined || before.data.sha256 !== parent?.sha256) return undefined;
   return before.revision === sinceRevision && before.clusterId === clusterId ? before : undefined;
 }
 
-function chainIn<B extends BackupRecord>(last: BackupLink<B>): readonly B[] {
+function linkToChain<B extends BackupRecord>(last: BackupLink<B>): readonly B[] {
   const chain: B[] = [];
   for (let link: BackupLink<B> | undefined = last; link !== undefined; link = link.before)
     chain.push(link.backup);
   return chain.reverse();
 }
 
-/**
- * Of the backups that end at the revision, takes the last one that was made by `time`. Without one, takes the first that has the
- * revision. Of backups with the same state, takes that with the shortest chain.
- */
+/** Chooses the chain for a revision. Among the backups that end at the revision, it takes the last one made by `time`. If there is none, it takes the first that contains the revision. Among backups of the same state, the shortest chain wins. */
 function nearestChain(
   links: readonly BackupLink<Manifest>[],
   revision: number,
   time = Infinity,
 ): BackupChain {
-  const ways = endsAround(links, revision);
-  // A cluster has the revisions of its source too, but other users and leases.
-  const cluster = ways.at(-1)?.link.backup.clusterId;
-  const own = ways
+  const ends = endsReaching(links, revision);
+  // A restored or recovered cluster shares revisions with its source, but has other users and leases.
+  const cluster = ends.at(-1)?.link.backup.clusterId;
+  const clusterEnds = ends
     .filter(({ link }) => link.backup.clusterId === cluster)
     .sort((one, other) => one.revision - other.revision || one.index - other.index);
-  const nearest = own.findLast((end) => end.revision === revision && end.time <= time) ?? own[0];
-  const [best] = own
+  const nearest = clusterEnds.findLast((end) => end.revision === revision && end.time <= time) ?? clusterEnds[0];
+  const [best] = clusterEnds
     .filter((end) => end.revision === nearest?.revision && end.index === nearest.index)
     .toReversed()
     .toSorted((one, other) => one.link.length - other.link.length);
   if (best === undefined)
-    throw new NoSuchBackupError(`No backup has revision ${revision}. ${availableRevisions(links)}`);
+    throw new NoSuchBackupError(`No backup has revision ${revision}. ${describeAvailableRevisions(links)}`);
   return chainToEnd(
     links.map(({ backup }) => backup),
     best,
@@ -247,11 +244,11 @@ function nearestChain(
 
 /** The times of the revisions that these backups of one history can restore. */
 export function timelineOf(manifests: readonly Manifest[]): Timeline {
-  return timelineIn([...linksOf(manifests).values()]);
+  return timelineOfLinks([...linksOf(manifests).values()]);
 }
 
-function timelineIn(links: readonly BackupLink<Manifest>[]): Timeline {
-  // The first pieces of a merged backup may have lost their full backup.
+function timelineOfLinks(links: readonly BackupLink<Manifest>[]): Timeline {
+  // The first segments of a merged backup may have lost their full backup.
   return new Timeline(
     links.map(({ backup, oldestBase }) =>
       oldestBase
@@ -262,17 +259,17 @@ function timelineIn(links: readonly BackupLink<Manifest>[]): Timeline {
 }
 
 /** The revision after which a backup has changes that can be restored. A full backup has them since its compact revision. */
-function startOf({ backup, oldestBase }: BackupLink<BackupRecord>): number {
+function baseRevisionOf({ backup, oldestBase }: BackupLink<BackupRecord>): number {
   const { kind, compactRevision, sinceRevision } = backup;
   if (oldestBase !== undefined) return Math.max(sinceRevision, oldestBase.revision);
   return kind === "full" ? compactRevision : Math.max(sinceRevision, compactRevision);
 }
 
-/** Joins ranges that touch each other, because the backups of a year have tens of thousands of ranges. */
-function availableRevisions(links: readonly BackupLink<Manifest>[]): string {
+/** Describes the revisions that can be restored. Adjacent ranges are joined, because the backups of a year have tens of thousands. */
+function describeAvailableRevisions(links: readonly BackupLink<Manifest>[]): string {
   const spans: { from: number; to: number }[] = [];
   for (const span of links
-    .map((link) => ({ from: Math.min(startOf(link) + 1, link.backup.revision), to: link.backup.revision }))
+    .map((link) => ({ from: Math.min(baseRevisionOf(link) + 1, link.backup.revision), to: link.backup.revision }))
     .toSorted((one, other) => one.from - other.from)) {
     const last = spans.at(-1);
     if (last === undefined || span.from > last.to + 1) spans.push(span);
@@ -284,12 +281,12 @@ function availableRevisions(links: readonly BackupLink<Manifest>[]): string {
   return `Available: ${spans.length > SPANS_SHOWN_MAX ? "…, " : ""}${texts.join(", ")}`;
 }
 
-function noneBefore(links: readonly BackupLink<Manifest>[], time: number): string {
+function noBackupBeforeMessage(links: readonly BackupLink<Manifest>[], time: number): string {
   const first = links.reduce((least, { backup }) => Math.min(least, backup.createdAt), Infinity);
   return `No backup covers ${new Date(time).toISOString()}: the first one was made at ${new Date(first).toISOString()}`;
 }
 
-function noneAtAll(manifests: readonly Manifest[]): string {
+function noBackupsMessage(manifests: readonly Manifest[]): string {
   return manifests.length === 0
     ? "There are no backups"
     : "There is no full backup, so nothing can be restored";

@@ -1,11 +1,9 @@
 /**
- * Tells whether a cluster still has the log entries of a backup, also after it has compacted the revisions of that time.
+ * Detects whether a cluster still has the log entries of a backup, even after it has compacted the revisions of that time.
  *
- * Data go back to an old copy only while their member is down. So each member keeps a list of its starts beside its data, each with a random
- * number and the end of the log at that time. A backup names the start of each member that was running. A member has kept the backup's
- * entries if its list has that start, and no later start with a shorter log.
+ * A member's data can be rolled back to an old copy only while the member is down. So each member keeps a list of its process starts beside its data, each with a nonce and the last log index at that time. A backup records the current start of each running member. A member still has the backup's entries if its list has that start, and no later start with a shorter log.
  *
- * Terms and incarnations can't tell this, because a copy uses the same ones again. Times can't, because clocks jump.
+ * Terms and incarnations can't show this, because an old copy reuses them. Times can't either, because clocks jump.
  */
 import * as z from "zod";
 
@@ -37,20 +35,20 @@ export function withStart(starts: readonly LoggedStart[], start: LoggedStart): r
 /**
  * Whether the cluster has kept the entries of a state. A single member may lack them without a rollback of the cluster, because it lagged.
  *
- * @param lists The starts of the members that answer, by their ids in hexadecimal.
+ * @param startsByMember The start lists of the members that respond, by their ids in hexadecimal.
  * @returns `undefined` if the lists prove neither.
  */
 export function hasKept(
   { appliedIndex, starts = [] }: SeenState,
-  lists: ReadonlyMap<string, readonly LoggedStart[]>,
+  startsByMember: ReadonlyMap<string, readonly LoggedStart[]>,
 ): boolean | undefined {
   const verdicts = starts.map(({ member, incarnation, nonce }) => {
-    const list = lists.get(member) ?? [];
-    if (!list.some((one) => one.incarnation <= incarnation)) return undefined;
-    const at = list.findIndex((one) => one.incarnation === incarnation && one.nonce === nonce);
-    return at >= 0 && list.slice(at + 1).every(({ index }) => index >= appliedIndex);
+    const list = startsByMember.get(member) ?? [];
+    if (!list.some((start) => start.incarnation <= incarnation)) return undefined;
+    const position = list.findIndex((start) => start.incarnation === incarnation && start.nonce === nonce);
+    return position >= 0 && list.slice(position + 1).every(({ index }) => index >= appliedIndex);
   });
-  const number = (verdict: boolean | undefined): number => verdicts.filter((one) => one === verdict).length;
-  if (number(true) > number(false)) return true;
-  return number(true) === 0 && number(false) > number(undefined) ? false : undefined;
+  const countVerdicts = (verdict: boolean | undefined): number => verdicts.filter((other) => other === verdict).length;
+  if (countVerdicts(true) > countVerdicts(false)) return true;
+  return countVerdicts(true) === 0 && countVerdicts(false) > countVerdicts(undefined) ? false : undefined;
 }

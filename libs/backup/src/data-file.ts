@@ -28,21 +28,21 @@ const HASH_BYTES = 32;
 const TAG_BYTES = 16;
 const FRAME_HEAD_BYTES = 9;
 const END_BYTES = 16;
-const ROWS = 1;
-const END = 2;
+const ROWS_FRAME = 1;
+const END_FRAME = 2;
 /** Chunks are collected up to this size and compressed together. */
 const FRAME_BYTES = 1024 * 1024;
 /** The maximum size of a chunk, far above what members send. Larger frames are not unpacked. */
 export const CHUNK_BYTES_MAX = 64 * 1024 * 1024;
 const PLAIN_BYTES_MAX = FRAME_BYTES + CHUNK_BYTES_MAX + 8;
 const COMPRESSION_LEVEL = 3;
-/** Frames that other threads compress or decompress while this one goes on. */
+/** How many frames the thread pool compresses or decompresses ahead of the one being used. */
 const FRAMES_AHEAD = 2;
 /** The minimum `chunkSize` of `node:zlib`. */
 const CHUNK_SIZE_MIN = 64;
 
-/** The maximum size of incompressible bytes in the zstd format, with a reserve. */
-const packedBytesMax = (plainBytes: number): number => plainBytes + (plainBytes >> 7) + 1024;
+/** The maximum size of incompressible input after zstd compression, with a margin. */
+const compressedBytesMax = (plainBytes: number): number => plainBytes + (plainBytes >> 7) + 1024;
 
 const compress = promisify(zstdCompress);
 const decompress = promisify(zstdDecompress);
@@ -53,7 +53,7 @@ interface Frame {
 }
 
 /** A frame that is compressed, but not encrypted. */
-interface PackedFrame {
+interface CompressedFrame {
   readonly kind: number;
   readonly plainBytes: number;
   readonly packed: Uint8Array;
@@ -78,45 +78,45 @@ export async function* encodeData(
   const head = encodeHead(id, key !== undefined, salt);
   yield head;
   const sealer = new Sealer(head, key?.derive("data", salt));
-  for await (const frame of overlapped(framesOf(chunks), pack, FRAMES_AHEAD)) yield sealer.seal(frame);
+  for await (const frame of overlapped(toFrames(chunks), compressFrame, FRAMES_AHEAD)) yield sealer.seal(frame);
 }
 
-async function* framesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Frame> {
-  let waiting: Uint8Array[] = [];
-  let waitingBytes = 0;
+async function* toFrames(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Frame> {
+  let buffered: Uint8Array[] = [];
+  let bufferedBytes = 0;
   let frames = 0;
   let bytes = 0;
   for await (const chunk of chunks) {
     if (chunk.length > CHUNK_BYTES_MAX) throw new RangeError(`a chunk of ${chunk.length} bytes`);
-    waiting.push(uint32(chunk.length), chunk);
-    waitingBytes += 4 + chunk.length;
+    buffered.push(uint32(chunk.length), chunk);
+    bufferedBytes += 4 + chunk.length;
     bytes += chunk.length;
-    if (waitingBytes < FRAME_BYTES) continue;
-    yield { kind: ROWS, plain: Buffer.concat(waiting) };
+    if (bufferedBytes < FRAME_BYTES) continue;
+    yield { kind: ROWS_FRAME, plain: Buffer.concat(buffered) };
     frames += 1;
-    waiting = [];
-    waitingBytes = 0;
+    buffered = [];
+    bufferedBytes = 0;
   }
-  if (waiting.length > 0) {
-    yield { kind: ROWS, plain: Buffer.concat(waiting) };
+  if (buffered.length > 0) {
+    yield { kind: ROWS_FRAME, plain: Buffer.concat(buffered) };
     frames += 1;
   }
   const end = Buffer.alloc(END_BYTES);
   end.writeBigUInt64BE(BigInt(frames), 0);
   end.writeBigUInt64BE(BigInt(bytes), 8);
-  yield { kind: END, plain: end };
+  yield { kind: END_FRAME, plain: end };
 }
 
-async function pack({ kind, plain }: Frame): Promise<PackedFrame> {
+async function compressFrame({ kind, plain }: Frame): Promise<CompressedFrame> {
   const packed = await compress(plain, {
     // Compresses everything in one step. By default each 16 KiB waits for a thread again.
-    chunkSize: packedBytesMax(plain.length),
+    chunkSize: compressedBytesMax(plain.length),
     params: { [constants.ZSTD_c_compressionLevel]: COMPRESSION_LEVEL },
   });
   return { kind, plainBytes: plain.length, packed };
 }
 
-async function unpack(id: string, { kind, plainBytes, packed }: PackedFrame): Promise<Frame> {
+async function decompressFrame(id: string, { kind, plainBytes, packed }: CompressedFrame): Promise<Frame> {
   try {
     const plain = await decompress(packed, {
       maxOutputLength: Math.max(1, plainBytes),
@@ -153,25 +153,25 @@ export async function* decodeData(
   const sealer = new Sealer(head, key?.derive("data", salt));
   let frames = 0n;
   let bytes = 0n;
-  for await (const frame of overlapped(sealer.openAll(id, take), (one) => unpack(id, one), FRAMES_AHEAD)) {
-    if (frame.kind === END) {
+  for await (const frame of overlapped(sealer.openAll(id, take), (compressed) => decompressFrame(id, compressed), FRAMES_AHEAD)) {
+    if (frame.kind === END_FRAME) {
       const { plain } = frame;
-      const isWhole =
+      const totalsMatch =
         plain.length === END_BYTES &&
         plain.readBigUInt64BE(0) === frames &&
         plain.readBigUInt64BE(8) === bytes;
-      if (!isWhole) throw new BackupDamagedError(id, "its data do not hold what their end says");
+      if (!totalsMatch) throw new BackupDamagedError(id, "its data do not hold what their end says");
       if ((await reader.take(1)) !== undefined)
         throw new BackupDamagedError(id, "something follows the end of its data");
       return;
     }
     frames += 1n;
-    for (let at = 0; at < frame.plain.length;) {
-      const end = at + 4 <= frame.plain.length ? at + 4 + frame.plain.readUInt32BE(at) : Infinity;
+    for (let offset = 0; offset < frame.plain.length;) {
+      const end = offset + 4 <= frame.plain.length ? offset + 4 + frame.plain.readUInt32BE(offset) : Infinity;
       if (end > frame.plain.length) throw new BackupDamagedError(id, "a frame of its data is invalid");
-      bytes += BigInt(end - at - 4);
-      yield frame.plain.subarray(at + 4, end);
-      at = end;
+      bytes += BigInt(end - offset - 4);
+      yield frame.plain.subarray(offset + 4, end);
+      offset = end;
     }
   }
 }
@@ -208,68 +208,68 @@ async function readHead(
   return { head: Buffer.concat([start, name]), salt };
 }
 
-/** Encrypts frames and chains them, in order, and the reverse. */
+/** Encrypts frames and links them in a hash chain, or verifies and decrypts them. Frames must pass in order. */
 class Sealer {
   readonly #headHash: Buffer;
-  #chain: Buffer;
-  #number = 0n;
+  #chainHash: Buffer;
+  #frameNumber = 0n;
 
   constructor(
     head: Uint8Array,
     private readonly key: Uint8Array | undefined,
   ) {
     this.#headHash = createHash("sha256").update(head).digest();
-    this.#chain = this.#headHash;
+    this.#chainHash = this.#headHash;
   }
 
-  seal({ kind, plainBytes, packed }: PackedFrame): Uint8Array {
+  seal({ kind, plainBytes, packed }: CompressedFrame): Uint8Array {
     const sealed = this.key === undefined ? packed : this.#encrypt(this.key, kind, packed);
     const head = frameHead(kind, plainBytes, sealed.length);
     this.#advance(head, sealed);
-    return Buffer.concat([head, sealed, this.#chain]);
+    return Buffer.concat([head, sealed, this.#chainHash]);
   }
 
   /** Checks and decrypts the frames, up to the one of kind end. */
-  async *openAll(id: string, take: (bytes: number) => Promise<Buffer>): AsyncGenerator<PackedFrame> {
-    for (let frame: PackedFrame | undefined; frame?.kind !== END;) yield (frame = await this.#open(id, take));
+  async *openAll(id: string, take: (bytes: number) => Promise<Buffer>): AsyncGenerator<CompressedFrame> {
+    for (let frame: CompressedFrame | undefined; frame?.kind !== END_FRAME;) yield (frame = await this.#open(id, take));
   }
 
-  async #open(id: string, take: (bytes: number) => Promise<Buffer>): Promise<PackedFrame> {
+  async #open(id: string, take: (bytes: number) => Promise<Buffer>): Promise<CompressedFrame> {
     const head = await take(FRAME_HEAD_BYTES);
     const kind = head[0]!;
     const plainBytes = head.readUInt32BE(1);
     const sealedBytes = head.readUInt32BE(5);
     // Incompressible bytes get a little larger, so the sealed size has its own limit.
     if (
-      (kind !== ROWS && kind !== END) ||
+      (kind !== ROWS_FRAME && kind !== END_FRAME) ||
       plainBytes > PLAIN_BYTES_MAX ||
-      sealedBytes > packedBytesMax(plainBytes)
+      sealedBytes > compressedBytesMax(plainBytes)
     )
       throw new BackupDamagedError(id, "a frame of its data is invalid");
     const sealed = await take(sealedBytes);
     const chain = await take(HASH_BYTES);
-    const number = this.#number;
+    const number = this.#frameNumber;
     this.#advance(head, sealed);
-    if (!timingSafeEqual(chain, this.#chain)) throw new BackupDamagedError(id, "its data were changed");
+    if (!timingSafeEqual(chain, this.#chainHash)) throw new BackupDamagedError(id, "its data were changed");
     const packed = this.key === undefined ? sealed : this.#decrypt(id, this.key, kind, sealed, number);
     return { kind, plainBytes, packed };
   }
 
   #advance(head: Uint8Array, sealed: Uint8Array): void {
-    this.#chain = createHash("sha256").update(this.#chain).update(head).update(sealed).digest();
-    this.#number += 1n;
+    this.#chainHash = createHash("sha256").update(this.#chainHash).update(head).update(sealed).digest();
+    this.#frameNumber += 1n;
   }
 
   #encrypt(key: Uint8Array, kind: number, packed: Uint8Array): Buffer {
-    const cipher = createCipheriv("aes-256-gcm", key, nonce(this.#number));
-    cipher.setAAD(this.#bound(kind, this.#number));
+    const cipher = createCipheriv("aes-256-gcm", key, nonce(this.#frameNumber));
+    cipher.setAAD(this.#additionalData(kind, this.#frameNumber));
     return Buffer.concat([cipher.update(packed), cipher.final(), cipher.getAuthTag()]);
   }
 
   #decrypt(id: string, key: Uint8Array, kind: number, sealed: Uint8Array, number: bigint): Buffer {
     if (sealed.length < TAG_BYTES) throw new BackupDamagedError(id, "a frame of its data is invalid");
     const decipher = createDecipheriv("aes-256-gcm", key, nonce(number), { authTagLength: TAG_BYTES });
-    decipher.setAAD(this.#bound(kind, number));
+    decipher.setAAD(this.#additionalData(kind, number));
     decipher.setAuthTag(sealed.subarray(sealed.length - TAG_BYTES));
     try {
       return Buffer.concat([
@@ -284,7 +284,7 @@ class Sealer {
     }
   }
 
-  #bound(kind: number, number: bigint): Buffer {
+  #additionalData(kind: number, number: bigint): Buffer {
     return Buffer.concat([this.#headHash, nonce(number), Buffer.from([kind])]);
   }
 }
@@ -308,30 +308,30 @@ function uint32(value: number): Buffer {
 
 /** Reads exact numbers of bytes from a stream. Closing it ends the stream. */
 class ExactReader implements AsyncDisposable {
-  readonly #pieces: AsyncIterator<Uint8Array>;
-  #rest: Buffer = Buffer.alloc(0);
+  readonly #chunks: AsyncIterator<Uint8Array>;
+  #buffered: Buffer = Buffer.alloc(0);
 
   constructor(content: AsyncIterable<Uint8Array>) {
-    this.#pieces = content[Symbol.asyncIterator]();
+    this.#chunks = content[Symbol.asyncIterator]();
   }
 
   /** @returns A copy, or `undefined` if the stream ends before. */
   async take(bytes: number): Promise<Buffer | undefined> {
-    const parts = [this.#rest];
-    let have = this.#rest.length;
-    while (have < bytes) {
-      const piece = await this.#pieces.next();
-      if (piece.done === true) return undefined;
-      const { buffer, byteOffset, byteLength } = piece.value;
+    const parts = [this.#buffered];
+    let availableBytes = this.#buffered.length;
+    while (availableBytes < bytes) {
+      const next = await this.#chunks.next();
+      if (next.done === true) return undefined;
+      const { buffer, byteOffset, byteLength } = next.value;
       parts.push(Buffer.from(buffer, byteOffset, byteLength));
-      have += byteLength;
+      availableBytes += byteLength;
     }
-    const all = parts.length === 1 ? this.#rest : Buffer.concat(parts, have);
-    this.#rest = all.subarray(bytes);
+    const all = parts.length === 1 ? this.#buffered : Buffer.concat(parts, availableBytes);
+    this.#buffered = all.subarray(bytes);
     return all.subarray(0, bytes);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#pieces.return?.();
+    await this.#chunks.return?.();
   }
 }

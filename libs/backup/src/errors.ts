@@ -12,7 +12,7 @@ export class BackupDamagedError extends Error {
   }
 }
 
-/** The store refuses a part of a backup. It may be whole all the same. */
+/** The store refuses to return a part of a backup. The backup may still be intact. */
 export class BackupUnreadableError extends Error {
   override readonly name = "BackupUnreadableError";
   readonly code = "backup-unreadable";

@@ -10,65 +10,66 @@ import { planRestore, PointUnavailableError, type RestorePlan, type RestoreWish 
 
 export type ListedTarget = Awaited<ReturnType<BackupRepository["list"]>>;
 
+/** A restore plan, with the listing and the request from which it was made. */
 export interface Judged {
-  /** Only the backups around the restore point have all their marks. */
+  /** The listing. Only the backups around the restore point have all their timestamps. */
   readonly contents: ListedTarget;
   readonly wish: RestoreWish;
   readonly plan: RestorePlan;
 }
 
-/** The manifest of a piece follows its data within this time, in milliseconds. */
-const PIECE_MS = 2000;
+/** The manifest of a segment is written within this many milliseconds after its data. */
+const SEGMENT_WRITE_MS = 2000;
 
 /**
- * Lists a target, and lets {@link planRestore} judge it. All readers of backups come here.
+ * Lists a backup target, and plans a restore from it with {@link planRestore}. Everything that reads backups starts here.
  *
- * @param wish A function may choose the history, once the target is listed.
- * @throws As `planRestore` and `BackupRepository.list` do.
+ * @param request If it is a function, it can choose the history after the target is listed.
+ * @throws The errors of `planRestore` and `BackupRepository.list`.
  */
 export async function judgeTarget(
   repository: Pick<BackupRepository, "list" | "find">,
-  wish: RestoreWish | ((contents: ListedTarget) => RestoreWish),
+  request: RestoreWish | ((contents: ListedTarget) => RestoreWish),
   remembered: readonly RememberedBackup[] = [],
   clock: Clock = systemClock,
 ): Promise<Judged> {
-  const wanted = new Set<string>();
+  const idsNeedingTimestamps = new Set<string>();
   let unfinishedBefore: readonly string[] | undefined;
   for (;;) {
-    const coarse = new Set<string>();
+    const idsWithCoarseTimestamps = new Set<string>();
     const listed = await repository.list(({ id }, count) => {
-      if (count > COARSE_MARKS_MAX && !wanted.has(id)) coarse.add(id);
-      return !coarse.has(id);
+      if (count > COARSE_MARKS_MAX && !idsNeedingTimestamps.has(id)) idsWithCoarseTimestamps.add(id);
+      return !idsWithCoarseTimestamps.has(id);
     });
     const unfinished = listed.unfinished.filter((id) => unfinishedBefore?.includes(id) ?? true);
     const contents = { ...listed, unfinished };
-    const chosen = typeof wish === "function" ? wish(contents) : wish;
-    const verdict = await verdictWithMarks(contents, chosen, remembered, async (needed) => {
-      const lacking = needed.filter(({ id }) => coarse.delete(id));
-      for (const { id } of lacking) wanted.add(id);
-      return lacking.length === 0 ? "none" : await addMarks(repository, lacking);
+    const resolvedRequest = typeof request === "function" ? request(contents) : request;
+    const planOrError = await planWithTimestamps(contents, resolvedRequest, remembered, async (needed) => {
+      const lacking = needed.filter(({ id }) => idsWithCoarseTimestamps.delete(id));
+      for (const { id } of lacking) idsNeedingTimestamps.add(id);
+      return lacking.length === 0 ? "none" : await loadTimestamps(repository, lacking);
     });
-    if (verdict === undefined) continue;
-    if (!(verdict instanceof Error)) return { contents, wish: chosen, plan: verdict };
-    const mayPass = verdict instanceof PointUnavailableError && verdict.doubt?.mayPass === true;
-    if (!mayPass || unfinishedBefore !== undefined) throw verdict;
-    // A running agent nearly always has a piece under way. Those that it begins meanwhile are later than the question.
+    if (planOrError === undefined) continue;
+    if (!(planOrError instanceof Error)) return { contents, wish: resolvedRequest, plan: planOrError };
+    const mayBeTransient = planOrError instanceof PointUnavailableError && planOrError.doubt?.mayPass === true;
+    if (!mayBeTransient || unfinishedBefore !== undefined) throw planOrError;
+    // A running agent is nearly always writing a segment. Segments that it begins during the pause are newer than this request, and are ignored.
     unfinishedBefore = unfinished;
-    await pause(PIECE_MS, clock);
+    await pause(SEGMENT_WRITE_MS, clock);
   }
 }
 
 /**
  * Calls `work`, and again if it finds a backup corrupt or unreadable while other backups lead to the same state.
  *
- * @param found Is told of each such backup.
+ * @param onProblem Called for each such backup.
  * @throws As `planRestore` does, if no others lead there.
  */
 export async function readJudged<T>(
   { contents, wish, plan }: Judged,
   remembered: readonly RememberedBackup[] | undefined,
   work: (plan: RestorePlan) => Promise<T>,
-  found: (problem: RepositoryProblem) => void,
+  onProblem: (problem: RepositoryProblem) => void,
 ): Promise<T> {
   try {
     return await work(plan);
@@ -77,38 +78,43 @@ export async function readJudged<T>(
     const manifest = plan.point.chain.find(({ id }) => id === error.backup);
     if (manifest === undefined) throw error;
     const problem = { id: manifest.id, error, manifest };
-    found(problem);
-    const known = { ...contents, problems: [...contents.problems, problem] };
-    const judged = { contents: known, wish, plan: planRestore(known, wish, remembered) };
-    return await readJudged(judged, remembered, work, found);
+    onProblem(problem);
+    const updatedContents = { ...contents, problems: [...contents.problems, problem] };
+    const replanned = { contents: updatedContents, wish, plan: planRestore(updatedContents, wish, remembered) };
+    return await readJudged(replanned, remembered, work, onProblem);
   }
 }
 
-type Added = "none" | "added" | "failed";
+type TimestampLoadResult = "none" | "added" | "failed";
 
-/** Plans, and again while the result lies among backups with coarse marks. @returns `undefined` if the listing is out of date. */
-async function verdictWithMarks(
+/**
+ * Plans a restore, and plans again while the result lies among backups whose timestamps aren't fully loaded.
+ *
+ * @returns `undefined` if the listing is out of date.
+ */
+async function planWithTimestamps(
   contents: ListedTarget,
-  wish: RestoreWish,
+  request: RestoreWish,
   remembered: readonly RememberedBackup[],
-  complete: (needed: readonly Manifest[]) => Promise<Added>,
+  loadMissing: (needed: readonly Manifest[]) => Promise<TimestampLoadResult>,
 ): Promise<RestorePlan | Error | undefined> {
   for (;;) {
-    const verdict = await Promise.try(planRestore, contents, wish, remembered).catch(asError);
-    const plans =
-      verdict instanceof PointUnavailableError ? verdict.offers : verdict instanceof Error ? [] : [verdict];
-    const added = await complete(contents.manifests.filter(needsMarks(wish, contents, plans)));
-    if (added !== "added") return added === "none" ? verdict : undefined;
+    const planOrError = await Promise.try(planRestore, contents, request, remembered).catch(asError);
+    let plans: readonly RestorePlan[] = [];
+    if (planOrError instanceof PointUnavailableError) plans = planOrError.offers;
+    else if (!(planOrError instanceof Error)) plans = [planOrError];
+    const added = await loadMissing(contents.manifests.filter(needsMarks(request, contents, plans)));
+    if (added !== "added") return added === "none" ? planOrError : undefined;
   }
 }
 
-/** Changes the manifests in place, because the histories refer to them. After a failure, a new listing tells what has become of the backup. */
-function addMarks(
+/** Loads all timestamps of these manifests. It changes them in place, because the histories refer to them. After a failure, a new listing shows what happened to the backup. */
+function loadTimestamps(
   repository: Pick<BackupRepository, "find">,
   manifests: readonly Manifest[],
-): Promise<Added> {
-  return inParallel(manifests, async (one) =>
-    Object.assign(one, { marks: (await repository.find(one)).marks }),
+): Promise<TimestampLoadResult> {
+  return inParallel(manifests, async (manifest) =>
+    Object.assign(manifest, { marks: (await repository.find(manifest)).marks }),
   ).then(
     () => "added",
     () => "failed",

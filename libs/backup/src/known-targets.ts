@@ -19,10 +19,10 @@ export const KNOWN_TARGET = z.object({
 });
 export type KnownTarget = Readonly<z.infer<typeof KNOWN_TARGET>>;
 
-/** A target, as one process reaches it. */
+/** A backup target, together with the process that accesses it. */
 export type TargetUser = Omit<KnownTarget, "fulls">;
 
-/** All agents without `--name` have this one, so it names no machine. */
+/** The name of every agent without `--name`. It therefore doesn't identify a machine. */
 export const DEFAULT_AGENT_NAME = "backup-agent";
 
 /** Whether an address is the same store on every machine. A path may be a share, or a directory that each machine has for itself. */
@@ -30,7 +30,7 @@ export function isRemoteTarget(address: string): boolean {
   return address.startsWith("s3://");
 }
 
-/** Whether `user` must find the backups that were seen in `known`. A given name counts before the host, which a new container changes. */
+/** Whether `user` must find the backups that were seen in `known`. An explicit agent name takes precedence over the host name, which changes with each new container. */
 export function isSameTarget(known: TargetUser, user: TargetUser): boolean {
   if (known.target !== user.target) return false;
   if (isRemoteTarget(user.target)) return true;
@@ -40,14 +40,11 @@ export function isSameTarget(known: TargetUser, user: TargetUser): boolean {
 
 /** Returns what is to be remembered of a target with these backups. */
 export function fullsToRemember(ids: readonly string[]): string[] {
-  const fulls = ids.filter(isFull).sort();
-  return fulls.filter((_, at) => at === 0 || at === fulls.length - 1);
+  const fullIds = ids.filter(isFull).sort();
+  return fullIds.filter((_, index) => index === 0 || index === fullIds.length - 1);
 }
 
-/**
- * Retention removes a full backup only after a later one was made. So a target is whole if it has one of the known full backups, or a later
- * one. Older ones don't count: they may lie on the disk below a mount point.
- */
+/** Whether a target has lost its backups. Retention removes a full backup only after a later one was made. So a target is intact if it has one of the known full backups, or a later one. Older ones don't count: they may lie on the disk below a mount point. */
 export function hasLostBackups(knownFulls: readonly string[], ids: readonly string[]): boolean {
   const newest = partsOfId(knownFulls.at(-1) ?? "") ?? { time: -Infinity, revision: 0 };
   return !ids.filter(isFull).some((id) => {

@@ -1,4 +1,4 @@
-/** A backup says which history it is of, as far as the cluster id doesn't: see `histories.ts`. */
+/** The fields with which a backup identifies its history, beyond the cluster id. See `histories.ts`. */
 import { parseHexId } from "@quorate/base";
 import type { Lineage } from "@quorate/lifecycle";
 import * as z from "zod";
@@ -6,7 +6,7 @@ import { MEMBER_START, type MemberStart } from "./continuity";
 
 /** The last state that a branch is known to share with an earlier branch of its cluster. */
 export interface ForkPoint {
-  /** Names the earlier branch. */
+  /** Identifies the earlier branch, by its number of rollbacks. */
   readonly rollbacks: number;
   readonly index: number;
   readonly revision: number;
@@ -22,13 +22,13 @@ export interface Branch {
   readonly forks: readonly ForkPoint[];
 }
 
-/** A backup of a format before 4 may lack any of these. */
+/** The fields that place a backup in a history. A backup of a format before 4 may lack any of them. */
 export interface BackupLineage {
   readonly lineage?: Lineage | undefined;
   readonly branch?: Branch | undefined;
   /** A hash of the events of its last revision. A cluster with other events at that revision doesn't continue this backup. */
   readonly endDigest?: string | undefined;
-  /** The number of keys at its end, for people who must choose a history. The manifest has it only in a full backup. */
+  /** The number of keys at the end of the backup, shown to an operator who must choose a history. The manifest's `keys` is set only in a full backup. */
   readonly keyCount?: number | undefined;
   /** No quorum has confirmed its state. So the cluster may have had later revisions at the time of the backup. */
   readonly isLeaderless?: boolean | undefined;
@@ -66,7 +66,7 @@ const lineage = z.object({
     .optional(),
 });
 
-/** As a manifest stores them. Its field `clusterId` completes the lineage. */
+/** The schemas of the history fields, as a manifest stores them. The lineage's cluster id is the manifest's own `clusterId`. */
 export const HISTORY_FIELDS = {
   lineage: lineage.optional(),
   branch: z.object({ rollbacks: count, since: count, forks: z.array(fork) }).optional(),

@@ -12,16 +12,16 @@ export type BackupKind = "full" | "incremental";
 /** The format of new backups. */
 export const BACKUP_FORMAT = 4;
 
-/** The place of a backup in a continuous backup. `stream.ts` explains it. */
+/** The position of a backup in the stream of a continuous backup. See `stream.ts`. */
 export interface StreamPlace {
   readonly id: string;
   /** An incremental backup has the log entries after this one, up to its `appliedIndex`. 0 in a full one. */
   readonly sinceIndex: number;
-  /** More than 1 in a merged backup. */
+  /** The number of segments in the backup: more than 1 in a merged one. */
   readonly pieces: number;
 }
 
-/** The facts known before the first row of a backup. */
+/** The manifest fields that are known before the first row of a backup. */
 export interface BackupHead extends Pick<BackupLineage, "lineage" | "branch" | "isLeaderless" | "starts"> {
   readonly id: string;
   readonly kind: BackupKind;
@@ -33,7 +33,7 @@ export interface BackupHead extends Pick<BackupLineage, "lineage" | "branch" | "
   /** The member whose state it is. */
   readonly memberId: bigint;
   readonly members: readonly { readonly id: bigint; readonly name: string; readonly learner: boolean }[];
-  /** When the member opened its view, in milliseconds since 1970 by the clock of the agent. */
+  /** When the member opened its snapshot of the store, in milliseconds since 1970 by the agent's clock. */
   readonly createdAt: number;
   /** The version of the build that made it. */
   readonly version: string;
@@ -41,7 +41,7 @@ export interface BackupHead extends Pick<BackupLineage, "lineage" | "branch" | "
   readonly sinceRevision: number;
 }
 
-/** The facts known after the last row. */
+/** The manifest fields that are known only after the last row. */
 export interface BackupEnd extends Pick<BackupLineage, "endDigest" | "keyCount"> {
   readonly revision: number;
   /** -1: never compacted. */
@@ -56,7 +56,7 @@ export interface BackupEnd extends Pick<BackupLineage, "endDigest" | "keyCount">
   /** HashKV of the member at `revision`; `undefined` if it wasn't requested or the member didn't return it. */
   readonly hashKv:
     { readonly hash: number; readonly revision: number; readonly compactRevision: number } | undefined;
-  /** The newest revision at some times, oldest first. A restore to a time needs them. */
+  /** Timestamps that say which revision was the newest at certain times, oldest first. A restore to a time needs them. */
   readonly marks: readonly RevisionMark[];
 }
 
@@ -73,14 +73,14 @@ export interface Manifest extends BackupHead, BackupEnd {
   readonly path?: string | undefined;
 }
 
-/** Is asked about a manifest that has only {@link coarseMarks} of its `count` marks. If it returns true, the manifest gets all. */
+/** Decides whether a manifest gets all of its `count` timestamps. The manifest that it receives has only the {@link coarseTimestamps}. */
 export type WantsMarks = (manifest: Manifest, count: number) => boolean;
 
-/** The part of a manifest that an agent keeps in memory for all backups. The many marks stay in the store. */
+/** The part of a manifest that an agent keeps in memory for all backups. The many timestamps stay in the store. */
 export type BackupRecord = Omit<Manifest, "marks" | "members">;
 
 export const CLUSTER_NAME = /^[A-Za-z0-9_-]{1,64}$/;
-/** Far more than the marks of a day at one per second need. */
+/** The size limit of a manifest: far more than a day's timestamps need, at one per second. */
 export const MANIFEST_BYTES_MAX = 8 * 1024 * 1024;
 const MEMBERS_MAX = 1000;
 export const MARKS_MAX = 100_000;
@@ -119,10 +119,10 @@ const schema = z.strictObject({
   hashKv: z.strictObject({ hash: count, revision: count, compactRevision: signed }).optional(),
   // `z.array` would make objects for each of the numbers.
   marks: z.custom<number[]>(
-    (steps) =>
-      Array.isArray(steps) &&
-      steps.length <= PACKED_MARK_LENGTH * MARKS_MAX &&
-      steps.every(Number.isSafeInteger),
+    (deltas) =>
+      Array.isArray(deltas) &&
+      deltas.length <= PACKED_MARK_LENGTH * MARKS_MAX &&
+      deltas.every(Number.isSafeInteger),
   ),
   data: z.strictObject({ bytes: count, sha256 }),
   encryption: z.strictObject({ algorithm: z.literal("aes-256-gcm"), keyId: z.string().max(64) }).optional(),
@@ -137,12 +137,12 @@ export function backupId(kind: BackupKind, createdAt: number, revision: number, 
   return `${time}-${revision}-${kind === "full" ? "full" : "incr"}-${random}`;
 }
 
-/** The second and the revision in the id of a backup. */
+/** Returns the time, to the second, and the revision that a backup id contains. */
 export function partsOfId(text: string): { readonly time: number; readonly revision: number } | undefined {
   return isBackupId(text) ? { time: secondOfName(text), revision: Number(text.split("-")[1]) } : undefined;
 }
 
-/** The time with which an id, or the name of a directory of pieces, begins. In milliseconds since 1970. */
+/** Parses the time at the start of a backup id or of a segment directory's name, in milliseconds since 1970. */
 export function secondOfName(name: string): number {
   return Date.parse(name.replace(/^(....)(..)(..)t(..)(..)(..)z.*/, "$1-$2-$3T$4:$5:$6Z"));
 }
@@ -153,7 +153,7 @@ export function isBackupId(text: string): boolean {
 }
 
 /**
- * JSON and a last line that authenticates it: a hash, or for an encrypted backup an HMAC with its key.
+ * Encodes a manifest as JSON, followed by a line that authenticates it: a hash, or an HMAC for an encrypted backup.
  *
  * @param key The key of the backup; `undefined` if it isn't encrypted.
  */
@@ -178,21 +178,21 @@ export function decodeManifest(
   name: string,
   bytes: Uint8Array,
   key: BackupKey | undefined,
-  wantsMarks: WantsMarks = () => true,
+  wantsTimestamps: WantsMarks = () => true,
 ): Manifest {
   const text = Buffer.from(bytes).toString("utf8");
-  const at = text.indexOf("\n");
-  if (at < 0 || !text.endsWith("\n")) throw new BackupDamagedError(name, "its manifest is cut short");
-  const body = text.slice(0, at);
+  const newlineIndex = text.indexOf("\n");
+  if (newlineIndex < 0 || !text.endsWith("\n")) throw new BackupDamagedError(name, "its manifest is cut short");
+  const body = text.slice(0, newlineIndex);
   const { steps, ...manifest } = parse(name, body);
   const { encryption } = manifest;
   // Otherwise somebody without the key could replace an encrypted backup by an unencrypted one.
   if (encryption === undefined && key !== undefined) throw notEncrypted(name);
-  const isVouched = encryption === undefined || key !== undefined;
-  if (isVouched && !isSealed(body, text.slice(at + 1, -1), keyOf(manifest, key)))
+  const canAuthenticate = encryption === undefined || key !== undefined;
+  if (canAuthenticate && !isSealed(body, text.slice(newlineIndex + 1, -1), keyOf(manifest, key)))
     throw new BackupDamagedError(name, "its manifest was changed");
   if (manifest.id !== name) throw new BackupDamagedError(name, `its manifest is that of ${manifest.id}`);
-  return wantsMarks(manifest, steps.length / PACKED_MARK_LENGTH)
+  return wantsTimestamps(manifest, steps.length / PACKED_MARK_LENGTH)
     ? { ...manifest, marks: unpackMarks(steps) }
     : manifest;
 }
@@ -211,7 +211,7 @@ export function keyOf(
   );
 }
 
-/** With a key, only encrypted backups are accepted. */
+/** Returns the error for an unencrypted backup. With a key, only encrypted backups are accepted. */
 export function notEncrypted(name: string): BackupKeyError {
   return new BackupKeyError(
     name,
@@ -238,9 +238,9 @@ function parse(name: string, body: string): Manifest & { readonly steps: readonl
     );
   }
   const { clusterId, memberId, members, parent, lineage, hashKv, encryption, ...rest } = parsed.data;
-  const continues = rest.stream ? rest.sinceRevision > 0 : parent !== undefined;
+  const hasPredecessor = rest.stream ? rest.sinceRevision > 0 : parent !== undefined;
   if (rest.stream && parent) throw new BackupDamagedError(name, "its manifest names a parent in a stream");
-  if ((rest.kind === "incremental") !== continues || (!continues && rest.sinceRevision > 0))
+  if ((rest.kind === "incremental") !== hasPredecessor || (!hasPredecessor && rest.sinceRevision > 0))
     throw new BackupDamagedError(name, "its manifest has no parent");
   return {
     ...rest,

@@ -1,4 +1,4 @@
-/** What a member remembers for backups. It tells that with its status, in JSON. */
+/** What a member remembers on behalf of backups: its starts and the known targets. It reports that as JSON with its status. */
 import * as z from "zod";
 import { LOGGED_START } from "./continuity";
 import { KNOWN_TARGET } from "./known-targets";
@@ -12,17 +12,17 @@ const MEMORY = z.object({
 export type MemoryQuery = Readonly<z.infer<typeof QUERY>>;
 export type MemberMemory = Readonly<z.infer<typeof MEMORY>>;
 
-/** A malformed query asks for nothing to be remembered. */
+/** Parses a query. A malformed one counts as empty, so the member remembers nothing new. */
 export function parseMemoryQuery(json: string): MemoryQuery {
-  return parsed(QUERY, json) ?? {};
+  return tryParse(QUERY, json) ?? {};
 }
 
 /** @returns `undefined` if the response is missing or malformed. */
 export function parseMemberMemory(json: string | undefined): MemberMemory | undefined {
-  return json === undefined ? undefined : parsed(MEMORY, json);
+  return json === undefined ? undefined : tryParse(MEMORY, json);
 }
 
-function parsed<T>(schema: z.ZodType<T>, json: string): T | undefined {
+function tryParse<T>(schema: z.ZodType<T>, json: string): T | undefined {
   try {
     return schema.parse(JSON.parse(json));
   } catch {

@@ -1,9 +1,9 @@
 import type { BackupRecord } from "./manifest";
 import { changesIn, streamsOf, type InStream } from "./stream";
 
-/** Pieces are merged twice: to those of about a minute of writes, and then of an hour. */
-const PIECES_OF_LEVELS = [60, 3600];
-/** A backup with so many bytes of rows is not merged any further. A restore reads all of its last backup, also for the first piece. */
+/** The number of segments in a merged backup of each level: about a minute of writes, and then an hour. */
+const SEGMENTS_PER_LEVEL = [60, 3600];
+/** A backup with this many bytes of rows is not merged any further. A restore reads all of its last backup, even if it needs only the first segment. */
 const MERGED_BYTES = 256 * 1024 * 1024;
 
 /**
@@ -12,11 +12,11 @@ const MERGED_BYTES = 256 * 1024 * 1024;
  * @param backups Oldest first, without covered ones. Leave out those that can't be read: no merge then goes across them.
  */
 export function planMerge<B extends BackupRecord>(backups: readonly B[]): readonly InStream<B>[] {
-  const growing = backups.at(-1)?.stream?.id;
-  for (const pieces of PIECES_OF_LEVELS)
+  const activeStreamId = backups.at(-1)?.stream?.id;
+  for (const segmentsMin of SEGMENTS_PER_LEVEL)
     for (const changes of streamsOf(backups).map(changesIn)) {
-      const found = firstRun(changes, pieces, changes[0]?.stream.id === growing);
-      if (found.length > 0) return found;
+      const run = firstRun(changes, segmentsMin, changes[0]?.stream.id === activeStreamId);
+      if (run.length > 0) return run;
     }
   return [];
 }
@@ -26,30 +26,32 @@ export function isMergedAgain({
   stream,
   rowBytes,
 }: Pick<InStream<BackupRecord>, "stream" | "rowBytes">): boolean {
-  return stream.pieces < PIECES_OF_LEVELS.at(-1)! && rowBytes < MERGED_BYTES;
+  return stream.pieces < SEGMENTS_PER_LEVEL.at(-1)! && rowBytes < MERGED_BYTES;
 }
 
-/** Finds backups with fewer than `piecesMin` pieces that together have enough, or after which no such backup can come. */
+/** Finds the first run of consecutive backups to merge. Each has fewer than `segmentsMin` segments. Together they have enough, or no further backup can join the run. */
 function firstRun<B extends InStream<BackupRecord>>(
   changes: readonly B[],
-  piecesMin: number,
+  segmentsMin: number,
   isGrowing: boolean,
 ): B[] {
-  const isEnough = (pieces: number, bytes: number): boolean => pieces >= piecesMin || bytes >= MERGED_BYTES;
-  let [run, pieces, bytes]: [B[], number, number] = [[], 0, 0];
+  const isEnough = (segmentCount: number, bytes: number): boolean => segmentCount >= segmentsMin || bytes >= MERGED_BYTES;
+  let run: B[] = [];
+  let segments = 0;
+  let bytes = 0;
   for (const backup of changes) {
     const isLarge = isEnough(backup.stream.pieces, backup.rowBytes);
     if (isLarge || backup.stream.sinceIndex > (run.at(-1)?.appliedIndex ?? Infinity)) {
       if (run.length > 1) return run;
       run = [];
-      pieces = 0;
+      segments = 0;
       bytes = 0;
     }
     if (isLarge) continue;
     run.push(backup);
-    pieces += backup.stream.pieces;
+    segments += backup.stream.pieces;
     bytes += backup.rowBytes;
-    if (isEnough(pieces, bytes)) return run;
+    if (isEnough(segments, bytes)) return run;
   }
   return !isGrowing && run.length > 1 ? run : [];
 }

@@ -1,19 +1,17 @@
-/**
- * Finds the backups whose marks a restore needs. A month of continuous backup has 2.6 million marks, but only those around the restore point
- * decide anything. Of any other backup, the few that `coarseMarks` keeps give the same plan.
- */
+/** Finds the backups whose timestamps a restore needs. A month of continuous backup has 2.6 million timestamps, but only those around the restore point matter. For any other backup, the few that `coarseTimestamps` keeps give the same plan. */
 import { maxOf } from "@quorate/base";
 import { linksOf, PIECE_NEAR_MS } from "./chain";
 import { partsOfId, type Manifest } from "./manifest";
 import { spoiledIn, type TargetContents } from "./removal-plan";
 import type { RestorePlan, RestoreWish } from "./restore-plan";
 
-/** An id tells only the second of its piece. */
+/** The tolerance around a target time. It has an extra second, because an id gives its segment's time only to the second. */
 const NEAR_MS = PIECE_NEAR_MS + 1000;
 
 /**
- * @param plans What the judge has chosen or offered with the marks that are known so far. Ask again after each new verdict.
- * @returns A test for a manifest, which may have only coarse marks.
+ * Returns a predicate for the manifests whose timestamps must be loaded in full. It accepts manifests that have only coarse timestamps.
+ *
+ * @param plans The plans chosen or offered with the timestamps loaded so far. Call this again after each new plan.
  */
 export function needsMarks(
   { target, revisionAtTime }: RestoreWish,
@@ -27,22 +25,22 @@ export function needsMarks(
     ...plans.flatMap(({ point }) => [point.revision, point.next?.revision]),
     // A time just after a fork means the fork's revision.
     ...(time === undefined ? [] : contents.histories.map(({ source }) => source?.revision)),
-  ].filter((one) => one !== undefined);
-  const partial = partlyRestorableIn(contents);
+  ].filter((candidate) => candidate !== undefined);
+  const partial = partlyRestorableIds(contents);
   return ({ id, kind, sinceRevision, revision: last, createdAt, marks }) => {
     if (partial.has(id)) return true;
     const first = Math.min(marks[0]?.revision ?? last, kind === "full" ? last : sinceRevision);
-    if (first < last && revisions.some((one) => first <= one && one <= last)) return true;
+    if (first < last && revisions.some((needed) => first <= needed && needed <= last)) return true;
     const times = [createdAt, ...marks.map((mark) => mark.time)];
-    return time !== undefined && times.some((one) => one <= time + NEAR_MS) && time - NEAR_MS <= maxOf(times);
+    return time !== undefined && times.some((markTime) => markTime <= time + NEAR_MS) && time - NEAR_MS <= maxOf(times);
   };
 }
 
-/** The ids of merged backups whose first pieces have lost their full backup. Coarse marks don't tell where the others begin. */
-function partlyRestorableIn(contents: TargetContents<Manifest>): Set<string> {
-  const spoiled = spoiledIn(contents);
+/** Returns the ids of merged backups whose first segments have lost their full backup. Coarse timestamps don't show where the restorable segments begin. */
+function partlyRestorableIds(contents: TargetContents<Manifest>): Set<string> {
+  const unusableIds = spoiledIn(contents);
   const links = contents.histories
-    .flatMap(({ made }) => [made, made.filter(({ id }) => !spoiled.has(id))])
+    .flatMap(({ made }) => [made, made.filter(({ id }) => !unusableIds.has(id))])
     .flatMap((backups) => [...linksOf(backups).values()]);
   return new Set(
     links.flatMap(({ backup, oldestBase }) =>

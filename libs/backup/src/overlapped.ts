@@ -9,10 +9,12 @@ export async function* overlapped<Item, Result>(
   work: (item: Item) => Promise<Result>,
   aheadMax: number,
 ): AsyncGenerator<Result> {
-  const begun: Promise<Result>[] = [];
-  for await (const { result } of beginEach(items, work))
-    if (begun.push(result) > aheadMax) yield await begun.shift()!;
-  for (const result of begun) yield await result;
+  const inFlight: Promise<Result>[] = [];
+  for await (const { result } of beginEach(items, work)) {
+    inFlight.push(result);
+    if (inFlight.length > aheadMax) yield await inFlight.shift()!;
+  }
+  for (const result of inFlight) yield await result;
 }
 
 async function* beginEach<Item, Result>(
@@ -26,8 +28,8 @@ async function* beginEach<Item, Result>(
   }
 }
 
-/** Keeps a generator from waiting for the result. */
+/** Wraps a promise in an object, so that an async generator can yield it without awaiting it. */
 function wrapped<Result>(result: Promise<Result>): { readonly result: Promise<Result> } {
-  result.catch(() => undefined); // the reader gets the error in its turn, unless it has left
+  result.catch(() => undefined); // the reader gets the error when it reaches this result, unless it has stopped reading
   return { result };
 }

@@ -1,13 +1,9 @@
 /**
- * Keeps the backups that wait for a merge out of the way of listings.
+ * Keeps the backups that wait for a merge from slowing down listings.
  *
- * A bucket with versioning keeps a delete marker for each removed object, and the server passes every marker in the range of a listing.
- * Merged pieces leave 173,000 markers a day. So such backups lie in directories, each with about an hour of writes. Only one process writes into
- * a directory, and it numbers the backups. After a removal it notes a floor there, and listings start at that number. An empty directory is closed,
- * and never listed again. `backup-names.ts` has the names.
+ * A bucket with versioning keeps a delete marker for each removed object, and the server scans every delete marker in the range of a listing. Merged segments leave 173,000 of them a day. So such backups lie in directories, each with about an hour of writes. Only one process writes into a directory, and it numbers the backups. After a removal it writes a floor marker there, and listings start at that number. An empty directory is closed, and never listed again. `backup-names.ts` has the names.
  *
- * Listings could also start after the last merged backup, without any notes. But they would miss what lies before it: pieces that wait for their
- * removal, corrupt ones, and those of other streams. Here a piece that can't be merged only holds back the floor of its own directory.
+ * Listings could also start after the last merged backup, without any marker blobs. But they would miss what lies before it: segments that wait for their removal, corrupt ones, and those of other streams. Here a segment that can't be merged only holds back the floor of its own directory.
  */
 import { EMPTY_BYTES, maxOf } from "@quorate/base";
 import { listCluster, listFolder, type ClusterListing, type ListedFolder } from "./backup-listing";
@@ -17,34 +13,32 @@ import { BlobExistsError } from "./blobs/errors";
 import { inParallel } from "./in-parallel";
 import type { BackupHead } from "./manifest";
 
-/** Merged backups live longer than pieces, so they have directories of their own. */
-type Kind = "single" | "merged";
+/** The kind of a directory. Merged backups live longer than single segments, so they have directories of their own. */
+type DirectoryKind = "single" | "merged";
 
+/** A directory into which this process writes. */
 interface OwnFolder {
   readonly name: string;
   isOpen: boolean;
   /** The number of its next backup. */
   next: number;
-  /** In the backups that were stored. */
+  /** The number of segments in the backups that were stored in it. */
   pieces: number;
 }
 
-const FOLDER_PIECES = 3600;
-/** After a failed write, a directory with so many pieces is left. Unfinished data may stay for a day, and would hold back its floor. */
-const LEFT_PIECES_MIN = 60;
-/** Two blobs say that a directory is open, so that the loss of one hides no backup. */
-const OPEN_NOTES = ["1", "2"];
-/**
- * An empty directory is closed after this many milliseconds without a note, and only when so many calls of `tidy` have found it so. Agents call that
- * at most once a minute, so its writer has seen it empty by then, and has left it. Times alone don't do, because clocks jump.
- */
-const CLOSE = { ms: 60 * 60 * 1000, rounds: 4 };
+const SEGMENTS_PER_DIRECTORY = 3600;
+/** After a failed write, a directory with at least this many segments is abandoned for a new one. Unfinished data may stay for a day, and would hold back its floor. */
+const ABANDON_SEGMENTS_MIN = 60;
+/** The names of the marker blobs of an open directory. There are two, so that the loss of one hides no backup. */
+const OPEN_MARKERS = ["1", "2"];
+/** An empty directory is closed after `ms` without a change, and only when `rounds` calls of `updateMarkers` have found it so. Agents call that at most once a minute, so by then its writer has seen it empty and abandoned it. Time alone is not enough, because clocks jump. */
+const CLOSE_AFTER = { ms: 60 * 60 * 1000, rounds: 4 };
 
 export class PieceFolders {
-  readonly #own = new Map<Kind, OwnFolder>();
+  readonly #writeDirectories = new Map<DirectoryKind, OwnFolder>();
   /** The directories in which a backup is being written. */
   readonly #busy = new Set<string>();
-  /** From the last listing, without what this process has removed since. */
+  /** The directories of the last listing. `remaining` has the paths of their backups that this process hasn't removed since. */
   #listed = new Map<string, { readonly folder: ListedFolder; readonly left: Set<string>; floor: number }>();
   /** How often each directory was found ready to be closed. */
   readonly #idleRounds = new Map<string, number>();
@@ -56,7 +50,7 @@ export class PieceFolders {
 
   /** Lists all backups of the cluster. @throws {BlobStoreError} */
   async list(): Promise<ClusterListing> {
-    const used = [...this.#own.values()].filter(({ pieces }) => pieces > 0);
+    const used = [...this.#writeDirectories.values()].filter(({ pieces }) => pieces > 0);
     const listing = await listCluster(this.store, this.cluster);
     this.#listed = new Map(
       listing.folders.map((folder) => [
@@ -64,26 +58,26 @@ export class PieceFolders {
         { folder, left: new Set(folder.backups.map(({ path }) => path)), floor: folder.floor },
       ]),
     );
-    // Another agent may have closed a directory that has never got a piece.
-    for (const own of this.#own.values()) own.isOpen &&= this.#listed.has(own.name);
-    for (const { name } of used) if (!this.#listed.get(name)?.left.size) this.#leave(name);
+    // Another agent may have closed a directory that never got a segment.
+    for (const own of this.#writeDirectories.values()) own.isOpen &&= this.#listed.has(own.name);
+    for (const { name } of used) if (!this.#listed.get(name)?.left.size) this.#abandon(name);
     return listing;
   }
 
   /** Calls `write` with the path for a new backup. @throws {BlobStoreError} */
   async add<T>({ id, stream }: BackupHead, write: (path: string) => Promise<T>): Promise<T> {
-    const pieces = stream?.pieces ?? 1;
-    const folder = this.#folderFor(pieces === 1 ? "single" : "merged", id);
+    const segments = stream?.pieces ?? 1;
+    const folder = this.#folderFor(segments === 1 ? "single" : "merged", id);
     const { name } = folder;
     this.#busy.add(name);
     try {
-      if (!folder.isOpen) await inParallel(OPEN_NOTES, (note) => this.#note(`${OPEN}/${name}/${note}`));
+      if (!folder.isOpen) await inParallel(OPEN_MARKERS, (marker) => this.#writeMarker(`${OPEN}/${name}/${marker}`));
       folder.isOpen = true;
       const written = await write(`${folderPath(name)}${numberText(folder.next++)}-${id}`);
-      folder.pieces += pieces;
+      folder.pieces += segments;
       return written;
     } catch (error) {
-      if (folder.pieces >= LEFT_PIECES_MIN) this.#leave(name);
+      if (folder.pieces >= ABANDON_SEGMENTS_MIN) this.#abandon(name);
       throw error;
     } finally {
       this.#busy.delete(name);
@@ -98,55 +92,55 @@ export class PieceFolders {
   /**
    * Raises the floors past what was removed, and closes the directories that are long empty.
    *
-   * @param today By the store's clock, in milliseconds since 1970. Default: the time of the newest blob in the directories.
+   * @param now By the store's clock, in milliseconds since 1970. Default: the time of the newest blob in the directories.
    * @throws {BlobStoreError}
    */
   async tidy(
-    today = maxOf([0, ...this.#listed.values().map(({ folder }) => lastChangeOf(folder))]),
+    now = maxOf([0, ...this.#listed.values().map(({ folder }) => lastChangeOf(folder))]),
   ): Promise<void> {
     await inParallel([...this.#listed.values()], async (listed) => {
       const { folder, left } = listed;
       const first = folder.backups.find(({ path }) => left.has(path));
       const last = folder.backups.at(-1);
-      if (last === undefined && today - lastChangeOf(folder) >= CLOSE.ms)
+      if (last === undefined && now - lastChangeOf(folder) >= CLOSE_AFTER.ms)
         return await this.#closeIfDue(folder);
       this.#idleRounds.delete(folder.name);
       if (last === undefined) return;
       const floor = first?.number ?? last.number! + 1;
       if (floor <= listed.floor) return;
-      await this.#note(`${folderPath(folder.name)}${FLOOR}${numberText(floor)}`);
+      await this.#writeMarker(`${folderPath(folder.name)}${FLOOR}${numberText(floor)}`);
       listed.floor = floor;
     });
   }
 
-  /** A floor is right only if the backups of a directory are written one after the other. So a busy directory takes no second one. */
-  #folderFor(kind: Kind, id: string): OwnFolder {
-    const own = this.#own.get(kind);
-    if (own && Math.max(own.pieces, own.next) < FOLDER_PIECES && !this.#busy.has(own.name)) return own;
+  /** Returns the directory for a new backup. A floor is right only if the backups of a directory are written one after the other, so a busy directory gets no second one. */
+  #folderFor(kind: DirectoryKind, id: string): OwnFolder {
+    const own = this.#writeDirectories.get(kind);
+    if (own && Math.max(own.pieces, own.next) < SEGMENTS_PER_DIRECTORY && !this.#busy.has(own.name)) return own;
     const [time, , , random] = id.split("-");
     const folder = { name: `${time}-${kind}-${random}`, isOpen: false, next: 0, pieces: 0 };
-    this.#own.set(kind, folder);
+    this.#writeDirectories.set(kind, folder);
     return folder;
   }
 
-  #leave(folder: string): void {
-    for (const [kind, { name }] of this.#own) if (name === folder) this.#own.delete(kind);
+  #abandon(folder: string): void {
+    for (const [kind, { name }] of this.#writeDirectories) if (name === folder) this.#writeDirectories.delete(kind);
   }
 
   async #closeIfDue({ name, notes }: ListedFolder): Promise<void> {
-    this.#leave(name);
+    this.#abandon(name);
     const rounds = (this.#idleRounds.get(name) ?? 0) + 1;
     this.#idleRounds.set(name, rounds);
-    if (rounds < CLOSE.rounds) return;
+    if (rounds < CLOSE_AFTER.rounds) return;
     this.#idleRounds.delete(name);
     if (this.#busy.has(name) || (await listFolder(this.store, this.cluster, name)).backups.length > 0) return;
-    for (const note of notes) await this.store.delete(note.name);
+    for (const marker of notes) await this.store.delete(marker.name);
     this.#listed.delete(name);
   }
 
-  async #note(path: string): Promise<void> {
+  async #writeMarker(path: string): Promise<void> {
     await this.store
-      .write(`${this.cluster}/${path}`, nothing(), { isUrgent: true })
+      .write(`${this.cluster}/${path}`, emptyContent(), { isUrgent: true })
       .catch((error: unknown) => {
         if (!(error instanceof BlobExistsError)) throw error;
       });
@@ -160,6 +154,6 @@ function lastChangeOf({ notes, backups }: ListedFolder): number {
   ]);
 }
 
-async function* nothing(): AsyncGenerator<Uint8Array> {
+async function* emptyContent(): AsyncGenerator<Uint8Array> {
   yield EMPTY_BYTES;
 }

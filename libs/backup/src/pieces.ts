@@ -1,7 +1,4 @@
-/**
- * Merges and reads the pieces of a stream. A merge only puts them behind each other, so each stays a point to which one can restore. In the
- * data of a merged backup, a piece is a chunk with its last log entry (8 bytes), its own chunks, and an empty chunk.
- */
+/** Merges and reads the segments of a stream. A merge only concatenates them, so each segment stays a restore point. In the data of a merged backup, a segment is a chunk with its last log index (8 bytes), then its own chunks, then an empty chunk. */
 import { EMPTY_BYTES, readUint64, writeUint64 } from "@quorate/base";
 import type { BackupRepository } from "./backup-repository";
 import type { BackupChain } from "./chain";
@@ -21,14 +18,14 @@ import { changesIn, endOf, isSameStream, type InStream } from "./stream";
 
 const INDEX_BYTES = 8;
 
-/** A chunk of rows, and the last log entry of its piece. */
-interface PieceChunk {
+/** A chunk of rows, and the last log index of its segment. */
+interface SegmentChunk {
   readonly index: number;
   readonly chunk: Uint8Array;
 }
 
 /** Wraps the chunks of one stored backup, for example to end the reading early. */
-type Reading = (chunks: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
+type ChunkFilter = (chunks: AsyncIterable<Uint8Array>) => AsyncIterable<Uint8Array>;
 
 /**
  * Writes one backup that covers `parts`, and leaves them in place.
@@ -42,52 +39,53 @@ export async function mergeBackups(
   repository: BackupRepository,
   parts: readonly InStream<BackupRecord>[],
   random: string,
-  reading: Reading = (chunks) => chunks,
+  filterChunks: ChunkFilter = (chunks) => chunks,
 ): Promise<Manifest> {
   const manifests = await inParallel(parts, (part) => repository.find(part));
   const first = parts[0]!;
   const last = manifests.at(-1)!;
-  const marks = marksOf(manifests);
-  const pieces = marks.filter(({ index }) => index !== undefined).length;
+  const timestamps = mergeTimestamps(manifests);
+  const segmentCount = timestamps.filter(({ index }) => index !== undefined).length;
   const sum = (field: "rows" | "rowBytes"): number => parts.reduce((total, part) => total + part[field], 0);
   const merged = {
     ...last,
     id: backupId("incremental", last.createdAt, last.revision, random),
     sinceRevision: first.sinceRevision,
-    stream: { ...first.stream, pieces },
-    marks,
+    stream: { ...first.stream, pieces: segmentCount },
+    marks: timestamps,
     rows: sum("rows"),
     rowBytes: sum("rowBytes"),
   };
   // It keeps the key of its parts, so that one key restores a whole chain.
-  const storing = { encryption: last.encryption, awaitsMerge: isMergedAgain(merged) };
-  return await repository.write({ ...merged, ...storing }, reading(framed(repository, parts)), () => merged);
+  const storageOptions = { encryption: last.encryption, awaitsMerge: isMergedAgain(merged) };
+  return await repository.write({ ...merged, ...storageOptions }, filterChunks(concatenateSegments(repository, parts)), () => merged);
 }
 
-function marksOf(manifests: readonly Manifest[]): RevisionMark[] {
-  let marks = manifests.flatMap((manifest, at) => {
-    const reached = manifests[at - 1]?.appliedIndex ?? 0;
+function mergeTimestamps(manifests: readonly Manifest[]): RevisionMark[] {
+  let timestamps = manifests.flatMap((manifest, position) => {
+    const reached = manifests[position - 1]?.appliedIndex ?? 0;
     const own = manifest.stream?.pieces === 1 ? [...manifest.marks, endOf(manifest)] : manifest.marks;
     return own.filter(({ index = Infinity }) => index > reached);
   });
-  // Only after the target was away for days: the marks of those times then get coarser.
-  while (marks.length > MARKS_MAX)
-    marks = marks.filter(({ index }, at) => index !== undefined || at % 2 === 1);
-  return marks;
+  // Too many timestamps occur only after the target was unreachable for days. They are then thinned out.
+  while (timestamps.length > MARKS_MAX)
+    timestamps = timestamps.filter(({ index }, position) => index !== undefined || position % 2 === 1);
+  return timestamps;
 }
 
-async function* framed(
+async function* concatenateSegments(
   repository: BackupRepository,
   parts: readonly BackupRecord[],
 ): AsyncGenerator<Uint8Array> {
   let current: number | undefined;
-  for (const [at, part] of parts.entries())
-    for await (const { index, chunk } of piecesIn(repository, part)) {
-      if (index <= (parts[at - 1]?.appliedIndex ?? 0)) continue;
+  for (const [position, part] of parts.entries())
+    for await (const { index, chunk } of readSegmentChunks(repository, part)) {
+      if (index <= (parts[position - 1]?.appliedIndex ?? 0)) continue;
       if (index !== current) {
         if (current !== undefined) yield EMPTY_BYTES;
         const head = new Uint8Array(INDEX_BYTES);
-        writeUint64(head, 0, (current = index));
+        current = index;
+        writeUint64(head, 0, index);
         yield head;
       }
       yield chunk;
@@ -95,10 +93,10 @@ async function* framed(
   yield EMPTY_BYTES;
 }
 
-async function* piecesIn(
+async function* readSegmentChunks(
   repository: Pick<BackupRepository, "read">,
   backup: BackupRecord,
-): AsyncGenerator<PieceChunk> {
+): AsyncGenerator<SegmentChunk> {
   const isMerged = (backup.stream?.pieces ?? 1) > 1;
   let index = isMerged ? undefined : backup.appliedIndex;
   for await (const chunk of repository.read(backup)) {
@@ -110,7 +108,7 @@ async function* piecesIn(
   }
 }
 
-/** Returns what a restore reads, the full backup first. All pieces of a stream come as one backup, with an empty chunk between two. */
+/** Returns what a restore reads, the full backup first. All segments of a stream come as one backup, separated by empty chunks. */
 export function readChain(
   repository: BackupRepository,
   point: Pick<BackupChain<BackupRecord>, "chain" | "index">,
@@ -122,41 +120,41 @@ export function readChain(
   }
   return [
     { kind: "full", chunks: repository.read(base) },
-    { kind: "incremental", chunks: readPieces(repository, changes, base.appliedIndex, point.index) },
+    { kind: "incremental", chunks: readSegments(repository, changes, base.appliedIndex, point.index) },
   ];
 }
 
-/** Returns the chunks of the backup or piece with which a restore ends. They have its members and users. */
+/** Returns the chunks of the last backup or segment of a restore. They hold its members and users. */
 export function readEnd(
   repository: BackupRepository,
   { chain, index }: BackupChain<BackupRecord>,
 ): AsyncIterable<Uint8Array> {
   const last = chain.at(-1)!;
-  const isPiece = last.stream !== undefined && last.kind === "incremental";
-  return isPiece ? readPieces(repository, [last], index - 1, index) : repository.read(last);
+  const isSegment = last.stream !== undefined && last.kind === "incremental";
+  return isSegment ? readSegments(repository, [last], index - 1, index) : repository.read(last);
 }
 
-/** Reads the pieces that end after the entry `after`, up to the first that has the entry `upTo`. The agent may merge them meanwhile. */
-async function* readPieces(
+/** Reads the segments that end after log index `after`, up to the first that contains `upTo`. The agent may merge them meanwhile. */
+async function* readSegments(
   repository: BackupRepository,
   chain: readonly BackupRecord[],
   after: number,
   upTo: number,
 ): AsyncGenerator<Uint8Array> {
-  let known = chain;
+  let backups = chain;
   let current = after;
-  let prefetcher = new Prefetcher(repository, known);
+  let prefetcher = new Prefetcher(repository, backups);
   const removed = new Map<string, BackupRemovedError>();
   while (current < upTo) {
     const reached = current;
-    const next = known.find(
+    const next = backups.find(
       ({ id, stream, appliedIndex }) =>
         stream!.sinceIndex <= reached && appliedIndex > reached && !removed.has(id),
     );
     if (next === undefined) throw [...removed.values()].at(-1) ?? new BackupRemovedError(chain.at(-1)!.id);
     try {
       // The backup is read to its end in any case, because only then its hash is checked.
-      for await (const { index, chunk } of piecesIn(prefetcher, next)) {
+      for await (const { index, chunk } of readSegmentChunks(prefetcher, next)) {
         if (index <= reached || (index > current && current >= upTo)) continue;
         if (index > current && current > after) yield EMPTY_BYTES;
         current = index;
@@ -166,10 +164,10 @@ async function* readPieces(
     } catch (error) {
       if (!(error instanceof BackupRemovedError) || current > reached) throw error;
       removed.set(next.id, error);
-      known = changesIn((await repository.list(() => false)).manifests).filter((backup) =>
+      backups = changesIn((await repository.list(() => false)).manifests).filter((backup) =>
         isSameStream(backup, next),
       );
-      prefetcher = new Prefetcher(repository, known);
+      prefetcher = new Prefetcher(repository, backups);
     }
   }
 }

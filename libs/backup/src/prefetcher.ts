@@ -2,7 +2,7 @@ import type { BackupRepository } from "./backup-repository";
 import { REQUESTS_AT_ONCE } from "./in-parallel";
 import type { BackupRecord } from "./manifest";
 
-/** Stored bytes that wait in memory. Reading a larger backup takes much longer than its request, so it isn't fetched ahead. */
+/** The maximum of prefetched bytes in memory. Reading a larger backup takes much longer than its request's latency, so it isn't prefetched. */
 const BYTES_MAX = 8 * 1024 * 1024;
 
 /**
@@ -10,34 +10,34 @@ const BYTES_MAX = 8 * 1024 * 1024;
  * once for each of hundreds of backups.
  */
 export class Prefetcher implements Pick<BackupRepository, "read"> {
-  readonly #places: ReadonlyMap<string, number>;
+  readonly #positionsById: ReadonlyMap<string, number>;
   readonly #fetched = new Map<BackupRecord, Promise<readonly Uint8Array[]>>();
 
   constructor(
     private readonly repository: BackupRepository,
     private readonly chain: readonly BackupRecord[],
   ) {
-    this.#places = new Map(chain.map(({ id }, at) => [id, at]));
+    this.#positionsById = new Map(chain.map(({ id }, position) => [id, position]));
   }
 
   /** See {@link BackupRepository.read}. The backup need not be in the chain. */
   async *read(backup: BackupRecord): AsyncGenerator<Uint8Array> {
-    const place = this.#places.get(backup.id);
-    const fetched = place === undefined ? undefined : this.#fetched.get(this.chain[place]!);
-    if (place !== undefined) this.#fetchAfter(place);
+    const position = this.#positionsById.get(backup.id);
+    const fetched = position === undefined ? undefined : this.#fetched.get(this.chain[position]!);
+    if (position !== undefined) this.#fetchAfter(position);
     yield* this.repository.read(backup, undefined, fetched);
   }
 
-  #fetchAfter(place: number): void {
-    const wanted: BackupRecord[] = [];
+  #fetchAfter(position: number): void {
+    const upcoming: BackupRecord[] = [];
     let bytes = 0;
-    for (const backup of this.chain.slice(place + 1, place + 1 + REQUESTS_AT_ONCE)) {
+    for (const backup of this.chain.slice(position + 1, position + 1 + REQUESTS_AT_ONCE)) {
       bytes += backup.data.bytes;
       if (bytes > BYTES_MAX) break;
-      wanted.push(backup);
+      upcoming.push(backup);
     }
-    for (const backup of this.#fetched.keys()) if (!wanted.includes(backup)) this.#fetched.delete(backup);
-    for (const backup of wanted) {
+    for (const backup of this.#fetched.keys()) if (!upcoming.includes(backup)) this.#fetched.delete(backup);
+    for (const backup of upcoming) {
       if (this.#fetched.has(backup)) continue;
       const fetched = this.repository.fetch(backup);
       fetched.catch(() => undefined); // whoever reads that backup gets the error

@@ -5,14 +5,14 @@ import { lastTimeOf, type History } from "./histories";
 import type { BackupRecord } from "./manifest";
 import { planRetention, type RetentionPolicy } from "./retention";
 
-/** A source that lives on makes a backup within minutes of seeing its copy. This time also allows for an outage of its agent. */
-const SILENCE_MS = 24 * 60 * 60 * 1000;
+/** After a copy has run this long, its source is assumed to be gone. A source that is still running makes a backup within minutes of seeing its copy. This time also allows for an outage of its agent. */
+const SOURCE_GONE_AFTER_MS = 24 * 60 * 60 * 1000;
 
 /** What is known about a target. */
 export interface TargetContents<B extends BackupRecord> {
-  /** Of all backups whose manifests could be read. */
+  /** The histories of all backups whose manifests could be read. */
   readonly histories: readonly History<B>[];
-  /** `manifest` is set if only the data are at fault. */
+  /** The backups that can't be used. `manifest` is set if the problem is only in the data. */
   readonly problems: readonly {
     readonly id: string;
     readonly error: { readonly code: string };
@@ -20,7 +20,7 @@ export interface TargetContents<B extends BackupRecord> {
   }[];
 }
 
-/** The ids of the backups whose manifests are whole, but whose data can't be used. */
+/** Returns the ids of the backups whose manifests are intact, but whose data can't be used. */
 export function spoiledIn({ problems }: Pick<TargetContents<BackupRecord>, "problems">): Set<string> {
   return new Set(problems.flatMap(({ id, manifest }) => (manifest === undefined ? [] : [id])));
 }
@@ -32,70 +32,71 @@ export function spoiledIn({ problems }: Pick<TargetContents<BackupRecord>, "prob
  */
 export function planExpiry<B extends BackupRecord>(
   contents: TargetContents<B>,
-  own: History<B>,
+  ownHistory: History<B>,
   policy: RetentionPolicy,
   now: number,
 ): B[] {
-  const spoiled = spoiledIn(contents);
-  const sound = own.backups.filter(({ id }) => !spoiled.has(id));
-  // A spoiled backup must not push out a sound one. But it may come back, as from an archive class, so it keeps its place in the policy.
-  const kept = new Set(planRetention(sound, policy, now).keep.map(({ backup }) => backup));
-  const expired = planRetention(own.backups, policy, now).drop.filter((backup) => !kept.has(backup));
-  const isHeld = heldBy(contents, own, spoiled);
-  return unneeded(contents, new Set(expired.filter((backup) => !isHeld(backup))));
+  const unusableIds = spoiledIn(contents);
+  const usable = ownHistory.backups.filter(({ id }) => !unusableIds.has(id));
+  // An unusable backup must not make a usable one expire. But it may become usable again, for example from an archive storage class, so it still counts for the policy.
+  const kept = new Set(planRetention(usable, policy, now).keep.map(({ backup }) => backup));
+  const expired = planRetention(ownHistory.backups, policy, now).drop.filter((backup) => !kept.has(backup));
+  const isProtected = protectionPredicate(contents, ownHistory, unusableIds);
+  return withoutNeededParents(contents, new Set(expired.filter((backup) => !isProtected(backup))));
 }
 
-/** Returns the backups that go when a person gives up some histories, oldest first. What the others inherit or need stays. */
+/** Returns the backups to delete when an operator discards some histories, oldest first. Backups that other histories inherit or need stay. */
 export function planDiscard<B extends BackupRecord>(
   contents: TargetContents<B>,
   discarded: readonly History<B>[],
 ): B[] {
   const staying = contents.histories.filter((history) => !discarded.includes(history));
   const kept = new Set(staying.flatMap(({ backups }) => backups));
-  const made = discarded.flatMap((history) => history.made);
-  return unneeded(contents, new Set(made.filter((backup) => !kept.has(backup))));
+  const candidates = discarded.flatMap((history) => history.made);
+  return withoutNeededParents(contents, new Set(candidates.filter((backup) => !kept.has(backup))));
 }
 
-function heldBy<B extends BackupRecord>(
+/** Returns a predicate for the backups that must stay even though the retention policy drops them. */
+function protectionPredicate<B extends BackupRecord>(
   { histories, problems }: TargetContents<B>,
-  own: History<B>,
-  spoiled: ReadonlySet<string>,
+  ownHistory: History<B>,
+  unusableIds: ReadonlySet<string>,
 ): (backup: B) => boolean {
   // A cluster that may still run has a policy of its own for what it shares with this one.
-  const living = histories.filter((history) => history !== own && !history.isReplaced);
-  const held = new Set(living.flatMap(({ backups }) => backups));
-  // Only a recovery proves that its source is gone. That of a restore or of an old disk may live on, and just have made no backup yet.
-  for (let at = own; at.source !== undefined; at = at.source.history) {
-    const { lineage, made } = at.source.history;
-    const isProven = supersedes(at.lineage, lineage) || lastTimeOf(own) - at.branch.since > SILENCE_MS;
-    if (!isProven || own.made.length === 0) for (const backup of at.source.history.backups) held.add(backup);
-    if (isSameCluster(at.lineage, lineage)) continue;
+  const possiblyRunning = histories.filter((history) => history !== ownHistory && !history.isReplaced);
+  const protectedBackups = new Set(possiblyRunning.flatMap(({ backups }) => backups));
+  // Only a recovery proves that its source is gone. The source of a restore or of an old disk may still run, and just have made no backup yet.
+  for (let current = ownHistory; current.source !== undefined; current = current.source.history) {
+    const { lineage, made } = current.source.history;
+    const isSourceGone = supersedes(current.lineage, lineage) || lastTimeOf(ownHistory) - current.branch.since > SOURCE_GONE_AFTER_MS;
+    if (!isSourceGone || ownHistory.made.length === 0) for (const backup of current.source.history.backups) protectedBackups.add(backup);
+    if (isSameCluster(current.lineage, lineage)) continue;
     // An idle site that a recovery has abandoned backs up the state of the fork, and would do so again after each removal.
-    for (const backup of made) if (backup.createdAt > at.branch.since) held.add(backup);
-    if (supersedes(at.lineage, lineage)) continue;
-    const last = [...linksOf(made.filter(({ id }) => !spoiled.has(id))).values()].at(-1);
-    if (last !== undefined) held.add(last.backup);
+    for (const backup of made) if (backup.createdAt > current.branch.since) protectedBackups.add(backup);
+    if (supersedes(current.lineage, lineage)) continue;
+    const last = [...linksOf(made.filter(({ id }) => !unusableIds.has(id))).values()].at(-1);
+    if (last !== undefined) protectedBackups.add(last.backup);
   }
-  const unread = problems.filter(({ error, manifest }) => error.code === "backup-unreadable" && !manifest);
-  const links = unread.length === 0 ? undefined : linksOf(own.backups);
-  const hasNamesake = ({ clusterId }: B): boolean =>
+  const unreadable = problems.filter(({ error, manifest }) => error.code === "backup-unreadable" && !manifest);
+  const links = unreadable.length === 0 ? undefined : linksOf(ownHistory.backups);
+  const isClusterIdShared = ({ clusterId }: B): boolean =>
     new Set(histories.flatMap(({ lineage }) => (lineage.clusterId === clusterId ? [lineage.mark] : [])))
       .size > 1;
   return (backup) =>
-    held.has(backup) ||
+    protectedBackups.has(backup) ||
     // What seems to be a gap in its chain may be a backup that this process can't read.
     links?.has(backup.id) === false ||
     // Its lineage is unknown, so it may be another cluster's.
-    unread.some(({ id }) => id === backup.id) ||
-    ((backup.lineage ?? backup.label)?.mark === undefined && hasNamesake(backup));
+    unreadable.some(({ id }) => id === backup.id) ||
+    ((backup.lineage ?? backup.label)?.mark === undefined && isClusterIdShared(backup));
 }
 
-/** Leaves out of `unwanted` what any other backup needs, with or without the spoiled ones. */
-function unneeded<B extends BackupRecord>(contents: TargetContents<B>, unwanted: Set<B>): B[] {
+/** Returns `unwanted` without the backups that a remaining backup's chain needs, whether or not the unusable backups are counted. */
+function withoutNeededParents<B extends BackupRecord>(contents: TargetContents<B>, unwanted: Set<B>): B[] {
   const all = contents.histories.flatMap(({ made }) => made);
-  const spoiled = spoiledIn(contents);
+  const unusableIds = spoiledIn(contents);
   const staying = all.filter((backup) => !unwanted.has(backup));
-  for (const links of [linksOf(all), linksOf(all.filter(({ id }) => !spoiled.has(id)))]) {
+  for (const links of [linksOf(all), linksOf(all.filter(({ id }) => !unusableIds.has(id)))]) {
     const seen = new Set<B>();
     for (const { id } of staying)
       for (let link = links.get(id); link !== undefined && !seen.has(link.backup); link = link.before) {

@@ -15,7 +15,7 @@ export interface TargetEvidence extends TargetContents<Manifest> {
   })[];
   /** The ids of data without a manifest. */
   readonly unfinished?: readonly string[];
-  /** The names of directories without their pieces. Like an id, each begins with the time of the first one. */
+  /** The names of directories whose segments are missing. Each name begins with the time of its first segment, like a backup id. */
   readonly emptyFolders?: readonly string[] | undefined;
 }
 
@@ -27,26 +27,27 @@ export interface RememberedBackup {
   readonly cluster?: string | undefined;
   readonly revision: number;
   readonly history?: string | undefined;
-  /** Only the running agent tells this, so no later backup is complete. */
+  /** When the backup was made. Only the running agent reports this, so if it is set, no later backup is complete. */
   readonly createdAt?: number | undefined;
 }
 
+/** Evidence that a later state exists than the one that can be restored. */
 export interface Doubt {
   /** A sentence without its period. */
   readonly why: string;
   /** The highest revision that the missing state can have; `Infinity` if that is unknown. */
   readonly reach: number;
-  /** The evidence may be a backup that is being written. */
+  /** Set if the evidence may be just a backup that is still being written. */
   readonly mayPass?: boolean;
 }
 
-/** A restore to a time may give the state of so many milliseconds before: agents look once a second, and answers take time. */
+/** A restore to a time may give the state of up to this many milliseconds earlier: agents poll once a second, and responses take time. */
 export const TIME_PRECISION_MS = 2000;
 
 /**
  * Looks for a state after `point`, which is the newest one that `head` can restore.
  *
- * @param isChosen A person or the running cluster has named the history, so the backups of others don't count.
+ * @param isChosen An operator or the running cluster has named the history, so the backups of others don't count.
  */
 export function doubtOfNewest(
   evidence: TargetEvidence,
@@ -67,7 +68,7 @@ export function doubtOfNewest(
     revision > point.revision || (revision === point.revision && appliedIndex > point.index);
   const isOwn = ({ clusterId, lineage }: BackupRecord): boolean =>
     clusterId === head.lineage.clusterId && (lineage?.mark ?? head.lineage.mark) === head.lineage.mark;
-  const unread = problems.filter(({ id, unverified }) => {
+  const unreadable = problems.filter(({ id, unverified }) => {
     if (ids.has(id)) return false;
     if (unverified === undefined) return mayBeLater(id);
     if (!isOwn(unverified)) return !isChosen && mayBeLater(id);
@@ -75,43 +76,43 @@ export function doubtOfNewest(
     return rollbacks === head.branch.rollbacks ? isLater(unverified) : rollbacks > head.branch.rollbacks;
   });
   const links = linksOf(head.backups);
-  const cutOff = head.backups.filter((backup) => isLater(backup) && !links.has(backup.id));
-  const knowsLast = remembered.some(({ createdAt }) => createdAt !== undefined);
-  const incomplete = knowsLast ? [] : unfinished.filter(mayBeLater);
-  const lacking = lackingIn(evidence, remembered, isChosen ? head : undefined);
-  const later = [...unread, ...cutOff].map(({ id }) => id).concat(incomplete);
-  const reach = maxOf([lacking?.reach ?? 0, ...later.map((id) => partsOfId(id)!.revision)]);
-  if (unread.length > 0)
-    return { reach, why: `A later state needs backup ${unread.at(-1)!.id}, which can't be read` };
-  if (cutOff.length > 0) {
-    const { revision } = cutOff.at(-1)!;
+  const withBrokenChain = head.backups.filter((backup) => isLater(backup) && !links.has(backup.id));
+  const isLastBackupKnown = remembered.some(({ createdAt }) => createdAt !== undefined);
+  const incomplete = isLastBackupKnown ? [] : unfinished.filter(mayBeLater);
+  const missingBackup = lackingIn(evidence, remembered, isChosen ? head : undefined);
+  const later = [...unreadable, ...withBrokenChain].map(({ id }) => id).concat(incomplete);
+  const highestRevision = maxOf([missingBackup?.reach ?? 0, ...later.map((id) => partsOfId(id)!.revision)]);
+  if (unreadable.length > 0)
+    return { reach: highestRevision, why: `A later state needs backup ${unreadable.at(-1)!.id}, which can't be read` };
+  if (withBrokenChain.length > 0) {
+    const { revision } = withBrokenChain.at(-1)!;
     return {
-      reach,
+      reach: highestRevision,
       why: `The backups reach revision ${revision}, but one that they need is missing or unfinished`,
     };
   }
-  if (lacking !== undefined) return { ...lacking, reach };
-  const stranger = isChosen ? undefined : strangerOfOtherKey(evidence, head);
-  if (stranger !== undefined) {
-    const why = `Backup ${stranger.id} has another key, and is of an unrelated cluster of this name. The newest cluster may have begun on an emptied disk`;
-    return { reach: Math.max(reach, stranger.revision), why };
+  if (missingBackup !== undefined) return { ...missingBackup, reach: highestRevision };
+  const unrelatedBackup = isChosen ? undefined : findUnrelatedWithOtherKey(evidence, head);
+  if (unrelatedBackup !== undefined) {
+    const why = `Backup ${unrelatedBackup.id} has another key, and is of an unrelated cluster of this name. The newest cluster may have begun on an emptied disk`;
+    return { reach: Math.max(highestRevision, unrelatedBackup.revision), why };
   }
-  const emptied = knowsLast
+  const emptiedDirectory = isLastBackupKnown
     ? undefined
     : evidence.emptyFolders?.find((name) => secondOfName(name) > point.createdAt);
-  if (emptied !== undefined)
+  if (emptiedDirectory !== undefined)
     return {
       reach: Infinity,
-      why: `The later pieces in ${emptied} are lost, or were never finished`,
+      why: `The later pieces in ${emptiedDirectory} are lost, or were never finished`,
       mayPass: true,
     };
   if (incomplete.length === 0) return undefined;
   const why = `The later backup ${incomplete.at(-1)!} has no manifest: that is lost, or the backup is unfinished`;
-  return { reach, why, mayPass: true };
+  return { reach: highestRevision, why, mayPass: true };
 }
 
-/** A machine that is set up anew after the loss of its disk may have got a new key too. */
-function strangerOfOtherKey(
+/** Finds a backup of an unrelated cluster among those with another encryption key. A machine that was set up again after losing its disk may have got a new key too. */
+function findUnrelatedWithOtherKey(
   { histories, problems }: TargetEvidence,
   head: History<Manifest>,
 ): BackupRecord | undefined {
@@ -133,22 +134,22 @@ export function lackingIn(
   only?: History<Manifest>,
 ): Doubt | undefined {
   const others = problems.map(({ id }) => partsOfId(id)!);
-  const lacked = remembered.find(({ revision, history, createdAt = 0 }) => {
+  const missing = remembered.find(({ revision, history, createdAt = 0 }) => {
     if (only !== undefined && (history ?? (only.isReplaced ? "" : only.id)) !== only.id) return false;
-    const made = histories.filter(({ id }) => id === (history ?? id)).flatMap((one) => one.made);
+    const backups = histories.filter(({ id }) => id === (history ?? id)).flatMap((candidate) => candidate.made);
     // An unreadable backup from before the last one of that history is of another history.
-    const since = Math.max(createdAt, history === undefined ? 0 : (made.at(-1)?.createdAt ?? 0));
+    const since = Math.max(createdAt, history === undefined ? 0 : (backups.at(-1)?.createdAt ?? 0));
     return (
-      !made.some(
-        (one) => one.revision > revision || (one.revision === revision && one.createdAt >= createdAt),
-      ) && !others.some((one) => one.revision >= revision && one.time > since - 1000)
+      !backups.some(
+        (backup) => backup.revision > revision || (backup.revision === revision && backup.createdAt >= createdAt),
+      ) && !others.some((unreadable) => unreadable.revision >= revision && unreadable.time > since - 1000)
     );
   });
-  if (lacked === undefined) return undefined;
-  const { agent, revision } = lacked;
+  if (missing === undefined) return undefined;
+  const { agent, revision } = missing;
   const why = `The agent ${agent} has backed up revision ${revision}, but this target lacks that backup. Look on the machine of that agent, or mount the share`;
-  // The agent may have gone on since a member last heard of it.
-  return { why, reach: lacked.createdAt === undefined ? Infinity : revision };
+  // The agent may have made more backups since its last report to a member.
+  return { why, reach: missing.createdAt === undefined ? Infinity : revision };
 }
 
 /** Says why `point` may not be the state at `time`. @param backups Of one history, oldest first. */
@@ -157,18 +158,18 @@ export function doubtOfTime(
   point: RestorePoint,
   time: number,
 ): string | undefined {
-  const wanted = timeText(time);
+  const targetTime = formatTime(time);
   const jump = clockJumps(backups).find(
     ({ before, after }) => after.createdAt <= time && time <= before.createdAt,
   );
   if (jump !== undefined)
-    return `A clock was set back between the backups ${jump.before.id} and ${jump.after.id}, so ${wanted} may mean two states`;
+    return `A clock was set back between the backups ${jump.before.id} and ${jump.after.id}, so ${targetTime} may mean two states`;
   const { revision, next, isLeaderless } = point;
   if (next === undefined)
-    return `No backup covers ${wanted}: the backups know nothing after ${timeText(point.time)}`;
+    return `No backup covers ${targetTime}: the backups know nothing after ${formatTime(point.time)}`;
   if (next.revision === revision || (time - point.time <= TIME_PRECISION_MS && isLeaderless !== true))
     return undefined;
-  return `The backups have a gap at ${wanted}: the revision rose from ${revision} to ${next.revision} between ${timeText(point.time)} and ${timeText(next.time)}`;
+  return `The backups have a gap at ${targetTime}: the revision rose from ${revision} to ${next.revision} between ${formatTime(point.time)} and ${formatTime(next.time)}`;
 }
 
 /** The histories that neither came before this one nor after it. One of them is the real cluster if this one began on an emptied disk. */
@@ -178,6 +179,6 @@ export function unrelatedTo<H extends History<BackupRecord>>(chosen: H, historie
   );
 }
 
-function timeText(time: number): string {
+function formatTime(time: number): string {
   return new Date(time).toISOString();
 }

@@ -7,9 +7,9 @@ import { streamsOf } from "./stream";
  * Periods are in UTC.
  */
 export interface RetentionPolicy {
-  /** The newest backups, however old they are. A merged backup counts as all its pieces. */
+  /** The number of newest backups to keep, however old they are. A merged backup counts as all its segments. */
   readonly last: number;
-  /** Of a continuous backup, every piece of these hours is kept. */
+  /** The number of hours. Of a continuous backup, every segment of these hours is kept. */
   readonly hourly: number;
   readonly daily: number;
   /** Weeks begin on Monday. */
@@ -69,26 +69,26 @@ export function planRetention<B extends BackupRecord>(
     "newest",
   );
   for (const backup of candidates.filter(({ createdAt }) => createdAt > now)) keep(backup, "future");
-  const dated = candidates.filter(({ createdAt }) => createdAt <= now);
-  let pieces = 0;
-  for (const backup of dated) {
-    if (pieces < policy.last) keep(backup, "last");
-    pieces += backup.stream?.pieces ?? 1;
+  const notInFuture = candidates.filter(({ createdAt }) => createdAt <= now);
+  let segments = 0;
+  for (const backup of notInFuture) {
+    if (segments < policy.last) keep(backup, "last");
+    segments += backup.stream?.pieces ?? 1;
   }
-  const windowStart = (dated[0]?.createdAt ?? -Infinity) - policy.hourly * HOUR_MS;
+  const windowStart = (notInFuture[0]?.createdAt ?? -Infinity) - policy.hourly * HOUR_MS;
   for (const backup of streamedSince(backups, windowStart)) keep(backup, "continuous");
-  const fulls = dated.filter(({ kind }) => kind === "full");
+  const fulls = notInFuture.filter(({ kind }) => kind === "full");
   for (const [period, nameOf] of Object.entries(PERIODS) as [
     keyof typeof PERIODS,
     (time: number) => string,
   ][]) {
     const seen = new Set<string>();
-    for (const backup of dated) {
+    for (const backup of notInFuture) {
       const name = nameOf(backup.createdAt);
       if (seen.has(name) || seen.size >= policy[period]) continue;
       seen.add(name);
-      // Of a stream, a period's full backup is kept if it has one. The pieces after it may be as large again, and slow down each listing.
-      const full = backup.stream && fulls.find((one) => one.stream && nameOf(one.createdAt) === name);
+      // Of a stream, a period's full backup is kept if it has one. The segments after it may be just as large, and slow down each listing.
+      const full = backup.stream && fulls.find((candidate) => candidate.stream && nameOf(candidate.createdAt) === name);
       keep(full ?? backup, period);
     }
   }
@@ -106,10 +106,7 @@ export function planRetention<B extends BackupRecord>(
   };
 }
 
-/**
- * The backups that a restore to any time since `start` needs. Those behind a hole stay too: a listing may have missed a backup, and the
- * newest pieces may be waiting for their full backup.
- */
+/** Returns the backups that a restore to any time since `start` needs. Those after a gap stay too: a listing may have missed a backup, and the newest segments may be waiting for their full backup. */
 function streamedSince<B extends BackupRecord>(backups: readonly B[], start: number): B[] {
   return streamsOf(backups).flatMap((stream) => {
     if (stream.every(({ createdAt }) => createdAt < start)) return [];

@@ -7,9 +7,9 @@ export function sealed(body: string, key: BackupKey | undefined): Uint8Array {
 }
 
 export function isSealed(body: string, line: string, key: BackupKey | undefined): boolean {
-  const found = Buffer.from(line);
+  const actual = Buffer.from(line);
   const expected = Buffer.from(seal(body, key));
-  return found.length === expected.length && timingSafeEqual(found, expected);
+  return actual.length === expected.length && timingSafeEqual(actual, expected);
 }
 
 function seal(body: string, key: BackupKey | undefined): string {

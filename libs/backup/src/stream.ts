@@ -1,16 +1,13 @@
 /**
- * Finds the way through the backups of a stream.
+ * Finds restore chains among the backups of a stream.
  *
- * A continuous backup writes a small piece each second, and later merges the pieces. It also makes full backups without stopping. So an
- * incremental backup can't name its parent: the parent will be merged, and a better one may be finished minutes later. Instead, all backups
- * of one unbroken history share a stream id, and each incremental one says which log entries it covers. Any full backup and any incremental
- * ones that leave no hole after it make a chain. They may overlap, because a restore skips what it has already.
+ * A continuous backup writes a small segment each second, and later merges the segments. It also makes full backups without stopping. So an incremental backup can't name its parent: the parent will be merged, and a better one may be finished minutes later. Instead, all backups of one unbroken history share a stream id, and each incremental one says which log entries it covers. Any full backup and any incremental ones that leave no gap after it make a chain. They may overlap, because a restore skips what it already has.
  */
 import { backupId, type BackupRecord, type Manifest, type RevisionMark, type StreamPlace } from "./manifest";
 
 export type InStream<B extends BackupRecord> = B & { readonly stream: StreamPlace };
 
-/** The end of a piece: a state that a restore can reach with its users and leases. */
+/** The end of a segment: a state that a restore can reach, including its users and leases. */
 export type PieceEnd = Required<RevisionMark>;
 
 /** A restorable backup and the one before it in its chain. */
@@ -19,7 +16,7 @@ export interface BackupLink<B extends BackupRecord> {
   readonly before: BackupLink<B> | undefined;
   /** The number of backups that a restore needs. */
   readonly length: number;
-  /** In a stream: the oldest full backup that leads here. Full backups may lie within a merged one, whose earlier pieces need this one. */
+  /** In a stream: the oldest full backup from which this backup can be reached. Newer full backups may lie inside a merged backup, whose earlier segments still need this one. */
   readonly oldestBase?: B;
 }
 
@@ -27,29 +24,28 @@ export function isInStream<B extends BackupRecord>(backup: B): backup is InStrea
   return backup.stream !== undefined;
 }
 
-/** The backups of each stream, by the last entry that they have. */
+/** Groups backups by stream. Each group is sorted by applied index. */
 export function streamsOf<B extends BackupRecord>(backups: readonly B[]): InStream<B>[][] {
   const streams = new Map<string, InStream<B>[]>();
   for (const backup of backups.filter(isInStream)) {
     const name = `${backup.clusterId} ${backup.stream.id}`;
-    if (streams.get(name)?.push(backup) === undefined) streams.set(name, [backup]);
+    streams.getOrInsert(name, []).push(backup);
   }
   return [...streams.values()].map((stream) => stream.sort((a, b) => a.appliedIndex - b.appliedIndex));
 }
 
 /**
- * Returns the incremental backups whose entries another one has, too: mostly pieces that were merged. Nothing needs them. Of two with the same
- * entries, the id decides, so two agents never each remove the other's.
+ * Returns the incremental backups whose log entries another backup also has: mostly segments that were merged. Nothing needs them. Between two with the same entries the id decides, so two agents never each remove the other's.
  *
- * @param spoiled The ids of backups whose data can't be used. They cover nothing.
+ * @param unusableIds The ids of backups whose data can't be used. They cover nothing.
  */
 export function coveredIn<B extends BackupRecord>(
   backups: readonly B[],
-  spoiled: ReadonlySet<string> = new Set(),
+  unusableIds: ReadonlySet<string> = new Set(),
 ): ReadonlySet<B> {
   const covered = new Set<B>();
   for (const stream of streamsOf(backups)) {
-    let reach = 0;
+    let coveredIndex = 0;
     const widestFirst = changesIn(stream).sort(
       (a, b) =>
         a.stream.sinceIndex - b.stream.sinceIndex ||
@@ -57,8 +53,8 @@ export function coveredIn<B extends BackupRecord>(
         (a.id < b.id ? -1 : 1),
     );
     for (const backup of widestFirst) {
-      if (backup.appliedIndex <= reach) covered.add(backup);
-      else if (!spoiled.has(backup.id)) reach = backup.appliedIndex;
+      if (backup.appliedIndex <= coveredIndex) covered.add(backup);
+      else if (!unusableIds.has(backup.id)) coveredIndex = backup.appliedIndex;
     }
   }
   return covered;
@@ -95,29 +91,29 @@ export function linksInStream<B extends BackupRecord>(stream: readonly InStream<
 /**
  * Returns the shortest chain to a log entry, which may lie within its last backup; `undefined` if it has a hole.
  *
- * @param of Any backup of the stream.
+ * @param anyOfStream Any backup of the stream.
  */
 export function chainInStream<B extends BackupRecord>(
   backups: readonly B[],
-  of: B,
+  anyOfStream: B,
   index: number,
 ): B[] | undefined {
-  const [stream = []] = streamsOf(backups.filter((one) => isSameStream(one, of)));
+  const [stream = []] = streamsOf(backups.filter((backup) => isSameStream(backup, anyOfStream)));
   const base = stream.findLast(({ kind, appliedIndex }) => kind === "full" && appliedIndex <= index);
   if (base === undefined) return undefined;
   const chain: B[] = [base];
   for (const backup of changesIn(stream)) {
-    const reach = chain.at(-1)!.appliedIndex;
-    if (reach < index && backup.stream.sinceIndex <= reach && backup.appliedIndex > reach) chain.push(backup);
+    const reachedIndex = chain.at(-1)!.appliedIndex;
+    if (reachedIndex < index && backup.stream.sinceIndex <= reachedIndex && backup.appliedIndex > reachedIndex) chain.push(backup);
   }
   return chain.at(-1)!.appliedIndex >= index ? chain : undefined;
 }
 
-export function isSameStream(one: BackupRecord, other: BackupRecord): boolean {
-  return one.stream !== undefined && one.stream.id === other.stream?.id && one.clusterId === other.clusterId;
+export function isSameStream(first: BackupRecord, second: BackupRecord): boolean {
+  return first.stream !== undefined && first.stream.id === second.stream?.id && first.clusterId === second.clusterId;
 }
 
-/** The ends of all pieces of a backup. One that was not merged is a single piece. */
+/** Returns the ends of all segments of a backup. A backup that was not merged is a single segment. */
 export function pieceEndsOf(backup: BackupRecord & Partial<Pick<Manifest, "marks">>): PieceEnd[] {
   const ends = (backup.marks ?? []).filter((mark): mark is PieceEnd => mark.index !== undefined);
   return ends.length > 0 ? ends : [endOf(backup)];
@@ -127,7 +123,7 @@ export function endOf({ createdAt, revision, appliedIndex }: BackupRecord): Piec
   return { time: createdAt, revision, index: appliedIndex };
 }
 
-/** Names the end of a piece in the same way before and after a merge. Members that are restored minutes apart must agree on it. */
+/** Returns an id for the end of a segment that is the same before and after a merge. Members that are restored minutes apart must agree on it. */
 export function idOfEnd({ time, revision, index }: PieceEnd): string {
   return backupId("incremental", time, revision, (index % 2 ** 32).toString(16).padStart(8, "0"));
 }

@@ -116,7 +116,7 @@ export async function listed(
   store: BlobStore,
   ...request: Parameters<BlobStore["list"]>
 ): Promise<BlobInfo[]> {
-  const found: BlobInfo[] = [];
-  for await (const info of store.list(...request)) found.push(info);
-  return found;
+  const blobs: BlobInfo[] = [];
+  for await (const info of store.list(...request)) blobs.push(info);
+  return blobs;
 }

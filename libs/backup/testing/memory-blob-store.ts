@@ -25,9 +25,9 @@ export class MemoryBlobStore implements BlobStore {
     checkBlobName(name);
     const blob = this.#blobs.get(name);
     if (blob === undefined) throw new BlobMissingError(name);
-    const pieceBytes = 64 * 1024;
-    for (let at = 0; at < blob.bytes.length; at += pieceBytes)
-      yield copyOf(blob.bytes.subarray(at, at + pieceBytes));
+    const chunkBytes = 64 * 1024;
+    for (let offset = 0; offset < blob.bytes.length; offset += chunkBytes)
+      yield copyOf(blob.bytes.subarray(offset, offset + chunkBytes));
   }
 
   async *list(prefix: string): AsyncGenerator<BlobInfo> {

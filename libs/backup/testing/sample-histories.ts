@@ -26,21 +26,26 @@ export function backupsOf(
   };
 }
 
-/** @param lost Their data are missing. @param unread Their manifests can't be read. */
+/**
+ * Builds the contents of a target.
+ *
+ * @param lost The backups whose data are missing.
+ * @param unreadable The backups whose manifests can't be read.
+ */
 export function targetOf(
   all: readonly Manifest[],
   lost: readonly Manifest[] = [],
-  unread: readonly Manifest[] = [],
+  unreadable: readonly Manifest[] = [],
 ) {
   return {
-    histories: historiesOf(all.filter((one) => !unread.includes(one))),
+    histories: historiesOf(all.filter((manifest) => !unreadable.includes(manifest))),
     problems: [
       ...lost.map((manifest) => ({
         id: manifest.id,
         error: new BackupDamagedError(manifest.id, "lost"),
         manifest,
       })),
-      ...unread.map(({ id }) => ({ id, error: new BackupUnreadableError(id, "denied") })),
+      ...unreadable.map(({ id }) => ({ id, error: new BackupUnreadableError(id, "denied") })),
     ],
   };
 }

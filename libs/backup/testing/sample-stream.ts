@@ -17,7 +17,7 @@ export interface SampleState {
 export class SampleStream {
   readonly repository: BackupRepository;
   state: SampleState = { index: 10, revision: 10, time: NOON };
-  #drawn = 0;
+  #suffixCount = 0;
 
   constructor(
     store: BlobStore,
@@ -27,7 +27,7 @@ export class SampleStream {
   }
 
   drawName(): string {
-    return (this.#drawn += 1).toString(16).padStart(8, "0");
+    return (this.#suffixCount += 1).toString(16).padStart(8, "0");
   }
 
   /** The cluster applies some entries. */
@@ -76,7 +76,7 @@ export class SampleStream {
     for (const [since = NaN, index = NaN] of text
       .trim()
       .split(" ")
-      .map((piece) => piece.split("-").map(Number))) {
+      .map((segment) => segment.split("-").map(Number))) {
       if (!(since <= reached && index > reached))
         throw new Error(`${since}-${index} doesn't follow ${reached}`);
       reached = index;

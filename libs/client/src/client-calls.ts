@@ -1,4 +1,4 @@
-/** The options of the calls of `QuorateClient`. */
+/** Declares which options each method of `QuorateClient` accepts. */
 import { BOOLEAN, CallDeclaration, ID, withoutOptions } from "./calls/options";
 import { CALL_OPTIONS } from "./calls/pending-call";
 import { DELETED_KEYS_OPTIONS } from "./history/deleted-keys";

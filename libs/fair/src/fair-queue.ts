@@ -1,9 +1,9 @@
 import { invariant, Heap, type HeapItem } from "@quorate/base";
 
-/** The names of a share and of the shares above it, such as user, connection and prefix. All paths of one queue have the same length. */
+/** Identifies a flow by its name at each level, such as user, connection and prefix. All paths of one queue have the same length. */
 export type SharePath = readonly (string | number)[];
 
-/** An item that waits. */
+/** The handle of a queued item, with which it can be taken or removed. */
 export interface Ticket<T> {
   readonly item: T;
   readonly cost: number;
@@ -12,185 +12,190 @@ export interface Ticket<T> {
 interface Entry<T> extends Ticket<T> {
   readonly arrival: number;
   /** Unset when the item has left the queue. */
-  share: Share<T> | undefined;
+  share: Flow<T> | undefined;
   before: Entry<T> | undefined;
   after: Entry<T> | undefined;
 }
 
-/** After this many new shares the idle ones are forgotten, so that new names can't fill the memory. */
-const NEW_SHARES_MAX = 8192;
+/** Idle flows are deleted after this many new flows, so that new names can't fill the memory. */
+const NEW_FLOWS_MAX = 8192;
 
-/** A client or a part of one. It has members or items, never both. Its times are virtual: they count cost. */
-class Share<T> implements HeapItem {
-  /** When its next item begins and ends, on the clock of its group. */
+/** A node in the tree of flows: a client, or a part of one such as a connection. It has child flows or items, never both. Its times are virtual: they count cost. */
+class Flow<T> implements HeapItem {
+  /** The virtual start and finish time of the flow's next item, on its parent's clock. */
   start = 0;
   finish = 0;
   arrival = 0;
   place = -1;
-  /** The cost of all items that wait in it. */
+  /** The total cost of the items queued in this flow. */
   waiting = 0;
-  /** The item whose turn is next. */
+  /** The item that this flow serves next. */
   first: Entry<T> | undefined;
   last: Entry<T> | undefined;
-  /** The clock of its members: what each would have got so far, if it had always waited. */
+  /** The virtual clock of the children: the service that each would have received so far, if it had never been idle. */
   now = 0;
-  members: Map<string | number, Share<T>> | undefined;
-  busy: Heap<Share<T>> | undefined;
+  members: Map<string | number, Flow<T>> | undefined;
+  busy: Heap<Flow<T>> | undefined;
 
-  constructor(readonly group: Share<T> | undefined) {}
+  constructor(readonly group: Flow<T> | undefined) {}
 
-  add(name: string | number): Share<T> {
-    const member = new Share(this);
-    (this.members ??= new Map<string | number, Share<T>>()).set(name, member);
-    this.busy ??= new Heap<Share<T>>(finishesFirst);
-    return member;
+  add(name: string | number): Flow<T> {
+    const child = new Flow(this);
+    (this.members ??= new Map<string | number, Flow<T>>()).set(name, child);
+    this.busy ??= new Heap<Flow<T>>(finishesFirst);
+    return child;
   }
 
   forgetIdle(): void {
-    this.members?.forEach((member, name, members) => {
-      if (member.first === undefined) members.delete(name);
-      else member.forgetIdle();
+    this.members?.forEach((child, name, children) => {
+      if (child.first === undefined) children.delete(name);
+      else child.forgetIdle();
     });
   }
 }
 
 /**
- * A queue in which shares take turns by cost (hierarchical fair queuing). At each level the share comes first whose next item would end
- * first, if all were served at the same speed.
+ * A hierarchical fair queue: flows are served in proportion to cost. At each level it picks the flow whose next item would finish first if all flows were served at the same speed.
  *
  * Invariants:
  * - The items of one path leave in the order in which they came.
- * - A share saves nothing up while it is idle, and has no debt for what it got while nobody else waited.
+ * - A flow earns no credit while it is idle, and has no debt for the service it got while no other flow waited.
  */
 export class FairQueue<T> {
-  readonly #root = new Share<T>(undefined);
+  readonly #root = new Flow<T>(undefined);
   #size = 0;
   #arrivals = 0;
-  #newShares = 0;
+  #newFlows = 0;
 
   get size(): number {
     return this.#size;
   }
 
-  /** The item whose turn it is. It stays in the queue. */
+  /** The item that is served next. It stays in the queue. */
   get next(): Ticket<T> | undefined {
     return this.#root.first;
   }
 
-  /** True if all that waits belongs to one share of the highest level. */
+  /** True if all queued items belong to one top-level flow. */
   get isOneClient(): boolean {
     return this.#root.busy?.items.length === 1;
   }
 
-  /** Returns the cost of all that waits below a path, which may be shorter than those of items. */
+  /** Returns the total cost of the items queued under a path. The path may be shorter than those of the items. */
   waitingCost(path: SharePath = []): number {
-    let share: Share<T> | undefined = this.#root;
-    for (const name of path) share = share?.members?.get(name);
-    return share?.waiting ?? 0;
+    let flow: Flow<T> | undefined = this.#root;
+    for (const name of path) flow = flow?.members?.get(name);
+    return flow?.waiting ?? 0;
   }
 
-  /** @param cost Above 0, in any unit. */
+  /**
+   * Queues an item in the flow of `path`.
+   *
+   * @param cost Above 0, in any unit.
+   */
   push(path: SharePath, item: T, cost: number): Ticket<T> {
-    const share = this.#shareOf(path);
-    invariant(share.members === undefined, "all paths of a fair queue have the same length");
+    const flow = this.#getOrCreateFlow(path);
+    invariant(flow.members === undefined, "all paths of a fair queue have the same length");
     const arrival = this.#arrivals++;
-    const entry: Entry<T> = { item, cost, arrival, share, before: share.last, after: undefined };
-    if (share.last === undefined) share.first = entry;
-    else share.last.after = entry;
-    share.last = entry;
+    const entry: Entry<T> = { item, cost, arrival, share: flow, before: flow.last, after: undefined };
+    if (flow.last === undefined) flow.first = entry;
+    else flow.last.after = entry;
+    flow.last = entry;
     this.#size += 1;
-    update(share, cost, 0);
+    propagate(flow, cost, 0);
     return entry;
   }
 
-  /** Removes and returns the item whose turn it is. */
+  /** Removes and returns the item that is served next. */
   shift(): T | undefined {
     const { next } = this;
     if (next !== undefined) this.take(next);
     return next?.item;
   }
 
-  /** Removes an item that is served, in its turn or out of it. Its shares pay for it. */
+  /** Removes an item because it is served, even if it isn't the next one. Its flows are charged for it. */
   take(ticket: Ticket<T>): void {
-    this.#leave(ticket as Entry<T>, ticket.cost);
+    this.#unlink(ticket as Entry<T>, ticket.cost);
   }
 
   /** Removes an item that is not served. Nothing happens if it has left already. */
   remove(ticket: Ticket<T>): void {
-    this.#leave(ticket as Entry<T>, 0);
+    this.#unlink(ticket as Entry<T>, 0);
   }
 
-  /** Makes the shares of a path pay for work whose cost was not known before. */
+  /** Charges the flows of a path for work whose cost was not known in advance. */
   charge(path: SharePath, cost: number): void {
-    update(this.#shareOf(path), 0, cost);
+    propagate(this.#getOrCreateFlow(path), 0, cost);
   }
 
-  /** Returns the newest item of the share in which most waits: the one to refuse first. O(shares that wait). */
+  /** Returns the newest item of the flow with the largest backlog, which is the first to reject under overload. O(active flows). */
   largest(): Ticket<T> | undefined {
-    let share = this.#root;
-    while (share.first !== undefined && share.busy !== undefined)
-      share = share.busy.items.reduce((most, other) => (other.waiting > most.waiting ? other : most));
-    return share.last;
+    let flow = this.#root;
+    while (flow.first !== undefined && flow.busy !== undefined)
+      flow = flow.busy.items.reduce((largest, other) => (other.waiting > largest.waiting ? other : largest));
+    return flow.last;
   }
 
   /** Returns all tickets, in the order in which they came. */
   tickets(): Ticket<T>[] {
     const entries: Entry<T>[] = [];
-    const collect = (share: Share<T>): void => {
-      if (share.busy !== undefined) return share.busy.items.forEach(collect);
-      for (let entry = share.first; entry !== undefined; entry = entry.after) entries.push(entry);
+    const collect = (flow: Flow<T>): void => {
+      if (flow.busy !== undefined) return flow.busy.items.forEach(collect);
+      for (let entry = flow.first; entry !== undefined; entry = entry.after) entries.push(entry);
     };
     collect(this.#root);
     return entries.sort((a, b) => a.arrival - b.arrival);
   }
 
-  #shareOf(path: SharePath): Share<T> {
-    if (this.#newShares > NEW_SHARES_MAX + this.#size) {
-      this.#newShares = 0;
+  #getOrCreateFlow(path: SharePath): Flow<T> {
+    if (this.#newFlows > NEW_FLOWS_MAX + this.#size) {
+      this.#newFlows = 0;
       this.#root.forgetIdle();
     }
-    let share = this.#root;
+    let flow = this.#root;
     for (const name of path) {
-      const member = share.members?.get(name);
-      if (member === undefined) this.#newShares += 1;
-      share = member ?? share.add(name);
+      const child = flow.members?.get(name);
+      if (child === undefined) this.#newFlows += 1;
+      flow = child ?? flow.add(name);
     }
-    return share;
+    return flow;
   }
 
-  #leave(entry: Entry<T>, paid: number): void {
-    const { share, before, after } = entry;
-    if (share === undefined) return;
-    if (before === undefined) share.first = after;
-    else before.after = after;
-    if (after === undefined) share.last = before;
-    else after.before = before;
-    entry.share = entry.before = entry.after = undefined;
+  #unlink(entry: Entry<T>, chargedCost: number): void {
+    const { share: flow, before: previous, after: next } = entry;
+    if (flow === undefined) return;
+    if (previous === undefined) flow.first = next;
+    else previous.after = next;
+    if (next === undefined) flow.last = previous;
+    else next.before = previous;
+    entry.share = undefined;
+    entry.before = undefined;
+    entry.after = undefined;
     this.#size -= 1;
-    update(share, -entry.cost, paid);
+    propagate(flow, -entry.cost, chargedCost);
   }
 }
 
-/** Carries a change of the waiting cost, and a payment, from a share up to the root. */
-function update<T>(changed: Share<T>, waiting: number, paid: number): void {
-  for (let share = changed; ;) {
-    share.waiting = share.first === undefined ? 0 : share.waiting + waiting;
-    const { group, first } = share;
-    if (group === undefined) return;
-    const busy = group.busy!;
-    if (share.place < 0) share.start = Math.max(share.start, group.now);
-    else if (waiting < 0 && paid > 0) group.now = Math.max(group.now + paid / busy.items.length, share.start);
-    share.start += paid;
+/** Propagates a change of the waiting cost, and a charge for service, from a flow up to the root. */
+function propagate<T>(changed: Flow<T>, waitingDelta: number, chargedCost: number): void {
+  for (let flow = changed; ;) {
+    flow.waiting = flow.first === undefined ? 0 : flow.waiting + waitingDelta;
+    const { group: parent, first } = flow;
+    if (parent === undefined) return;
+    const activeChildren = parent.busy!;
+    if (flow.place < 0) flow.start = Math.max(flow.start, parent.now);
+    else if (waitingDelta < 0 && chargedCost > 0) parent.now = Math.max(parent.now + chargedCost / activeChildren.items.length, flow.start);
+    flow.start += chargedCost;
     if (first !== undefined) {
-      share.finish = share.start + first.cost;
-      share.arrival = first.arrival;
-      busy.set(share);
-    } else busy.delete(share);
-    group.first = busy.items[0]?.first;
-    share = group;
+      flow.finish = flow.start + first.cost;
+      flow.arrival = first.arrival;
+      activeChildren.set(flow);
+    } else activeChildren.delete(flow);
+    parent.first = activeChildren.items[0]?.first;
+    flow = parent;
   }
 }
 
-function finishesFirst<T>(a: Share<T>, b: Share<T>): boolean {
+function finishesFirst<T>(a: Flow<T>, b: Flow<T>): boolean {
   return a.finish < b.finish || (a.finish === b.finish && a.arrival < b.arrival);
 }

@@ -4,7 +4,7 @@ import { FairQueue, type SharePath } from "./fair-queue";
 export interface WorkTurnsOptions {
   /** The cost of the work that is done in one turn of the event loop. */
   readonly turnCost: number;
-  /** The cost of all waiting work. Default: no limit. */
+  /** The limit for the total cost of waiting work. Default: no limit. */
   readonly waitingCostMax?: number;
 }
 
@@ -12,39 +12,43 @@ export interface Work {
   /** Above 0, in the unit of the options. */
   readonly cost: number;
   readonly run: () => void;
-  /** Called instead of `run` if too much waits. Without this function, the next work in line runs at once to make room. */
+  /** Called instead of `run` if the queue is over its limit. Without this function, the next queued work runs at once to make room. */
   readonly refuse?: () => void;
 }
 
-/** Lets clients take turns at work of one thread. The thread serves other requests between two turns. */
+/** Shares the CPU time of one thread fairly among clients. It runs a limited amount of work in each turn of the event loop, so the thread serves other requests in between. */
 export class WorkTurns {
   readonly #waiting = new FairQueue<Work>();
-  #leftCost: number;
+  #remainingBudget: number;
   #isTurnPosted = false;
 
   constructor(
     private readonly options: WorkTurnsOptions,
     private readonly scheduler: Scheduler,
   ) {
-    this.#leftCost = options.turnCost;
+    this.#remainingBudget = options.turnCost;
   }
 
-  /** Runs the work at once if nothing waits and this turn has room. @returns A function that cancels work which still waits. */
-  add(share: SharePath, work: Work): () => void {
-    if (this.#waiting.size === 0 && this.#leftCost > 0) {
-      this.#leftCost -= work.cost;
+  /**
+   * Runs the work at once if the queue is empty and this turn has budget left. Otherwise queues it.
+   *
+   * @returns A function that cancels the work if it is still queued.
+   */
+  add(flow: SharePath, work: Work): () => void {
+    if (this.#waiting.size === 0 && this.#remainingBudget > 0) {
+      this.#remainingBudget -= work.cost;
       work.run();
       return () => undefined;
     }
-    const ticket = this.#waiting.push(share, work, work.cost);
+    const ticket = this.#waiting.push(flow, work, work.cost);
     const { waitingCostMax = Infinity } = this.options;
-    while (this.#waiting.size > 1 && this.#waiting.waitingCost() > waitingCostMax) this.#makeRoom();
+    while (this.#waiting.size > 1 && this.#waiting.waitingCost() > waitingCostMax) this.#shedLoad();
     this.#postTurn();
     return () => this.#waiting.remove(ticket);
   }
 
-  /** The share with the most waiting work loses its newest. */
-  #makeRoom(): void {
+  /** Sheds load: the flow with the largest backlog loses its newest work. */
+  #shedLoad(): void {
     const largest = this.#waiting.largest()!;
     if (largest.item.refuse === undefined) return this.#waiting.shift()!.run();
     this.#waiting.remove(largest);
@@ -54,15 +58,15 @@ export class WorkTurns {
   #postTurn(): void {
     if (this.#isTurnPosted) return;
     this.#isTurnPosted = true;
-    this.scheduler.post(() => this.#turn());
+    this.scheduler.post(() => this.#runTurn());
   }
 
-  #turn(): void {
+  #runTurn(): void {
     this.#isTurnPosted = false;
-    this.#leftCost = this.options.turnCost;
+    this.#remainingBudget = this.options.turnCost;
     for (let next = this.#waiting.next; next !== undefined; next = this.#waiting.next) {
-      if (this.#leftCost <= 0) return this.#postTurn();
-      this.#leftCost -= next.cost;
+      if (this.#remainingBudget <= 0) return this.#postTurn();
+      this.#remainingBudget -= next.cost;
       this.#waiting.take(next);
       next.item.run();
     }

@@ -18,7 +18,7 @@ export function message(fields: readonly Field[]): Uint8Array {
   );
 }
 
-/** A value as an API server stores a built-in kind. */
+/** Encodes an object in protobuf, as an API server stores a built-in kind. */
 export function protobufValue(apiVersion: string, kind: string, fields: readonly Field[]): Uint8Array {
   const type: Field[] = [
     [1, apiVersion],
@@ -40,7 +40,7 @@ export function jsonValue(json: Json): Uint8Array {
 function varint(value: number | bigint): Uint8Array {
   if (value >= 0 && value < 0x80) return Uint8Array.of(Number(value));
   const bytes: number[] = [];
-  let rest = BigInt.asUintN(64, BigInt(value));
-  for (; rest >= 0x80n; rest >>= 7n) bytes.push(Number(rest & 0x7fn) | 0x80);
-  return Uint8Array.from([...bytes, Number(rest)]);
+  let remaining = BigInt.asUintN(64, BigInt(value));
+  for (; remaining >= 0x80n; remaining >>= 7n) bytes.push(Number(remaining & 0x7fn) | 0x80);
+  return Uint8Array.from([...bytes, Number(remaining)]);
 }

@@ -9,7 +9,7 @@ import { isQuarantining, quarantinedIn } from "./node/quarantine";
 import { readRecord, writeRecord } from "./record/record-file";
 import { RECORD_FILE } from "./record-schema";
 
-/** A `--data-dir` of either kind: that of a separate raft-node, or that of `quorate member`, which has the raft-node's inside it. */
+/** A `--data-dir` of either kind: that of a separate raft-node, or that of `quorate member`, which contains the raft-node's directory. */
 export interface DataPlace {
   readonly folder: string;
   readonly nodeDir: string;
@@ -18,7 +18,7 @@ export interface DataPlace {
   write(record: MemberRecord): Promise<void>;
 }
 
-/** An empty directory counts as that of a member. */
+/** Detects the kind of a data directory. An empty one counts as that of `quorate member`. */
 export function dataPlaceAt(folder: string): DataPlace {
   const isSeparateNode =
     [LOG_DIRECTORY, RECORD_FILE].some((name) => existsSync(join(folder, name))) ||

@@ -2,7 +2,7 @@ import { join } from "node:path";
 import { INSIDE_ETCD } from "./member-directory";
 import { asideNames, freeAsideName } from "./node/aside";
 
-/** A whole member that gives way to a recovered or restored cluster is moved to `former-N` in its directory. */
+/** When a recovered or restored cluster replaces a member's intact data, those are moved to `former-N` in its directory. */
 export const FORMER_PREFIX = "former-";
 
 /** Returns `former-N` with a higher number than all others. */
@@ -10,7 +10,7 @@ export function freeFormerName(folder: string): string {
   return freeAsideName(folder, FORMER_PREFIX);
 }
 
-/** Returns the places where the data of former members may be. Some of them don't exist. */
+/** Returns the directories where the data of former members may be. Some of them don't exist. */
 export function formerNodeDirectories(folder: string): string[] {
   return asideNames(folder, FORMER_PREFIX).flatMap((name) => [
     join(folder, name, "member"),
@@ -18,7 +18,7 @@ export function formerNodeDirectories(folder: string): string[] {
   ]);
 }
 
-/** Returns the places to which `quorate-kubeadm` may have moved data, for a restore or the way back to etcd. */
+/** Returns the directories to which `quorate-kubeadm` may have moved data, for a restore or a rollback to etcd. */
 export function replacedNodeDirectories(folder: string): string[] {
   return [
     ...asideNames(folder, "member.old-").map((name) => join(folder, name)),

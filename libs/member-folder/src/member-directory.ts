@@ -24,10 +24,10 @@ export function ownDirectoryIn(folder: string): string {
   return hasTakenOver(folder) || isUntouchedEtcd(folder) ? join(folder, INSIDE_ETCD) : folder;
 }
 
-/** Returns the directory with etcd's files in which this member's directory is. `undefined`: etcd has never run there. */
+/** Returns the etcd data directory that contains this member's directory, or `undefined` if etcd has never run there. */
 export function etcdDirectory(options: DirectoryOptions): string | undefined {
-  const given = givenDirectory(options);
-  return isEtcdFolder(given) && memberDirectory(options) !== given ? given : undefined;
+  const dataDir = givenDirectory(options);
+  return isEtcdFolder(dataDir) && memberDirectory(options) !== dataDir ? dataDir : undefined;
 }
 
 /** Returns the absolute path of `--data-dir`. The default is `NAME.quorate`, or `NAME.etcd` if only that exists. */
@@ -40,12 +40,12 @@ export function etcdDefaultDirectory(name: string): string | undefined {
   return existsSync(`${name}.etcd`) && !existsSync(`${name}.quorate`) ? `${name}.etcd` : undefined;
 }
 
-/** Also true if etcd's files were moved away since then. */
+/** Whether Quorate has taken over this etcd data directory. It stays true if etcd's files were moved away since. */
 export function hasTakenOver(folder: string): boolean {
   return [MEMBER_FILE, TAKEOVER_FILE].some((name) => existsSync(join(folder, INSIDE_ETCD, name)));
 }
 
-/** An etcd that was started by mistake in the directory of a member of Quorate leaves its files there, too. */
+/** Whether this is an etcd data directory that Quorate hasn't used. An etcd that was started by mistake in a Quorate member's directory leaves its files there too. */
 function isUntouchedEtcd(folder: string): boolean {
   return isEtcdFolder(folder) && !existsSync(join(folder, MEMBER_FILE));
 }

@@ -27,7 +27,7 @@ export async function writeMemberRecord(folder: string, record: MemberRecord): P
   const dataDir = ownDirectoryIn(folder);
   const { identity } = record;
   mkdirSync(dataDir, { recursive: true, mode: 0o700 });
-  // This file comes first, because a member that gives way must know where to go.
+  // This file is written first, because a member whose cluster is being replaced must know which cluster to join.
   writeRecoveredFile(folder, record);
   writeRecord(join(dataDir, "member"), record);
   if (identity !== undefined && jsonWithIds(identity) !== jsonWithIds(readMember(dataDir) ?? {}))

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { Corruption, Folder, MemberRecord } from "@quorate/lifecycle";
-import { namesIn } from "@quorate/service";
+import { namesIn } from "@quorate/options";
 import { ID } from "@quorate/storage";
 import { ANCHOR_FILE, anchorOf, LOG_DIRECTORY } from "./node/anchor-of";
 import { explainFence, fenceOf } from "./node/fence-mark";

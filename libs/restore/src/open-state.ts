@@ -1,7 +1,7 @@
+import { memoryBudget, processMemory } from "@quorate/memory";
 import type { LogIndex } from "@quorate/raft";
 import { ROW_KEY_BYTES_MAX, SMALL_COLUMNS, STATE_COLUMNS, type StateColumn } from "@quorate/state-machine";
 import { RocksSnapshotStorage } from "@quorate/storage-rocksdb";
-import { memoryBudget, processMemory } from "@quorate/service";
 
 const MIB = 1024 * 1024;
 

@@ -1,5 +1,7 @@
 import { systemClock } from "@quorate/base";
+import { processMemory, requestRoom } from "@quorate/memory";
 import { parseClusterName } from "@quorate/protocol";
+import type { Logger } from "@quorate/telemetry";
 import type { ShortWay, Transport } from "@quorate/transport";
 import {
   brokerAccess,
@@ -11,9 +13,6 @@ import {
 } from "@quorate/transport-nats";
 import { brokerUserOptions, SERVICE_INBOX_TAG, type BrokerRole } from "@quorate/wire";
 import { withinCluster, type ClusterScope } from "./one-cluster/cluster-link";
-import { processMemory } from "./memory/process-memory";
-import { requestRoom } from "./memory/request-room";
-import type { Logger } from "./telemetry/logger";
 
 /** The options of a service that say how it reaches its brokers; see `SERVICE_OPTIONS`. */
 export interface ServiceBrokerOptions extends BrokerSettings {

@@ -1,7 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { EMPTY_BYTES, everyBeat, type Clock } from "@quorate/base";
+import { credentialExpiries } from "@quorate/credentials";
 import { PRESENCE_MS, type BackupRecency, type NoteContents } from "@quorate/inspection";
 import { tryDecode } from "@quorate/protocol";
+import { contained } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import {
   decodeLeaderNotice,
@@ -10,9 +12,7 @@ import {
   type LeaderNotice,
   type Subjects,
 } from "@quorate/wire";
-import { credentialExpiries } from "./credentials/credential-expiries";
 import { processFacts } from "./process-facts";
-import { contained } from "./telemetry/contain";
 
 export interface PresenceDependencies {
   readonly transport: Transport;

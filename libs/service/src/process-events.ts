@@ -1,6 +1,6 @@
 import { constants } from "node:os";
 import { asError } from "@quorate/base";
-import type { Logger } from "./telemetry/logger";
+import type { Logger } from "@quorate/telemetry";
 
 /**
  * Calls `end` for each error that nothing caught. It must end the process, because the state after such an error is unknown.

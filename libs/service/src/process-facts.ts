@@ -1,7 +1,7 @@
 import { hostname } from "node:os";
 import type { ProcessFacts } from "@quorate/inspection";
+import { QUORATE_BUILD } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
-import { QUORATE_BUILD } from "./telemetry/version";
 
 /** Returns what this process tells about itself for overviews. */
 export function processFacts(transport: Pick<Transport, "status" | "broker">): ProcessFacts {

@@ -1,17 +1,17 @@
 import { isDiskFull, messageOf, asError } from "@quorate/base";
+import { keepMemoryLimit, tuneV8 } from "@quorate/memory";
+import {
+  loggerOptionsOf,
+  optionsOfProcess,
+  unknownVariables,
+  variableWarnings,
+  type LogSettings,
+  type Parser,
+} from "@quorate/options";
+import { instanceId, startLog, startTracing, type Logger, type Tracer } from "@quorate/telemetry";
 import type { ShortWay } from "@quorate/transport";
 import { clientDirectWay } from "./direct/direct-way";
-import { optionsOfProcess, type Parser } from "./options/define-options";
-import { loggerOptionsOf, type LogSettings } from "./options/log-options";
-import { unknownVariables, variableWarnings } from "./options/unknown-variables";
 import { onStopSignals, onUnexpectedError } from "./process-events";
-import { keepMemoryLimit } from "./memory/process-memory";
-import { tuneV8 } from "./memory/tune-v8";
-import { instanceId } from "./telemetry/instance-id";
-import type { Logger } from "./telemetry/logger";
-import { startLog } from "./telemetry/start-log";
-import { startTracing } from "./telemetry/start-tracing";
-import type { Tracer } from "./telemetry/tracer";
 
 /** Exit codes of a process that stores nothing. Invalid options end it with 2, before anything is started. */
 export const STATELESS_EXIT = {

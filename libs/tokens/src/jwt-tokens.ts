@@ -3,7 +3,7 @@ import { messageOf } from "@quorate/base";
 import { readSmallFile } from "@quorate/files";
 import type { AuthState, Caller, User } from "@quorate/auth";
 import { createSigner, createVerifier, type Algorithm } from "fast-jwt";
-import { parseDurationMs } from "@quorate/service";
+import { parseDurationMs } from "@quorate/options";
 import {
   clusterInTokens,
   type IssuedToken,

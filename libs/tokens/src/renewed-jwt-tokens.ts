@@ -1,5 +1,5 @@
 import type { AuthState, Caller, User } from "@quorate/auth";
-import { SecretFiles } from "@quorate/service";
+import { SecretFiles } from "@quorate/credentials";
 import type { Subscription } from "@quorate/transport";
 import { JwtTokens, jwtSettingsOf, TokenSettingsError, type JwtSettings } from "./jwt-tokens";
 import type { IssuedToken, TokenDependencies, TokenProvider } from "./token-provider";

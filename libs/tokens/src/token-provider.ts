@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import type { AuthState, Caller, User, AccessControl, AccessErrorCode } from "@quorate/auth";
 import { hexId, type Clock } from "@quorate/base";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import type { Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 

@@ -1,4 +1,4 @@
-import { integer, matching, type BrokenRule } from "@quorate/service";
+import { integer, matching, type BrokenRule } from "@quorate/options";
 import { JwtTokens, jwtSettingsOf, TokenSettingsError, UnreadableKeyError } from "./jwt-tokens";
 import { RenewedJwtTokens } from "./renewed-jwt-tokens";
 import { SimpleTokens } from "./simple-tokens";

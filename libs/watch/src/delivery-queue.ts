@@ -28,7 +28,7 @@ export class DeliveryQueue {
     );
   }
 
-  /** Bytes that make the queue full. */
+  /** How many more bytes fit before the queue is full. */
   get room(): number {
     return this.isFull ? 0 : this.options.windowBytes - this.#unacknowledgedBytes - this.#itemBytes;
   }
@@ -46,7 +46,7 @@ export class DeliveryQueue {
   /** Takes all items pushed since the last call as one delivery. */
   take(): readonly WatchItem[] {
     const items = this.#items;
-    if (items.length === 0) return []; // `items` will still grow
+    if (items.length === 0) return []; // the array itself will still be filled, so it must not be returned
     this.#sequence += 1;
     this.#unacknowledged.push({ sequence: this.#sequence, bytes: this.#itemBytes });
     this.#unacknowledgedBytes += this.#itemBytes;
@@ -70,7 +70,7 @@ export class DeliveryQueue {
 const ITEM_BYTES = 32;
 const WATCHER_BYTES = 4;
 
-/** Returns the bytes that an item takes of its stream's window. */
+/** Returns how many bytes of its stream's flow-control window an item uses. */
 export function weightOf(item: WatchItem): number {
   if (item.kind !== "events") return ITEM_BYTES;
   let bytes = ITEM_BYTES + item.watchers.length * WATCHER_BYTES;

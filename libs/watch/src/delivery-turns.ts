@@ -1,13 +1,10 @@
 import { FairQueue, type Ticket } from "@quorate/fair";
 import type { HubStream } from "./watcher";
 
-/**
- * The streams that have items to deliver. All streams share an event until its delivery is encoded, so one large value could become hundreds
- * of copies at once. Therefore large deliveries take turns by client, and only small ones leave at once.
- */
+/** Schedules the streams that have items to deliver. All streams share an event until its delivery is encoded, so one large value could become hundreds of copies at once. Therefore large deliveries go through a fair queue by client, and only small ones leave at once. */
 export class DeliveryTurns {
-  readonly #small = new Set<HubStream>();
-  readonly #large = new FairQueue<HubStream>();
+  readonly #smallDeliveries = new Set<HubStream>();
+  readonly #largeDeliveries = new FairQueue<HubStream>();
   readonly #tickets = new Map<HubStream, Ticket<HubStream>>();
   /** The bytes of all large deliveries that were taken. */
   takenBytes = 0;
@@ -15,36 +12,36 @@ export class DeliveryTurns {
   constructor(private readonly smallBytesMax = Infinity) {}
 
   get hasLarge(): boolean {
-    return this.#large.size > 0;
+    return this.#largeDeliveries.size > 0;
   }
 
   isLarge(stream: HubStream): boolean {
     return stream.queue.waitingBytes > this.smallBytesMax;
   }
 
-  /** Called after each item that a stream gets. */
+  /** Schedules a stream for delivery. Call it after each item that the stream gets. */
   add(stream: HubStream): void {
-    if (!this.isLarge(stream)) return void this.#small.add(stream);
+    if (!this.isLarge(stream)) return void this.#smallDeliveries.add(stream);
     if (this.#tickets.has(stream)) return;
-    this.#small.delete(stream);
-    this.#tickets.set(stream, this.#large.push(stream.share, stream, stream.queue.waitingBytes));
+    this.#smallDeliveries.delete(stream);
+    this.#tickets.set(stream, this.#largeDeliveries.push(stream.share, stream, stream.queue.waitingBytes));
   }
 
   delete(stream: HubStream): void {
-    this.#small.delete(stream);
+    this.#smallDeliveries.delete(stream);
     const ticket = this.#tickets.get(stream);
-    if (ticket !== undefined) this.#large.remove(ticket);
+    if (ticket !== undefined) this.#largeDeliveries.remove(ticket);
     this.#tickets.delete(stream);
   }
 
   /** Takes all streams with small deliveries, and others until their deliveries reach `largeBytes`. */
   take(largeBytes: number): HubStream[] {
-    const streams = [...this.#small];
-    this.#small.clear();
+    const streams = [...this.#smallDeliveries];
+    this.#smallDeliveries.clear();
     for (const end = this.takenBytes + largeBytes; this.hasLarge && this.takenBytes < end;) {
-      const { item: stream, cost } = this.#large.next!;
-      this.#large.shift();
-      this.#large.charge(stream.share, stream.queue.waitingBytes - cost); // the items that came while it waited
+      const { item: stream, cost } = this.#largeDeliveries.next!;
+      this.#largeDeliveries.shift();
+      this.#largeDeliveries.charge(stream.share, stream.queue.waitingBytes - cost); // the items that came while it waited
       this.#tickets.delete(stream);
       this.takenBytes += stream.queue.waitingBytes;
       streams.push(stream);

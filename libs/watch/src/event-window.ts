@@ -42,7 +42,7 @@ export class EventWindow {
   append(events: readonly WatchEvent[], revision: Revision): void {
     for (const event of events) {
       this.#events.push(event);
-      this.#bytes += weightOf(event);
+      this.#bytes += memorySize(event);
     }
     this.#revision = revision;
     while (this.#bytes > this.bytesMax) this.#dropOldestRevision();
@@ -65,9 +65,8 @@ export class EventWindow {
   /**
    * Returns the events from `revision` on, which must be in the window or the next one after it.
    *
-   * @param compactRevision A version that was superseded at this revision or before is compacted. Its event comes without it, as from
-   * history.
-   * @param eventsMax The events end with the revision in which they reach this number.
+   * @param compactRevision Events up to this revision come without their previous key-value, which is compacted. History returns them in the same way.
+   * @param eventsMax The result ends with the revision in which it reaches this number of events.
    */
   from(
     revision: Revision,
@@ -85,16 +84,16 @@ export class EventWindow {
     const all = this.#events;
     const end = low + eventsMax >= all.length ? all.length : endOfRevision(all, low + eventsMax - 1);
     const events = all.slice(low, end);
-    for (let at = 0; at < events.length && events[at]!.main <= compactRevision; at += 1)
-      events[at] = withoutPrevious(events[at]!);
+    for (let index = 0; index < events.length && events[index]!.main <= compactRevision; index += 1)
+      events[index] = withoutPrevious(events[index]!);
     return { events, next: all[end]?.main ?? ((this.#revision + 1) as Revision) };
   }
 
   #dropOldestRevision(): void {
     const { main } = this.#events[this.#head]!;
     for (let event = this.#events[this.#head]; event?.main === main; event = this.#events[this.#head]) {
-      this.#bytes -= weightOf(event);
-      this.#droppedBytes += weightOf(event);
+      this.#bytes -= memorySize(event);
+      this.#droppedBytes += memorySize(event);
       this.#head += 1;
     }
     this.#start = (main + 1) as Revision;
@@ -113,6 +112,6 @@ function withoutPrevious(event: WatchEvent): WatchEvent {
 /** Memory of the objects around an event's bytes, estimated. */
 const OVERHEAD_BYTES = 200;
 
-function weightOf(event: WatchEvent): number {
+function memorySize(event: WatchEvent): number {
   return event.bytes.length + event.key.length + OVERHEAD_BYTES;
 }

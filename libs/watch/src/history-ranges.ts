@@ -2,10 +2,10 @@ import type { KeyRange } from "@quorate/mvcc";
 import { PackedRange, withoutOverlaps } from "./packed-range";
 import type { Watcher } from "./watcher";
 
-/** A request with more asks for all keys. It is sent again for each chunk, and so many ranges leave out little. */
+/** Above these limits, a history request asks for all keys. The ranges are sent again for each chunk, and so many ranges would filter out little. */
 const RANGES_MAX = { count: 256, keyBytes: 64 * 1024 };
 
-/** Returns the ranges that a read of history names for these watchers; `undefined`: all keys. */
+/** Returns the key ranges that a history request needs for these watchers, or `undefined` for all keys. */
 export function rangesToRead(watchers: Iterable<Watcher>): readonly KeyRange[] | undefined {
   const distinct = new Map<string, PackedRange>();
   let keyBytes = 0;
@@ -22,13 +22,13 @@ export function rangesToRead(watchers: Iterable<Watcher>): readonly KeyRange[] |
 }
 
 /**
- * Returns a test of whether a watcher has no other keys than those that were read.
+ * Returns a predicate that is true if all keys of a watcher are within the ranges that were read.
  *
- * @param read A result of {@link rangesToRead}.
+ * @param readRanges A result of {@link rangesToRead}.
  */
-export function coveredBy(read: readonly KeyRange[] | undefined): (watcher: Watcher) => boolean {
-  if (read === undefined) return () => true;
-  const sorted = read.map((range) => PackedRange.of(range));
+export function coveredBy(readRanges: readonly KeyRange[] | undefined): (watcher: Watcher) => boolean {
+  if (readRanges === undefined) return () => true;
+  const sorted = readRanges.map((range) => PackedRange.of(range));
   const isCovered = ({ from, to }: PackedRange): boolean =>
     from >= to || to <= (sorted.findLast((range) => range.from <= from)?.to ?? "");
   return ({ ranges }) => ranges.every(isCovered);

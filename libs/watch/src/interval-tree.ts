@@ -34,7 +34,7 @@ export class IntervalTree<T> {
 
   /** Calls `visitor` with every value whose interval contains `key`, in the order of the intervals. */
   visit(key: string, visitor: (value: T) => void): void {
-    stab(this.#root, key, visitor);
+    visitContaining(this.#root, key, visitor);
   }
 
   #add(node: Node<T> | undefined, interval: Interval, value: T): Node<T> {
@@ -51,7 +51,7 @@ export class IntervalTree<T> {
     }
     if (order < 0) node.left = this.#add(node.left, interval, value);
     else node.right = this.#add(node.right, interval, value);
-    return balanced(node);
+    return rebalance(node);
   }
 }
 
@@ -72,12 +72,12 @@ class Node<T> {
   }
 }
 
-function stab<T>(node: Node<T> | undefined, key: string, visitor: (value: T) => void): void {
+function visitContaining<T>(node: Node<T> | undefined, key: string, visitor: (value: T) => void): void {
   if (node === undefined || key >= node.greatestTo) return;
-  stab(node.left, key, visitor);
+  visitContaining(node.left, key, visitor);
   if (key < node.interval.from) return;
   if (key < node.interval.to) visitAll(node.values, visitor);
-  stab(node.right, key, visitor);
+  visitContaining(node.right, key, visitor);
 }
 
 function find<T>(node: Node<T> | undefined, interval: Interval): Node<T> | undefined {
@@ -100,9 +100,9 @@ function remove<T>(node: Node<T> | undefined, interval: Interval): Node<T> | und
     const successor = leftmost(node.right);
     successor.right = remove(node.right, successor.interval);
     successor.left = node.left;
-    return balanced(successor);
+    return rebalance(successor);
   }
-  return balanced(node);
+  return rebalance(node);
 }
 
 function leftmost<T>(node: Node<T>): Node<T> {
@@ -111,15 +111,15 @@ function leftmost<T>(node: Node<T>): Node<T> {
 }
 
 /** Updates the node's height and end, and rotates if one side is two levels higher. @returns The root of the subtree. */
-function balanced<T>(node: Node<T>): Node<T> {
-  measure(node);
-  const lean = heightOf(node.left) - heightOf(node.right);
-  if (lean > 1) {
+function rebalance<T>(node: Node<T>): Node<T> {
+  updateHeightAndEnd(node);
+  const balanceFactor = heightOf(node.left) - heightOf(node.right);
+  if (balanceFactor > 1) {
     const left = node.left!;
     if (heightOf(left.left) < heightOf(left.right)) node.left = rotateLeft(left);
     return rotateRight(node);
   }
-  if (lean < -1) {
+  if (balanceFactor < -1) {
     const right = node.right!;
     if (heightOf(right.right) < heightOf(right.left)) node.right = rotateRight(right);
     return rotateLeft(node);
@@ -128,24 +128,24 @@ function balanced<T>(node: Node<T>): Node<T> {
 }
 
 function rotateLeft<T>(node: Node<T>): Node<T> {
-  const up = node.right!;
-  node.right = up.left;
-  up.left = node;
-  measure(node);
-  measure(up);
-  return up;
+  const pivot = node.right!;
+  node.right = pivot.left;
+  pivot.left = node;
+  updateHeightAndEnd(node);
+  updateHeightAndEnd(pivot);
+  return pivot;
 }
 
 function rotateRight<T>(node: Node<T>): Node<T> {
-  const up = node.left!;
-  node.left = up.right;
-  up.right = node;
-  measure(node);
-  measure(up);
-  return up;
+  const pivot = node.left!;
+  node.left = pivot.right;
+  pivot.right = node;
+  updateHeightAndEnd(node);
+  updateHeightAndEnd(pivot);
+  return pivot;
 }
 
-function measure<T>(node: Node<T>): void {
+function updateHeightAndEnd<T>(node: Node<T>): void {
   node.height = Math.max(heightOf(node.left), heightOf(node.right)) + 1;
   node.greatestTo = node.interval.to;
   for (const child of [node.left, node.right]) {

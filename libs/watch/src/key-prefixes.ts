@@ -14,7 +14,7 @@ export class KeyPrefixes {
     }
   }
 
-  /** True if the range has one of the keys. */
+  /** True if the range contains a key with one of the prefixes. */
   overlaps(range: KeyRange): boolean {
     const { from, to } = PackedRange.of(range);
     let low = 0;

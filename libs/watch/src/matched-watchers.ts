@@ -8,14 +8,11 @@ export interface WatcherGroup {
   readonly events: readonly Uint8Array[];
 }
 
-/**
- * Collects the watchers of an event that is the only one of its revision, as nearly all are. The watchers of a stream share one
- * item then. So a key with thousands of watchers costs a number for each of them, not an event.
- */
+/** Collects the watchers that match an event which is the only one of its revision, as nearly all are. The watchers of one stream then share one item. So a key with thousands of watchers costs one watcher number for each of them, not one event. */
 export class MatchedWatchers {
-  /** Watchers whose stream has no room. */
+  /** The matching watchers whose stream's queue is full. */
   readonly blocked: Watcher[] = [];
-  readonly #plain = new Map<HubStream, WatcherGroup>();
+  readonly #withoutPrevious = new Map<HubStream, WatcherGroup>();
   readonly #withPrevious = new Map<HubStream, WatcherGroup>();
 
   constructor(private readonly event: WatchEvent) {}
@@ -23,7 +20,7 @@ export class MatchedWatchers {
   readonly add = (watcher: Watcher): void => {
     if (!watcher.wants(this.event)) return;
     const { stream, spec } = watcher;
-    const groups = spec.prevKv ? this.#withPrevious : this.#plain;
+    const groups = spec.prevKv ? this.#withPrevious : this.#withoutPrevious;
     const group = groups.get(stream);
     if (group !== undefined) group.watchers.push(watcher.number);
     else if (stream.queue.isFull) this.blocked.push(watcher);
@@ -36,7 +33,7 @@ export class MatchedWatchers {
   };
 
   *groups(): Iterable<WatcherGroup> {
-    yield* this.#plain.values();
+    yield* this.#withoutPrevious.values();
     yield* this.#withPrevious.values();
   }
 }

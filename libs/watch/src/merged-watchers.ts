@@ -10,7 +10,7 @@ import type { WatchCommand } from "./types";
 
 export type CreateCommand = Extract<WatchCommand, { kind: "create" }>;
 
-/** One watcher has one position and one filter. So commands that differ in them stay apart, whatever their mark says. */
+/** Whether `command` is merged with the command that follows it. One watcher has one position and one filter, so commands that differ in these stay separate, even with `mergeWithNext`. */
 export function mergesWith(command: CreateCommand, following: WatchCommand | undefined): boolean {
   const { spec, next, nextSub = 0, seen } = command;
   if (spec.mergeWithNext !== true || following?.kind !== "create") return false;

@@ -5,13 +5,17 @@ export function has<T>(values: OneOrMore<T> | undefined, value: T): boolean {
   return values instanceof Set ? values.has(value) : values === value;
 }
 
-/** May change `values`. */
+/** Returns the set with `value` added. May modify `values`. */
 export function adding<T>(values: OneOrMore<T> | undefined, value: T): OneOrMore<T> {
   if (values === undefined) return value;
   return values instanceof Set ? values.add(value) : new Set([values, value]);
 }
 
-/** May change `values`, which must have `value`. @returns `undefined` if nothing is left. */
+/**
+ * Returns the set without `value`, which it must contain, or `undefined` if nothing is left. May modify `values`.
+ *
+ * @returns `undefined` if nothing is left.
+ */
 export function removing<T>(values: OneOrMore<T>, value: T): OneOrMore<T> | undefined {
   if (!(values instanceof Set)) return undefined;
   values.delete(value);

@@ -8,7 +8,7 @@ import { NO_END, type KeyRange } from "@quorate/mvcc";
 export class PackedRange implements KeyRange {
   constructor(
     readonly from: string,
-    /** As in `rangeEnd`. */
+    /** The range end, with the same meaning as etcd's `range_end`. */
     readonly end: string | undefined,
   ) {}
 
@@ -32,17 +32,17 @@ export class PackedRange implements KeyRange {
     return end === "" || end === "\0" ? NO_END : end;
   }
 
-  /** The length of both keys. */
+  /** The total length of the start key and the end key. */
   get keyBytes(): number {
     return this.from.length + (this.end?.length ?? 0);
   }
 
-  /** Equal for equal ranges. */
+  /** A string that identifies the range: equal ranges have equal strings. */
   get text(): string {
     return `${this.from.length} ${this.from}${this.end === undefined ? "" : ` ${this.end}`}`;
   }
 
-  /** For code that reads the keys several times. */
+  /** Returns the range as bytes, for code that reads the keys several times. */
   unpacked(): KeyRange {
     return { key: this.key, rangeEnd: this.rangeEnd };
   }

@@ -6,14 +6,14 @@ type EventsItem = Extract<WatchItem, { kind: "events" }>;
 /** Half of the largest message of the transport. */
 const REVISION_BYTES_MAX = 32 * 1024 * 1024;
 
-/** Joins the parts of a revision for programs with an early client library, which takes whole revisions only. */
+/** Joins the parts of a large revision for older client libraries, which accept only complete revisions. */
 export class PartJoiner {
   readonly #parts = new Map<WatcherNumber, { readonly events: Uint8Array[]; bytes: number }>();
 
   /**
+   * Buffers a part, and returns the items to send instead of it. If the revision is too large, the watcher ends as compacted: its subscriber then reads the keys and continues after that revision.
+   *
    * @param item Events of a single revision.
-   * @returns The items to send instead. If the revision is too large, the watcher ends as compacted: its subscriber then reads
-   * the keys and continues after that revision.
    */
   join(item: EventsItem): readonly WatchItem[] {
     return item.watchers.flatMap((watcher) => {
@@ -33,9 +33,9 @@ export class PartJoiner {
     this.#parts.delete(watcher);
   }
 
-  #add(watcher: WatcherNumber, more: readonly Uint8Array[]): { events: Uint8Array[]; bytes: number } {
+  #add(watcher: WatcherNumber, newEvents: readonly Uint8Array[]): { events: Uint8Array[]; bytes: number } {
     const part = this.#parts.getOrInsert(watcher, { events: [], bytes: 0 });
-    for (const event of more) {
+    for (const event of newEvents) {
       part.events.push(event);
       part.bytes += event.length;
     }

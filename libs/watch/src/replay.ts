@@ -6,7 +6,7 @@ import type { WatchEvent } from "./types";
 /** The groups of one stream, in the order in which they are served. */
 interface StreamGroups {
   readonly groups: Map<string, ReplayGroup>;
-  /** Bytes in the parts of all of them. */
+  /** The total size of the unsent parts of these groups. */
   bytes: number;
 }
 
@@ -45,12 +45,10 @@ export class Part {
 /**
  * Sends past events to unsynced watchers.
  *
- * @param events Whole revisions, in order.
+ * @param events Complete revisions, in order.
  * @param partBytesMax A part is sent at the end of the revision in which it reaches this size.
- * @param send Sends `part` to the group. Returns false if it can't. The group then gets nothing more in this call.
- * With `isLast`, none of the remaining events is for the group.
- * @param putOff Called instead of `send` as soon as the groups before this one are sure to fill the stream. So a stream with
- * thousands of watchers costs little more than what it has room for.
+ * @param send Sends `part` to the group. Returns false if it can't. The group then gets nothing more in this call. With `isLast`, none of the remaining events is for the group.
+ * @param postpone Called instead of `send` as soon as the groups before this one are sure to fill the stream's queue. So a stream with thousands of watchers costs little more than what its queue can take.
  * @returns The groups that have been sent everything.
  */
 export function replay(
@@ -58,9 +56,9 @@ export function replay(
   events: readonly WatchEvent[],
   partBytesMax: number,
   send: (group: ReplayGroup, part: Part, isLast: boolean) => boolean,
-  putOff?: (group: ReplayGroup, part: Part) => void,
+  postpone?: (group: ReplayGroup, part: Part) => void,
 ): Iterable<ReplayGroup> {
-  const waiting = grouped(watchers);
+  const waiting = groupWatchers(watchers);
   const index = new WatcherIndex<ReplayGroup>();
   for (const group of waiting) index.addAll(group.first.ranges, group);
   const takePart = (group: ReplayGroup): Part => {
@@ -77,13 +75,13 @@ export function replay(
     if (group.part !== undefined && !send(group, takePart(group), isLast)) stop(group);
   };
   const overfull = new Map<StreamGroups, number>();
-  const trim = (room: number, { groups }: StreamGroups): void => {
+  const postponeExcess = (freeBytes: number, { groups }: StreamGroups): void => {
     let bytes = 0;
     for (const [name, group] of groups) {
       if (group.part === undefined) continue;
-      if (bytes < room) bytes += group.part.bytes;
+      if (bytes < freeBytes) bytes += group.part.bytes;
       else {
-        putOff!(group, takePart(group));
+        postpone!(group, takePart(group));
         stop(group);
         groups.delete(name);
       }
@@ -100,16 +98,16 @@ export function replay(
         group.part ??= new Part(revision);
         const bytes = group.first.bytesOf(event);
         group.part.add(revision, bytes);
-        const { ofStream } = group;
-        ofStream.bytes += bytes.length;
-        if (putOff !== undefined && ofStream.groups.size > 1) {
-          const { room } = group.first.stream.queue;
-          if (ofStream.bytes > 2 * room) overfull.set(ofStream, room);
+        const { ofStream: streamGroups } = group;
+        streamGroups.bytes += bytes.length;
+        if (postpone !== undefined && streamGroups.groups.size > 1) {
+          const { room: freeBytes } = group.first.stream.queue;
+          if (streamGroups.bytes > 2 * freeBytes) overfull.set(streamGroups, freeBytes);
         }
         if (group.part.bytes >= partBytesMax) full.add(group);
       });
       if (overfull.size === 0) continue;
-      overfull.forEach(trim);
+      overfull.forEach(postponeExcess);
       overfull.clear();
     }
     for (const group of full) flush(group, false);
@@ -126,20 +124,20 @@ export function endOfRevision(events: readonly WatchEvent[], from: number): numb
   return to;
 }
 
-function grouped(watchers: Iterable<Watcher>): Set<ReplayGroup> {
+function groupWatchers(watchers: Iterable<Watcher>): Set<ReplayGroup> {
   const byStream = new Map<Watcher["stream"], StreamGroups>();
   const groups = new Set<ReplayGroup>();
   for (const watcher of watchers) {
-    const ofStream = byStream.getOrInsertComputed(watcher.stream, () => ({ groups: new Map(), bytes: 0 }));
+    const streamGroups = byStream.getOrInsertComputed(watcher.stream, () => ({ groups: new Map(), bytes: 0 }));
     const groupKey = `${watcher.next} ${watcher.specText}`;
-    const group = ofStream.groups.get(groupKey);
+    const group = streamGroups.groups.get(groupKey);
     if (group !== undefined) {
       group.watchers.push(watcher);
       continue;
     }
-    const first = new ReplayGroup([watcher], ofStream);
-    ofStream.groups.set(groupKey, first);
-    groups.add(first);
+    const newGroup = new ReplayGroup([watcher], streamGroups);
+    streamGroups.groups.set(groupKey, newGroup);
+    groups.add(newGroup);
   }
   return groups;
 }

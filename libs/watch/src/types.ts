@@ -4,7 +4,7 @@ import type { KeyRange, Revision } from "@quorate/mvcc";
 /** Identifies a stream of deliveries to one subscriber. 64 random bits, never used twice. */
 export type StreamId = Brand<bigint, "StreamId">;
 
-/** Who takes turns with others to catch up: the client of a stream, and inside it the connection. */
+/** The fair-queue flow of a stream: its client, and the connection within that client. */
 export type StreamShare = readonly [client: string, connection: string];
 
 /** Identifies the fan-out process that serves a stream. 64 random bits, new at each start. */

@@ -7,8 +7,8 @@
  *
  * So the hub keeps a position for each watcher, the revision `next`, and reads events again when a watcher needs them. As in etcd, a
  * watcher is *synced* if it has been sent everything, and new events are matched to synced watchers at once. A watcher is *unsynced* if it
- * starts in the past, if its stream had no room for an event, or if the feed had a gap. It is then served from `next` on: from the *window*
- * of recent events in memory, or from history that the owner reads from a raft-node. Clients take turns at both sources. A read of
+ * starts in the past, if its stream was too full for an event, or if the feed had a gap. It is then served from `next` on: from the *window*
+ * of recent events in memory, or from history that the owner reads from a raft-node. Both sources are shared fairly among clients. A read of
  * history names the keys of all watchers that it may reach, so the raft-node need not read or send the events of others.
  *
  * For example, a stream is full when revision 100 arrives, so its watcher becomes unsynced with `next` = 100. When the subscriber
@@ -19,9 +19,9 @@
  * memory only for its unacknowledged deliveries.
  *
  * A gap is not the fault of the watchers that were synced before it. So a compaction doesn't end them while a raft-node still has their
- * events, and {@link WatchHub.neededFrom} tells which history a node should keep for them.
+ * events, and {@link WatchHub.retainFromRevision} returns which history a node should keep for them.
  *
- * A subscriber may have seen a newer revision than the feed has brought. Its watchers wait until the feed reaches that revision.
+ * A subscriber may have seen a newer revision than the feed has delivered. Its watchers wait until the feed reaches that revision.
  *
  * Events are delivered in whole revisions. Only a revision that is too large for one message is sent in parts, to one watcher of a stream
  * at a time. So a subscriber never keeps more than one incomplete revision.
@@ -58,17 +58,17 @@ export interface WatchHubOptions {
   readonly itemBytesMax: number;
   /** Events from the window that are replayed between two calls of `takeDeliveries`. Default: no limit. */
   readonly replayEventsMax?: number;
-  /** Larger deliveries take turns. Default: none does. */
+  /** Deliveries above this size go through a fair queue. Default: none does. */
   readonly smallDeliveryBytesMax?: number;
 }
 
-/** In a stream with more watchers, those that get the same events of a revision are found first, and share one item. */
-const CROWDED_WATCHERS = 32;
+/** In a stream with more watchers than this, the watchers that get the same events of a revision are grouped first, and share one item. */
+const GROUPING_THRESHOLD = 32;
 /** The memory of a stream without watchers. */
 const STREAM_BYTES = 3 * 1024;
-/** Watchers that were synced before a gap get this many ticks to pass a compaction. A node keeps their history no longer. */
+/** The grace period, in ticks, in which watchers that were synced before a gap may still read compacted history. A node keeps that history no longer. */
 export const GRACE_TICKS = 30;
-const NO_CLIENT: StreamShare = ["", ""];
+const DEFAULT_FLOW: StreamShare = ["", ""];
 
 /** All events of the revisions after `prevRevision` up to `revision`. */
 export interface FeedBatch {
@@ -85,11 +85,11 @@ export interface HistoryQuery {
   readonly from: EventPosition;
   /** Whether a watcher needs previous key-values. */
   readonly withPrevious: boolean;
-  /** Set if the node may answer from what it has kept beyond a compaction. */
+  /** Set if the node may respond with history that it has retained beyond a compaction. */
   readonly wasSynced?: true;
   /** The keys whose events are needed, in order. Default: all. */
   readonly ranges?: readonly KeyRange[];
-  /** Bytes that the stream for which it is read can take now. */
+  /** The free bytes in the queue of the stream for which the history is read. */
   readonly roomBytes?: number;
 }
 
@@ -97,7 +97,7 @@ export interface HistoryQuery {
 export interface HistoryChunk extends HistoryQuery {
   readonly next: EventPosition;
   readonly events: readonly WatchEvent[];
-  /** The node's work for what it has not sent, counted in events. Default: 0. */
+  /** The work that the node spent on events which it filtered out, counted in events. Default: 0. */
   readonly skipped?: number;
 }
 
@@ -109,37 +109,37 @@ export class WatchHub {
   readonly #lagging = new Set<HubStream>();
   readonly #pending: DeliveryTurns;
   readonly #window: EventWindow;
-  /** The watchers that need previous key-values, and the first revision from which on the window has these. */
-  readonly #needPrevious = new Set<Watcher>();
+  /** The watchers that need previous key-values. The window has these values from the revision `#previousFrom` on. */
+  readonly #prevKvWatchers = new Set<Watcher>();
   #previousFrom = 0 as Revision;
   #compactRevision: Revision;
-  /** The newest compaction that the feed and all watchers with `wasSynced` have passed, and the ticks since a later one is known. */
+  /** The newest compaction that the feed and all watchers with `wasSynced` have passed. `#graceTicks` counts the ticks since a later one became known. */
   #passedCompaction: Revision;
   #graceTicks = 0;
   /** Streams whose unsynced watchers may be servable now. */
   readonly #catchUpDue = new Set<HubStream>();
   /** Streams that may have watchers which the window can serve. */
   readonly #replayDue = new Set<HubStream>();
-  /** The work for the window since the last `takeDeliveries`, counted in events. */
-  #replayed = 0;
-  readonly #windowTurns = new CatchUpTurns();
-  readonly #historyTurns = new CatchUpTurns();
+  /** The work spent on replaying the window since the last `takeDeliveries`, counted in events. */
+  #replayedEvents = 0;
+  readonly #windowScheduler = new CatchUpTurns();
+  readonly #historyScheduler = new CatchUpTurns();
   /** The newest revision that a subscriber has seen. Watchers may wait until the feed reaches it. */
   #highestSeen = 0 as Revision;
 
   constructor(
     private readonly options: WatchHubOptions,
     /** The position at which the feed starts. */
-    at: { readonly revision: Revision; readonly compactRevision: Revision },
-    /** Hears of the memory that streams and watchers take and free. */
-    private readonly memory?: { count(share: StreamShare, bytes: number): void },
+    start: { readonly revision: Revision; readonly compactRevision: Revision },
+    /** Is notified when streams and watchers allocate or free memory. */
+    private readonly memory?: { count(flow: StreamShare, bytes: number): void },
   ) {
     this.#pending = new DeliveryTurns(options.smallDeliveryBytesMax);
-    this.#window = new EventWindow(options.windowBytesMax, at.revision);
-    this.#compactRevision = this.#passedCompaction = at.compactRevision;
+    this.#window = new EventWindow(options.windowBytesMax, start.revision);
+    this.#compactRevision = this.#passedCompaction = start.compactRevision;
   }
 
-  /** The newest revision whose events the feed has brought, or that can be read from history. */
+  /** The newest revision whose events have arrived in the feed, or can be read from history. */
   get revision(): Revision {
     return this.#window.revision;
   }
@@ -152,9 +152,9 @@ export class WatchHub {
     return this.#synced.size + this.unsyncedCount;
   }
 
-  /** Whether the feed should bring previous key-values. */
+  /** Whether the feed should include previous key-values. */
   get wantsPrevious(): boolean {
-    return this.#needPrevious.size > 0;
+    return this.#prevKvWatchers.size > 0;
   }
 
   /** True if the owner should take deliveries again soon, because the window has more for some watchers. */
@@ -202,15 +202,17 @@ export class WatchHub {
   }
 
   /**
+   * Opens a stream, unless it is open already.
+   *
    * @param windowBytes Bytes that may be unacknowledged.
    * @param takesParts Whether the subscriber accepts large revisions in parts.
    */
-  open(id: StreamId, windowBytes: number, takesParts: boolean, share = NO_CLIENT): void {
+  open(id: StreamId, windowBytes: number, takesParts: boolean, flow = DEFAULT_FLOW): void {
     if (this.#streams.has(id)) return;
     const { deliveriesMax } = this.options;
-    const stream = new HubStream(id, share, { windowBytes, deliveriesMax, takesParts });
+    const stream = new HubStream(id, flow, { windowBytes, deliveriesMax, takesParts });
     this.#streams.set(id, stream);
-    this.#count(stream, STREAM_BYTES);
+    this.#trackMemory(stream, STREAM_BYTES);
   }
 
   close(id: StreamId): void {
@@ -219,12 +221,12 @@ export class WatchHub {
     for (const watcher of stream.watchers.values()) this.#remove(watcher);
     this.#streams.delete(id);
     this.#pending.delete(stream);
-    this.#count(stream, -stream.bytes);
+    this.#trackMemory(stream, -stream.bytes);
   }
 
   /** Reports all memory as freed. The hub must not be used afterwards. */
   abandon(): void {
-    for (const stream of this.#streams.values()) this.#count(stream, -stream.bytes);
+    for (const stream of this.#streams.values()) this.#trackMemory(stream, -stream.bytes);
   }
 
   /** Carries out `commands`, numbered from `first` on. Skips repeated commands, and all commands after a lost one. */
@@ -232,12 +234,12 @@ export class WatchHub {
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
     const merged: CreateCommand[] = [];
-    commands.forEach((command, at) => {
-      if (first + at !== stream.commands + 1) return;
+    commands.forEach((command, index) => {
+      if (first + index !== stream.commands + 1) return;
       stream.commands += 1;
-      if (command.kind !== "create") return this.#perform(stream, command);
+      if (command.kind !== "create") return this.#execute(stream, command);
       merged.push(command);
-      if (!mergesWith(command, commands[at + 1])) this.#create(stream, merged.splice(0));
+      if (!mergesWith(command, commands[index + 1])) this.#create(stream, merged.splice(0));
     });
   }
 
@@ -253,50 +255,47 @@ export class WatchHub {
    * history.
    */
   feed(batch: FeedBatch): void {
-    this.#compacted(batch.compactRevision);
+    this.#onCompacted(batch.compactRevision);
     if (batch.revision <= this.revision) return;
     if (batch.prevRevision > this.revision) this.skipTo(batch.prevRevision);
-    const known = this.revision;
+    const oldRevision = this.revision;
     invariant(
-      batch.prevRevision <= known,
+      batch.prevRevision <= oldRevision,
       "watchers read a gap in the feed from history before they get what follows it",
     );
-    if (batch.withoutPrevious === true) this.#lackPrevious(batch.revision);
-    const events = batch.events.filter((event) => event.main > known);
+    if (batch.withoutPrevious === true) this.#onBatchWithoutPrevious(batch.revision);
+    const events = batch.events.filter((event) => event.main > oldRevision);
     for (let from = 0; from < events.length;) {
       const to = endOfRevision(events, from);
       this.#deliverLive(events, from, to);
       from = to;
     }
     this.#window.append(events, batch.revision);
-    this.#wakeWaiting(known);
+    this.#wakeWaiting(oldRevision);
   }
 
-  #lackPrevious(revision: Revision): void {
+  #onBatchWithoutPrevious(revision: Revision): void {
     this.#previousFrom = (revision + 1) as Revision;
-    for (const watcher of this.#needPrevious)
+    for (const watcher of this.#prevKvWatchers)
       if (watcher.synced && watcher.next <= revision) this.#desync(watcher, (this.revision + 1) as Revision);
   }
 
   /**
-   * Takes a batch that was too large for the feed. Watchers of other keys stay synced.
+   * Handles a batch that was too large for the feed, and so came without events. Watchers of other keys stay synced.
    *
    * @param changedPrefixes Each changed key starts with one of them.
    */
   skipLarge(batch: Omit<FeedBatch, "events">, changedPrefixes: readonly Uint8Array[]): void {
     this.skipTo(batch.prevRevision);
     this.#skip(batch.revision, new KeyPrefixes(changedPrefixes));
-    this.#compacted(batch.compactRevision);
+    this.#onCompacted(batch.compactRevision);
   }
 
-  /**
-   * Takes a batch that has no events because there were no watchers. It may be older than the watchers that have come since, so they
-   * don't count as synced before it: one that begins at a compacted revision must be refused.
-   */
+  /** Handles a batch that has no events because there were no watchers. It may be older than the watchers created since, so they don't count as synced before it: a watcher that starts at a compacted revision must be rejected. */
   skipUnwatched(batch: Omit<FeedBatch, "events">): void {
     this.skipTo(batch.prevRevision);
     this.#skip(batch.revision, undefined, false);
-    this.#compacted(batch.compactRevision);
+    this.#onCompacted(batch.compactRevision);
   }
 
   /** Marks a gap in the feed: events up to `revision` exist but were not received. */
@@ -304,33 +303,34 @@ export class WatchHub {
     this.#skip(revision, undefined);
   }
 
-  /** @param changed `undefined`: any key may have changed. */
+  /**
+   * Advances the hub to `revision` without events. The watchers that may have missed some become unsynced.
+   *
+   * @param changed The prefixes of the changed keys. `undefined`: any key may have changed.
+   */
   #skip(revision: Revision, changed: KeyPrefixes | undefined, wasSynced = true): void {
     if (revision <= this.revision) return;
-    const missing = (this.revision + 1) as Revision;
+    const firstMissing = (this.revision + 1) as Revision;
     for (const stream of this.#streams.values()) {
       for (const watcher of stream.watchers.values()) {
         // A watcher that starts after the gap misses nothing.
         if (!watcher.synced || watcher.next > revision) continue;
         if (changed !== undefined && !watcher.ranges.some((range) => changed.overlaps(range))) continue;
         watcher.wasSynced = wasSynced;
-        this.#desync(watcher, missing);
+        this.#desync(watcher, firstMissing);
       }
     }
-    const known = this.revision;
+    const oldRevision = this.revision;
     this.#window.restart(revision);
-    this.#wakeWaiting(known);
+    this.#wakeWaiting(oldRevision);
   }
 
   /** Called when the feed reports that everything before `revision` was compacted. */
   compacted(revision: Revision): void {
-    this.#compacted(revision);
+    this.#onCompacted(revision);
   }
 
-  /**
-   * Returns the revision from which a node should keep its history, even if it is compacted. Only compactions move it, so the owner
-   * rarely has to tell the node.
-   */
+  /** Returns the revision from which a node should retain its history, even if it is compacted. Only compactions move it, so the owner rarely has to notify the node. */
   neededFrom(): Revision {
     const compactRevision = this.#compactRevision;
     if (this.#passedCompaction === compactRevision) return compactRevision;
@@ -342,7 +342,7 @@ export class WatchHub {
     return (this.#passedCompaction = compactRevision);
   }
 
-  /** Called once a second. Without a limit, one subscriber that doesn't read would delay every later physical compaction. */
+  /** Counts down the grace period; call it once a second. Without that limit, one subscriber that doesn't read would delay every later physical compaction. */
   tick(): void {
     if (this.neededFrom() === this.#compactRevision) return;
     this.#graceTicks += 1;
@@ -358,15 +358,15 @@ export class WatchHub {
     const waiting = [...this.#servableWatchers(this.#lagging)].filter(
       (watcher) => !this.#isInWindow(watcher) && (watcher.stream.inParts ?? watcher) === watcher,
     );
-    const chosen = this.#historyTurns.choose(waiting);
+    const chosen = this.#historyScheduler.choose(waiting);
     if (chosen === undefined) return undefined;
     const from = { main: chosen.next, sub: chosen.sub };
-    const there = waiting.filter(({ next, sub }) => next === from.main && sub === from.sub);
-    const withPrevious = there.some(({ spec }) => spec.prevKv);
-    const wasSynced = there.some((watcher) => watcher.wasSynced);
+    const watchersAtStart = waiting.filter(({ next, sub }) => next === from.main && sub === from.sub);
+    const withPrevious = watchersAtStart.some(({ spec }) => spec.prevKv);
+    const wasSynced = watchersAtStart.some((watcher) => watcher.wasSynced);
     // The end of the chunk isn't known yet, so it may reach every watcher after its start.
-    const reach = { from, next: { main: Infinity as Revision, sub: 0 }, withPrevious };
-    const ranges = rangesToRead(waiting.filter((watcher) => isServedBy(reach, watcher)));
+    const widestChunk = { from, next: { main: Infinity as Revision, sub: 0 }, withPrevious };
+    const ranges = rangesToRead(waiting.filter((watcher) => isServedBy(widestChunk, watcher)));
     const roomBytes = chosen.stream.queue.room;
     return { from, withPrevious, roomBytes, ...(wasSynced && { wasSynced }), ...(ranges && { ranges }) };
   }
@@ -374,7 +374,7 @@ export class WatchHub {
   /** Takes the response to {@link nextHistoryQuery} and serves every unsynced watcher that it fits. */
   history(chunk: HistoryChunk): void {
     const { events, next, skipped = 0 } = chunk;
-    this.#historyTurns.served(events.length + skipped);
+    this.#historyScheduler.served(events.length + skipped);
     const isCovered = coveredBy(chunk.ranges);
     const waiting: Watcher[] = [];
     for (const watcher of this.#servableWatchers(this.#lagging)) {
@@ -388,18 +388,18 @@ export class WatchHub {
 
   /** Called when history can't be read because everything before `compactRevision` was compacted. */
   historyCompacted(compactRevision: Revision, query: HistoryQuery): void {
-    this.#historyTurns.served(0);
-    // The node has not kept the events of these watchers.
+    this.#historyScheduler.served(0);
+    // The node has not retained the events of these watchers.
     for (const { unsynced } of query.wasSynced ? this.#lagging : [])
       for (const watcher of unsynced) if (watcher.next <= query.from.main) watcher.wasSynced = false;
-    this.#compacted(compactRevision);
+    this.#onCompacted(compactRevision);
     this.#catchUpAll();
   }
 
   /** Takes everything that can be delivered now, with one delivery for each stream. Large ones are taken until they reach `largeBytes`. */
   takeDeliveries(largeBytes = Infinity): WatchDelivery[] {
     this.#catchUp();
-    this.#replayed = 0;
+    this.#replayedEvents = 0;
     return this.#pending.take(largeBytes).map((stream) => this.#delivery(stream));
   }
 
@@ -408,7 +408,7 @@ export class WatchHub {
     const stream = this.#streams.get(id);
     if (stream === undefined) return undefined;
     this.#catchUp();
-    // A newer position would let the subscriber skip the items that wait for their turn.
+    // A newer position would let the subscriber skip the items that are still queued.
     if (this.#pending.isLarge(stream))
       return { stream: id, sequence: stream.queue.sequence, items: [], ...stream.told };
     this.#pending.delete(stream);
@@ -424,7 +424,7 @@ export class WatchHub {
     return { stream: stream.id, sequence: stream.queue.sequence, commands, items, revision, behind };
   }
 
-  #perform(stream: HubStream, command: Exclude<WatchCommand, CreateCommand>): void {
+  #execute(stream: HubStream, command: Exclude<WatchCommand, CreateCommand>): void {
     switch (command.kind) {
       case "cancel": {
         const watcher = stream.watchers.get(command.watcher);
@@ -441,18 +441,18 @@ export class WatchHub {
   /** Creates one watcher for the ranges of all these commands. */
   #create(stream: HubStream, merged: readonly CreateCommand[]): void {
     const command = merged[0]!;
-    const specs = merged.map((each) => each.spec);
+    const specs = merged.map((create) => create.spec);
     const { spec, seen, nextSub } = command;
-    const now = Math.max(this.revision, seen) as Revision;
-    const next = command.next > 0 ? command.next : ((now + 1) as Revision);
+    const currentRevision = Math.max(this.revision, seen) as Revision;
+    const next = command.next > 0 ? command.next : ((currentRevision + 1) as Revision);
     const watcher = new Watcher(stream, command.watcher, specs, seen, next, nextSub);
     stream.watchers.set(command.watcher, watcher);
-    for (const range of watcher.requested) this.#count(stream, hubBytesOf(range));
-    if (spec.prevKv) this.#needPrevious.add(watcher);
+    for (const range of watcher.requested) this.#trackMemory(stream, hubBytesOf(range));
+    if (spec.prevKv) this.#prevKvWatchers.add(watcher);
     if (watcher.sub > 0) stream.inParts = watcher;
     const sub = nextSub === undefined ? {} : { nextSub };
-    this.#push(stream, { kind: "created", watcher: command.watcher, next, ...sub, revision: now });
-    if (next > now) return this.#synced.addAll(watcher.ranges, watcher);
+    this.#push(stream, { kind: "created", watcher: command.watcher, next, ...sub, revision: currentRevision });
+    if (next > currentRevision) return this.#synced.addAll(watcher.ranges, watcher);
     watcher.synced = false;
     this.#highestSeen = Math.max(this.#highestSeen, seen) as Revision;
     this.#addUnsynced(watcher);
@@ -467,8 +467,8 @@ export class WatchHub {
     const upToDate = watchers.filter((watcher) => watcher.synced && watcher.next <= revision + 1);
     const isComplete = numbers.length > 0 || upToDate.length === watchers.length;
     if (upToDate.length === 0 || !isComplete) return;
-    const named = numbers.length === 0 ? [] : upToDate.map((watcher) => watcher.number);
-    this.#push(stream, { kind: "progress", revision, watchers: named });
+    const watcherNumbers = numbers.length === 0 ? [] : upToDate.map((watcher) => watcher.number);
+    this.#push(stream, { kind: "progress", revision, watchers: watcherNumbers });
   }
 
   /** Delivers one revision to the synced watchers. */
@@ -476,19 +476,19 @@ export class WatchHub {
     const first = events[from]!;
     if (to - from === 1) return this.#deliverEvent(first);
     const matches = new Map<Watcher, Uint8Array[]>();
-    const crowded: Watcher[] = [];
-    for (let at = from; at < to; at += 1) this.#match(events[at]!, matches, crowded);
-    if (crowded.length > 0) this.#deliverShared(crowded, events.slice(from, to));
+    const watchersToGroup: Watcher[] = [];
+    for (let index = from; index < to; index += 1) this.#match(events[index]!, matches, watchersToGroup);
+    if (watchersToGroup.length > 0) this.#deliverShared(watchersToGroup, events.slice(from, to));
     for (const [watcher, matched] of matches) {
       if (watcher.stream.queue.isFull) this.#desync(watcher, first.main);
       else this.#pushEvents(watcher.stream, [watcher.number], first.main, matched);
     }
   }
 
-  /** Delivers one revision with several events. Watchers of a stream that want the same share one item. */
+  /** Delivers one revision with several events. Watchers of a stream that get the same events share one item. */
   #deliverShared(watchers: readonly Watcher[], events: readonly WatchEvent[]): void {
     const { main } = events[0]!;
-    const desync = (group: ReplayGroup): void => group.watchers.forEach((one) => this.#desync(one, main));
+    const desync = (group: ReplayGroup): void => group.watchers.forEach((watcher) => this.#desync(watcher, main));
     const send = (group: ReplayGroup, part: Part): boolean => {
       const { stream } = group.first;
       if (stream.queue.isFull) desync(group);
@@ -501,7 +501,7 @@ export class WatchHub {
         );
       return true;
     };
-    for (const watcher of watchers) watcher.advance(main); // so that they are equal, whenever they began
+    for (const watcher of watchers) watcher.advance(main); // equal positions put them in one group, whenever they started
     replay(watchers, events, Number.POSITIVE_INFINITY, send, desync);
   }
 
@@ -513,12 +513,12 @@ export class WatchHub {
     for (const watcher of matched.blocked) this.#desync(watcher, event.main);
   }
 
-  #match(event: WatchEvent, matches: Map<Watcher, Uint8Array[]>, crowded: Watcher[]): void {
+  #match(event: WatchEvent, matches: Map<Watcher, Uint8Array[]>, watchersToGroup: Watcher[]): void {
     this.#synced.visit(event.key, (watcher) => {
       if (watcher.matchedAt === event.main || !watcher.wants(event)) return;
-      if (watcher.stream.watchers.size > CROWDED_WATCHERS) {
+      if (watcher.stream.watchers.size > GROUPING_THRESHOLD) {
         watcher.matchedAt = event.main;
-        return void crowded.push(watcher);
+        return void watchersToGroup.push(watcher);
       }
       const matched = matches.get(watcher);
       if (matched === undefined) matches.set(watcher, [watcher.bytesOf(event)]);
@@ -544,20 +544,20 @@ export class WatchHub {
     }
     this.#catchUpDue.clear();
     const { replayEventsMax = Number.POSITIVE_INFINITY } = this.options;
-    while (this.#replayDue.size > 0 && this.#replayed < replayEventsMax) this.#replayWindow(replayEventsMax);
+    while (this.#replayDue.size > 0 && this.#replayedEvents < replayEventsMax) this.#replayWindow(replayEventsMax);
   }
 
-  /** Replays a part of the window for the client whose turn it is, and for all other watchers that this part fits. */
+  /** Replays a part of the window for the client that the scheduler picks, and for all other watchers whose position is in that part. */
   #replayWindow(eventsMax: number): void {
-    const waiting = [...this.#servableWatchers(this.#replayDue)].filter((one) => this.#isInWindow(one));
+    const waiting = [...this.#servableWatchers(this.#replayDue)].filter((watcher) => this.#isInWindow(watcher));
     this.#replayDue.clear();
-    const from = this.#windowTurns.choose(waiting)?.next;
+    const from = this.#windowScheduler.choose(waiting)?.next;
     if (from === undefined) return;
     const { events, next } = this.#window.from(from, this.#compactRevision, eventsMax);
-    const served = waiting.filter((one) => one.next >= from && (one.next < next || next > this.revision));
+    const served = waiting.filter((watcher) => watcher.next >= from && (watcher.next < next || next > this.revision));
     this.#replay(served, events, next);
-    this.#windowTurns.served(events.length);
-    this.#replayed += events.length + waiting.length;
+    this.#windowScheduler.served(events.length);
+    this.#replayedEvents += events.length + waiting.length;
     for (const { synced, stream } of waiting)
       if (!synced && !stream.queue.isFull) this.#replayDue.add(stream);
   }
@@ -574,7 +574,7 @@ export class WatchHub {
       events,
       itemBytesMax,
       (group, part, isLast) => this.#sendPart(group, part, isLast ? ((next - 1) as Revision) : part.last),
-      putOff,
+      postpone,
     );
     for (const { watchers: upToDate } of served) {
       for (const watcher of upToDate) {
@@ -630,14 +630,18 @@ export class WatchHub {
     return true;
   }
 
-  /** @param revision With this part, the group has all its events up to here. */
+  /**
+   * Queues a part for a group, or postpones it if the stream is full.
+   *
+   * @param revision With this part, the group has all its events up to this revision.
+   */
   #sendPart(group: ReplayGroup, part: Part, revision: Revision): boolean {
     const {
       first: { stream },
       watchers,
     } = group;
     if (stream.queue.isFull) {
-      putOff(group, part);
+      postpone(group, part);
       return false;
     }
     this.#push(stream, {
@@ -650,7 +654,7 @@ export class WatchHub {
     return true;
   }
 
-  #compacted(compactRevision: Revision): void {
+  #onCompacted(compactRevision: Revision): void {
     if (compactRevision <= this.#compactRevision) return;
     this.#compactRevision = compactRevision;
     const needsCompactedEvents = ({ unsynced }: HubStream): boolean =>
@@ -666,13 +670,13 @@ export class WatchHub {
   /**
    * Serves watchers that wait for the feed to reach the revision their subscriber had seen.
    *
-   * @param known The feed's old revision.
+   * @param oldRevision The feed's old revision.
    */
-  #wakeWaiting(known: Revision): void {
-    if (this.#highestSeen > known) this.#catchUpAll();
+  #wakeWaiting(oldRevision: Revision): void {
+    if (this.#highestSeen > oldRevision) this.#catchUpAll();
   }
 
-  /** Yields unsynced watchers whose stream has room and whose `seen` revision the feed has reached. */
+  /** Yields the unsynced watchers whose stream isn't full and whose `seen` revision the feed has reached. */
   *#servableWatchers(streams: Iterable<HubStream>): Iterable<Watcher> {
     const { revision } = this;
     for (const { queue, unsynced } of streams) {
@@ -681,7 +685,7 @@ export class WatchHub {
     }
   }
 
-  /** A watcher that has a part of a revision can't use the window, which starts at whole revisions. */
+  /** Whether the window can serve the watcher. It can't if the watcher is in the middle of a revision, because the window is read in complete revisions. */
   #isInWindow({ next, sub, spec }: Watcher): boolean {
     return next >= this.#window.start && sub === 0 && (!spec.prevKv || next >= this.#previousFrom);
   }
@@ -736,13 +740,13 @@ export class WatchHub {
     else this.#removeUnsynced(watcher);
     const { stream, number } = watcher;
     if (stream.watchers.delete(number))
-      for (const range of watcher.requested) this.#count(stream, -hubBytesOf(range));
-    this.#needPrevious.delete(watcher);
+      for (const range of watcher.requested) this.#trackMemory(stream, -hubBytesOf(range));
+    this.#prevKvWatchers.delete(watcher);
     if (stream.inParts === watcher) stream.inParts = undefined;
     stream.joiner?.forget(number);
   }
 
-  #count(stream: HubStream, bytes: number): void {
+  #trackMemory(stream: HubStream, bytes: number): void {
     stream.bytes += bytes;
     this.memory?.count(stream.share, bytes);
   }
@@ -753,8 +757,8 @@ export class WatchHub {
   }
 }
 
-/** The watchers are served again from the first revision of the part on. */
-function putOff({ watchers }: ReplayGroup, part: Part): void {
+/** Postpones a part: its watchers are served again later, from its first revision on. */
+function postpone({ watchers }: ReplayGroup, part: Part): void {
   for (const watcher of watchers) watcher.advance(part.first);
 }
 

@@ -14,10 +14,7 @@ export type Received =
   | {
       readonly kind: "items";
       readonly items: readonly WatchItem[];
-      /**
-       * Identifies the delivery for `consumed`. It is unique over all streams, so that a late call can't acknowledge for a new
-       * one.
-       */
+      /** Identifies the delivery in a later call of `consumed`. It is unique across all streams, so that a late call can't acknowledge a delivery of a newer stream. */
       readonly delivery: number;
     }
   /** The delivery was repeated or belongs to another stream. */
@@ -25,6 +22,7 @@ export type Received =
   /** A delivery was lost. The owner must open a new stream. */
   | { readonly kind: "broken" };
 
+/** A message from the subscriber to the fan-out: its acknowledgement, and the commands that aren't confirmed yet. */
 export interface Control {
   readonly ack: number;
   readonly firstCommand: number;
@@ -41,14 +39,15 @@ export interface SeenRevision {
 
 const NOTHING_SEEN: SeenRevision = { revision: 0 as Revision, compactRevision: 0 as Revision };
 
-interface Watched {
+/** The subscriber's state of one watcher. */
+interface WatcherState {
   readonly spec: WatcherSpec;
-  /** The first revision not received yet. 0 for a watcher of new events until the source has told its start. */
+  /** The first revision not received yet. For a watcher of new events it is 0 until the fan-out reports its start revision. */
   next: Revision;
   /** Events of `next` before this sub revision were received. */
   nextSub: number;
   readonly clientSeen: SeenRevision;
-  /** Whether the current stream has created it. */
+  /** Whether the fan-out has confirmed the watcher's creation on the current stream. */
   confirmed: boolean;
   /** Whether the consumer got the "created" item. */
   announced: boolean;
@@ -65,18 +64,18 @@ interface Position {
  * at any time, also with another fan-out, and the consumer gets every event once.
  */
 export class WatchSubscriber {
-  readonly #watchers = new Map<WatcherNumber, Watched>();
+  readonly #watchers = new Map<WatcherNumber, WatcherState>();
   #lastNumber = 0;
   #stream: StreamId | undefined;
   #source: SourceId | undefined;
-  #received = 0;
-  #consumed = 0;
+  #receivedSequence = 0;
+  #consumedSequence = 0;
   /** The number of deliveries on earlier streams. */
-  #earlier = 0;
+  #earlierDeliveries = 0;
   #commands: WatchCommand[] = [];
   #firstCommand = 1;
   #position: Position = { revision: 0 as Revision, behind: new Set() };
-  #seen = 0 as Revision;
+  #highestRevision = 0 as Revision;
 
   /** The current stream, or `undefined` before the first one. */
   get stream(): StreamId | undefined {
@@ -90,7 +89,7 @@ export class WatchSubscriber {
 
   /** The highest revision received so far, or 0. */
   get revision(): Revision {
-    return this.#seen;
+    return this.#highestRevision;
   }
 
   get watcherCount(): number {
@@ -102,16 +101,18 @@ export class WatchSubscriber {
   }
 
   /**
-   * @param spec If a watcher with `mergeWithNext` ends, the owner must give up the subscriber: a new stream would create the merged ones again.
+   * Creates a watcher, and returns its number.
+   *
+   * @param spec If a watcher with `mergeWithNext` ends, the owner must discard the subscriber: a new stream would create the merged watchers again.
    * @param next The first revision to receive. 0 means only new events.
    * @param clientSeen The newest state that the client has seen elsewhere.
    */
   create(spec: WatcherSpec, next: Revision, clientSeen = NOTHING_SEEN): WatcherNumber {
     this.#lastNumber += 1;
     const watcher = this.#lastNumber as WatcherNumber;
-    const watched = { spec, next, nextSub: 0, clientSeen, confirmed: false, announced: false };
-    this.#watchers.set(watcher, watched);
-    if (this.#stream !== undefined) this.#commands.push(this.#creation(watcher, watched));
+    const state = { spec, next, nextSub: 0, clientSeen, confirmed: false, announced: false };
+    this.#watchers.set(watcher, state);
+    if (this.#stream !== undefined) this.#commands.push(this.#toCreateCommand(watcher, state));
     return watcher;
   }
 
@@ -128,17 +129,17 @@ export class WatchSubscriber {
   /** Starts a new stream. @returns Its first commands. */
   begin(stream: StreamId): readonly WatchCommand[] {
     this.#applyPosition();
-    this.#moveMerged();
+    this.#alignMergedWatchers();
     this.#stream = stream;
     this.#source = undefined;
-    this.#earlier += this.#received;
-    this.#received = 0;
-    this.#consumed = 0;
+    this.#earlierDeliveries += this.#receivedSequence;
+    this.#receivedSequence = 0;
+    this.#consumedSequence = 0;
     this.#firstCommand = 1;
     this.#position = { revision: 0 as Revision, behind: new Set() };
-    this.#commands = Array.from(this.#watchers, ([number, watched]) => {
-      watched.confirmed = false;
-      return this.#creation(number, watched);
+    this.#commands = Array.from(this.#watchers, ([number, state]) => {
+      state.confirmed = false;
+      return this.#toCreateCommand(number, state);
     });
     return this.#commands;
   }
@@ -150,7 +151,7 @@ export class WatchSubscriber {
 
   /** Returns the next message to the source. It repeats each command until a delivery confirms it. */
   control(): Control {
-    return { ack: this.#consumed, firstCommand: this.#firstCommand, commands: [...this.#commands] };
+    return { ack: this.#consumedSequence, firstCommand: this.#firstCommand, commands: [...this.#commands] };
   }
 
   /**
@@ -159,9 +160,9 @@ export class WatchSubscriber {
    * @returns Whether there is something new to acknowledge. Deliveries of earlier streams are not acknowledged.
    */
   consumed(delivery: number): boolean {
-    const sequence = delivery - this.#earlier;
-    if (sequence <= this.#consumed) return false;
-    this.#consumed = sequence;
+    const sequence = delivery - this.#earlierDeliveries;
+    if (sequence <= this.#consumedSequence) return false;
+    this.#consumedSequence = sequence;
     return true;
   }
 
@@ -175,36 +176,40 @@ export class WatchSubscriber {
   receive(source: SourceId, delivery: WatchDelivery): Received {
     if (!this.bind(source, delivery.stream)) return { kind: "ignored" };
     const { items, sequence } = delivery;
-    const expected = items.length > 0 ? this.#received + 1 : this.#received;
+    const expected = items.length > 0 ? this.#receivedSequence + 1 : this.#receivedSequence;
     if (sequence < expected) return { kind: "ignored" };
     if (sequence > expected) return { kind: "broken" };
 
-    this.#received = sequence;
+    this.#receivedSequence = sequence;
     this.#confirmCommands(delivery.commands);
-    // Before the items, because the last position doesn't cover watchers that this delivery creates.
+    // The last position must be applied before the items, because it doesn't cover the watchers that this delivery creates.
     if (delivery.behind.length > 0) this.#applyPosition();
-    const forConsumer = items.flatMap((item) => this.#take(item));
-    this.#moveTo(delivery);
-    return { kind: "items", items: forConsumer, delivery: this.#earlier + sequence };
+    const forConsumer = items.flatMap((item) => this.#processItem(item));
+    this.#updatePosition(delivery);
+    return { kind: "items", items: forConsumer, delivery: this.#earlierDeliveries + sequence };
   }
 
-  /** @returns The items that the consumer gets. */
-  #take(item: WatchItem): readonly WatchItem[] {
+  /**
+   * Updates the watchers' state for one item, and returns the items that the consumer gets.
+   *
+   * @returns The items that the consumer gets.
+   */
+  #processItem(item: WatchItem): readonly WatchItem[] {
     if (item.kind === "progress") return [item];
-    if (item.kind === "events") return this.#takeEvents(item);
-    const watched = this.#watchers.get(item.watcher);
-    if (watched === undefined) return []; // it was cancelled
+    if (item.kind === "events") return this.#processEvents(item);
+    const state = this.#watchers.get(item.watcher);
+    if (state === undefined) return []; // it was cancelled
     switch (item.kind) {
       case "created": {
-        if (watched.next === 0) {
-          watched.next = item.next;
-          this.#see((item.next - 1) as Revision);
+        if (state.next === 0) {
+          state.next = item.next;
+          this.#observeRevision((item.next - 1) as Revision);
         }
-        watched.confirmed = true;
-        if (watched.announced) return [];
-        watched.announced = true;
-        const { compactRevision } = watched.clientSeen;
-        if (watched.next >= compactRevision) return [item];
+        state.confirmed = true;
+        if (state.announced) return [];
+        state.announced = true;
+        const { compactRevision } = state.clientSeen;
+        if (state.next >= compactRevision) return [item];
         // The source doesn't know of the compaction yet and would still send events that the client knows to be compacted.
         this.cancel(item.watcher);
         return [item, { kind: "compacted", watcher: item.watcher, compactRevision }];
@@ -215,34 +220,34 @@ export class WatchSubscriber {
     }
   }
 
-  #takeEvents(item: Extract<WatchItem, { kind: "events" }>): readonly WatchItem[] {
+  #processEvents(item: Extract<WatchItem, { kind: "events" }>): readonly WatchItem[] {
     const receivers = item.watchers.filter((number) => {
-      const watched = this.#watchers.get(number);
+      const state = this.#watchers.get(number);
       const { next, nextSub = 0 } = item;
-      if (watched === undefined || next < watched.next) return false;
-      if (next === watched.next && nextSub <= watched.nextSub) return false;
-      watched.next = next;
-      watched.nextSub = nextSub;
+      if (state === undefined || next < state.next) return false;
+      if (next === state.next && nextSub <= state.nextSub) return false;
+      state.next = next;
+      state.nextSub = nextSub;
       return true;
     });
     if (receivers.length === 0) return [];
-    this.#see(item.revision);
+    this.#observeRevision(item.revision);
     return [receivers.length === item.watchers.length ? item : { ...item, watchers: receivers }];
   }
 
-  #moveTo({ revision, behind }: WatchDelivery): void {
-    this.#see(revision);
-    if (revision < this.#position.revision) return; // a later delivery was faster
+  #updatePosition({ revision, behind }: WatchDelivery): void {
+    this.#observeRevision(revision);
+    if (revision < this.#position.revision) return; // a later delivery arrived first
     this.#position = { revision, behind: new Set(behind) };
   }
 
   /** Writes the position into each watcher. Doing this for every delivery would be slow with many watchers. */
   #applyPosition(): void {
     const { revision, behind } = this.#position;
-    for (const [number, watched] of this.#watchers) {
-      if (!watched.confirmed || behind.has(number) || watched.next > revision) continue;
-      watched.next = (revision + 1) as Revision;
-      watched.nextSub = 0;
+    for (const [number, state] of this.#watchers) {
+      if (!state.confirmed || behind.has(number) || state.next > revision) continue;
+      state.next = (revision + 1) as Revision;
+      state.nextSub = 0;
     }
   }
 
@@ -250,31 +255,31 @@ export class WatchSubscriber {
    * Gives merged watchers the position of the first of them, because the next fan-out merges only equal positions. The fan-out has created
    * them all in one delivery, so a watcher without a "created" item of its own was merged.
    */
-  #moveMerged(): void {
-    let first: Watched | undefined;
-    for (const watched of this.#watchers.values()) {
-      if (watched.confirmed) first = watched;
+  #alignMergedWatchers(): void {
+    let first: WatcherState | undefined;
+    for (const state of this.#watchers.values()) {
+      if (state.confirmed) first = state;
       else if (first !== undefined) {
-        watched.next = first.next;
-        watched.nextSub = first.nextSub;
+        state.next = first.next;
+        state.nextSub = first.nextSub;
       }
-      if (watched.spec.mergeWithNext !== true) first = undefined;
+      if (state.spec.mergeWithNext !== true) first = undefined;
     }
   }
 
   #confirmCommands(commands: number): void {
-    const done = commands - this.#firstCommand + 1;
-    if (done <= 0) return;
-    this.#commands = this.#commands.slice(done);
+    const confirmedCount = commands - this.#firstCommand + 1;
+    if (confirmedCount <= 0) return;
+    this.#commands = this.#commands.slice(confirmedCount);
     this.#firstCommand = commands + 1;
   }
 
-  #creation(watcher: WatcherNumber, { spec, next, nextSub, clientSeen }: Watched): WatchCommand {
-    const seen = Math.max(this.#seen, clientSeen.revision) as Revision;
+  #toCreateCommand(watcher: WatcherNumber, { spec, next, nextSub, clientSeen }: WatcherState): WatchCommand {
+    const seen = Math.max(this.#highestRevision, clientSeen.revision) as Revision;
     return { kind: "create", watcher, spec, next, ...(nextSub > 0 ? { nextSub } : {}), seen };
   }
 
-  #see(revision: Revision): void {
-    if (revision > this.#seen) this.#seen = revision;
+  #observeRevision(revision: Revision): void {
+    if (revision > this.#highestRevision) this.#highestRevision = revision;
   }
 }

@@ -4,7 +4,7 @@ import type { PackedRange } from "./packed-range";
 
 /** Finds the watchers of a key. Watchers of a single key are in a map, watchers of ranges in a tree. */
 export class WatcherIndex<T> {
-  readonly #singles = new Map<string, OneOrMore<T>>();
+  readonly #byKey = new Map<string, OneOrMore<T>>();
   readonly #ranges = new IntervalTree<T>();
   #singleCount = 0;
 
@@ -14,18 +14,18 @@ export class WatcherIndex<T> {
 
   add(range: PackedRange, value: T): void {
     if (range.end !== undefined) return this.#ranges.add(range, value);
-    const values = this.#singles.get(range.from);
+    const values = this.#byKey.get(range.from);
     if (has(values, value)) return;
-    this.#singles.set(range.from, adding(values, value));
+    this.#byKey.set(range.from, adding(values, value));
     this.#singleCount += 1;
   }
 
   delete(range: PackedRange, value: T): void {
     if (range.end !== undefined) return this.#ranges.delete(range, value);
-    const values = this.#singles.get(range.from);
+    const values = this.#byKey.get(range.from);
     if (!has(values, value)) return;
     this.#singleCount -= 1;
-    if (removing(values!, value) === undefined) this.#singles.delete(range.from);
+    if (removing(values!, value) === undefined) this.#byKey.delete(range.from);
   }
 
   addAll(ranges: readonly PackedRange[], value: T): void {
@@ -36,9 +36,13 @@ export class WatcherIndex<T> {
     for (const range of ranges) this.delete(range, value);
   }
 
-  /** @param key A binary string. */
+  /**
+   * Calls `visitor` with every value whose range contains `key`, which is a binary string.
+   *
+   * @param key A binary string.
+   */
   visit(key: string, visitor: (value: T) => void): void {
-    visitAll(this.#singles.get(key), visitor);
+    visitAll(this.#byKey.get(key), visitor);
     this.#ranges.visit(key, visitor);
   }
 }

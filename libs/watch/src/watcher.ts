@@ -12,7 +12,7 @@ import type {
   WatchEvent,
 } from "./types";
 
-/** Returns the memory that a watcher takes in the hub. Its keys are in its range, in `specText`, and in the message that brings them. */
+/** Estimates the memory that a watcher uses in the hub. Its keys are stored three times: in its range, in `specText`, and in the message that created it. */
 export function hubBytesOf(range: KeyRange): number {
   const keyBytes =
     range instanceof PackedRange ? range.keyBytes : range.key.length + (range.rangeEnd?.length ?? 0);
@@ -25,21 +25,21 @@ export class HubStream {
   /** The watchers that have not been sent everything yet. */
   readonly unsynced = new Set<Watcher>();
   readonly queue: DeliveryQueue;
-  /** The watcher that has got parts of a revision but not all of it. No other watcher of the stream gets parts meanwhile. */
+  /** The watcher that has received some parts of a revision but not all. No other watcher of the stream gets parts meanwhile. */
   inParts: Watcher | undefined;
-  /** Set if the subscriber takes whole revisions only. */
+  /** Set if the subscriber accepts only complete revisions. */
   readonly joiner: PartJoiner | undefined;
   /** The number of the last command carried out. */
   commands = 0;
   /** The memory of the stream and its watchers. */
   bytes = 0;
-  /** The position in the last delivery. */
+  /** The position that the last delivery reported. */
   told: Pick<WatchDelivery, "commands" | "revision" | "behind"> = {
     commands: 0,
     revision: 0 as Revision,
     behind: [],
   };
-  /** Equal for the streams of one share, and never empty. */
+  /** The flow as a string: equal for the streams of one flow, and never empty. */
   readonly connection: string;
 
   constructor(
@@ -64,12 +64,12 @@ export class Watcher {
   /** Events of `next` before this sub revision were sent. Above 0 only while a large revision is sent in parts. */
   #sub: number;
   synced = true;
-  /** It is unsynced only because the feed had a gap, or a batch that was too large. A compaction ends it only if no node has kept its events. */
+  /** True if the watcher is unsynced only because the feed had a gap, or a batch that was too large. A compaction then ends it only if no node has retained its events. */
   wasSynced = false;
-  /** The last revision with several events that it has matched. */
+  /** The last revision with several events that this watcher has matched. */
   matchedAt = 0;
   #specText: string | undefined;
-  /** That of the first range. A gateway in the same process has the same object. */
+  /** The spec of the first range. A gateway in the same process shares this object. */
   readonly spec: WatcherSpec & { readonly range: PackedRange };
   /** Only set for merged watchers, because each list takes memory. */
   readonly #merged: Pick<Watcher, "requested" | "ranges"> | undefined;
@@ -79,7 +79,7 @@ export class Watcher {
   constructor(
     readonly stream: HubStream,
     readonly number: WatcherNumber,
-    /** At least one. */
+    /** One spec for each merged range; at least one. */
     specs: readonly WatcherSpec[],
     seen: Revision,
     next: Revision,
@@ -95,7 +95,7 @@ export class Watcher {
     this.#sub = sub;
   }
 
-  /** The ranges as the subscriber has named them: one, or those of all merged watchers. */
+  /** The ranges as the subscriber requested them: one, or those of all merged watchers. */
   get requested(): readonly PackedRange[] {
     return this.#merged?.requested ?? [this.spec.range];
   }
@@ -124,7 +124,7 @@ export class Watcher {
     if (main === this.#next && sub > this.#sub) this.#sub = sub;
   }
 
-  /** Equal for watchers that want the same events with the same fields. */
+  /** A grouping key: equal for watchers that get the same events with the same fields. */
   get specText(): string {
     return (this.#specText ??= this.#describeSpec());
   }

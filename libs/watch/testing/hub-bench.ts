@@ -33,20 +33,20 @@ export function one(key: string): KeyRange {
   return { key: utf8(key), rangeEnd: undefined };
 }
 
-export function spec(range: KeyRange, more: Partial<WatcherSpec> = {}): WatcherSpec {
-  return { range, prevKv: false, noPut: false, noDelete: false, ...more };
+export function spec(range: KeyRange, overrides: Partial<WatcherSpec> = {}): WatcherSpec {
+  return { range, prevKv: false, noPut: false, noDelete: false, ...overrides };
 }
 
 export function create(
   number: number,
   range: KeyRange,
   next = 0,
-  more: Partial<WatcherSpec> = {},
+  overrides: Partial<WatcherSpec> = {},
 ): Extract<WatchCommand, { kind: "create" }> {
   return {
     kind: "create",
     watcher: watcher(number),
-    spec: spec(range, more),
+    spec: spec(range, overrides),
     next: revision(next),
     seen: revision(0),
   };
@@ -68,16 +68,16 @@ export function event(key: string, main: number, kind: "put" | "delete" = "put")
   };
 }
 
-function placeText({ next, nextSub }: { readonly next: Revision; readonly nextSub?: number }): string {
+function formatPosition({ next, nextSub }: { readonly next: Revision; readonly nextSub?: number }): string {
   return nextSub === undefined ? `${next}` : `${next}.${nextSub}`;
 }
 
 export function describeItem(item: WatchItem): string {
   switch (item.kind) {
     case "created":
-      return `created ${item.watcher} next=${placeText(item)} revision=${item.revision}`;
+      return `created ${item.watcher} next=${formatPosition(item)} revision=${item.revision}`;
     case "events":
-      return `${item.watchers.join()}: ${item.events.map((bytes) => binaryString(bytes)).join(" ")} revision=${item.revision} next=${placeText(item)}`;
+      return `${item.watchers.join()}: ${item.events.map((bytes) => binaryString(bytes)).join(" ")} revision=${item.revision} next=${formatPosition(item)}`;
     case "compacted":
       return `compacted ${item.watcher} at=${item.compactRevision}`;
     case "progress":
@@ -90,10 +90,10 @@ export class HubBench {
   readonly hub: WatchHub;
   #sent = new Map<StreamId, number>();
 
-  constructor(at: number, options: Partial<WatchHubOptions> = {}) {
+  constructor(startRevision: number, options: Partial<WatchHubOptions> = {}) {
     this.hub = new WatchHub(
       { windowBytesMax: 1024 * 1024, deliveriesMax: 100, itemBytesMax: 1000, ...options },
-      { revision: revision(at), compactRevision: revision(-1) },
+      { revision: revision(startRevision), compactRevision: revision(-1) },
     );
   }
 
@@ -139,27 +139,27 @@ export class HubBench {
     const query = this.hub.nextHistoryQuery();
     if (query === undefined) return;
     const { main, sub } = query.from;
-    const rest = log.filter((each) => (sub > 0 ? each.main === main : each.main >= main)).slice(sub);
-    const last = rest.at(-1)?.main;
+    const remaining = log.filter((each) => (sub > 0 ? each.main === main : each.main >= main)).slice(sub);
+    const last = remaining.at(-1)?.main;
     if (last === undefined) return; // not written yet
-    let events = rest.slice(0, eventsMax);
+    let events = remaining.slice(0, eventsMax);
     let next = place(last + 1);
-    const cutOff = rest[eventsMax];
-    if (cutOff !== undefined) {
-      const whole = sub > 0 ? [] : events.filter((each) => each.main < cutOff.main);
-      next = whole.length > 0 ? place(cutOff.main) : place(cutOff.main, sub + events.length);
-      if (whole.length > 0) events = whole;
+    const firstOmitted = remaining[eventsMax];
+    if (firstOmitted !== undefined) {
+      const completeRevisions = sub > 0 ? [] : events.filter((each) => each.main < firstOmitted.main);
+      next = completeRevisions.length > 0 ? place(firstOmitted.main) : place(firstOmitted.main, sub + events.length);
+      if (completeRevisions.length > 0) events = completeRevisions;
     }
-    const isAsked = ({ key }: WatchEvent): boolean =>
+    const isRequested = ({ key }: WatchEvent): boolean =>
       query.ranges?.some((range) => matches(range, key)) ?? true;
-    this.hub.history({ ...query, next, events: events.filter(isAsked) });
+    this.hub.history({ ...query, next, events: events.filter(isRequested) });
   }
 
   deliveries(): WatchDelivery[] {
     return this.hub.takeDeliveries();
   }
 
-  /** All items that are delivered now, as text. */
+  /** Takes all pending deliveries, and returns their items as text. */
   told(): string[] {
     return this.deliveries().flatMap(({ stream: id, items }) =>
       items.map((item) => `${id}/${describeItem(item)}`),

@@ -1,5 +1,6 @@
 import type { BackupKind, BackupRecord } from "@quorate/backup";
-import { Histogram, type Counter, type MetricRegistry } from "@quorate/service";
+import { Histogram } from "@quorate/base";
+import type { Counter, MetricRegistry } from "@quorate/telemetry";
 import { DOUBT_REASONS, type Doubt } from "./agent-status";
 
 const DURATION_SECONDS = [0.1, 0.5, 1, 5, 15, 60, 300, 900, 3600];

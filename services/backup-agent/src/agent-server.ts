@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, textOf, utf8 } from "@quorate/base";
+import { parseTraceContext, QUORATE_VERSION } from "@quorate/telemetry";
 import {
   headerOf,
   takesParts,
@@ -11,7 +12,6 @@ import * as z from "zod";
 import { SERVICE_NAME, SERVICE_QUEUE } from "@quorate/protocol";
 import type { BackupRequest } from "./actors/backup-scheduler";
 import type { AgentStatus, BackupNotice } from "./agent-status";
-import { parseTraceContext, QUORATE_VERSION } from "@quorate/service";
 
 export interface AgentServerDependencies {
   readonly transport: Transport;

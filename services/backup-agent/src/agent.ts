@@ -7,7 +7,8 @@ import {
 } from "@quorate/backup";
 import { utf8, type Clock, type Timer, everyBeat } from "@quorate/base";
 import type { BackupRecency, NoteContents } from "@quorate/inspection";
-import { contained, processFacts, type Logger, type MetricRegistry, type Tracer } from "@quorate/service";
+import { processFacts } from "@quorate/service";
+import { contained, type Logger, type MetricRegistry, type Tracer } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import { encodeNodeQuestion, type NodeMember, type Subjects } from "@quorate/wire";
 import { AgentElection } from "./actors/agent-election";

@@ -10,7 +10,7 @@ import {
   type RepositoryProgress,
 } from "@quorate/backup";
 import { parseClusterName } from "@quorate/protocol";
-import { NO_TRACER, type Logger } from "@quorate/service";
+import { NO_TRACER, type Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import { Subjects } from "@quorate/wire";
 import { BackupRun, noticeOf } from "./actors/backup-run";

@@ -1,7 +1,7 @@
 import { DEFAULT_AGENT_NAME, type RetentionPolicy } from "@quorate/backup";
 import {
-  checkProbeOptions,
   checkLogOutputs,
+  checkProbeOptions,
   defineOptions,
   integer,
   matching,
@@ -10,7 +10,7 @@ import {
   processName,
   SERVICE_OPTIONS,
   text,
-} from "@quorate/service";
+} from "@quorate/options";
 import { cronFault, NEVER } from "./cron-schedule";
 
 const KEPT_MAX = 100_000;

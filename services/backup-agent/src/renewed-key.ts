@@ -1,6 +1,7 @@
 import { BackupKey, KeyFileError } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
-import { SecretFiles, type Logger } from "@quorate/service";
+import { SecretFiles } from "@quorate/credentials";
+import type { Logger } from "@quorate/telemetry";
 
 /** The first half of a key in hexadecimal has the length of a raw key. */
 const HALF_KEY = /^[0-9a-f]{32}$/i;

@@ -11,23 +11,19 @@ import {
   s3Expiries,
   s3FilesIn,
 } from "@quorate/backup";
+import { watchCredentials } from "@quorate/credentials";
+import { brokerCheck, instantCheck, PageServer, pageServerOptions, StopNotice } from "@quorate/http-server";
 import { parseClusterName } from "@quorate/protocol";
 import { loadEngine } from "@quorate/restore";
 import {
-  brokerCheck,
   connectService,
   type ClusterBinding,
-  instantCheck,
-  MetricRegistry,
-  PageServer,
-  pageServerOptions,
   serveOneCluster,
-  StopNotice,
   type ProcessEnvironment,
   type RunningService,
   reportPresence,
-  watchCredentials,
 } from "@quorate/service";
+import { MetricRegistry } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import { Subjects } from "@quorate/wire";
 import {

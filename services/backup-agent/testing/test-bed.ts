@@ -1,7 +1,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { EMPTY_BYTES, pause, seededPrng, textOf, utf8, VirtualTime } from "@quorate/base";
 import { BackupRepository, type BlobStore, type Manifest } from "@quorate/backup";
-import { MetricRegistry, SILENT_LOGGER, type Span, type TraceContext, type Tracer } from "@quorate/service";
+import { MetricRegistry, SILENT_LOGGER, type Span, type TraceContext, type Tracer } from "@quorate/telemetry";
 import { MemoryBlobStore } from "../../../libs/backup/testing/memory-blob-store";
 import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
 import { BackupAgent, type AgentOptions } from "../src/agent";

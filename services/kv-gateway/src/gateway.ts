@@ -1,8 +1,9 @@
 import type { Worker } from "node:worker_threads";
 import type { Clock, Prng, Scheduler } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
+import { ClientMemory, NO_PRESSURE, type MemoryPressure } from "@quorate/memory";
+import { contained, type Tracer } from "@quorate/telemetry";
 import { newTokenProvider, type TokenProvider, type TokenDependencies } from "@quorate/tokens";
-import { contained, ClientMemory, type Tracer, NO_PRESSURE, type MemoryPressure } from "@quorate/service";
 import type { InstanceState, Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { MESSAGE_OVERHEAD_BYTES } from "@quorate/grpc";

@@ -1,7 +1,9 @@
 import { tmpdir } from "node:os";
-import { checkTokenSettings } from "@quorate/tokens";
+import { MEMORY_SETTINGS } from "@quorate/memory";
 import {
+  checkClientCertificates,
   checkLogOutputs,
+  checkTlsSettings,
   defineOptions,
   integer,
   listenUrl,
@@ -9,17 +11,15 @@ import {
   matching,
   oneOf,
   onOrOff,
-  type BrokenRule,
-  type OptionsOf,
   processName,
-  QUORATE_VERSION,
   SERVICE_OPTIONS,
   text,
-  checkClientCertificates,
-  checkTlsSettings,
   TLS_SETTINGS,
-  MEMORY_SETTINGS,
-} from "@quorate/service";
+  type BrokenRule,
+  type OptionsOf,
+} from "@quorate/options";
+import { QUORATE_VERSION } from "@quorate/telemetry";
+import { checkTokenSettings } from "@quorate/tokens";
 import { REQUEST_BYTES_LIMIT } from "@quorate/state-machine";
 import { DEFAULT_CLIENT_URL } from "./routing/home-search";
 import { AUDIT_SETTINGS, checkAuditSettings } from "./settings/audit-settings";

@@ -1,26 +1,11 @@
 import { randomBytes } from "node:crypto";
+import { watchCredentials } from "@quorate/credentials";
+import { ensureFree, instantCheck, StopNotice, type HealthCheck } from "@quorate/http-server";
 import type { GatewaySecurity } from "@quorate/inspection";
 import { pause, seededPrng, systemClock, systemScheduler } from "@quorate/base";
-import {
-  ClusterBinding,
-  connectService,
-  ensureFree,
-  exportMetrics,
-  incompleteRequests,
-  instantCheck,
-  LargeRequests,
-  logRequestBug,
-  memoryBudget,
-  MetricRegistry,
-  NO_PRESSURE,
-  processMemory,
-  reportPresence,
-  StopNotice,
-  watchCredentials,
-  type HealthCheck,
-  type Logger,
-  type Tracer,
-} from "@quorate/service";
+import { incompleteRequests, LargeRequests, memoryBudget, NO_PRESSURE, processMemory } from "@quorate/memory";
+import { ClusterBinding, connectService, logRequestBug, reportPresence } from "@quorate/service";
+import { exportMetrics, MetricRegistry, type Logger, type Tracer } from "@quorate/telemetry";
 import { drawTokenKey } from "@quorate/tokens";
 import { NO_LEASE, type LeaseId } from "@quorate/lease";
 import { otherClusterText, type ClusterIdentity, type OtherCluster } from "@quorate/lifecycle";

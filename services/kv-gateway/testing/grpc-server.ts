@@ -1,5 +1,5 @@
 import { systemClock } from "@quorate/base";
-import { MetricRegistry } from "@quorate/service";
+import { MetricRegistry } from "@quorate/telemetry";
 import type { ApiMethods } from "../src/operations/methods";
 import { GrpcServer, type GrpcServerOptions, type OtherRequest } from "../src/front/grpc/server";
 import type { FailureListener } from "../src/call/request-failure";

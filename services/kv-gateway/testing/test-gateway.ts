@@ -1,8 +1,9 @@
 import { type Clock, type Scheduler, seededPrng } from "@quorate/base";
 import type { LeaseId } from "@quorate/lease";
+import { ClientMemory } from "@quorate/memory";
 import { parseClusterName } from "@quorate/protocol";
-import { ClientMemory, NO_TRACER, type Tracer } from "@quorate/service";
 import { MemoryNetwork } from "../../../libs/transport/testing/memory-network";
+import { NO_TRACER, type Tracer } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import { Subjects } from "@quorate/wire";
 import { Gateway, type GatewayOptions } from "../src/gateway";

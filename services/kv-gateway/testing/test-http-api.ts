@@ -1,5 +1,7 @@
 import { systemClock, systemScheduler } from "@quorate/base";
-import { MetricRegistry, StopNotice, type LargeRequests, IncompleteRequests } from "@quorate/service";
+import { StopNotice } from "@quorate/http-server";
+import { IncompleteRequests, type LargeRequests } from "@quorate/memory";
+import { MetricRegistry } from "@quorate/telemetry";
 import { testMethods } from "./test-methods";
 import type { StreamMethod } from "../src/call/stream-method";
 import type { ClientPort, ClientPortOptions } from "../src/front/client-port/client-port";

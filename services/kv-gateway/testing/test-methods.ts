@@ -1,5 +1,5 @@
 import { systemClock } from "@quorate/base";
-import { MetricRegistry } from "@quorate/service";
+import { MetricRegistry } from "@quorate/telemetry";
 import type { Gateway } from "../src/gateway";
 import type { Login } from "../src/middleware/auth/login";
 import { CallMeters } from "../src/middleware/metrics/call-meters";

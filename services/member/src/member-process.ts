@@ -1,21 +1,16 @@
 import { asError, promptScheduler, systemClock } from "@quorate/base";
+import { instantCheck } from "@quorate/http-server";
 import { startGateway } from "@quorate/kv-gateway";
 import type { Identity, Run } from "@quorate/lifecycle";
+import { explained } from "@quorate/options";
 import type { MemberId } from "@quorate/raft";
 import { NodeProcess, type StoppableService, type RunningNode } from "@quorate/raft-node";
+import { instanceId, startTracing, type Logger, type Tracer } from "@quorate/telemetry";
 import { ProcessExchange, type DirectConnections, type ShortWay, shortWays } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { startFanout } from "@quorate/watch-fanout";
 import { answererOf, isWatchStream } from "@quorate/wire";
-import {
-  explained,
-  instanceId,
-  instantCheck,
-  memberDirectWay,
-  startTracing,
-  type Logger,
-  type Tracer,
-} from "@quorate/service";
+import { memberDirectWay } from "@quorate/service";
 import { peerUrlsWithoutCertificates, peerWeaknesses } from "@quorate/broker";
 import { givenDirectory, writeMember } from "@quorate/member-folder";
 import { sendClientsAwayWithoutQuorum } from "./broker/quorum-loss";

@@ -1,15 +1,9 @@
 import { asError } from "@quorate/base";
-import {
-  loggerOptionsOf,
-  startLog,
-  onUnexpectedError,
-  optionsOfProcess,
-  type Environment,
-  type Logger,
-  explained,
-  keepMemoryLimit,
-} from "@quorate/service";
+import { keepMemoryLimit } from "@quorate/memory";
+import { explained, loggerOptionsOf, optionsOfProcess, type Environment } from "@quorate/options";
+import { onUnexpectedError } from "@quorate/service";
 import { loadEngine, startExitCode } from "@quorate/raft-node";
+import { startLog, type Logger } from "@quorate/telemetry";
 import { parseMemberOptions, type ParsedMemberOptions } from "./options/member-options";
 import { MemberProcess } from "./member-process";
 import { ServiceNotices } from "./status/service-notices";

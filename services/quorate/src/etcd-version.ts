@@ -1,5 +1,5 @@
 import { ETCD_COMPATIBLE_VERSION } from "@quorate/kv-gateway";
-import { QUORATE_BUILD } from "@quorate/service";
+import { QUORATE_BUILD } from "@quorate/telemetry";
 
 /** Returns the lines of `etcd --version`, which other tools parse. */
 export function etcdVersionText(): string {

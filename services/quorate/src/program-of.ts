@@ -1,4 +1,4 @@
-import { QUORATE_VERSION } from "@quorate/service";
+import { QUORATE_VERSION } from "@quorate/telemetry";
 import { Command } from "commander";
 import { addExamples } from "./examples";
 import { checkTextArguments } from "./terminal/word-bytes";

@@ -7,7 +7,8 @@ import { etcdctlWords } from "./endpoints/etcdctl-words";
 import type { ConnectionFlags } from "./connection/cluster-address";
 import { adviceOn, needsLook } from "./connection/error-advice";
 import { reasonForNoAnswer } from "./connection/no-answer";
-import { explained, systemReason, QUORATE_BUILD } from "@quorate/service";
+import { explained, systemReason } from "@quorate/options";
+import { QUORATE_BUILD } from "@quorate/telemetry";
 import { exitCodeOf } from "./terminal/interruption";
 import { givenWords } from "./terminal/word-bytes";
 

@@ -1,7 +1,7 @@
 import { parseAgentOptions } from "@quorate/backup-agent";
 import { parseGatewayOptions } from "@quorate/kv-gateway";
+import { InformationRequest, type Environment } from "@quorate/options";
 import { parseNodeOptions } from "@quorate/raft-node";
-import { InformationRequest, type Environment } from "@quorate/service";
 import { parseFanoutOptions } from "@quorate/watch-fanout";
 import { Command } from "commander";
 import { runService, SERVICES, type Service } from "./run-service";

@@ -7,7 +7,7 @@ export const EXIT = {
   cannotListen: 64,
   /** No broker answered in time, or a broker refused the login. */
   brokerUnavailable: 69,
-  /** A write or sync failed, a thread died, or something unforeseen ended the start. The disk is read anew at the next start. */
+  /** A write or sync failed, a thread died, or something unforeseen ended the start. The disk is read again at the next start. */
   storageFailed: 70,
   /** A bug broke a rule on which the safety of the replica depends. */
   invariantBroken: 71,

@@ -1,13 +1,6 @@
-import {
-  instanceId,
-  loggerOptionsOf,
-  memberDirectWay,
-  optionsOfProcess,
-  startLog,
-  startTracing,
-  unknownVariables,
-  variableWarnings,
-} from "@quorate/service";
+import { loggerOptionsOf, optionsOfProcess, unknownVariables, variableWarnings } from "@quorate/options";
+import { memberDirectWay } from "@quorate/service";
+import { instanceId, startLog, startTracing } from "@quorate/telemetry";
 import { NodeProcess } from "./node-process";
 import { parseNodeOptions } from "./options";
 

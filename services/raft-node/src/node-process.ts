@@ -1,23 +1,15 @@
 import { randomBytes } from "node:crypto";
 import { readdir } from "node:fs/promises";
 import { hexId, isDiskFull, asError, pause, systemClock } from "@quorate/base";
+import { instantCheck, PageServer, pageServerOptions, type HealthCheck } from "@quorate/http-server";
 import { markRetired, retirementText, type RetirementCause, type Run } from "@quorate/lifecycle";
 import { explainFence, type FenceMark, fenceOf, putFence, changeRecord } from "@quorate/member-folder";
+import { keepMemoryLimit, tuneV8 } from "@quorate/memory";
+import { explained } from "@quorate/options";
 import { DivergedError } from "@quorate/raft";
-import {
-  tuneV8,
-  type HealthCheck,
-  instantCheck,
-  type Logger,
-  onStopSignals,
-  onUnexpectedError,
-  PageServer,
-  pageServerOptions,
-  type Tracing,
-  explained,
-  keepMemoryLimit,
-} from "@quorate/service";
+import { onStopSignals, onUnexpectedError } from "@quorate/service";
 import { loadEngine } from "@quorate/storage-rocksdb";
+import type { Logger, Tracing } from "@quorate/telemetry";
 import type { ShortWay } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { giveUpBallast } from "./startup/ballast";

@@ -1,31 +1,31 @@
 import { parseHexId, splitLogin } from "@quorate/base";
+import { MEMORY_SETTINGS } from "@quorate/memory";
 import {
   BROKER_OPTIONS,
   checkLogOutputs,
   checkProbeOptions,
   defineOptions,
-  DIRECT_SETTINGS,
-  type Environment,
   flagName,
   integer,
   listOf,
   LOG_OPTIONS,
-  type LogSettings,
   matching,
   oneOf,
   onOrOff,
   parseDurationMs,
   PROBE_OPTIONS,
-  QUORATE_VERSION,
   SERVICE_OPTIONS,
   text,
-  type TlsSettings,
+  type Environment,
+  type LogSettings,
   type OptionsOf,
-  MEMORY_SETTINGS,
-} from "@quorate/service";
+  type TlsSettings,
+} from "@quorate/options";
+import { DIRECT_SETTINGS } from "@quorate/service";
 import type { Flags, Lineage, RequestedRole } from "@quorate/lifecycle";
 import { parseClusterName, type ClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
+import { QUORATE_VERSION } from "@quorate/telemetry";
 import type { BrokerSettings } from "@quorate/transport-nats";
 import { addressProblem } from "@quorate/witness";
 import { DEFAULT_LEADER_PRIORITY } from "./sites/placements";

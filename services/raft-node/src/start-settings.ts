@@ -1,9 +1,9 @@
 import { parseHexId } from "@quorate/base";
 import type { RequestedRole } from "@quorate/lifecycle";
 import { founderId, foundersOf, parseInitialCluster } from "@quorate/member-folder";
+import { listOf, matching, onOrOff, text, type OptionsOf } from "@quorate/options";
 import { isMajority } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
-import { listOf, matching, onOrOff, text, type OptionsOf } from "@quorate/service";
 
 export interface InitialMember {
   readonly name: string;

@@ -1,6 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { hexId, promptScheduler, systemClock, systemScheduler } from "@quorate/base";
+import { credentialExpiries, watchCredentials } from "@quorate/credentials";
+import { instantCheck, type HealthCheck } from "@quorate/http-server";
 import {
   keptRevisionsText,
   lineageOf,
@@ -21,23 +23,13 @@ import {
   LOG_DIRECTORY,
   drawClusterId,
 } from "@quorate/member-folder";
+import { fatalBudget, memoryBudget } from "@quorate/memory";
+import { parseDurationMs } from "@quorate/options";
 import { hasVote, isStandby } from "@quorate/quorum";
 import { RAFT_DEFAULTS, type LogIndex, type MemberId, type RaftStatus } from "@quorate/raft";
 import { hasRun, CLUSTER_VERSION_MAX } from "@quorate/state-machine";
-import {
-  type HealthCheck,
-  instantCheck,
-  type Logger,
-  MetricRegistry,
-  QUORATE_BUILD,
-  type Tracer,
-  fatalBudget,
-  memoryBudget,
-  parseDurationMs,
-  processFacts,
-  credentialExpiries,
-  watchCredentials,
-} from "@quorate/service";
+import { processFacts } from "@quorate/service";
+import { MetricRegistry, QUORATE_BUILD, type Logger, type Tracer } from "@quorate/telemetry";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import { s3FilesIn, type MemberMemory } from "@quorate/backup";
 import { openWitnessStore, s3Expiries } from "@quorate/witness";

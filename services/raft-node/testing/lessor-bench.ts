@@ -4,7 +4,7 @@ import type { Revision } from "@quorate/mvcc";
 import { etcdserverpb } from "@quorate/protocol";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import type { AppliedPosition, Command, LeaseChange } from "@quorate/state-machine";
-import { NO_TRACER } from "@quorate/service";
+import { NO_TRACER } from "@quorate/telemetry";
 import { decodeCommandBatch, decodeNodeAnswer, type LeaseQuery, type NodeAnswer } from "@quorate/wire";
 import { LeaseKeeper } from "../src/leases/lease-keeper";
 import type { ApplierMessage } from "../src/messages/applier-messages";

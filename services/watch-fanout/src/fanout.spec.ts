@@ -1,6 +1,6 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
 import { parseClusterName } from "@quorate/protocol";
-import { NO_TRACER, SILENT_LOGGER } from "@quorate/service";
+import { NO_TRACER, SILENT_LOGGER } from "@quorate/telemetry";
 import { newTokenProvider } from "@quorate/tokens";
 import { InstanceChoice } from "@quorate/transport";
 import type { SourceId } from "@quorate/watch";

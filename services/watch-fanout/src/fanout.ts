@@ -1,19 +1,17 @@
 import { type Clock, EMPTY_BYTES, Mailbox, type Scheduler, type Timer, everyBeat } from "@quorate/base";
 import { WorkTurns } from "@quorate/fair";
 import type { NamedWatchers } from "@quorate/inspection";
+import { NO_PRESSURE, type ClientMemory, type MemoryPressure } from "@quorate/memory";
 import type { Revision } from "@quorate/mvcc";
+import { logRequestBug } from "@quorate/service";
 import {
   contained,
-  type ClientMemory,
-  type MemoryPressure,
-  NO_PRESSURE,
-  type Logger,
   QUORATE_VERSION,
-  type TraceContext,
   traceContextOf,
+  type Logger,
+  type TraceContext,
   type Tracer,
-  logRequestBug,
-} from "@quorate/service";
+} from "@quorate/telemetry";
 import { tokenOf, WatcherQuotas, type TokenProvider } from "@quorate/tokens";
 import {
   hasWildcard,

@@ -1,7 +1,7 @@
-import { EVENT_PREFIX, EVENT_PREFIX_FORM } from "@quorate/protocol";
+import { MEMORY_SETTINGS } from "@quorate/memory";
 import {
-  checkProbeOptions,
   checkLogOutputs,
+  checkProbeOptions,
   defineOptions,
   integer,
   listOf,
@@ -9,10 +9,10 @@ import {
   oneOf,
   PROBE_OPTIONS,
   processName,
-  QUORATE_VERSION,
   SERVICE_OPTIONS,
-  MEMORY_SETTINGS,
-} from "@quorate/service";
+} from "@quorate/options";
+import { EVENT_PREFIX, EVENT_PREFIX_FORM } from "@quorate/protocol";
+import { QUORATE_VERSION } from "@quorate/telemetry";
 import { checkTokenSettings, TOKEN_SETTINGS } from "@quorate/tokens";
 
 /** The options that `quorate member` has under the same names. */

@@ -1,24 +1,13 @@
 import { randomBytes } from "node:crypto";
 import { systemClock, systemScheduler } from "@quorate/base";
+import { watchCredentials } from "@quorate/credentials";
+import { brokerCheck, instantCheck, PageServer, pageServerOptions, StopNotice } from "@quorate/http-server";
 import type { NoteContents } from "@quorate/inspection";
 import type { ClusterIdentity } from "@quorate/lifecycle";
+import { memoryBudget, processMemory } from "@quorate/memory";
 import { eventPrefixBytes, parseClusterName } from "@quorate/protocol";
-import {
-  brokerCheck,
-  connectService,
-  type ClusterBinding,
-  instantCheck,
-  type Logger,
-  PageServer,
-  pageServerOptions,
-  processFacts,
-  StopNotice,
-  type Tracer,
-  memoryBudget,
-  processMemory,
-  reportPresence,
-  watchCredentials,
-} from "@quorate/service";
+import { connectService, type ClusterBinding, processFacts, reportPresence } from "@quorate/service";
+import type { Logger, Tracer } from "@quorate/telemetry";
 import { newTokenProvider } from "@quorate/tokens";
 import type { ShortWay, Transport } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";

@@ -9,9 +9,9 @@ if (paths.length === 0) {
   process.stderr.write("Usage: node tests/dist/consistency/checkers/check-history.js FILE…\n");
   process.exitCode = 2;
 }
-for (const path of paths) process.exitCode = Math.max(Number(process.exitCode ?? 0), checked(path));
+for (const path of paths) process.exitCode = Math.max(Number(process.exitCode ?? 0), checkFile(path));
 
-function checked(path: string): number {
+function checkFile(path: string): number {
   try {
     const run = readHistory(path);
     process.stdout.write(`${path}: ${run.title}, ${run.operations.length} operations\n`);

@@ -13,7 +13,7 @@ import { checkRevisions, checkRevisionsWithoutLog } from "./revision-replay";
 import { HistoryViolation, NotCheckedError, printed, violated } from "./violation";
 import { checkWatches } from "./watches";
 
-/** The result of one checker. "not checked" doesn't mean success. */
+/** The result of one checker: the guarantee was kept, was broken, or could not be checked. "not checked" doesn't mean success. */
 export interface Verdict {
   readonly checker: string;
   readonly kind: "kept" | "broken" | "not checked";
@@ -25,26 +25,26 @@ export function checkRun(run: RecordedRun, limits = SEARCH_LIMITS): readonly Ver
   const [log] = run.logs;
   const isForeign = (key: string): boolean =>
     run.prefixes?.every((prefix) => !key.startsWith(prefix)) ?? false;
-  const isUnknownFree =
+  const areAllWritesKnown =
     run.operations.every(({ outcome }) => outcome.kind !== "unknown") &&
     run.leases.length === 0 &&
     run.prefixes === undefined;
   const checks: readonly (readonly [string, boolean, () => unknown])[] = [
     ["logs agree", run.logs.length > 1, () => checkLogsAgree(run.logs)],
     ["revisions", log !== undefined, () => checkRevisions(run.operations, log!, { isForeign })],
-    ["revisions without log", isUnknownFree, () => checkRevisionsWithoutLog(run.operations)],
-    ["linearizability", true, () => linearizability(run, limits)],
-    ["list-append", run.listPrefix !== undefined, () => checkListAppend(onLists(run))],
+    ["revisions without log", areAllWritesKnown, () => checkRevisionsWithoutLog(run.operations)],
+    ["linearizability", true, () => checkLinearizability(run, limits)],
+    ["list-append", run.listPrefix !== undefined, () => checkListAppend(listOperations(run))],
     [
       "watches",
       log !== undefined && run.watches.length > 0,
       () => checkWatches(run.watches, log!, run.compactRevision),
     ],
-    ["leases", log !== undefined && run.leases.length > 0, () => leases(run, log!)],
-    ["durability", run.contents !== undefined, () => durability(run)],
+    ["leases", log !== undefined && run.leases.length > 0, () => checkRunLeases(run, log!)],
+    ["durability", run.contents !== undefined, () => checkRunDurability(run)],
     ["hashes", run.hashes.length > 1, () => ({ compared: checkHashes(run.hashes) })],
   ];
-  return checks.filter(([, applies]) => applies).map(([checker, , check]) => verdict(checker, check));
+  return checks.filter(([, applies]) => applies).map(([checker, , check]) => runChecker(checker, check));
 }
 
 /**
@@ -56,9 +56,9 @@ export function checkLogsAgree(logs: readonly (readonly Change[])[]): void {
   const [first, ...others] = logs;
   for (const other of others) {
     const common = Math.min(first!.length, other.length);
-    for (let at = 0; at < common; at += 1) {
-      if (printed(changeFields(first![at]!)) !== printed(changeFields(other[at]!)))
-        violated("two members have different histories", { at, one: first![at], other: other[at] });
+    for (let index = 0; index < common; index += 1) {
+      if (printed(changeFields(first![index]!)) !== printed(changeFields(other[index]!)))
+        violated("two members have different histories", { at: index, one: first![index], other: other[index] });
     }
   }
 }
@@ -69,7 +69,7 @@ export function expiryOf({ id, ttlMs, acknowledged }: HeldLease): LeaseExpiry {
 }
 
 /** The operations on lists only. */
-function onLists({ operations, listPrefix }: RecordedRun): readonly Operation[] {
+function listOperations({ operations, listPrefix }: RecordedRun): readonly Operation[] {
   return operations.filter(
     (operation) =>
       !isSerializable(operation) &&
@@ -81,39 +81,36 @@ function changeFields({ revision, key, value, lease }: Change): readonly unknown
   return [revision, key, value, lease];
 }
 
-/**
- * Every write of unknown outcome multiplies the orders to try. So a first search leaves out those whose values the log
- * lacks. Any order may leave them out, so the log needn't be trusted. Only the full search can find a violation.
- */
-function linearizability({ operations, logs, leases }: RecordedRun, limits: SearchLimits): unknown {
+/** Checks linearizability in two passes, because every write with an unknown outcome multiplies the orders to try. The first search leaves out the unknown writes whose values are not in the log. Any order may omit such writes, so the log needn't be trusted. Only the second, full search can find a violation. */
+function checkLinearizability({ operations, logs, leases }: RecordedRun, limits: SearchLimits): unknown {
   const expiries = leases.map(expiryOf);
-  const logged = new Set(logs[0]?.map(({ value }) => value));
-  const likely = operations.filter(({ request, outcome }) => {
+  const loggedValues = new Set(logs[0]?.map(({ value }) => value));
+  const likelyApplied = operations.filter(({ request, outcome }) => {
     const puts = stepsOf(request).filter((step) => step.kind === "put");
-    return outcome.kind !== "unknown" || puts.length === 0 || puts.some(({ value }) => logged.has(value));
+    return outcome.kind !== "unknown" || puts.length === 0 || puts.some(({ value }) => loggedValues.has(value));
   });
   try {
-    if (logs.length > 0 && likely.length < operations.length)
-      return checkLinearizable(likely, expiries, limits);
+    if (logs.length > 0 && likelyApplied.length < operations.length)
+      return checkLinearizable(likelyApplied, expiries, limits);
   } catch (error) {
     if (!(error instanceof HistoryViolation || error instanceof NotCheckedError)) throw error;
   }
   return checkLinearizable(operations, expiries, limits);
 }
 
-function leases(run: RecordedRun, log: readonly Change[]): unknown {
+function checkRunLeases(run: RecordedRun, log: readonly Change[]): unknown {
   const seenAt = new Map(run.appliedAt);
   return checkLeases(run.leases, log, (revision) => seenAt.get(revision) ?? Infinity);
 }
 
-function durability(run: RecordedRun): void {
+function checkRunDurability(run: RecordedRun): void {
   checkDurable(run.operations, run.contents!, new Set(run.leases.flatMap(({ keys }) => keys)));
 }
 
-function verdict(checker: string, check: () => unknown): Verdict {
+function runChecker(checker: string, check: () => unknown): Verdict {
   try {
-    const facts = check();
-    return { checker, kind: "kept", text: facts === undefined ? "" : printed(facts) };
+    const statistics = check();
+    return { checker, kind: "kept", text: statistics === undefined ? "" : printed(statistics) };
   } catch (error) {
     if (error instanceof HistoryViolation) return { checker, kind: "broken", text: error.message };
     if (error instanceof NotCheckedError) return { checker, kind: "not checked", text: error.message };

@@ -4,10 +4,7 @@ import { isOk, type OkOperation, type Operation, type StepResult, type Version }
 import { elementsOf, listText } from "./list-append/list-transactions";
 import { answered, replaced, type RandomHistory } from "./random-history";
 
-/**
- * Adds one mistake to a history that no correct store can make. Returns `undefined` if the history has no place for
- * it.
- */
+/** Adds an anomaly to a history, one that no correct store can produce. Returns `undefined` if the history has no suitable operation. */
 export type Corruption = (prng: Prng, history: RandomHistory) => readonly Operation[] | undefined;
 
 type Get = OkOperation & { readonly request: { readonly kind: "range"; readonly key: string } };
@@ -15,61 +12,61 @@ type Put = OkOperation & {
   readonly request: { readonly kind: "put"; readonly key: string; readonly value: string };
 };
 
-/** Mistakes that every checker must find. They affect single keys, in histories without equal puts. */
+/** Anomalies that every checker must find. They affect single keys, in histories where no two puts write the same value. */
 export const CORRUPTIONS: Readonly<Record<string, Corruption>> = {
   "a value that nobody wrote": (prng, { operations }) => {
     const read = pick(
       prng,
-      gets(operations).filter((get) => foundBy(get) !== undefined),
+      gets(operations).filter((get) => versionReadBy(get) !== undefined),
     );
     if (read === undefined) return undefined;
-    const kvs = [{ ...foundBy(read)!, value: "phantom" }];
+    const kvs = [{ ...versionReadBy(read)!, value: "phantom" }];
     return replaced(operations, read, answered(read, { kind: "range", kvs }));
   },
 
   "a read of a value that was overwritten before its call": (prng, { operations }) => {
     const writes = puts(operations);
-    const places = forgettableGets(operations).flatMap((read) => {
-      const ofKey = writes.filter(({ request }) => request.key === read.request.key);
-      const newer = ofKey.filter(({ returnedAt }) => returnedAt < read.calledAt);
-      const older = ofKey.filter((one) => newer.some((other) => one.returnedAt < other.calledAt));
+    const candidates = uncomparedGets(operations).flatMap((read) => {
+      const writesOfKey = writes.filter(({ request }) => request.key === read.request.key);
+      const newer = writesOfKey.filter(({ returnedAt }) => returnedAt < read.calledAt);
+      const older = writesOfKey.filter((write) => newer.some((other) => write.returnedAt < other.calledAt));
       return older.map((write) => ({ read, write }));
     });
-    const place = pick(prng, places);
-    if (place === undefined) return undefined;
-    const { key, value } = place.write.request;
-    const { revision } = place.write.outcome;
+    const chosen = pick(prng, candidates);
+    if (chosen === undefined) return undefined;
+    const { key, value } = chosen.write.request;
+    const { revision } = chosen.write.outcome;
     const old: Version = { key, value, createRevision: revision, modRevision: revision, version: 1 };
-    return replaced(operations, place.read, answered(place.read, { kind: "range", kvs: [old] }, revision));
+    return replaced(operations, chosen.read, answered(chosen.read, { kind: "range", kvs: [old] }, revision));
   },
 
   "a refused write that was read": (prng, { operations }) => {
-    const seen = pick(prng, readPuts(operations));
-    if (seen === undefined) return undefined;
-    return replaced(operations, seen.write, { outcome: { kind: "refused", code: "no-space" } });
+    const pair = pick(prng, observedPuts(operations));
+    if (pair === undefined) return undefined;
+    return replaced(operations, pair.write, { outcome: { kind: "refused", code: "no-space" } });
   },
 
   "a write that was called after it was read": (prng, { operations }) => {
-    const seen = pick(prng, readPuts(operations));
-    if (seen === undefined) return undefined;
-    const calledAt = seen.read.returnedAt + 1;
-    return replaced(operations, seen.write, { calledAt, returnedAt: calledAt + 1 });
+    const pair = pick(prng, observedPuts(operations));
+    if (pair === undefined) return undefined;
+    const calledAt = pair.read.returnedAt + 1;
+    return replaced(operations, pair.write, { calledAt, returnedAt: calledAt + 1 });
   },
 
   "a read without a result, although the key was never deleted": (prng, { operations }) => {
-    const places = forgettableGets(operations).filter(
+    const candidates = uncomparedGets(operations).filter(
       (read) =>
         !operations.some(({ request }) => mayDelete(request, read.request.key)) &&
         puts(operations).some(
           (put) => put.request.key === read.request.key && put.returnedAt < read.calledAt,
         ),
     );
-    const read = pick(prng, places);
+    const read = pick(prng, candidates);
     return read && replaced(operations, read, answered(read, { kind: "range", kvs: [] }));
   },
 };
 
-/** Mistakes in revisions and counts. Only checkers that use these can find them. */
+/** Anomalies in revisions and counts. Only checkers that look at these fields can find them. */
 export const REVISION_CORRUPTIONS: Readonly<Record<string, Corruption>> = {
   "a write with the revision of another one": (prng, { operations }) => {
     const write = pick(prng, puts(operations));
@@ -78,41 +75,41 @@ export const REVISION_CORRUPTIONS: Readonly<Record<string, Corruption>> = {
   "a version with a wrong count": (prng, { operations }) => {
     const read = pick(
       prng,
-      gets(operations).filter((get) => foundBy(get) !== undefined),
+      gets(operations).filter((get) => versionReadBy(get) !== undefined),
     );
     if (read === undefined) return undefined;
-    const found = foundBy(read)!;
+    const stored = versionReadBy(read)!;
     return replaced(
       operations,
       read,
-      answered(read, { kind: "range", kvs: [{ ...found, version: found.version + 1 }] }),
+      answered(read, { kind: "range", kvs: [{ ...stored, version: stored.version + 1 }] }),
     );
   },
   "a delete that counts wrongly": (prng, { operations }) => {
     const deletes = operations.filter(isOk).filter(({ request }) => request.kind === "delete");
-    const one = pick(prng, deletes);
-    if (one?.outcome.result.kind !== "delete") return undefined;
+    const deletion = pick(prng, deletes);
+    if (deletion?.outcome.result.kind !== "delete") return undefined;
     return replaced(
       operations,
-      one,
-      answered(one, { kind: "delete", deleted: 1 - one.outcome.result.deleted }),
+      deletion,
+      answered(deletion, { kind: "delete", deleted: 1 - deletion.outcome.result.deleted }),
     );
   },
   "a conditional write that failed, with the answer of a successful one": (prng, { operations }) => {
-    const one = pick(
+    const failedTxn = pick(
       prng,
-      operations.filter(isOk).filter(({ outcome }) => isFailed(outcome.result)),
+      operations.filter(isOk).filter(({ outcome }) => isFailedTxn(outcome.result)),
     );
-    if (one === undefined || one.request.kind !== "txn") return undefined;
-    const results = one.request.success.map((): StepResult => ({ kind: "put" }));
-    return replaced(operations, one, answered(one, { kind: "txn", succeeded: true, results }));
+    if (failedTxn === undefined || failedTxn.request.kind !== "txn") return undefined;
+    const results = failedTxn.request.success.map((): StepResult => ({ kind: "put" }));
+    return replaced(operations, failedTxn, answered(failedTxn, { kind: "txn", succeeded: true, results }));
   },
 };
 
-/** Mistakes that the checker of lists must find. */
+/** Anomalies that the list-append checker must find. */
 export const LIST_CORRUPTIONS: Readonly<Record<string, Corruption>> = {
   "a list without an element that was acknowledged before": (prng, { operations }) =>
-    changedList(prng, operations, (read, elements) => {
+    corruptListRead(prng, operations, (read, elements) => {
       const author = elements.at(-1)!.split(".")[0]!;
       const writer = operations
         .filter(isOk)
@@ -121,51 +118,51 @@ export const LIST_CORRUPTIONS: Readonly<Record<string, Corruption>> = {
       return elements.filter((element) => element.split(".")[0] !== author);
     }),
   "a list in another order": (prng, { operations }) =>
-    changedList(prng, operations, (_read, elements) =>
+    corruptListRead(prng, operations, (_read, elements) =>
       elements.length < 3 ? undefined : elements.toReversed(),
     ),
   "an element that nobody appended": (prng, { operations }) =>
-    changedList(prng, operations, (_read, elements) => [...elements, "phantom.0"]),
+    corruptListRead(prng, operations, (_read, elements) => [...elements, "phantom.0"]),
   "an element twice": (prng, { operations }) =>
-    changedList(prng, operations, (_read, elements) => [...elements, elements[0]!]),
+    corruptListRead(prng, operations, (_read, elements) => [...elements, elements[0]!]),
   "a refused append that was read": (prng, { operations }) => {
     const text = JSON.stringify(operations.filter(isOk).map(({ outcome }) => outcome));
-    const seen = operations.filter(
+    const observedAppends = operations.filter(
       ({ request, outcome }) =>
         outcome.kind === "ok" &&
         request.kind === "txn" &&
         request.success.some((step) => step.kind === "put" && text.includes(`"${step.value}"`)),
     );
-    const one = pick(
+    const append = pick(
       prng,
-      seen.filter(({ outcome }) => !(outcome.kind === "ok" && isFailed(outcome.result))),
+      observedAppends.filter(({ outcome }) => !(outcome.kind === "ok" && isFailedTxn(outcome.result))),
     );
-    return one && replaced(operations, one, { outcome: { kind: "refused", code: "no-space" } });
+    return append && replaced(operations, append, { outcome: { kind: "refused", code: "no-space" } });
   },
 };
 
 /** Changes the result of one read of a list that was not empty. */
-function changedList(
+function corruptListRead(
   prng: Prng,
   operations: readonly Operation[],
   change: (read: OkOperation, elements: readonly string[]) => readonly string[] | undefined,
 ): readonly Operation[] | undefined {
-  const places = operations.filter(isOk).flatMap((read) => {
+  const candidates = operations.filter(isOk).flatMap((read) => {
     const { result } = read.outcome;
     if (result.kind !== "txn") return [];
-    return result.results.flatMap((step, at) => {
-      const found = step.kind === "range" ? step.kvs[0] : undefined;
-      const elements = found === undefined ? undefined : change(read, elementsOf(found.value));
-      if (found === undefined || elements === undefined) return [];
-      const kvs = elements.length === 0 ? [] : [{ ...found, value: listText(elements) }];
-      const results = result.results.map((old, place): StepResult =>
-        place === at ? { kind: "range", kvs } : old,
+    return result.results.flatMap((step, stepIndex) => {
+      const stored = step.kind === "range" ? step.kvs[0] : undefined;
+      const elements = stored === undefined ? undefined : change(read, elementsOf(stored.value));
+      if (stored === undefined || elements === undefined) return [];
+      const kvs = elements.length === 0 ? [] : [{ ...stored, value: listText(elements) }];
+      const results = result.results.map((old, index): StepResult =>
+        index === stepIndex ? { kind: "range", kvs } : old,
       );
       return [{ read, result: { ...result, results } }];
     });
   });
-  const place = pick(prng, places);
-  return place && replaced(operations, place.read, answered(place.read, place.result));
+  const chosen = pick(prng, candidates);
+  return chosen && replaced(operations, chosen.read, answered(chosen.read, chosen.result));
 }
 
 function gets(operations: readonly Operation[]): Get[] {
@@ -181,29 +178,26 @@ function puts(operations: readonly Operation[]): Put[] {
   return operations.filter(isOk).filter((operation): operation is Put => operation.request.kind === "put");
 }
 
-function foundBy({ outcome }: Get): Version | undefined {
+function versionReadBy({ outcome }: Get): Version | undefined {
   return outcome.result.kind === "range" ? outcome.result.kvs[0] : undefined;
 }
 
-/**
- * Reads whose revision no transaction compares. For a write with an unknown outcome, such a read may be the only
- * information about the compared value. Without it, the search can't decide.
- */
-function forgettableGets(operations: readonly Operation[]): Get[] {
+/** Returns the reads whose revision no transaction compares, so that their result can be changed safely. For a write with an unknown outcome, any other read may be the only information about the compared value, and the search can't decide without it. */
+function uncomparedGets(operations: readonly Operation[]): Get[] {
   const compared = new Set(
     operations
       .flatMap(({ request }) => (request.kind === "txn" ? request.compare : []))
       .filter(({ target }) => target === "mod")
       .map(({ key, equals }) => `${key}@${equals}`),
   );
-  return gets(operations).filter((get) => !compared.has(`${get.request.key}@${foundBy(get)?.modRevision}`));
+  return gets(operations).filter((get) => !compared.has(`${get.request.key}@${versionReadBy(get)?.modRevision}`));
 }
 
-function readPuts(operations: readonly Operation[]): { readonly write: Put; readonly read: Get }[] {
+function observedPuts(operations: readonly Operation[]): { readonly write: Put; readonly read: Get }[] {
   const reads = gets(operations);
   return puts(operations).flatMap((write) => {
     const { key, value } = write.request;
-    const read = reads.find((get) => get.request.key === key && foundBy(get)?.value === value);
+    const read = reads.find((get) => get.request.key === key && versionReadBy(get)?.value === value);
     return read === undefined ? [] : [{ write, read }];
   });
 }
@@ -213,7 +207,7 @@ function mayDelete(request: Operation["request"], key: string): boolean {
   return steps.some((step) => step.kind === "delete" && (step.key === key || step.rangeEnd !== undefined));
 }
 
-function isFailed(result: OkOperation["outcome"]["result"]): boolean {
+function isFailedTxn(result: OkOperation["outcome"]["result"]): boolean {
   return result.kind === "txn" && !result.succeeded;
 }
 

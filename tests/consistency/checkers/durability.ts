@@ -6,13 +6,13 @@ import { printed, violated } from "./violation";
  * contents, not the store's history.
  *
  * @param contents All keys of the history, read after all operations had ended.
- * @param ended Keys that a lease may have deleted.
+ * @param leasedKeys Keys that a lease may have deleted.
  * @throws {HistoryViolation}
  */
 export function checkDurable(
   operations: readonly Operation[],
   contents: readonly Version[],
-  ended: ReadonlySet<string> = new Set(),
+  leasedKeys: ReadonlySet<string> = new Set(),
 ): void {
   const stored = new Map(contents.map((version) => [version.key, version]));
   const newest = new Map<
@@ -28,14 +28,14 @@ export function checkDurable(
   }
   const lost: object[] = [];
   for (const [key, { revision, value, by }] of newest) {
-    const found = stored.get(key);
-    if (found === undefined) {
-      if (!ended.has(key) && !operations.some((other) => mayHaveDeleted(other, key, revision)))
+    const current = stored.get(key);
+    if (current === undefined) {
+      if (!leasedKeys.has(key) && !operations.some((other) => mayHaveDeleted(other, key, revision)))
         lost.push({ key, acknowledged: by });
-    } else if (found.modRevision < revision || (found.modRevision === revision && found.value !== value)) {
-      lost.push({ key, acknowledged: by, found });
-    } else if (found.modRevision > revision && !operations.some((other) => mayHaveWritten(other, found))) {
-      lost.push({ key, acknowledged: by, found, replacedBy: "nobody" });
+    } else if (current.modRevision < revision || (current.modRevision === revision && current.value !== value)) {
+      lost.push({ key, acknowledged: by, found: current });
+    } else if (current.modRevision > revision && !operations.some((other) => mayHaveWritten(other, current))) {
+      lost.push({ key, acknowledged: by, found: current, replacedBy: "nobody" });
     }
   }
   if (lost.length > 0)
@@ -57,9 +57,9 @@ export interface MemberHash {
  * @throws {HistoryViolation}
  */
 export function checkHashes(hashes: readonly MemberHash[]): number {
-  const alike = Map.groupBy(hashes, ({ revision, compactRevision }) => `${revision} ${compactRevision}`);
+  const byRevision = Map.groupBy(hashes, ({ revision, compactRevision }) => `${revision} ${compactRevision}`);
   let compared = 0;
-  for (const group of alike.values()) {
+  for (const group of byRevision.values()) {
     if (new Set(group.map(({ hash }) => hash)).size > 1)
       violated("members have different data at one revision", group);
     compared += new Set(group.map(({ member }) => member)).size - 1;
@@ -78,17 +78,17 @@ export interface SeenRevision {
 /**
  * Checks that a member never answers a client with a lower revision than before.
  *
- * @param seen In the order of the responses to each client.
+ * @param observations In the order of the responses to each client.
  * @throws {HistoryViolation}
  */
-export function checkRevisionsNeverFall(seen: readonly SeenRevision[]): void {
+export function checkRevisionsNeverFall(observations: readonly SeenRevision[]): void {
   const newest = new Map<string, number>();
-  for (const one of seen) {
-    const pair = printed([one.client, one.member]);
+  for (const observation of observations) {
+    const pair = printed([observation.client, observation.member]);
     const before = newest.get(pair) ?? 0;
-    if (one.revision < before)
-      violated("a member answered with a lower revision than before", { ...one, before });
-    newest.set(pair, one.revision);
+    if (observation.revision < before)
+      violated("a member answered with a lower revision than before", { ...observation, before });
+    newest.set(pair, observation.revision);
   }
 }
 

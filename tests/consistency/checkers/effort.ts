@@ -10,7 +10,7 @@ export interface Phase {
   readonly operationsPerSecondMin: number;
 }
 
-/** The minimum requirements for a run. A run that does less proves nothing. */
+/** What a run did, with the minimum that it must have done. A run that does less proves nothing. */
 export interface Effort {
   readonly operations: readonly Operation[];
   readonly phases: readonly Phase[];
@@ -26,18 +26,18 @@ export interface Effort {
  * @throws {NotCheckedError} The run did too little. The message has one line for each shortfall.
  */
 export function checkEffort({ operations, phases, durationMsMin, counts }: Effort): string {
-  const missing: string[] = [];
-  const seen: string[] = [];
-  const note = (what: string, found: number, min: number): void => {
-    const line = `${what}: ${Number(found.toFixed(1))}`;
-    seen.push(line);
-    // Also true for NaN.
-    if (!(found >= min)) missing.push(`${line}, needed ${min}`);
+  const shortfalls: string[] = [];
+  const summary: string[] = [];
+  const requireAtLeast = (what: string, actual: number, min: number): void => {
+    const line = `${what}: ${Number(actual.toFixed(1))}`;
+    summary.push(line);
+    // Negated, so that NaN is a shortfall too.
+    if (!(actual >= min)) shortfalls.push(`${line}, needed ${min}`);
   };
-  const answered = operations.filter(isOk);
+  const successful = operations.filter(isOk);
   for (const { name, from, to, operationsPerSecondMin } of phases) {
-    const count = answered.filter(({ returnedAt }) => returnedAt >= from && returnedAt < to).length;
-    note(
+    const count = successful.filter(({ returnedAt }) => returnedAt >= from && returnedAt < to).length;
+    requireAtLeast(
       `operations per second ${name}`,
       to > from ? (count * 1000) / (to - from) : 0,
       operationsPerSecondMin,
@@ -50,8 +50,8 @@ export function checkEffort({ operations, phases, durationMsMin, counts }: Effor
     ([low, high], time) => [Math.min(low, time), Math.max(high, time)] as const,
     [Infinity, -Infinity],
   );
-  note("milliseconds", Math.max(0, last - first), durationMsMin);
-  for (const [what, { seen: found, min }] of Object.entries(counts)) note(what, found, min);
-  if (missing.length > 0) throw new NotCheckedError(["too little happened:", ...missing].join("\n  "));
-  return seen.join(", ");
+  requireAtLeast("milliseconds", Math.max(0, last - first), durationMsMin);
+  for (const [what, { seen: actual, min }] of Object.entries(counts)) requireAtLeast(what, actual, min);
+  if (shortfalls.length > 0) throw new NotCheckedError(["too little happened:", ...shortfalls].join("\n  "));
+  return summary.join(", ");
 }

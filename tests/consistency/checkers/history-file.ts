@@ -12,7 +12,7 @@ export class HistoryFormatError extends Error {
   override readonly name = "HistoryFormatError";
 }
 
-/** Each item of these lists has its own line. Changes have lines too, with the number of their log. */
+/** The lists of a run that are stored with one line for each item. Each change also has a line, with the number of its log. */
 const LISTS = ["operations", "watches", "leases", "hashes", "appliedAt", "contents"] as const;
 
 /**
@@ -33,8 +33,8 @@ export function historyLines(run: RecordedRun): string {
     },
   ];
   for (const list of LISTS) for (const item of run[list] ?? []) lines.push({ [list]: item });
-  run.logs.forEach((log, at) => log.forEach((change) => lines.push({ log: at, change })));
-  return lines.map((line) => `${JSON.stringify(line, withInfinity)}\n`).join("");
+  run.logs.forEach((log, logIndex) => log.forEach((change) => lines.push({ log: logIndex, change })));
+  return lines.map((line) => `${JSON.stringify(line, encodeInfinity)}\n`).join("");
 }
 
 /** @throws {HistoryFormatError} The text isn't a history, or ends in the middle of a line. */
@@ -42,23 +42,23 @@ export function parseHistory(text: string): RecordedRun {
   const [head, ...lines] = text
     .split("\n")
     .filter((line) => line !== "")
-    .map((line, at) => parsed(line, at + 1));
+    .map((line, index) => parseLine(line, index + 1));
   if (head?.["format"] !== FORMAT)
     throw new HistoryFormatError(`Cannot read a history: it does not begin with "${FORMAT}"`);
   const lists: Record<string, unknown[]> = Object.fromEntries(LISTS.map((list) => [list, []]));
   const { format: _, logs: logCount, contents: hasContents, ...fields } = head;
   const logs: unknown[][] = Array.from({ length: Number(logCount) }, () => []);
-  for (const [at, line] of lines.entries()) {
+  for (const [index, line] of lines.entries()) {
     const list = LISTS.find((name) => name in line);
     const log = logs[Number(line["log"])];
     if (list !== undefined) lists[list]!.push(line[list]);
     else if (log !== undefined && "change" in line) log.push(line["change"]);
-    else throw new HistoryFormatError(`Cannot read line ${at + 2} of a history: ${JSON.stringify(line)}`);
+    else throw new HistoryFormatError(`Cannot read line ${index + 2} of a history: ${JSON.stringify(line)}`);
   }
   const { contents, ...others } = lists;
-  const rest = { ...fields, ...others, logs, ...(hasContents === true ? { contents } : {}) };
+  const parsedRun = { ...fields, ...others, logs, ...(hasContents === true ? { contents } : {}) };
   // The format number guarantees the structure of the items.
-  return { ...EMPTY_RUN, ...rest } as RecordedRun;
+  return { ...EMPTY_RUN, ...parsedRun } as RecordedRun;
 }
 
 /** @throws {HistoryFormatError} @throws {Error} The file can't be read. */
@@ -82,19 +82,19 @@ export function keepHistory(run: RecordedRun): string {
 
 const INFINITY = "Infinity";
 
-function withInfinity(_key: string, value: unknown): unknown {
+function encodeInfinity(_key: string, value: unknown): unknown {
   return value === Infinity ? INFINITY : value;
 }
 
 /** Only these two fields can be infinite. A key may have the value "Infinity". */
-const TIMES = ["returnedAt", "revokedAt"];
+const TIME_FIELDS = ["returnedAt", "revokedAt"];
 
-function parsed(line: string, number: number): Record<string, unknown> {
+function parseLine(line: string, lineNumber: number): Record<string, unknown> {
   try {
     return JSON.parse(line, (key, value: unknown) =>
-      TIMES.includes(key) && value === INFINITY ? Infinity : value,
+      TIME_FIELDS.includes(key) && value === INFINITY ? Infinity : value,
     ) as Record<string, unknown>;
   } catch (cause) {
-    throw new HistoryFormatError(`Cannot read line ${number} of a history`, { cause });
+    throw new HistoryFormatError(`Cannot read line ${lineNumber} of a history`, { cause });
   }
 }

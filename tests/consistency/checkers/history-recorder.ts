@@ -29,10 +29,10 @@ export class HistoryRecorder {
       outcome: { kind: "unknown", code: "no answer" },
     };
     this.operations.push(operation);
-    let isOver = false;
+    let hasOutcome = false;
     return (outcome) => {
-      if (isOver) throw new TypeError(`Cannot record two answers to one call of client ${client}`);
-      isOver = true;
+      if (hasOutcome) throw new TypeError(`Cannot record two answers to one call of client ${client}`);
+      hasOutcome = true;
       this.#outstanding.delete(client);
       operation.returnedAt = this.now();
       operation.outcome = outcome;

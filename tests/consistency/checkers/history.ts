@@ -24,7 +24,7 @@ export interface PutStep {
    * No other put of the history writes the same value to this key. So a value identifies its version and its writer.
    */
   readonly value: string;
-  /** Hexadecimal. */
+  /** The lease's id, in hexadecimal. */
   readonly lease?: string;
 }
 
@@ -179,7 +179,7 @@ export function carriedOut({ request, outcome }: OkOperation): readonly (readonl
   const { result } = outcome;
   if (request.kind === "txn" && result.kind === "txn") {
     const steps = result.succeeded ? request.success : request.failure;
-    return steps.map((step, at) => [step, result.results[at]!]);
+    return steps.map((step, index) => [step, result.results[index]!]);
   }
   if (result.kind === "txn" || result.kind === "lease") return [];
   return stepsOf(request).map((step) => [step, result]);

@@ -1,9 +1,9 @@
 import type { Change } from "./history";
 import { violated } from "./violation";
 
-/** A lease from the view of its holder. */
+/** A lease as its holder has seen it. */
 export interface HeldLease {
-  /** Hexadecimal. */
+  /** The lease's id, in hexadecimal. */
   readonly id: string;
   readonly ttlMs: number;
   /** The times when acknowledged grants and renewals were sent. The TTL can't have started earlier. */
@@ -45,19 +45,19 @@ export function checkLeases(
   let expired = 0;
   for (const lease of leases) {
     const { id, ttlMs, acknowledged, revokedAt } = lease;
-    const facts = { id, ttlMs, acknowledged, revokedAt };
-    const ofLease = lease.keys.flatMap((key) => changes.get(key) ?? []);
-    const ends = new Set(ofLease.filter(({ value }) => value === undefined).map(({ revision }) => revision));
-    const living = lease.keys.filter((key) => changes.get(key)?.at(-1)?.value !== undefined);
-    if (living.length > 0) violated("keys were not deleted with their lease", { ...facts, living });
-    if (ends.size > 1) violated("a lease ended at more than one revision", { ...facts, ends: [...ends] });
-    for (const revision of ends) {
-      const at = appliedAt(revision);
-      if (revokedAt <= at) continue;
+    const details = { id, ttlMs, acknowledged, revokedAt };
+    const leaseChanges = lease.keys.flatMap((key) => changes.get(key) ?? []);
+    const endRevisions = new Set(leaseChanges.filter(({ value }) => value === undefined).map(({ revision }) => revision));
+    const survivingKeys = lease.keys.filter((key) => changes.get(key)?.at(-1)?.value !== undefined);
+    if (survivingKeys.length > 0) violated("keys were not deleted with their lease", { ...details, living: survivingKeys });
+    if (endRevisions.size > 1) violated("a lease ended at more than one revision", { ...details, ends: [...endRevisions] });
+    for (const revision of endRevisions) {
+      const endedAt = appliedAt(revision);
+      if (revokedAt <= endedAt) continue;
       expired += 1;
-      for (const since of acknowledged) {
-        if (at < since + ttlMs)
-          violated("keys were deleted before their lease expired", { ...facts, revision, at, since });
+      for (const renewedAt of acknowledged) {
+        if (endedAt < renewedAt + ttlMs)
+          violated("keys were deleted before their lease expired", { ...details, revision, at: endedAt, since: renewedAt });
       }
     }
   }

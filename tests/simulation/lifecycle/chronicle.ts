@@ -22,6 +22,8 @@ export class Chronicle {
   /** True: the flags of the raft-nodes have their ids. */
   readonly givesIds: boolean;
   readonly hasSlowRecovery: boolean;
+  /** True: the operator wrongly says that the copies for staging are members that have moved. */
+  readonly callsCopiesMoved: boolean;
   readonly hasSites: boolean;
   readonly hasWitness: boolean;
   readonly objects: WitnessObjects;
@@ -56,6 +58,7 @@ export class Chronicle {
     this.isSeparateNode = randomChance(this.prng, 0.25);
     this.givesIds = this.isSeparateNode && (seed < FIRST_SEED_WITHOUT_IDS || seed % 3 === 0);
     this.hasSlowRecovery = seed >= FIRST_SEED_WITH_SLOW_RECOVERY && seed % 3 !== 1;
+    this.callsCopiesMoved = seed < FIRST_SEED_WITHOUT_IDS || seed % 2 === 1;
     this.hasSites = topology === "sites" || topology === "both";
     this.hasWitness = topology === "witness" || topology === "both";
     this.objects = new WitnessObjects(this.prng);

@@ -245,6 +245,9 @@ function followEnding(machine: Machine, ending: Ending, world: World): Done | un
     case "force-needs-data":
     case "empty-but-existing":
       return startWith(machine, { autoHeal: true, forceNewCluster: false });
+    case "move-unlisted":
+    case "move-unconfirmed":
+      return startWith(machine, { movedFrom: ending.from[0] });
     case "name-in-use":
       return rename(machine);
     case "rejoin-refused":

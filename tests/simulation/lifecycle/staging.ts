@@ -3,7 +3,7 @@ import { copyOf } from "./data";
 import type { Machine } from "./machine";
 import type { World } from "./world";
 
-/** The link comes up once all copies have served together for this long. */
+/** The link comes up once all copies have served together for this long, or at once if they may not start. */
 const APART_MS = 11_000;
 
 /**
@@ -22,8 +22,11 @@ export class Staging {
     const { acknowledged, isSound } = source;
     const origin = Object.assign(world.newOrigin("copied"), { acknowledged, isSound });
     const givenPeers = originals.map(({ url }) => `${url}.staging`);
-    this.machines = originals.map(({ flags, disk }, at) => {
-      const copy = world.addMachine({ ...flags, givenPeers, forceNewCluster: false }, givenPeers[at]);
+    // Whoever calls a copy the member itself lets it give way to each recovery of its cluster.
+    if (world.callsCopiesMoved) world.confirmLoss([origin], Infinity);
+    this.machines = originals.map(({ flags, disk, url }, at) => {
+      const movedFrom = world.callsCopiesMoved ? url : undefined;
+      const copy = world.addMachine({ ...flags, givenPeers, movedFrom, forceNewCluster: false }, givenPeers[at]);
       copy.disk = {
         ...copyOf(disk),
         data: { ...disk.data!, origin },
@@ -55,7 +58,9 @@ export class Staging {
     this.#servingSince = this.machines.every(({ node }) => node?.leader)
       ? (this.#servingSince ?? now)
       : undefined;
-    if (now - (this.#servingSince ?? now) >= APART_MS) network.join();
+    const isAnyRunning = this.machines.some(({ node }) => node !== undefined);
+    const neverServes = !this.world.callsCopiesMoved && !isAnyRunning;
+    if (neverServes || now - (this.#servingSince ?? now) >= APART_MS) network.join();
   }
 
   /** A copy restarts, or heals. A healed member knows nothing of the move. */

@@ -1,3 +1,4 @@
+import { globSync } from "node:fs";
 import { join } from "node:path";
 import { runInNewContext } from "node:vm";
 import ts from "typescript";
@@ -25,7 +26,8 @@ export function chartValuesOf(root: string): string[] {
 
 /** The values that a release's own test of its chart rendered, each with its title. */
 export function chartCasesOf(root: string): [string, unknown][] {
-  const spec = read(root, "tests/packaging/deployment/chart/chart.spec.ts");
+  // The directory of the spec differs between releases.
+  const spec = read(root, globSync("tests/**/deployment/chart/chart.spec.ts", { cwd: root })[0]!);
   const parts = [/^const BACKUPS.*?^\] as const;/ms, /^function over\(.*?^\}/ms].map(
     (part) => part.exec(spec)![0],
   );

@@ -6,23 +6,20 @@ export interface BlobInfo {
   readonly bytes: number;
   /** When the blob was completed, in milliseconds since 1970 by the store's clock. */
   readonly modifiedAt: number;
-  /** This process lacks the permission for it, or it is in an archive class. Only a read tells for certain. */
+  /** Set if this process seems to lack permission for the blob, or it is in an archive storage class. Only a read can confirm that. */
   readonly mayBeUnreadable?: boolean;
 }
 
 export interface WriteOptions {
-  /**
-   * The name is random, and every round trip counts. A remote store then doesn't check whether the blob exists, and may send a request twice.
-   * The `modifiedAt` that it returns may be by this machine's clock.
-   */
+  /** Set if the name is random and latency matters. A remote store then doesn't check whether the blob exists, and may hedge the request. The `modifiedAt` that it returns may come from this machine's clock. */
   readonly isUrgent?: boolean;
 }
 
-/** Ways to spare a remote store work. A store may ignore them, and list more. */
+/** Hints that save a remote store work. A store may ignore them, and list more. */
 export interface ListHints {
   /** Only the blobs with later names are needed. */
   readonly startAfter?: string | undefined;
-  /** May be told of a directory right below the prefix, in place of the blobs in it. */
+  /** If set, the store may call this for each directory right below the prefix, instead of listing the blobs in it. */
   readonly foundFolder?: (folder: string) => void;
 }
 
@@ -35,10 +32,10 @@ export interface BlobStore extends AsyncDisposable {
   /** The location for messages, without credentials. */
   readonly place: string;
 
-  /** Why a request has failed that the store is still retrying; `undefined` if there is none. */
+  /** The reason why a request that is still being retried has failed. `undefined` if no request is being retried. */
   readonly trouble?: string | undefined;
 
-  /** Removed blobs leave nothing that a listing must pass. */
+  /** True if deleted blobs leave no delete markers that a listing must scan. */
   readonly hasNoMarkers?: boolean | undefined;
 
   /**
@@ -51,7 +48,7 @@ export interface BlobStore extends AsyncDisposable {
   write(name: string, content: AsyncIterable<Uint8Array>, options?: WriteOptions): Promise<BlobInfo>;
 
   /**
-   * Reads a blob in pieces that the caller may keep. Leaving the loop ends the read.
+   * Reads a blob in chunks that the caller may keep. Leaving the loop ends the read.
    *
    * @throws {BlobMissingError} There is no blob with this name.
    * @throws {BlobUnreadableError} The store refuses this blob, and may well give others.
@@ -62,12 +59,12 @@ export interface BlobStore extends AsyncDisposable {
   /**
    * All complete blobs with this prefix, ordered by the bytes of their names.
    *
-   * @param skipped Is told of each directory below the prefix that can't be listed. Without it, such a directory fails the listing.
+   * @param onSkipped Called for each directory below the prefix that can't be listed. Without it, such a directory fails the listing.
    * @throws {BlobStoreError} The listing would be incomplete.
    */
   list(
     prefix: string,
-    skipped?: (folder: BlobUnreadableError) => void,
+    onSkipped?: (folder: BlobUnreadableError) => void,
     hints?: ListHints,
   ): AsyncIterable<BlobInfo>;
 
@@ -84,13 +81,13 @@ export interface BlobStore extends AsyncDisposable {
   sweep(ageMs: number, folder: string, isOwn: (name: string) => boolean): Promise<number>;
 }
 
-/** A store whose address is valid. It may not exist, or be out of reach. */
+/** A store whose address has been parsed, but which isn't open yet. It may not exist, or be unreachable. */
 export interface BlobStoreLocation {
-  /** As {@link BlobStore.place}. */
+  /** See {@link BlobStore.location}. */
   readonly place: string;
   /** Names the same store for a process with another working directory or other settings. It holds no credentials. */
   readonly address: string;
-  /** As {@link BlobStore.trouble}, also for the requests of `open`. */
+  /** Like {@link BlobStore.retryReason}, and it also covers the requests of `open`. */
   readonly trouble?: string | undefined;
   /** @throws {BlobStoreError} The store can't be used now. */
   open(): Promise<BlobStore>;

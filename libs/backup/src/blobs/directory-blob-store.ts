@@ -25,12 +25,12 @@ import { giveTo, ownerFor, makeFolderFor, type Owner } from "./directory-owner";
 import { BlobExistsError, BlobMissingError, BlobStoreError, BlobUnreadableError } from "./errors";
 
 /** The directory of blobs that are being written. No blob name begins with a dot. */
-const UNFINISHED = ".unfinished";
+const UNFINISHED_DIRECTORY = ".unfinished";
 /** The file of an unfinished blob: the first segment of its name and a UUID. */
 const UNFINISHED_FILE = /^(?<folder>[^~]+)~[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 const READ_BYTES = 256 * 1024;
-/** What file systems without hard links answer, as many shares do: SMB, FAT, and some servers of NFS. */
-const NO_LINKS: readonly unknown[] = [
+/** The error codes of file systems without hard links. Many network shares have none: SMB, FAT, and some NFS servers. */
+const NO_HARD_LINK_CODES: readonly unknown[] = [
   "EPERM",
   "ENOTSUP",
   "EOPNOTSUPP",
@@ -39,11 +39,11 @@ const NO_LINKS: readonly unknown[] = [
   "EACCES",
   "EMLINK",
 ];
-/** What file systems answer that can't sync a directory. They save its changes at once, or their server does. */
-const NO_DIRECTORY_SYNC: readonly unknown[] = [
+/** The error codes of file systems that can't sync a directory. They, or their server, save its changes at once. */
+const NO_DIRECTORY_SYNC_CODES: readonly unknown[] = [
   ...["EINVAL", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EBADF", "EISDIR", "EPERM", "EACCES"],
 ];
-/** Attempts to create a file in its directory, which a `delete` may remove meanwhile. */
+/** How often creating a file is tried. A concurrent `delete` may remove its directory in between. */
 const CREATE_ATTEMPTS = 10;
 
 /** Stores blobs as files of a directory. It doesn't follow symbolic links. */
@@ -62,34 +62,34 @@ export class DirectoryBlobStore implements BlobStore {
    * @throws {BlobStoreError}
    */
   static async open(path: string, hardLink = link): Promise<DirectoryBlobStore> {
-    const place = resolve(path);
+    const root = resolve(path);
     try {
       // This shows early that the directory can't be written.
-      await access(place, constants.W_OK);
+      await access(root, constants.W_OK);
     } catch (error) {
-      if (codeOf(error) === "ENOENT") return new DirectoryBlobStore(place, hardLink);
-      throw new BlobStoreError(place, messageOf(error), error);
+      if (codeOf(error) === "ENOENT") return new DirectoryBlobStore(root, hardLink);
+      throw new BlobStoreError(root, messageOf(error), error);
     }
-    return await DirectoryBlobStore.openExisting(place, hardLink);
+    return await DirectoryBlobStore.openExisting(root, hardLink);
   }
 
   /** Creates nothing. @throws {BlobStoreError} There is no such directory. */
   static async openExisting(path: string, hardLink = link): Promise<DirectoryBlobStore> {
-    const place = resolve(path);
-    const info = await stat(place).catch((error: unknown) => {
+    const root = resolve(path);
+    const info = await stat(root).catch((error: unknown) => {
       const why = codeOf(error) === "ENOENT" ? "there is no such directory" : messageOf(error);
-      throw new BlobStoreError(place, why, error);
+      throw new BlobStoreError(root, why, error);
     });
-    if (!info.isDirectory()) throw new BlobStoreError(place, "it is no directory");
-    return new DirectoryBlobStore(place, hardLink);
+    if (!info.isDirectory()) throw new BlobStoreError(root, "it is no directory");
+    return new DirectoryBlobStore(root, hardLink);
   }
 
   async write(name: string, content: AsyncIterable<Uint8Array>): Promise<BlobInfo> {
     checkBlobName(name);
     const path = join(this.place, name);
-    const unfinished = join(this.place, UNFINISHED, `${name.split("/")[0]}~${randomUUID()}`);
-    const owner = await this.#withStoreError(() => ownerFor(this.place, name, UNFINISHED));
-    const bytes = await this.#fill(unfinished, content, owner);
+    const unfinished = join(this.place, UNFINISHED_DIRECTORY, `${name.split("/")[0]}~${randomUUID()}`);
+    const owner = await this.#withStoreError(() => ownerFor(this.place, name, UNFINISHED_DIRECTORY));
+    const bytes = await this.#writeUnfinishedFile(unfinished, content, owner);
     try {
       return await this.#withStoreError(async () => {
         await this.#publish(name, unfinished, owner);
@@ -109,7 +109,7 @@ export class DirectoryBlobStore implements BlobStore {
   async *read(name: string): AsyncGenerator<Uint8Array> {
     checkBlobName(name);
     const fail = async (error: unknown): Promise<never> => {
-      throw await this.#errorOfRead(name, error);
+      throw await this.#toReadError(name, error);
     };
     const file = await open(join(this.place, name), constants.O_RDONLY | constants.O_NOFOLLOW).catch(fail);
     try {
@@ -125,9 +125,9 @@ export class DirectoryBlobStore implements BlobStore {
     }
   }
 
-  async *list(prefix: string, skipped?: (folder: BlobUnreadableError) => void): AsyncGenerator<BlobInfo> {
+  async *list(prefix: string, onSkipped?: (folder: BlobUnreadableError) => void): AsyncGenerator<BlobInfo> {
     checkBlobPrefix(prefix);
-    yield* await new DirectoryListing(this.place, prefix, skipped).blobs();
+    yield* await new DirectoryListing(this.place, prefix, onSkipped).blobs();
   }
 
   async delete(name: string): Promise<void> {
@@ -135,7 +135,7 @@ export class DirectoryBlobStore implements BlobStore {
     const path = join(this.place, name);
     await this.#withStoreError(async () => {
       await unlink(path).catch(absent);
-      await syncDirectories(dirname(path), dirname(path)).catch(unlessDiskFull).catch(absent);
+      await syncDirectories(dirname(path), dirname(path)).catch(ignoreDiskFull).catch(absent);
       // Above the blob's own directory, the top directory stays: new blobs get its owner.
       let folder = dirname(name);
       while ((await removeIfEmpty(this.place, join(this.place, folder))) && dirname(folder).includes("/"))
@@ -146,11 +146,11 @@ export class DirectoryBlobStore implements BlobStore {
   async sweep(ageMs: number, folder: string, isOwn: (name: string) => boolean): Promise<number> {
     return await this.#withStoreError(async () => {
       let swept = 0;
-      for (const path of await this.#olderThan(ageMs, UNFINISHED)) {
+      for (const path of await this.#olderThan(ageMs, UNFINISHED_DIRECTORY)) {
         const file = basename(path);
         if (UNFINISHED_FILE.exec(file)?.groups!["folder"] !== folder && !isUnfinishedWithoutFolder(file))
           continue;
-        if (await unlink(path).then(() => true, passOver)) swept += 1;
+        if (await unlink(path).then(() => true, ignoreFileError)) swept += 1;
       }
       // A process that died may have left empty directories.
       for (const path of await this.#olderThan(ageMs, folder))
@@ -165,26 +165,26 @@ export class DirectoryBlobStore implements BlobStore {
   async #publish(name: string, from: string, owner: Owner | undefined): Promise<void> {
     const to = join(this.place, name);
     try {
-      return await this.#intoFolder(dirname(name), owner, () => this.hardLink(from, to)); // fails if the file exists, unlike `rename`
+      return await this.#createInDirectory(dirname(name), owner, () => this.hardLink(from, to)); // fails if the file exists, unlike `rename`
     } catch (error) {
-      if (!NO_LINKS.includes(codeOf(error))) throw error;
+      if (!NO_HARD_LINK_CODES.includes(codeOf(error))) throw error;
     }
     // Without hard links, a second file reserves the name. So nobody can create the blob between the check and `rename`.
-    const reservation = join(this.place, UNFINISHED, reservationOf(name));
+    const reservation = join(this.place, UNFINISHED_DIRECTORY, reservationFileName(name));
     await (await createFile(reservation, owner)).close();
     try {
       if ((await lstat(to).catch(absent)) !== undefined)
         throw Object.assign(new Error("the file exists"), { code: "EEXIST" });
-      await this.#intoFolder(dirname(name), owner, () => rename(from, to));
+      await this.#createInDirectory(dirname(name), owner, () => rename(from, to));
     } finally {
       await rm(reservation, { force: true });
     }
   }
 
   /** Errors of `content` are passed on. After any error the file is deleted. */
-  async #fill(path: string, content: AsyncIterable<Uint8Array>, owner: Owner | undefined): Promise<number> {
+  async #writeUnfinishedFile(path: string, content: AsyncIterable<Uint8Array>, owner: Owner | undefined): Promise<number> {
     const file = await this.#withStoreError(() =>
-      this.#intoFolder(UNFINISHED, owner, () => createFile(path, owner)),
+      this.#createInDirectory(UNFINISHED_DIRECTORY, owner, () => createFile(path, owner)),
     );
     let bytes = 0;
     try {
@@ -204,7 +204,7 @@ export class DirectoryBlobStore implements BlobStore {
   }
 
   /** Creates a file in a directory. Until then the directory may be empty, so a `delete` may remove it. Then it is created again. */
-  async #intoFolder<T>(folder: string, owner: Owner | undefined, create: () => Promise<T>): Promise<T> {
+  async #createInDirectory<T>(folder: string, owner: Owner | undefined, create: () => Promise<T>): Promise<T> {
     for (let attempt = 1; ; attempt += 1) {
       try {
         await (owner === undefined
@@ -220,24 +220,24 @@ export class DirectoryBlobStore implements BlobStore {
   /** Paths in a directory that are older than `ageMs`, as far as they can be read. */
   async #olderThan(ageMs: number, folder: string): Promise<string[]> {
     const old: string[] = [];
-    for (const entry of (await readdir(join(this.place, folder)).catch(passOver)) ?? []) {
+    for (const entry of (await readdir(join(this.place, folder)).catch(ignoreFileError)) ?? []) {
       const path = join(this.place, folder, entry);
-      const info = await lstat(path).catch(passOver);
+      const info = await lstat(path).catch(ignoreFileError);
       if (info !== undefined && Date.now() - info.mtimeMs >= ageMs) old.push(path);
     }
     return old;
   }
 
-  async #errorOfRead(name: string, error: unknown): Promise<Error> {
+  async #toReadError(name: string, error: unknown): Promise<Error> {
     if (codeOf(error) === "ENOENT") return new BlobMissingError(name);
     // If the directory itself can't be entered, every blob fails with the same code.
-    const isOfBlob =
+    const isBlobSpecific =
       isFaultOfItem(error) &&
       (await stat(`${this.place}/.`).then(
         () => true,
         () => false,
       ));
-    return isOfBlob
+    return isBlobSpecific
       ? new BlobUnreadableError(this.place, name, messageOf(error), error)
       : new BlobStoreError(this.place, messageOf(error), error);
   }
@@ -258,19 +258,19 @@ async function createFile(path: string, owner: Owner | undefined): Promise<FileH
 }
 
 /** The file that reserves the name of a blob. It is named like an unfinished one, so that `sweep` deletes it after its writer died. */
-function reservationOf(name: string): string {
+function reservationFileName(name: string): string {
   const digits = createHash("sha256").update(name).digest("hex");
   const uuid = [
     digits.slice(0, 8),
-    ...[8, 12, 16].map((at) => digits.slice(at, at + 4)),
+    ...[8, 12, 16].map((offset) => digits.slice(offset, offset + 4)),
     digits.slice(20, 32),
   ];
   return `${name.split("/")[0]}~${uuid.join("-")}`;
 }
 
 /** @returns True if it was an empty directory. An empty directory that stays does no harm. */
-async function removeIfEmpty(place: string, folder: string): Promise<boolean> {
-  if (folder === place) return false;
+async function removeIfEmpty(root: string, folder: string): Promise<boolean> {
+  if (folder === root) return false;
   return await rmdir(folder).then(
     () => true,
     () => false,
@@ -279,26 +279,26 @@ async function removeIfEmpty(place: string, folder: string): Promise<boolean> {
 
 /** Syncs `folder` and its parents up to `top`: a new file is safe only after all new names are. */
 async function syncDirectories(top: string, folder: string): Promise<void> {
-  for (let at = folder; ; at = dirname(at)) {
-    await syncDirectoryAsync(at).catch((error: unknown) => {
-      if (!NO_DIRECTORY_SYNC.includes(codeOf(error))) throw error;
+  for (let current = folder; ; current = dirname(current)) {
+    await syncDirectoryAsync(current).catch((error: unknown) => {
+      if (!NO_DIRECTORY_SYNC_CODES.includes(codeOf(error))) throw error;
     });
-    if (at === top || at === dirname(at)) return;
+    if (current === top || current === dirname(current)) return;
   }
 }
 
-/** For `catch`: goes on without a file or directory that is missing or can't be used. */
-function passOver(error: unknown): undefined {
+/** A `catch` handler that ignores a file or directory that is missing or can't be used. */
+function ignoreFileError(error: unknown): undefined {
   if (!isFaultOfItem(error)) throw error;
   return undefined;
 }
 
-/** For `catch`: a full disk must not keep anybody from deleting blobs. */
-function unlessDiskFull(error: unknown): void {
+/** A `catch` handler that ignores a full disk, which must not prevent deleting blobs. */
+function ignoreDiskFull(error: unknown): void {
   if (!isDiskFull(error)) throw error;
 }
 
-/** Node says "no such file" if the disk is full or read-only. Making only the missing directory gets the system's reason. */
+/** Creates a directory recursively. Node reports that as "no such file" if the disk is full or read-only. Creating only the missing directory then reveals the real error. */
 async function makeFolder(path: string): Promise<void> {
   try {
     await mkdir(path, { recursive: true, mode: 0o700 });

@@ -1,6 +1,6 @@
 import { hasErrorCode } from "@quorate/base";
 
-/** Faults of the process, the mount or the network. They say nothing about the file that met them. */
+/** Errors of the process, the mount or the network. They say nothing about the file that was being accessed. */
 const GENERAL_FAULTS: readonly unknown[] = [
   ...["EMFILE", "ENFILE", "ENOMEM", "ENOBUFS", "EAGAIN", "EINTR", "EROFS", "ENODEV", "ESTALE", "ETIMEDOUT"],
   ...["EHOSTDOWN", "EHOSTUNREACH", "ENETDOWN", "ENETUNREACH", "ENOTCONN", "ESHUTDOWN"],
@@ -12,7 +12,7 @@ export function isFaultOfItem(error: unknown): boolean {
   return codeOf(error) !== undefined && !hasErrorCode(error, GENERAL_FAULTS);
 }
 
-/** For `catch`: a missing file gives `undefined`. */
+/** A `catch` handler that turns a missing file into `undefined`. */
 export function absent(error: unknown): undefined {
   if (codeOf(error) === "ENOENT") return undefined;
   throw error;

@@ -8,7 +8,7 @@ import { BlobStoreError, BlobUnreadableError } from "./errors";
 
 /** One listing of the blobs in a directory; see `BlobStore.list`. */
 export class DirectoryListing {
-  /** By owner, group and mode. Thousands of files have the same ones, so the system is asked about only one of them. */
+  /** Whether opening is denied, cached by owner, group and mode. Thousands of files share these, so only one of them is tried. */
   readonly #isDenied = new Map<string, boolean>();
 
   constructor(
@@ -19,22 +19,22 @@ export class DirectoryListing {
 
   /** @throws {BlobStoreError} */
   async blobs(): Promise<BlobInfo[]> {
-    const found: BlobInfo[] = [];
-    await this.#walk("", found);
-    return found.toSorted((one, other) => (one.name < other.name ? -1 : 1));
+    const blobs: BlobInfo[] = [];
+    await this.#walk("", blobs);
+    return blobs.toSorted((one, other) => (one.name < other.name ? -1 : 1));
   }
 
-  async #walk(folder: string, found: BlobInfo[]): Promise<void> {
-    const content = await this.#contentOf(folder).catch((error: unknown) => this.#skip(folder, error));
-    for (const blob of content?.blobs ?? []) found.push(blob);
-    for (const inner of content?.folders ?? []) await this.#walk(inner, found);
+  async #walk(folder: string, blobs: BlobInfo[]): Promise<void> {
+    const content = await this.#readDirectory(folder).catch((error: unknown) => this.#skip(folder, error));
+    for (const blob of content?.blobs ?? []) blobs.push(blob);
+    for (const inner of content?.folders ?? []) await this.#walk(inner, blobs);
   }
 
-  async #contentOf(folder: string): Promise<{ blobs: BlobInfo[]; folders: string[] }> {
+  async #readDirectory(folder: string): Promise<{ blobs: BlobInfo[]; folders: string[] }> {
     const { place, prefix } = this;
     const blobs: BlobInfo[] = [];
     const folders: string[] = [];
-    // With the dot, a directory that may be read but not entered fails here. Otherwise each directory in it would take the blame.
+    // With the trailing dot, a directory with read but no execute permission fails here. Otherwise the error would be blamed on each of its subdirectories.
     const entries = await readdir(`${join(place, folder)}/.`, { withFileTypes: true }).catch(absent);
     for (const entry of entries ?? []) {
       const name = folder === "" ? entry.name : `${folder}/${entry.name}`;
@@ -51,14 +51,14 @@ export class DirectoryListing {
   }
 
   #skip(folder: string, error: unknown): undefined {
-    const holdsPrefix = folder === "" || this.prefix.startsWith(`${folder}/`);
-    if (holdsPrefix || this.skipped === undefined || !isFaultOfItem(error))
+    const containsPrefix = folder === "" || this.prefix.startsWith(`${folder}/`);
+    if (containsPrefix || this.skipped === undefined || !isFaultOfItem(error))
       throw new BlobStoreError(this.place, messageOf(error), error);
     this.skipped(new BlobUnreadableError(this.place, folder, messageOf(error), error));
     return undefined;
   }
 
-  /** The mode alone can't say no: there are ACLs and capabilities. And on NFS, root may have no rights at all. */
+  /** Whether this process is denied a file. The mode alone can't prove that, because of ACLs and capabilities. And on NFS, root may have no rights at all. */
   async #mayBeUnreadable(name: string, { uid, gid, mode }: Stats): Promise<boolean> {
     const needed = uid === process.geteuid?.() ? 0o400 : 0o044;
     if ((mode & needed) === needed) return false;
@@ -69,7 +69,7 @@ export class DirectoryListing {
   }
 }
 
-/** Returns `undefined` if the attempt fails for another reason. `access` would answer for the real user, not the effective one. */
+/** Whether opening a file is denied, or `undefined` if it fails for another reason. `access` would check the real user, not the effective one. */
 async function isOpenDenied(path: string): Promise<boolean | undefined> {
   try {
     await (await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)).close();

@@ -1,5 +1,4 @@
-// Blobs are readable only by their owner. If root made one by hand and kept it, the agent's user could neither restore nor remove it. So
-// what root creates gets the owner of the target, and only then its name: nobody ever sees it with the wrong owner, also after a crash.
+// Blobs are readable only by their owner. If root made a backup by hand and stayed its owner, the agent's user could neither restore nor remove it. So whatever root creates first gets the owner of the target, and only then its final name. It is never visible with the wrong owner, even after a crash.
 import { randomUUID } from "node:crypto";
 import { constants } from "node:fs";
 import { lstat, mkdir, open, rename, rmdir, stat, type FileHandle } from "node:fs/promises";
@@ -16,16 +15,16 @@ function isRoot(): boolean {
 }
 
 /**
- * Returns the owner for a new blob: that of its top directory, or else that of `place`. `undefined`: the blob stays this process's own.
+ * Returns the owner for a new blob: that of its top directory, or else that of `root`. `undefined` means that this process stays the owner.
  *
  * @param unfinished The directory in which the blob is written before it gets its name.
  */
-export async function ownerFor(place: string, name: string, unfinished: string): Promise<Owner | undefined> {
+export async function ownerFor(root: string, name: string, unfinished: string): Promise<Owner | undefined> {
   if (!isRoot()) return undefined;
-  let owner = await stat(place).catch(absent);
-  const folders = foldersTo(dirname(name));
+  let owner = await stat(root).catch(absent);
+  const folders = pathPrefixes(dirname(name));
   for (const folder of [unfinished, ...folders]) {
-    const stats = await lstat(join(place, folder)).catch(absent);
+    const stats = await lstat(join(root, folder)).catch(absent);
     // Otherwise a user could make root give away files outside the target.
     if (stats?.isSymbolicLink() === true) return undefined;
     if (folder === folders[0]) owner = stats ?? owner;
@@ -33,24 +32,24 @@ export async function ownerFor(place: string, name: string, unfinished: string):
   return owner?.uid === 0 && owner.gid === process.getegid?.() ? undefined : owner;
 }
 
-/** Many shares refuse this, and choose the owner themselves. A backup with another owner is better than none. */
+/** Changes the owner of a file, and ignores a failure. Many network shares refuse this and choose the owner themselves. A backup with another owner is better than none. */
 export async function giveTo(owner: Owner | undefined, file: FileHandle): Promise<void> {
   if (owner !== undefined) await file.chown(owner.uid, owner.gid).catch(() => undefined);
 }
 
-/** Makes `folder` in `place` for `owner`, and those above it. */
-export async function makeFolderFor(owner: Owner, place: string, folder: string): Promise<void> {
-  for (const each of foldersTo(folder)) {
-    const path = join(place, each);
+/** Creates a directory below `root`, and its missing parents, owned by `owner`. */
+export async function makeFolderFor(owner: Owner, root: string, folder: string): Promise<void> {
+  for (const directory of pathPrefixes(folder)) {
+    const path = join(root, directory);
     if ((await lstat(path).catch(absent)) !== undefined) continue;
     // No listing shows this name, so one that a crash leaves does no harm.
-    const draft = join(dirname(path), `.new-${randomUUID()}`);
-    await makeOwnedFolder(owner, draft);
+    const temporaryPath = join(dirname(path), `.new-${randomUUID()}`);
+    await makeOwnedFolder(owner, temporaryPath);
     try {
-      await rename(draft, path);
+      await rename(temporaryPath, path);
     } catch {
       // Another writer was faster, or the share can't rename directories.
-      await rmdir(draft).catch(() => undefined);
+      await rmdir(temporaryPath).catch(() => undefined);
       await makeOwnedFolder(owner, path).catch((error: unknown) => {
         if (codeOf(error) !== "EEXIST") throw error;
       });
@@ -60,12 +59,12 @@ export async function makeFolderFor(owner: Owner, place: string, folder: string)
 
 async function makeOwnedFolder(owner: Owner, path: string): Promise<void> {
   await mkdir(path, { mode: 0o700 });
-  // By its handle, because the owner of the target could put a link in its place.
+  // Changes the owner through a handle, because the owner of the target could swap the directory for a symbolic link.
   await using folder = await open(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW);
   await giveTo(owner, folder);
 }
 
 /** Returns `a` and `a/b` for `a/b`. */
-function foldersTo(folder: string): string[] {
-  return folder === "." ? [] : [...foldersTo(dirname(folder)), folder];
+function pathPrefixes(folder: string): string[] {
+  return folder === "." ? [] : [...pathPrefixes(dirname(folder)), folder];
 }

@@ -33,8 +33,8 @@ export class BlobStoreError extends Error {
   override readonly name: string = "BlobStoreError";
   readonly code = "blob-store";
 
-  constructor(place: string, why: string, cause?: unknown) {
-    super(hideQuotedCredentials(`Cannot use ${place}: ${why}`), { cause });
+  constructor(location: string, why: string, cause?: unknown) {
+    super(hideQuotedCredentials(`Cannot use ${location}: ${why}`), { cause });
   }
 }
 
@@ -44,11 +44,11 @@ export class BlobUnreadableError extends BlobStoreError {
 
   /** @param blob The name of the blob, or of the directory without a slash at its end. */
   constructor(
-    place: string,
+    location: string,
     readonly blob: string,
     readonly why: string,
     cause?: unknown,
   ) {
-    super(`${blob} in ${place}`, why, cause);
+    super(`${blob} in ${location}`, why, cause);
   }
 }

@@ -7,7 +7,7 @@ import { BlobStoreError } from "./errors";
 interface OpenOptions {
   /** A missing directory is made by the first write. Otherwise it is an error, so that a mistyped address is noticed. */
   readonly create?: boolean;
-  /** Is told of each setting that is ignored. */
+  /** Called for each setting that is ignored. */
   readonly warn?: (text: string) => void;
 }
 
@@ -36,12 +36,12 @@ export async function locateBlobStore(
   if (url?.protocol === "file:" && url.host === "") return directory(fileURLToPath(url));
   if (url?.protocol !== "s3:")
     throw new BlobStoreError(address, "it is none of a path, file:///path and s3://bucket/prefix");
-  // Only those who use S3 wait for the SDK to load.
+  // The SDK is imported lazily, so that only processes that use S3 wait for it to load.
   const { S3BlobStore } = await import("./s3-blob-store.js");
   return await S3BlobStore.locate(url, {}, warn);
 }
 
-/** Loads the SDK, and gives what a user of a bucket needs who stores no blobs there. */
+/** Lazily loads the S3 client code, for callers that use a bucket but store no blobs in it. */
 export function loadS3Bucket(): Promise<typeof import("./s3-bucket.js")> {
   return import("./s3-bucket.js");
 }

@@ -32,7 +32,7 @@ import { refusesOneObject } from "./s3-refusals";
 export const PART_BYTES = 16 * 1024 * 1024;
 const PARTS_MAX = 10_000;
 /** The error codes of servers that can't list unfinished uploads. */
-const NOT_OFFERED = ["NotImplemented", "MethodNotAllowed"];
+const UNSUPPORTED_CODES = ["NotImplemented", "MethodNotAllowed"];
 /** Amazon deletes a missing object without an error. Google and others answer 404. */
 const NO_SUCH_OBJECT = ["NoSuchKey", "NotFound"];
 /** An object of these storage classes can be read only after a request to restore it. */
@@ -57,14 +57,14 @@ export class S3BlobStore implements BlobStore {
     limits: Partial<S3Limits> = {},
     warn?: (text: string) => void,
   ): Promise<BlobStoreLocation> {
-    const location = await S3Bucket.locate(address, limits, warn);
+    const unopened = await S3Bucket.locate(address, limits, warn);
     return {
-      place: location.place,
-      address: location.address,
+      place: unopened.place,
+      address: unopened.address,
       get trouble() {
-        return location.trouble;
+        return unopened.trouble;
       },
-      open: async () => new S3BlobStore(await openWhereBackupsAre(location, hasObjects, warn)),
+      open: async () => new S3BlobStore(await openWhereBackupsAre(unopened, hasObjects, warn)),
     };
   }
 
@@ -80,9 +80,9 @@ export class S3BlobStore implements BlobStore {
   ): Promise<BlobInfo> {
     checkBlobName(name);
     if (!isUrgent && (await this.#stat(name)) !== undefined) throw new BlobExistsError(name);
-    const parts = inParts(content);
-    const begin = await parts.next();
-    const first = begin.done === true ? Buffer.alloc(0) : begin.value;
+    const parts = splitIntoParts(content);
+    const firstPart = await parts.next();
+    const first = firstPart.done === true ? Buffer.alloc(0) : firstPart.value;
     const second = await parts.next();
     if (second.done === true) {
       const put = new PutObjectCommand({ ...this.bucket.object(name), ...bodyOf(first) });
@@ -100,36 +100,36 @@ export class S3BlobStore implements BlobStore {
   /** If the connection breaks, the rest is read with another one. */
   async *read(name: string): AsyncGenerator<Uint8Array> {
     checkBlobName(name);
-    let at = 0;
+    let offset = 0;
     let size = Infinity;
     let failures = 0;
-    using trouble = this.bucket.troubles.ofNewRequest();
-    while (at < size) {
+    using retryStatus = this.bucket.troubles.ofNewRequest();
+    while (offset < size) {
       const command = new GetObjectCommand({
         ...this.bucket.object(name),
-        ...(at > 0 && { Range: `bytes=${at}-` }),
+        ...(offset > 0 && { Range: `bytes=${offset}-` }),
       });
       const { Body, ContentLength, $metadata } = await this.bucket
         .send(command)
         .catch(async (error: unknown) => {
-          throw await this.#errorOfRead(name, error as BlobStoreError);
+          throw await this.#toReadError(name, error as BlobStoreError);
         });
       const stream = Body as Readable;
-      if (at === 0) size = ContentLength ?? Infinity;
+      if (offset === 0) size = ContentLength ?? Infinity;
       else if ($metadata.httpStatusCode !== 206) {
         stream.destroy();
         throw new BlobStoreError(this.place, "the server can't continue a transfer that was interrupted");
       }
       try {
-        for await (const piece of stream as AsyncIterable<Buffer>) {
-          at += piece.length;
+        for await (const chunk of stream as AsyncIterable<Buffer>) {
+          offset += chunk.length;
           failures = 0;
-          trouble.clear();
-          yield piece;
+          retryStatus.clear();
+          yield chunk;
         }
         return;
       } catch (error) {
-        if (at < size) await this.bucket.awaitRetry(error as Failure, (failures += 1), { trouble });
+        if (offset < size) await this.bucket.awaitRetry(error as Failure, (failures += 1), { trouble: retryStatus });
       }
     }
   }
@@ -161,7 +161,7 @@ export class S3BlobStore implements BlobStore {
       }
       if (page.IsTruncated !== true) return;
       token = page.NextContinuationToken;
-      // The rest holds the newest backups. Without it, a restore would take an old one.
+      // The remaining pages hold the newest backups. Without them, a restore would choose an old one.
       if (!token || usedTokens.has(token))
         throw new BlobStoreError(
           this.place,
@@ -204,7 +204,7 @@ export class S3BlobStore implements BlobStore {
         UploadIdMarker = page.NextUploadIdMarker;
       }
     } catch (error) {
-      if (hasCode(error, NOT_OFFERED)) return swept;
+      if (hasCode(error, UNSUPPORTED_CODES)) return swept;
       throw error;
     }
   }
@@ -217,13 +217,13 @@ export class S3BlobStore implements BlobStore {
     return key.slice(this.bucket.object("").Key.length);
   }
 
-  async #errorOfRead(name: string, error: BlobStoreError): Promise<Error> {
+  async #toReadError(name: string, error: BlobStoreError): Promise<Error> {
     if (await this.bucket.meansMissing(error, name)) return new BlobMissingError(name);
     if (!refusesOneObject(error)) return error;
     return new BlobUnreadableError(this.place, name, this.bucket.reasonFor(error), error.cause);
   }
 
-  async #upload(name: string, begun: readonly Buffer[], rest: AsyncIterable<Buffer>): Promise<void> {
+  async #upload(name: string, firstParts: readonly Buffer[], remainingParts: AsyncIterable<Buffer>): Promise<void> {
     const { UploadId } = await this.bucket.send(new CreateMultipartUploadCommand(this.bucket.object(name)));
     const upload = { ...this.bucket.object(name), UploadId };
     const Parts: CompletedPart[] = [];
@@ -239,8 +239,8 @@ export class S3BlobStore implements BlobStore {
       bytes += part.length;
     };
     try {
-      for (const part of begun) await add(part);
-      for await (const part of rest) await add(part);
+      for (const part of firstParts) await add(part);
+      for await (const part of remainingParts) await add(part);
       await this.bucket
         .send(new CompleteMultipartUploadCommand({ ...upload, MultipartUpload: { Parts } }))
         .catch(async (error: unknown) => {
@@ -268,15 +268,15 @@ export class S3BlobStore implements BlobStore {
 }
 
 /** Divides `content` into parts of {@link PART_BYTES}. The last one may be smaller. */
-async function* inParts(content: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
+async function* splitIntoParts(content: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
   let parts: Uint8Array[] = [];
   let bytes = 0;
-  for await (const piece of content) {
-    for (let at = 0; at < piece.length;) {
-      const taken = piece.subarray(at, at + PART_BYTES - bytes);
-      parts.push(taken);
-      bytes += taken.length;
-      at += taken.length;
+  for await (const chunk of content) {
+    for (let offset = 0; offset < chunk.length;) {
+      const slice = chunk.subarray(offset, offset + PART_BYTES - bytes);
+      parts.push(slice);
+      bytes += slice.length;
+      offset += slice.length;
       if (bytes < PART_BYTES) continue;
       yield Buffer.concat(parts, bytes);
       parts = [];

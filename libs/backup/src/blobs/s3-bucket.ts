@@ -22,9 +22,9 @@ import { s3Place, type KeyProvider, type S3Place } from "./s3-place";
 import { S3Troubles, type RequestTrouble } from "./s3-troubles";
 
 export interface S3Limits {
-  /** A request is aborted if nothing moves for this time, in milliseconds. A slow transfer may take as long as it wants. */
+  /** A request is aborted after this many milliseconds without traffic. A slow transfer has no overall time limit. */
   readonly idleMs: number;
-  /** The same while a server combines the parts of a blob, or passes delete markers for a listing. Either may take minutes without any traffic. */
+  /** The idle limit while a server completes a multipart upload, or scans delete markers for a listing. Either may take minutes without any traffic. */
   readonly slowIdleMs: number;
   /** The pause after the first failure, in milliseconds. Each further one is up to twice as long. */
   readonly firstPauseMs: number;
@@ -33,17 +33,17 @@ export interface S3Limits {
 }
 
 const LIMITS: S3Limits = { idleMs: 30_000, slowIdleMs: 600_000, firstPauseMs: 250, hedgeMs: 1500 };
-/** A body gets the time that it needs at 500 KB/s. A second copy would only slow down a link that is busy with the first. */
+/** Extra hedging delay per byte: the time that a body needs at 500 KB/s. A second copy would only slow down a link that is busy with the first. */
 const HEDGE_MS_PER_BYTE = 0.002;
 /** With so many attempts, requests survive a server that is away for about a minute. */
 const ATTEMPTS_MAX = 10;
 const PAUSE_MS_MAX = 20_000;
-/** Attempts to open a store: whoever mistyped an address wants to know soon. */
+/** Attempts to open a store. They are few, so that a mistyped address is reported soon. */
 const OPEN_ATTEMPTS_MAX = 3;
 
-const MISSING = ["NoSuchKey", "NoSuchBucket", "NotFound"];
-/** Failures that pass, beside those that the SDK knows: statuses of proxies, corrupt transfers and broken connections. */
-const TEMPORARY: readonly unknown[] = [
+const NOT_FOUND_CODES = ["NoSuchKey", "NoSuchBucket", "NotFound"];
+/** Transient failures in addition to those that the SDK knows: status codes of proxies, corrupt transfers and broken connections. */
+const TRANSIENT_CODES: readonly unknown[] = [
   ...[408, 425, 499, 509, 520, 521, 522, 523, 524, "BadDigest", "IncompleteBody"],
   ...["ECONNABORTED", "ENETDOWN", "ERR_PROXY_TUNNEL", "ERR_STREAM_PREMATURE_CLOSE"],
 ];
@@ -58,11 +58,11 @@ type Command<In extends ServiceInputTypes, Out extends ServiceOutputTypes> = $Co
 /** What the SDK throws: a response of the server, or an error of the connection. */
 export type Failure = S3ServiceException & { readonly code?: string; readonly cause?: Error };
 
-/** How a request is repeated. */
+/** Options for retrying a request. */
 export interface Retries {
   readonly trouble: RequestTrouble;
   readonly attemptsMax?: number;
-  /** For the text of an error. */
+  /** The idle limit of the request, only for the error message. */
   readonly idleMs?: number;
   /** Ends the pause and the retries. By default, closing the bucket does. */
   readonly until?: AbortSignal;
@@ -71,7 +71,7 @@ export interface Retries {
 export interface S3BucketLocation extends Omit<BlobStoreLocation, "open"> {
   /** @throws {BlobStoreError} There is no such bucket, or the credentials don't allow its use. */
   open(): Promise<S3Bucket>;
-  /** Opens the prefix with its escapes left in, such as `a%20b` for `a b`. `undefined`: it has none. */
+  /** Opens the bucket with the prefix still percent-encoded, such as `a%20b` for `a b`. `undefined` if the prefix has no escapes. */
   readonly openEscaped: (() => Promise<S3Bucket>) | undefined;
 }
 
@@ -83,22 +83,22 @@ export class S3Bucket implements AsyncDisposable {
   readonly #prefix: string;
   readonly #keys: S3Keys;
   readonly #clients: Clients;
-  /** Has the longer idle limit. The SDK can't set one for a single request. */
-  readonly #patientClients: Clients;
+  /** Clients with the longer idle limit. The SDK can't set one for a single request. */
+  readonly #slowRequestClients: Clients;
   readonly #closed = new AbortController();
 
   private constructor(
-    place: S3Place,
+    config: S3Place,
     private readonly limits: S3Limits,
-    /** Shared by all buckets of a location, so that it can be read while one is being opened. */
+    /** Shared by all buckets of one address, so that retry reasons can be read while a bucket is still being opened. */
     readonly troubles: S3Troubles,
   ) {
-    this.place = textOf(place);
-    this.#bucket = place.bucket;
-    this.#prefix = place.prefix;
-    this.#keys = new S3Keys(place);
-    this.#clients = new Clients(place, limits.idleMs, limits.idleMs);
-    this.#patientClients = new Clients(place, limits.slowIdleMs, limits.idleMs);
+    this.place = describeLocation(config);
+    this.#bucket = config.bucket;
+    this.#prefix = config.prefix;
+    this.#keys = new S3Keys(config);
+    this.#clients = new Clients(config, limits.idleMs, limits.idleMs);
+    this.#slowRequestClients = new Clients(config, limits.slowIdleMs, limits.idleMs);
   }
 
   /** @throws {BlobStoreError} The address is wrong. */
@@ -107,44 +107,44 @@ export class S3Bucket implements AsyncDisposable {
     limits: Partial<S3Limits> = {},
     warn: (text: string) => void = () => undefined,
   ): Promise<S3BucketLocation> {
-    const place = await s3Place(address, warn);
-    const escaped = { ...place, prefix: place.escapedPrefix };
-    const troubles = new S3Troubles();
-    const opener = (at: S3Place) => (): Promise<S3Bucket> =>
-      S3Bucket.#openAt(at, { ...LIMITS, ...limits }, troubles);
+    const config = await s3Place(address, warn);
+    const escaped = { ...config, prefix: config.escapedPrefix };
+    const retryTracker = new S3Troubles();
+    const opener = (target: S3Place) => (): Promise<S3Bucket> =>
+      S3Bucket.#openAt(target, { ...LIMITS, ...limits }, retryTracker);
     return {
-      place: textOf(place),
-      address: addressOf(place),
+      place: describeLocation(config),
+      address: formatAddress(config),
       get trouble() {
-        return troubles.last;
+        return retryTracker.last;
       },
-      open: opener(place),
-      openEscaped: escaped.prefix === place.prefix ? undefined : opener(escaped),
+      open: opener(config),
+      openEscaped: escaped.prefix === config.prefix ? undefined : opener(escaped),
     };
   }
 
-  /** S3 names the region of a bucket if a request came to another one. The SDK would follow that anew for each request. */
+  /** Opens the bucket, and switches once to its real region if S3 reports another one. The SDK would follow that redirect again for every request. */
   static async #openAt(
-    place: S3Place,
+    config: S3Place,
     limits: S3Limits,
-    troubles: S3Troubles,
-    mayMove = true,
+    retryTracker: S3Troubles,
+    maySwitchRegion = true,
   ): Promise<S3Bucket> {
-    const bucket = new S3Bucket(place, limits, troubles);
+    const bucket = new S3Bucket(config, limits, retryTracker);
     try {
       await bucket.#checkBucket();
       OPEN_BUCKETS.add(bucket.#keys);
       return bucket;
     } catch (error) {
       await bucket[Symbol.asyncDispose]();
-      const advice = adviceOnWay(place);
-      if (hasCode(error, MISSING)) throw new BlobStoreError(bucket.place, `there is no such bucket${advice}`);
+      const advice = connectionHint(config);
+      if (hasCode(error, NOT_FOUND_CODES)) throw new BlobStoreError(bucket.place, `there is no such bucket${advice}`);
       const failure = (error as Error).cause as Failure;
       const region = failure.$response?.headers["x-amz-bucket-region"];
-      if (mayMove && region && region !== place.region)
-        return await S3Bucket.#openAt({ ...place, region }, limits, troubles, false);
+      if (maySwitchRegion && region && region !== config.region)
+        return await S3Bucket.#openAt({ ...config, region }, limits, retryTracker, false);
       if (advice === "") throw error;
-      throw new BlobStoreError(bucket.place, `${reasonOf(failure, limits.idleMs)}${advice}`, failure);
+      throw new BlobStoreError(bucket.place, `${describeFailure(failure, limits.idleMs)}${advice}`, failure);
     }
   }
 
@@ -164,12 +164,12 @@ export class S3Bucket implements AsyncDisposable {
     this.#closed.abort(new Error("the store was closed"));
     OPEN_BUCKETS.delete(this.#keys);
     this.#clients.destroy();
-    this.#patientClients.destroy();
+    this.#slowRequestClients.destroy();
   }
 
-  /** For a missing object S3 answers 403, not 404, if the user may not list the whole bucket. A list of its name tells which it is. */
+  /** Whether an error means that the object doesn't exist. If the user may not list the whole bucket, S3 responds to a missing object with 403, not 404. Listing the object's name then tells the two cases apart. */
   async meansMissing(error: unknown, name: string, attemptsMax?: number): Promise<boolean> {
-    if (!isForbidden(error)) return hasCode(error, MISSING);
+    if (!isForbidden(error)) return hasCode(error, NOT_FOUND_CODES);
     const { Bucket, Key } = this.object(name);
     const { Contents } = await this.send(
       new ListObjectsV2Command({ Bucket, Prefix: Key, MaxKeys: 1 }),
@@ -189,11 +189,11 @@ export class S3Bucket implements AsyncDisposable {
     signal?: AbortSignal,
   ): Promise<Out> {
     const isSlow = mayBeSlow(command);
-    const clients = isSlow ? this.#patientClients : this.#clients;
+    const clients = isSlow ? this.#slowRequestClients : this.#clients;
     const idleMs = isSlow ? this.limits.slowIdleMs : this.limits.idleMs;
-    using trouble = this.troubles.ofNewRequest();
+    using retryStatus = this.troubles.ofNewRequest();
     const attempt = (): Promise<Out> => this.#attempt(clients, command, signal ?? this.#closed.signal);
-    return await this.#repeat(attempt, { trouble, attemptsMax, idleMs });
+    return await this.#withRetries(attempt, { trouble: retryStatus, attemptsMax, idleMs });
   }
 
   /**
@@ -207,24 +207,24 @@ export class S3Bucket implements AsyncDisposable {
     command: Command<In, Out>,
     bytes: number,
   ): Promise<Out> {
-    using trouble = this.troubles.ofNewRequest();
+    using retryStatus = this.troubles.ofNewRequest();
     const done = new AbortController();
     const abort = (): void => done.abort(this.#closed.signal.reason);
     // `AbortSignal.any` would leave a record on the bucket's signal for each request.
     this.#closed.signal.addEventListener("abort", abort);
     if (this.#closed.signal.aborted) abort();
-    const retries = { trouble, until: done.signal };
+    const retries = { trouble: retryStatus, until: done.signal };
     const attempt = (): Promise<Out> => this.#attempt(this.#clients, command, done.signal);
     let second: Promise<Out> | undefined;
     try {
       return await new Promise<Out>((resolve, reject) => {
         const hedge = (): void =>
-          void (second ??= this.#repeat(attempt, retries)).then(resolve, () => undefined);
+          void (second ??= this.#withRetries(attempt, retries)).then(resolve, () => undefined);
         const watchedAttempt = (): Promise<Out> => {
           const timer = startTimer(this.limits.hedgeMs + bytes * HEDGE_MS_PER_BYTE, hedge);
           return attempt().finally(() => timer.cancel());
         };
-        const first = this.#repeat(watchedAttempt, retries);
+        const first = this.#withRetries(watchedAttempt, retries);
         // After a failure, `second` is known, and has resolved this promise if it succeeds.
         first.then(resolve, () =>
           Promise.allSettled([second])
@@ -249,7 +249,7 @@ export class S3Bucket implements AsyncDisposable {
       until = this.#closed.signal,
     }: Retries,
   ): Promise<void> {
-    const reason = reasonOf(failure, idleMs);
+    const reason = describeFailure(failure, idleMs);
     if (attempt < attemptsMax && isTemporary(failure) && !until.aborted) {
       trouble.note(reason);
       const longest = backOffMs({ firstMs: this.limits.firstPauseMs, maxMs: PAUSE_MS_MAX }, attempt);
@@ -260,12 +260,12 @@ export class S3Bucket implements AsyncDisposable {
     throw new BlobStoreError(this.place, reason, failure);
   }
 
-  /** Says why {@link send} has failed, without the place. */
+  /** Describes why {@link send} failed, without the bucket's location. */
   reasonFor(error: BlobStoreError): string {
-    return reasonOf(error.cause as Failure, this.limits.idleMs);
+    return describeFailure(error.cause as Failure, this.limits.idleMs);
   }
 
-  async #repeat<Out>(send: () => Promise<Out>, retries: Retries): Promise<Out> {
+  async #withRetries<Out>(send: () => Promise<Out>, retries: Retries): Promise<Out> {
     for (let attempt = 1; ; attempt += 1) {
       try {
         return await send();
@@ -284,18 +284,18 @@ export class S3Bucket implements AsyncDisposable {
   }
 }
 
-/** A listing of one name or one key passes few delete markers, and a witness must not wait long for it. */
+/** Whether a request gets the longer idle limit. A listing of a single key scans few delete markers, and a witness must not wait long for it. */
 function mayBeSlow(command: unknown): boolean {
   if (command instanceof ListObjectsV2Command) return command.input.MaxKeys === undefined;
   return command instanceof CompleteMultipartUploadCommand;
 }
 
-function textOf({ bucket, prefix, endpoint }: S3Place): string {
+function describeLocation({ bucket, prefix, endpoint }: S3Place): string {
   return `s3://${bucket}/${prefix} at ${endpoint === undefined ? "s3.amazonaws.com" : new URL(endpoint).hostname}`;
 }
 
-/** Names the proxy and the endpoint's path, if requests use them. The place in an error shows neither, but either may be its cause. */
-function adviceOnWay({ endpoint, region, connections }: S3Place): string {
+/** Returns a hint about the proxy and the endpoint's path, if requests use them. The location in an error message shows neither, but either may be the cause. */
+function connectionHint({ endpoint, region, connections }: S3Place): string {
   const url = endpoint ?? `https://s3.${region}.amazonaws.com`;
   if (!URL.canParse(url)) return "";
   const { pathname } = new URL(url);
@@ -306,7 +306,7 @@ function adviceOnWay({ endpoint, region, connections }: S3Place): string {
   );
 }
 
-function addressOf({
+function formatAddress({
   bucket,
   escapedPrefix,
   endpoint = "https://s3.amazonaws.com",
@@ -339,14 +339,14 @@ class Clients {
     private readonly idleMs: number,
     private readonly connectMs: number,
   ) {
-    this.#first = clientOf(place, idleMs, connectMs);
+    this.#first = createClient(place, idleMs, connectMs);
     this.#byProvider.set(place.credentials, this.#first);
   }
 
   with(credentials: KeyProvider): S3Client {
     const client =
       this.#byProvider.get(credentials) ??
-      clientOf({ ...this.place, credentials }, this.idleMs, this.connectMs, this.#first);
+      createClient({ ...this.place, credentials }, this.idleMs, this.connectMs, this.#first);
     this.#byProvider.set(credentials, client);
     return client;
   }
@@ -356,7 +356,7 @@ class Clients {
   }
 }
 
-function clientOf(
+function createClient(
   { endpoint, region, credentials, connections }: S3Place,
   idleMs: number,
   connectMs: number,
@@ -365,7 +365,7 @@ function clientOf(
   return new S3Client({
     region,
     credentials,
-    ignoreConfiguredEndpointUrls: true, // the place has them already
+    ignoreConfiguredEndpointUrls: true, // the config already includes them
     // The SDK refuses another endpoint if a profile asks for Amazon's special ones.
     ...(endpoint !== undefined && {
       endpoint,
@@ -385,7 +385,7 @@ function clientOf(
   });
 }
 
-/** Buckets with Object Lock take nothing without a checksum. */
+/** Returns the body of an upload with its MD5. Buckets with Object Lock reject uploads without a checksum. */
 export function bodyOf(content: Buffer): { Body: Buffer; ContentMD5: string } {
   return { Body: content, ContentMD5: createHash("md5").update(content).digest("base64") };
 }
@@ -402,11 +402,11 @@ export function isForbidden(error: unknown): boolean {
 function isTemporary(failure: Failure): boolean {
   const signs = [failure.name, failure.code, failure.$response?.statusCode];
   return (
-    isTransientError(failure) || isThrottlingError(failure) || signs.some((sign) => TEMPORARY.includes(sign))
+    isTransientError(failure) || isThrottlingError(failure) || signs.some((sign) => TRANSIENT_CODES.includes(sign))
   );
 }
 
-function reasonOf({ name, code, message, $response, $fault }: Failure, idleMs: number): string {
+function describeFailure({ name, code, message, $response, $fault }: Failure, idleMs: number): string {
   if (code !== undefined) return `${code}: ${message}`;
   if (name === "TimeoutError") return `nothing moved for ${idleMs / 1000} s`;
   if (name === "CredentialsProviderError")

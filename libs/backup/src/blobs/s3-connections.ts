@@ -3,13 +3,13 @@ import { messageOf, proxyFor, throughProxy, type Proxies } from "@quorate/base";
 import { readSmallFileAsync } from "@quorate/files";
 import { NodeHttpHandler, type NodeHttpHandlerOptions } from "@smithy/node-http-handler";
 
-/** How requests reach S3, STS and SSO. */
+/** The trusted CAs and the proxies for requests to S3, STS and SSO. */
 export interface Connections {
   readonly trust: SecureContext;
   readonly proxies: Proxies | undefined;
 }
 
-/** A request handler for the SDK that chooses the proxy for each request. Only the request tells the host: the SDK derives it. */
+/** A request handler for the SDK that chooses the proxy for each request. The host isn't known earlier, because the SDK derives it. */
 export class ProxyChoosingHandler {
   readonly #byProxy = new Map<string | undefined, NodeHttpHandler>();
 

@@ -1,6 +1,6 @@
-// This file doesn't load the AWS SDK, so a process without S3 can ask too.
+// This file doesn't load the AWS SDK, so a process that doesn't use S3 can import it too.
 
-/** Times are milliseconds since 1970. */
+/** When temporary S3 credentials expire. Times are milliseconds since 1970. */
 export interface S3Expiry {
   readonly source: "S3";
   readonly expiresAt: number;

@@ -5,7 +5,7 @@ import { resolve } from "node:path";
 import * as z from "zod";
 import { readProfile, type Profile } from "./s3-profile";
 
-/** Paths and names, never a secret. Agents report them, and members store them. */
+/** The S3 settings of a service: paths and names, never a secret. Agents report them, and members store them. */
 export const S3_FILES = z.object({
   credentialsFile: z.string().optional(),
   configFile: z.string().optional(),
@@ -18,12 +18,12 @@ export const S3_FILES = z.object({
 type Variables = Readonly<Record<string, string | undefined>>;
 
 export interface S3Files extends Readonly<z.infer<typeof S3_FILES>> {
-  /** All variables of a service on this machine, from its settings. They add its proxies and keys, which may be secret. */
+  /** All environment variables of a service on this machine, from its settings. They add its proxies and keys, which may be secret. */
   readonly variables?: Variables | undefined;
 }
 
-/** With one of these, the operator has chosen the credentials. */
-const OWN_CREDENTIALS = [
+/** If one of these variables is set, the operator has chosen the credentials. */
+const CREDENTIAL_VARIABLES = [
   "AWS_ACCESS_KEY_ID",
   "AWS_PROFILE",
   "AWS_SHARED_CREDENTIALS_FILE",
@@ -67,23 +67,23 @@ export async function useS3Files(files: S3Files | undefined, env = process.env):
   };
 }
 
-/** Takes single values, and not the files. Those can also name a program to run, and root must not run what the service's user has written. */
-async function variablesFor(files: S3Files, own: Variables): Promise<Variables> {
+/** Returns the environment variables for a service's settings. It passes on single values, not the files: those can name a program to run, and root must not run what the service's user has written. */
+async function variablesFor(files: S3Files, ownEnv: Variables): Promise<Variables> {
   const { credentialsFile: filepath = devNull, configFile: configFilepath = devNull, variables = {} } = files;
   const profile = (await readProfile({ filepath, configFilepath }, files.profile ?? "default")) ?? {};
   const bundle = files.caBundle ?? profile["ca_bundle"] ?? variables["NODE_EXTRA_CA_CERTS"];
   const valueIn = (all: Variables, name: string): string | undefined => all[name.toLowerCase()] ?? all[name];
-  const proxies = PROXY_VARIABLES.filter((name) => valueIn(own, name) === undefined);
+  const proxies = PROXY_VARIABLES.filter((name) => valueIn(ownEnv, name) === undefined);
   return {
     AWS_ENDPOINT_URL_S3: files.endpoint ?? profile["endpoint_url"],
     AWS_REGION: files.region ?? profile["region"],
-    ...(bundle && !own["AWS_CA_BUNDLE"] && (await isReadable(bundle)) && { AWS_CA_BUNDLE: bundle }),
+    ...(bundle && !ownEnv["AWS_CA_BUNDLE"] && (await isReadable(bundle)) && { AWS_CA_BUNDLE: bundle }),
     ...Object.fromEntries(proxies.map((name) => [name, valueIn(variables, name)])),
-    ...(!OWN_CREDENTIALS.some((name) => own[name]) && keysIn(variables, profile)),
+    ...(!CREDENTIAL_VARIABLES.some((name) => ownEnv[name]) && findAccessKeys(variables, profile)),
   };
 }
 
-function keysIn(variables: Variables, profile: Profile): Variables | undefined {
+function findAccessKeys(variables: Variables, profile: Profile): Variables | undefined {
   const names = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
   return [(name: string) => variables[name], (name: string) => profile[name.toLowerCase()]]
     .map((valueOf) => Object.fromEntries(names.map((name) => [name, valueOf(name)])))

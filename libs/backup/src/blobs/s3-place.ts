@@ -20,16 +20,17 @@ export type KeyProvider = ReturnType<typeof fromIni>;
 
 export interface KeySource {
   readonly credentials: KeyProvider;
-  /** Missing for keys in variables, which can't change. */
+  /** How to pick up rotated keys. Missing for keys from environment variables, which can't change. */
   readonly renewal?: {
     /** Returns a text that changes with the files that the keys come from. */
     readonly readFiles: () => Promise<string>;
-    /** That text from before the first use of `credentials`. */
+    /** The result of `readFiles` before the first use of `credentials`. */
     readonly firstFiles: string;
     readonly newProvider: () => KeyProvider;
   };
 }
 
+/** The resolved settings for one prefix of a bucket. */
 export interface S3Place extends KeySource {
   readonly bucket: string;
   /** A prefix for all names, with a slash at the end; empty: none. */
@@ -43,36 +44,40 @@ export interface S3Place extends KeySource {
 }
 
 /** These names stand for all regions of Amazon. */
-const AMAZON = ["s3.amazonaws.com", "s3.cn-north-1.amazonaws.com.cn"];
+const AMAZON_GLOBAL_HOSTS = ["s3.amazonaws.com", "s3.cn-north-1.amazonaws.com.cn"];
 /** Limits for the service that exchanges an identity for credentials, in milliseconds. */
 const EXCHANGE_LIMITS = { connectionTimeout: 5000, requestTimeout: 15_000, throwOnRequestTimeout: true };
 
-/** Reads an address. What it leaves open comes from the variables and files of the AWS tools. @throws {BlobStoreError} */
+/**
+ * Parses an `s3://` address. Settings that it doesn't give come from the variables and files of the AWS tools.
+ *
+ * @throws {BlobStoreError}
+ */
 export async function s3Place(url: URL, warn: (text: string) => void = () => undefined): Promise<S3Place> {
   const { env } = process;
-  const shown = `s3://${url.host}${url.pathname}`;
+  const displayUrl = `s3://${url.host}${url.pathname}`;
   const problem = s3AddressProblem(url);
-  if (problem !== undefined) throw new BlobStoreError(shown, problem);
-  const profile = await ownProfile(shown, warn);
+  if (problem !== undefined) throw new BlobStoreError(displayUrl, problem);
+  const profile = await readActiveProfile(displayUrl, warn);
   // The SDK would not read AWS_DEFAULT_REGION, and has no default.
   const region = env["AWS_REGION"] || env["AWS_DEFAULT_REGION"] || profile["region"] || "us-east-1";
   const address =
     url.searchParams.get("endpoint") ??
     (env["AWS_ENDPOINT_URL_S3"] || env["AWS_ENDPOINT_URL"] || profile["endpoint_url"]);
-  const endpoint = parseEndpoint(address ?? `https://${AMAZON[0]}`);
-  if (endpoint === undefined) throw new BlobStoreError(shown, NO_ENDPOINT);
+  const endpoint = parseEndpoint(address ?? `https://${AMAZON_GLOBAL_HOSTS[0]}`);
+  if (endpoint === undefined) throw new BlobStoreError(displayUrl, NO_ENDPOINT);
   const path = url.pathname.replace(/^\/+|\/+$/g, "");
   const escapedPrefix = path === "" ? "" : `${path}/`;
   const trust = await trustWith(env["AWS_CA_BUNDLE"] || profile["ca_bundle"], warn);
   const connections = { trust, proxies: proxiesIn(env, "S3", warn) };
-  const endpointPath = pathOf(endpoint, url.host, warn);
+  const endpointPath = endpointBasePath(endpoint, url.host, warn);
   return {
     bucket: url.host,
     prefix: escapedPrefix.replace(/(?:%[\da-f]{2})+/gi, unescaped),
     escapedPrefix,
-    endpoint: AMAZON.includes(endpoint.host) ? undefined : `${endpoint.origin}${endpointPath}`,
+    endpoint: AMAZON_GLOBAL_HOSTS.includes(endpoint.host) ? undefined : `${endpoint.origin}${endpointPath}`,
     region: url.searchParams.get("region") || region,
-    ...(await keySourceIn(region, connections)),
+    ...(await createKeySource(region, connections)),
     connections,
   };
 }
@@ -86,9 +91,9 @@ function unescaped(escapes: string): string {
 }
 
 /** Returns the path that comes before the bucket in each request. Some providers show an endpoint with the bucket in it. */
-function pathOf(endpoint: URL, bucket: string, warn: (text: string) => void): string {
+function endpointBasePath(endpoint: URL, bucket: string, warn: (text: string) => void): string {
   const path = endpoint.pathname.replace(/\/+$/, "");
-  if (path === "" || (path.split("/")[1] !== bucket && !AMAZON.includes(endpoint.host))) return path;
+  if (path === "" || (path.split("/")[1] !== bucket && !AMAZON_GLOBAL_HOSTS.includes(endpoint.host))) return path;
   warn(
     `the path ${path} of the S3 endpoint is ignored: bucket and prefix come from s3://BUCKET/PREFIX. Use ${endpoint.origin}`,
   );
@@ -105,13 +110,13 @@ function profileFiles(): ProfileFiles {
 }
 
 /** @throws {BlobStoreError} `AWS_PROFILE` names no profile. The SDK would go on to other credentials, such as those of the machine. */
-async function ownProfile(shown: string, warn: (text: string) => void): Promise<Profile> {
+async function readActiveProfile(displayUrl: string, warn: (text: string) => void): Promise<Profile> {
   const files = profileFiles();
   const name = process.env["AWS_PROFILE"];
   const profile = await readProfile(files, name || "default", warn);
   if (name && profile === undefined)
     throw new BlobStoreError(
-      shown,
+      displayUrl,
       `there is no profile "${name}" (AWS_PROFILE) in ${files.filepath} and ${files.configFilepath}`,
     );
   return profile ?? {};
@@ -121,7 +126,7 @@ async function ownProfile(shown: string, warn: (text: string) => void): Promise<
  * Returns the SDK's chain of credentials, but in the order of the AWS command line: keys in variables come before `AWS_PROFILE`, and a
  * web identity comes before the profile `default`.
  */
-async function keySourceIn(region: string, connections: Connections): Promise<KeySource> {
+async function createKeySource(region: string, connections: Connections): Promise<KeySource> {
   const { env } = process;
   // A Secret of Kubernetes that was made from a file often ends with a newline.
   const accessKeyId = env["AWS_ACCESS_KEY_ID"]?.trim();
@@ -131,7 +136,7 @@ async function keySourceIn(region: string, connections: Connections): Promise<Ke
     return {
       credentials: async () => ({ accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) }),
     };
-  // Only STS and SSO get these options. The SDK asks the container and the machine without a proxy.
+  // Only STS and SSO get these options. The SDK fetches container and instance credentials without a proxy.
   const clientConfig = { region, requestHandler: new ProxyChoosingHandler(connections, EXCHANGE_LIMITS) };
   const tokenFile = env["AWS_WEB_IDENTITY_TOKEN_FILE"];
   if (!env["AWS_PROFILE"] && tokenFile && env["AWS_ROLE_ARN"]) {

@@ -1,10 +1,10 @@
-/** Reads the profiles of the AWS tools with the SDK's own loader. Only those who use S3 wait for it to load. */
+/** Reads the profiles of the AWS tools with the SDK's own loader. It is imported lazily, so that only processes that use S3 wait for it. */
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { FileTooLargeError, readSmallFileAsync } from "@quorate/files";
 import { BlobStoreError } from "./errors";
 
-/** Far more than thousands of profiles take. */
+/** The size limit of an AWS config file: far more than thousands of profiles need. */
 const AWS_FILE_BYTES_MAX = 8 * 2 ** 20;
 
 export interface ProfileFiles {
@@ -14,20 +14,25 @@ export interface ProfileFiles {
 
 export type Profile = Readonly<Record<string, string | undefined>>;
 
-let home: ProfileFiles | undefined;
+let homeFilesOverride: ProfileFiles | undefined;
 
-/** Returns the files that count unless variables name others. */
+/** Returns the default profile files, which are used unless environment variables name others. */
 export function homeProfileFiles(): ProfileFiles {
   const folder = join(process.env["HOME"] ?? homedir(), ".aws");
-  return home ?? { filepath: join(folder, "credentials"), configFilepath: join(folder, "config") };
+  return homeFilesOverride ?? { filepath: join(folder, "credentials"), configFilepath: join(folder, "config") };
 }
 
-/** For a process that changes its user, and can't read its home directory afterwards. */
+/** Overrides the default profile files, for a process that changes its user and then can't read its home directory. */
 export function useHomeProfileFiles(files: ProfileFiles): void {
-  home = files;
+  homeFilesOverride = files;
 }
 
-/** Its `endpoint_url` is that for S3. @returns `undefined` if neither file has the profile. @throws {BlobStoreError} */
+/**
+ * Reads a profile. Its `endpoint_url` is the endpoint for S3.
+ *
+ * @returns `undefined` if neither file has the profile.
+ * @throws {BlobStoreError}
+ */
 export async function readProfile(
   files: ProfileFiles,
   name: string,
@@ -45,7 +50,11 @@ export async function readProfile(
   return { ...profile, ...(endpoint && { endpoint_url: endpoint }) };
 }
 
-/** The SDK reads a file of any size into memory. It deals with all other errors itself. @throws {BlobStoreError} */
+/**
+ * Throws if one of the files is too large, because the SDK reads a file of any size into memory. Other errors are left to the SDK.
+ *
+ * @throws {BlobStoreError}
+ */
 export async function refuseLargeFiles(paths: readonly string[]): Promise<void> {
   for (const path of paths)
     await readSmallFileAsync(path, AWS_FILE_BYTES_MAX).catch((error: unknown) => {

@@ -1,14 +1,14 @@
 import { isForbidden, type Failure } from "./s3-bucket";
 
-/** These come with 403 too, but concern every request. */
-const OF_CREDENTIALS = [
+/** Error codes that also come with 403, but concern every request, not one object. */
+const CREDENTIAL_ERROR_CODES = [
   ...["InvalidAccessKeyId", "SignatureDoesNotMatch", "ExpiredToken", "InvalidToken", "TokenRefreshRequired"],
   ...["InvalidSecurity", "RequestTimeTooSkewed", "AccountProblem", "AllAccessDisabled"],
 ];
 /** Amazon's codes are like `KMS.DisabledException`, and MinIO's like `kms:KeyNotFound`. */
-const OF_KMS = /^kms/i;
-/** A key service that is busy or down says nothing about one key. */
-const PASSING = /throttl|limit|timeout|unavailable|internal/i;
+const KMS_ERROR_CODE = /^kms/i;
+/** Matches the codes of a KMS that is busy or down. They say nothing about one particular key. */
+const TRANSIENT_KMS_ERROR_CODE = /throttl|limit|timeout|unavailable|internal/i;
 
 /**
  * True if a GET has failed for a reason of that object: its permissions, its archive class or its encryption key.
@@ -17,6 +17,6 @@ const PASSING = /throttl|limit|timeout|unavailable|internal/i;
  */
 export function refusesOneObject(error: unknown): boolean {
   const { name = "", $response } = ((error as Error).cause ?? {}) as Partial<Failure>;
-  if (OF_KMS.test(name)) return !PASSING.test(name) && ($response?.statusCode ?? 500) < 500;
-  return name === "InvalidObjectState" || (isForbidden(error) && !OF_CREDENTIALS.includes(name));
+  if (KMS_ERROR_CODE.test(name)) return !TRANSIENT_KMS_ERROR_CODE.test(name) && ($response?.statusCode ?? 500) < 500;
+  return name === "InvalidObjectState" || (isForbidden(error) && !CREDENTIAL_ERROR_CODES.includes(name));
 }

@@ -1,12 +1,12 @@
-/** The failures of one request. Disposing it says that the request has ended. */
+/** The retry status of one request. Dispose of it when the request ends. */
 export interface RequestTrouble extends Disposable {
-  /** An attempt has failed, and another one follows. */
+  /** Records that an attempt failed, and that another one follows. */
   note(reason: string): void;
   /** The request makes progress again. */
   clear(): void;
 }
 
-/** Knows which requests are being retried, and why. */
+/** Tracks which requests are being retried, and why. */
 export class S3Troubles {
   /** In the order of their last failures. */
   readonly #reasons = new Map<RequestTrouble, string>();
@@ -18,11 +18,11 @@ export class S3Troubles {
 
   ofNewRequest(): RequestTrouble {
     const clear = (): void => void this.#reasons.delete(request);
-    const note = (reason: string): void => {
+    const recordFailure = (reason: string): void => {
       clear();
       this.#reasons.set(request, reason);
     };
-    const request: RequestTrouble = { note, clear, [Symbol.dispose]: clear };
+    const request: RequestTrouble = { note: recordFailure, clear, [Symbol.dispose]: clear };
     return request;
   }
 }

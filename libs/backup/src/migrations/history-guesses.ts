@@ -15,44 +15,41 @@ interface Backup {
   readonly label?: object | undefined;
 }
 
-/** The earliest builds name no mark. Returns the mark that counts for their backups, by cluster id: that of the oldest cluster with this id. */
+/** Returns, by cluster id, the lineage nonce (`mark`) to assume for backups of the earliest builds, which store none. It is that of the oldest cluster with this id. */
 export function oldestMarks(
   backups: readonly Backup[],
   running: Lineage | undefined,
 ): Map<bigint, number | undefined> {
-  const marks = new Map<bigint, number | undefined>();
+  const nonces = new Map<bigint, number | undefined>();
   for (const { clusterId, lineage } of backups.toSorted((one, other) => one.createdAt - other.createdAt))
-    if (lineage?.mark !== undefined) marks.getOrInsert(clusterId, lineage.mark);
-  if (running !== undefined) marks.getOrInsert(running.clusterId, running.mark);
-  return marks;
+    if (lineage?.mark !== undefined) nonces.getOrInsert(clusterId, lineage.mark);
+  if (running !== undefined) nonces.getOrInsert(running.clusterId, running.mark);
+  return nonces;
 }
 
 /**
  * Returns the times of the backups that name no branch. They count as backups of the first branch. If that was abandoned, its latest backup
  * isn't the one with the highest revision.
  */
-export function timesWithoutBranch(made: readonly Backup[]): number[] {
-  return made
+export function timesWithoutBranch(backups: readonly Backup[]): number[] {
+  return backups
     .filter(({ branch, label }) => (branch ?? label) === undefined)
     .map(({ createdAt }) => createdAt);
 }
 
 /** Agents and members of earlier builds drop the origin, so the newest backup of a history may lack it. */
-export function firstOriginIn(made: readonly Backup[]): Origin | undefined {
-  return made.find(({ lineage }) => lineage?.origin !== undefined)?.lineage?.origin;
+export function firstOriginIn(backups: readonly Backup[]): Origin | undefined {
+  return backups.find(({ lineage }) => lineage?.origin !== undefined)?.lineage?.origin;
 }
 
-/**
- * A recovery by an earlier build has noted neither its fork nor its time. The successor can't lack what it has overtaken, so the fork is the
- * last backup of `ofAncestor` before the successor began.
- */
+/** Guesses where a successor forked, because a recovery by an earlier build recorded neither its fork nor its time. The guess is the ancestor's last backup before the successor began, provided that the successor has reached that backup's revision. */
 export function guessFork(
   ancestor: Ancestor,
-  ofAncestor: readonly Backup[],
+  ancestorBackups: readonly Backup[],
   successor: { readonly since: number; readonly made: readonly Backup[] },
 ): { readonly index: number; readonly revision: number } | undefined {
   if (ancestor.replacedAt !== undefined) return undefined;
-  const last = ofAncestor.findLast(({ createdAt }) => createdAt < successor.since);
+  const last = ancestorBackups.findLast(({ createdAt }) => createdAt < successor.since);
   if (last === undefined || last.revision > (successor.made.at(-1)?.revision ?? 0)) return undefined;
   return { index: last.appliedIndex, revision: last.revision };
 }

@@ -11,17 +11,17 @@ interface Location<Bucket> {
  * @throws {BlobStoreError}
  */
 export async function openWhereBackupsAre<Bucket extends { readonly place: string }>(
-  location: Location<Bucket>,
+  unopened: Location<Bucket>,
   hasObjects: (open: () => Promise<Bucket>) => Promise<boolean>,
   warn?: (text: string) => void,
 ): Promise<Bucket> {
-  const { place, openEscaped } = location;
-  if (openEscaped === undefined || !(await hasObjects(openEscaped))) return await location.open();
-  if (await hasObjects(() => location.open())) {
+  const { place, openEscaped } = unopened;
+  if (openEscaped === undefined || !(await hasObjects(openEscaped))) return await unopened.open();
+  if (await hasObjects(() => unopened.open())) {
     warn?.(
       `${place} is used, but its escaped form has objects too. To read these, write a space as %2520 in the address`,
     );
-    return await location.open();
+    return await unopened.open();
   }
   const escaped = await openEscaped();
   warn?.(

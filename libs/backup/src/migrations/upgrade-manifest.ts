@@ -16,22 +16,22 @@ export interface HistoryLabel {
 const LABEL = /\+history\.(\d{1,10})\.(\d{1,10})$/;
 
 const count = z.int().nonnegative();
-const chained = z.looseObject({
+const chainManifestSchema = z.looseObject({
   formatVersion: z.literal([1, 2]),
   version: z.string(),
   marks: z.array(z.strictObject({ time: count, revision: count })),
 });
-const streamed = z.looseObject({ formatVersion: z.literal(3), id: z.string(), lineageText: z.string() });
+const streamManifestSchema = z.looseObject({ formatVersion: z.literal(3), id: z.string(), lineageText: z.string() });
 
 /** Returns the JSON of a manifest with today's fields. What is invalid stays as it is, and today's schema refuses it. */
 export function upgradeManifest(json: unknown): { readonly json: unknown; readonly label?: HistoryLabel } {
   const format = (json as { formatVersion?: unknown } | null)?.formatVersion;
-  const piece = format === 3 ? streamed.safeParse(json).data : undefined;
-  if (piece !== undefined) {
-    const { lineageText, ...fields } = piece;
-    return { json: { ...fields, ...historyFieldsIn(lineageText, piece.id) } };
+  const streamFields = format === 3 ? streamManifestSchema.safeParse(json).data : undefined;
+  if (streamFields !== undefined) {
+    const { lineageText, ...fields } = streamFields;
+    return { json: { ...fields, ...historyFieldsIn(lineageText, streamFields.id) } };
   }
-  const fields = format === 1 || format === 2 ? chained.safeParse(json).data : undefined;
+  const fields = format === 1 || format === 2 ? chainManifestSchema.safeParse(json).data : undefined;
   if (fields === undefined) return { json };
   const [, mark, rollbacks] = LABEL.exec(fields.version) ?? [];
   return {

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
+import { withZoneSign } from "@quorate/options";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
-import { withZoneSign } from "@quorate/service";
 import { HANDSHAKE_MS } from "@quorate/tls";
 
 export interface BrokerPlan {

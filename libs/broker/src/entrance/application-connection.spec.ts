@@ -1,7 +1,7 @@
 import { Duplex } from "node:stream";
 import { setImmediate as turn } from "node:timers/promises";
 import { textOf, utf8, VirtualTime } from "@quorate/base";
-import { IncompleteRequests, LargeRequests, NO_PRESSURE } from "@quorate/service";
+import { IncompleteRequests, LargeRequests, NO_PRESSURE } from "@quorate/memory";
 import { ApplicationConnection } from "./application-connection";
 import type { AnswerWriter } from "./gateway-link";
 import { UnreadMessages } from "./unread-messages";

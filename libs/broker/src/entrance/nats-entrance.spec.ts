@@ -4,7 +4,7 @@ import { connect, createServer, type AddressInfo, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { EMPTY_BYTES, systemClock, textOf, utf8 } from "@quorate/base";
-import { SILENT_LOGGER } from "@quorate/service";
+import { SILENT_LOGGER } from "@quorate/telemetry";
 import { startNatsServer, testCertificate, testKey, type NatsServer } from "@quorate/testing";
 import { brokerAccess, loginOf, NatsTransport, type BrokerSettings } from "@quorate/transport-nats";
 import { brokerUsersText, developmentUsersText } from "../config/broker-users";

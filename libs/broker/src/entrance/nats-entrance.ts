@@ -2,19 +2,12 @@ import { randomBytes } from "node:crypto";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { networkInterfaces } from "node:os";
 import { systemClock, systemScheduler } from "@quorate/base";
+import { listenOn } from "@quorate/http-server";
+import { incompleteRequests, LargeRequests, memoryBudget, NO_PRESSURE, processMemory } from "@quorate/memory";
+import { parseListenUrl } from "@quorate/options";
 import { ANONYMOUS_USER, parseJson, type ClusterName } from "@quorate/protocol";
-import {
-  incompleteRequests,
-  LargeRequests,
-  listenOn,
-  logRequestBug,
-  memoryBudget,
-  NO_PRESSURE,
-  parseListenUrl,
-  processMemory,
-  PROCESS_FILES,
-  type Logger,
-} from "@quorate/service";
+import { logRequestBug } from "@quorate/service";
+import { PROCESS_FILES, type Logger } from "@quorate/telemetry";
 import { TlsTermination, withoutMapping, type TlsOptions } from "@quorate/tls";
 import type { ShortWay } from "@quorate/transport";
 import { CHOOSES_BROKER } from "@quorate/transport-nats";

@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { findNatsServer, freePort } from "@quorate/programs";
-import { SILENT_LOGGER } from "@quorate/service";
+import { SILENT_LOGGER } from "@quorate/telemetry";
 import { brokerConfig } from "../config/broker-config";
 import { BrokerProcess } from "../process/broker-process";
 import { NatsEntrance } from "./nats-entrance";

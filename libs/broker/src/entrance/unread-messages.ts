@@ -1,6 +1,6 @@
 import type { Writable } from "node:stream";
 import type { Clock, Instant } from "@quorate/base";
-import type { MemoryPressure } from "@quorate/service";
+import type { MemoryPressure } from "@quorate/memory";
 
 type Client = Pick<Writable, "writableLength" | "destroyed" | "destroy">;
 

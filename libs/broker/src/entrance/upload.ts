@@ -1,11 +1,6 @@
 import { compactLast } from "@quorate/base";
+import type { IncompleteRequest, IncompleteRequests, LargeRequest, LargeRequests } from "@quorate/memory";
 import { hostOf, shareOfSender } from "@quorate/protocol";
-import {
-  type IncompleteRequest,
-  type IncompleteRequests,
-  type LargeRequest,
-  type LargeRequests,
-} from "@quorate/service";
 import type { NatsPipe } from "./nats-pipe";
 
 /**

@@ -1,5 +1,4 @@
-import { certificatesIn } from "@quorate/service";
-import { readNow, readTlsFiles, type TlsFiles } from "@quorate/tls";
+import { certificatesIn, readNow, readTlsFiles, type TlsFiles } from "@quorate/tls";
 
 /** Go skips a block that doesn't begin a line, as after a byte order mark, and knows no trust settings. */
 const UNREADABLE_PEM = /[^\n]-----BEGIN |-----BEGIN TRUSTED /;

@@ -1,4 +1,4 @@
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import type { RoutesPlan } from "../config/broker-config";
 
 /** How the broker of a member reaches the other members' brokers, and they reach it. */

@@ -1,5 +1,7 @@
 import { createServer, type Server, type Socket } from "node:net";
-import { isEncryptedUrl, listenOn, type Logger } from "@quorate/service";
+import { listenOn } from "@quorate/http-server";
+import { isEncryptedUrl } from "@quorate/options";
+import type { Logger } from "@quorate/telemetry";
 import { HANDSHAKE_MS, TlsTermination } from "@quorate/tls";
 import { spokenUrls, type PeerOptions } from "./peer-options";
 import { peerTlsOf } from "./peer-tls";

@@ -1,6 +1,6 @@
 import { connect, isIP, type Socket } from "node:net";
 import { networkInterfaces } from "node:os";
-import { isEncryptedUrl, isLocalUrl, parseListenUrl, socketPathOf } from "@quorate/service";
+import { isEncryptedUrl, isLocalUrl, parseListenUrl, socketPathOf } from "@quorate/options";
 import type { TlsDialer } from "@quorate/tls";
 import type { PeerOptions } from "./peer-options";
 

@@ -1,4 +1,4 @@
-import { createLogger } from "@quorate/service";
+import { createLogger } from "@quorate/telemetry";
 import { brokerTls, directRoutes } from "./direct-routes";
 import type { PeerOptions } from "./peer-options";
 

@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { backgroundClock, everyBeat, type Timer } from "@quorate/base";
-import { isEncryptedUrl, TlsFilesError } from "@quorate/service";
-import { TlsFileWatch } from "@quorate/tls";
+import { isEncryptedUrl } from "@quorate/options";
+import { TlsFilesError, TlsFileWatch } from "@quorate/tls";
 import type { BrokerTls } from "../config/broker-config";
 import { whyBrokerCannotRead } from "./broker-readable";
 import type { BrokerRoutes, RoutesDependencies, RoutesOptions, RunningBroker } from "./broker-routes";

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import { isEncryptedUrl } from "@quorate/service";
+import { isEncryptedUrl } from "@quorate/options";
 import { startTimer, type Timer } from "@quorate/base";
 import type { TlsDialer } from "@quorate/tls";
 import { dialPeer } from "./dial-peer";

@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import { isEncryptedUrl, isLocalUrl, parseListenUrl, socketPathOf } from "@quorate/service";
+import { isEncryptedUrl, isLocalUrl, parseListenUrl, socketPathOf } from "@quorate/options";
 
 /** The options of a member for connections to the other members, by etcd's names. */
 export interface PeerOptions {

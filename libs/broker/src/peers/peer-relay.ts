@@ -1,6 +1,8 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { messageOf } from "@quorate/base";
-import { PROCESS_FILES, isEncryptedUrl, listenOn } from "@quorate/service";
+import { listenOn } from "@quorate/http-server";
+import { isEncryptedUrl } from "@quorate/options";
+import { PROCESS_FILES } from "@quorate/telemetry";
 import { TlsTermination, type TlsOptions } from "@quorate/tls";
 import type { RoutesDependencies } from "./broker-routes";
 import { dialPeer, type PeerCaller } from "./dial-peer";

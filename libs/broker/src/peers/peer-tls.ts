@@ -1,13 +1,14 @@
 import type { X509Certificate } from "node:crypto";
+import { tlsOptionsOf } from "@quorate/options";
 import {
   certificatesIn,
   readTlsFiles,
   TlsDialer,
   TlsFilesError,
+  type TlsFlags,
   type TlsGuardDependencies,
   type TlsOptions,
 } from "@quorate/tls";
-import { tlsOptionsOf, type TlsFlags } from "@quorate/service";
 import { peerUrlsWithoutCertificates, usesGeneratedCertificates, type PeerOptions } from "./peer-options";
 
 export const PEER_FLAGS: TlsFlags = {

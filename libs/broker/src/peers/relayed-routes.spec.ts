@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { connect, createServer, type ConnectionOptions, type Server, type TLSSocket } from "node:tls";
-import { SILENT_LOGGER } from "@quorate/service";
+import { SILENT_LOGGER } from "@quorate/telemetry";
 import { testCertificate, testKey } from "@quorate/testing";
 import { freePort } from "@quorate/programs";
 import { issueCertificate } from "@quorate/tls";

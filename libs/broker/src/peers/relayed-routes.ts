@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { isEncryptedUrl, socketPathOf } from "@quorate/service";
+import { isEncryptedUrl, socketPathOf } from "@quorate/options";
 import { PortReservations } from "@quorate/programs";
 import type { BrokerRoutes, RoutesDependencies, RoutesOptions, RunningBroker } from "./broker-routes";
 import { LoopbackTls } from "./loopback-tls";

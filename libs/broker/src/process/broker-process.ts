@@ -1,6 +1,8 @@
 import { startTimer } from "@quorate/base";
+import type { MemoryBudget } from "@quorate/memory";
 import { RestartPolicy, SupervisedProcess } from "@quorate/programs";
-import { OWN_BROKER_PINGS, type Logger, type MemoryBudget } from "@quorate/service";
+import { OWN_BROKER_PINGS } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import { BrokerWatchdog } from "./broker-watchdog";
 import { RouteProblems } from "./route-problems";
 

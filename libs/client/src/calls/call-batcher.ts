@@ -109,10 +109,10 @@ export class CallBatcher {
     const timeoutMs = batch.reduce((longest, { call }) => Math.max(longest, call.remainingMs), 0);
     const session = this.login?.session ?? ANONYMOUS;
     const isWrite = batch.some(({ call }) => call.writes);
-    const stamp = isWrite ? this.stamper.stamp(batch.some(({ place }) => place?.hasEarlier)) : undefined;
-    for (const { call } of batch) call.markSent(session, stamp);
+    const sequenceHeader = isWrite ? this.stamper.stamp(batch.some(({ place }) => place?.hasEarlier)) : undefined;
+    for (const { call } of batch) call.markSent(session, sequenceHeader);
     const headers = headersOf(session, batch[0]!.headers, sharedTraceparent);
-    const message = { subject: this.subject, payload, timeoutMs, headers, isWrite, stamp };
+    const message = { subject: this.subject, payload, timeoutMs, headers, isWrite, stamp: sequenceHeader };
     attempt(this.transport, message, (result) => this.#settleAll(batch, result));
   }
 
@@ -129,7 +129,7 @@ export class CallBatcher {
       if (place?.hasEarlier === true && (place.isOvertaken || mayHaveHadEffect(answers[index])))
         place.overtakeEarlier();
     }
-    batch.forEach(({ call }, index) => call.settle(toAttemptResult(answers[index])));
+    batch.forEach(({ call }, index) => call.settle(batchItemResult(answers[index])));
   }
 }
 
@@ -145,7 +145,7 @@ function mayHaveHadEffect(answer: BatchAnswer | undefined): boolean {
   return answer === undefined || answer.ok || answer.unknownOutcome;
 }
 
-function toAttemptResult(answer: BatchAnswer | undefined): AttemptResult {
+function batchItemResult(answer: BatchAnswer | undefined): AttemptResult {
   if (answer === undefined) return failed("INTERNAL", "Cannot read the gateway's answer", true);
   if (answer.ok) return { kind: "ok", payload: answer.bytes };
   return failed(errorCodeOf(answer.code), answer.message, answer.unknownOutcome, answer);

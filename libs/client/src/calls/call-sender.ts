@@ -27,7 +27,7 @@ export interface CallSenderOptions {
   readonly subjects: PublicSubjects;
   /** The timeout of calls that have none of their own, in milliseconds. */
   readonly timeoutMs: number;
-  /** Calls that may be pending. One more is refused. */
+  /** The most calls that may be pending. Further calls are rejected. */
   readonly pendingCallsMax: number;
   /** The header with the name of the client. */
   readonly named?: Headers | undefined;
@@ -37,46 +37,48 @@ export interface CallSenderDependencies {
   readonly transport: Pick<ClientTransport, "request">;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** `undefined`: the client has no credentials. */
+  /** The login state. `undefined` if the client has no credentials. */
   readonly login?: RequestLogin | undefined;
   readonly spans: ClientSpans;
   readonly policy: CallPolicy;
-  /** Gets one answer of each batch, which tells the id and the revision of the store. */
+  /** Called with one response of each batch. Its header has the cluster id and the store's revision. */
   readonly answered: (response: Uint8Array) => void;
   readonly isClosed: () => boolean;
-  /** Returns what a write that begins now must wait for, if anything. */
+  /** Returns a promise that a new write must wait for before it is sent, or `undefined` if there is none. */
   readonly beforeWrite: () => Promise<void> | undefined;
 }
 
+/** Describes one call: how it is scheduled, what it writes, and how its response is decoded. */
 export interface Call<T> extends Pick<PendingCallOptions<T>, "writes" | "decode">, CallKind {
+  /** True if the response doesn't start with a `ResponseHeader`. */
   readonly isHeaderless?: boolean;
-  /** It doesn't wait behind the application's calls, because locks depend on it. If it has no lane, `pendingCallsMax` doesn't apply either. */
+  /** An urgent call doesn't queue behind the application's calls, because locks depend on it. If no concurrency limiter (`Lane`) applies to it, `pendingCallsMax` doesn't either. */
   readonly isUrgent?: boolean;
-  /** Returns the keys that it may write. It leaves after the earlier writes of these keys. */
+  /** Returns the keys that the call may write. It is sent after the earlier writes of these keys. */
   readonly written?: () => readonly WrittenKeys[];
 }
 
-/** Sends a call that has its turn. */
+/** The size of a request, and the function that sends it once the call may proceed. */
 interface Transmission {
   readonly bytes: number;
-  readonly transmit: (call: PendingCall<unknown>, place: WritePlace | undefined) => void;
+  readonly transmit: (call: PendingCall<unknown>, orderedWrite: WritePlace | undefined) => void;
 }
 
-const BEHIND_EARLIER_WRITE = "it has waited for an earlier write of the same key";
-const OVERTAKEN =
+const WAITED_FOR_EARLIER_WRITE = "it has waited for an earlier write of the same key";
+const SUPERSEDED_MESSAGE =
   "the write was refused at first, and a later write of the same key may have taken effect since";
 
-/** Sends calls, in the batch of their turn or alone, when the policy lets them go. */
+/** Sends calls when the call policy allows it: alone, or in one batch with the other calls of this event loop turn. */
 export class CallSender {
   readonly #options: CallSenderOptions;
   readonly #dependencies: CallSenderDependencies;
   readonly #batcher: CallBatcher;
-  readonly #stamper = new WriteStamper();
-  readonly #order = new WriteOrder();
-  /** The operation of each subject that was called. */
-  readonly #operations = new Map<string, string>();
-  readonly #namedForLeader: Headers;
-  #pending = 0;
+  readonly #sequencer = new WriteStamper();
+  readonly #writeOrder = new WriteOrder();
+  /** Caches the operation name for each subject that was called. */
+  readonly #operationsBySubject = new Map<string, string>();
+  readonly #requireLeaderHeaders: Headers;
+  #pendingCount = 0;
 
   constructor(options: CallSenderOptions, dependencies: CallSenderDependencies) {
     this.#options = options;
@@ -87,28 +89,28 @@ export class CallSender {
       transport,
       scheduler,
       answered,
-      this.#stamper,
+      this.#sequencer,
       login,
     );
-    this.#namedForLeader = { ...options.named, ...NEEDS_LEADER };
+    this.#requireLeaderHeaders = { ...options.named, ...NEEDS_LEADER };
   }
 
-  /** Gives a write of several steps its place now. `write` must pass the options that it gets on to each step. */
+  /** Runs a write of several steps, and reserves its position in the write order now. `write` must pass the options that it receives to each step. */
   async inOrder<T, Options extends object>(
-    written: WrittenKeys,
+    keys: WrittenKeys,
     options: Options & OrderOptions,
     write: (options: Options & OrderOptions) => Promise<T>,
   ): Promise<T> {
     if (options[WRITE_PLACE] !== undefined) return write(options);
-    const place = this.#order.enter([written]);
+    const orderedWrite = this.#writeOrder.enter([keys]);
     try {
-      return await write({ ...options, [WRITE_PLACE]: place });
+      return await write({ ...options, [WRITE_PLACE]: orderedWrite });
     } finally {
-      place.end();
+      orderedWrite.end();
     }
   }
 
-  /** Sends a call in a batch of this turn. */
+  /** Sends a call in a batch with the other calls of this event loop turn. */
   batched<T>(
     request: BatchCall,
     call: Call<T> & { readonly waitsFor: WaitsFor },
@@ -118,25 +120,25 @@ export class CallSender {
     const trace = this.#dependencies.spans.startCall(operation, request);
     const { waitsFor } = call;
     const headers = this.#headersOf(call);
-    return this.#startIn(trace, call, options, {
+    return this.#startInSpan(trace, call, options, {
       bytes: request.bytes.length,
-      transmit: (pending, place) =>
-        this.#batcher.add({ call: pending, request, waitsFor, headers, trace, place }),
+      transmit: (pending, orderedWrite) =>
+        this.#batcher.add({ call: pending, request, waitsFor, headers, trace, place: orderedWrite }),
     });
   }
 
   /** Sends a call in a message of its own. */
   single<T>(subject: string, request: Uint8Array, call: Call<T>, options: CallOptions): Promise<T> {
-    const operation = this.#operationAt(subject);
+    const operation = this.#operationForSubject(subject);
     const trace = this.#dependencies.spans.startCall(operation);
-    // Not all answers of Quorate's own operations begin with a revision.
-    const described =
+    // Not all responses of Quorate's own operations start with a header that has a revision.
+    const tracedCall =
       trace === undefined ? call : { ...call, isHeaderless: operation.startsWith("quorate.") };
     const transmit = (pending: PendingCall<unknown>): void => {
       const { transport, login } = this.#dependencies;
       const session = login?.session ?? ANONYMOUS;
-      const stamp = call.writes ? this.#stamper.stamp(false) : undefined;
-      pending.markSent(session, stamp);
+      const sequenceHeader = call.writes ? this.#sequencer.stamp(false) : undefined;
+      pending.markSent(session, sequenceHeader);
       const headers = headersOf(session, this.#headersOf(call), trace?.traceparent);
       const message = {
         subject,
@@ -144,36 +146,36 @@ export class CallSender {
         timeoutMs: pending.remainingMs,
         headers,
         isWrite: call.writes,
-        stamp,
+        stamp: sequenceHeader,
       };
       attempt(transport, message, (result) => pending.settle(result));
     };
-    return this.#startIn(trace, described, options, { bytes: request.length, transmit });
+    return this.#startInSpan(trace, tracedCall, options, { bytes: request.length, transmit });
   }
 
   #headersOf(kind: CallKind): Headers | undefined {
-    return this.#dependencies.policy.waitsHereForLeader(kind) ? this.#namedForLeader : this.#options.named;
+    return this.#dependencies.policy.waitsHereForLeader(kind) ? this.#requireLeaderHeaders : this.#options.named;
   }
 
-  #operationAt(subject: string): string {
-    if (!this.#operations.has(subject))
-      this.#operations.set(subject, operationAt(subject.split(".").slice(-2).join(".")) ?? subject);
-    return this.#operations.get(subject)!;
+  #operationForSubject(subject: string): string {
+    if (!this.#operationsBySubject.has(subject))
+      this.#operationsBySubject.set(subject, operationAt(subject.split(".").slice(-2).join(".")) ?? subject);
+    return this.#operationsBySubject.get(subject)!;
   }
 
-  /** One span covers all attempts of a call. */
-  #startIn<T>(
+  /** Starts a call, inside `span` if that is recording. One span covers all attempts of a call. */
+  #startInSpan<T>(
     span: ClientSpan | undefined,
     call: Call<T>,
     options: CallOptions,
     transmission: Transmission,
   ): Promise<T> {
     return span?.isRecording === true
-      ? this.#record(span, call, options, transmission)
+      ? this.#startRecorded(span, call, options, transmission)
       : this.#start(call, options, transmission);
   }
 
-  #record<T>(span: ClientSpan, call: Call<T>, options: CallOptions, transmission: Transmission): Promise<T> {
+  #startRecorded<T>(span: ClientSpan, call: Call<T>, options: CallOptions, transmission: Transmission): Promise<T> {
     const decode = (payload: Uint8Array): T => {
       if (call.isHeaderless !== true)
         span.set(
@@ -182,8 +184,8 @@ export class CallSender {
         );
       return call.decode(payload);
     };
-    const identify = (): void => span.set("user.name", this.#dependencies.login?.user);
-    return span.until(this.#start({ ...call, decode }, options, transmission).finally(identify));
+    const recordUser = (): void => span.set("user.name", this.#dependencies.login?.user);
+    return span.until(this.#start({ ...call, decode }, options, transmission).finally(recordUser));
   }
 
   #start<T>(
@@ -193,18 +195,18 @@ export class CallSender {
   ): Promise<T> {
     const { writes, decode, waitsFor, needsLeader, isUrgent = false } = kind;
     const { signal, onHeader, timeoutMs = this.#options.timeoutMs, [LOST_AFTER_MS]: lostAfterMs } = options;
-    if (this.#pending >= this.#options.pendingCallsMax && !(isUrgent && waitsFor === undefined)) {
-      const message = `too many calls at once: ${this.#pending} have not been answered yet`;
+    if (this.#pendingCount >= this.#options.pendingCallsMax && !(isUrgent && waitsFor === undefined)) {
+      const message = `too many calls at once: ${this.#pendingCount} have not been answered yet`;
       return Promise.reject(new QuorateError("RESOURCE_EXHAUSTED", message, "definite"));
     }
-    this.#pending += 1;
-    const ownPlace =
-      options[WRITE_PLACE] === undefined ? this.#placeOf(kind, lostAfterMs !== undefined) : undefined;
-    // The steps of a write may also read.
-    const place = writes ? (options[WRITE_PLACE] ?? ownPlace) : undefined;
+    this.#pendingCount += 1;
+    const ownOrderedWrite =
+      options[WRITE_PLACE] === undefined ? this.#enterWriteOrder(kind, lostAfterMs !== undefined) : undefined;
+    // A step of a multi-step write may be a read, which needs no position in the write order.
+    const orderedWrite = writes ? (options[WRITE_PLACE] ?? ownOrderedWrite) : undefined;
     const finished = (): void => {
-      this.#pending -= 1;
-      ownPlace?.end();
+      this.#pendingCount -= 1;
+      ownOrderedWrite?.end();
     };
     const withHeader = (payload: Uint8Array): T => {
       const result = decode(payload);
@@ -212,26 +214,26 @@ export class CallSender {
       return result;
     };
     const { clock, login, policy, isClosed, beforeWrite } = this.#dependencies;
-    const lane = policy.laneOf(kind);
+    const limiter = policy.laneOf(kind);
     const isStep = isUrgent || lostAfterMs !== undefined;
-    const enterLane = (call: PendingCall<unknown>): void => {
-      if (lane === undefined) return transmission.transmit(call, place);
+    const enterLimiter = (call: PendingCall<unknown>): void => {
+      if (limiter === undefined) return transmission.transmit(call, orderedWrite);
       const entry = {
         call,
         bytes: transmission.bytes,
         isStep,
-        send: () => transmission.transmit(call, place),
+        send: () => transmission.transmit(call, orderedWrite),
       };
-      if (lane.add(entry)) call.markWaiting(lane.isPaused ? "etcdserver: no leader" : BEHIND_OTHERS);
+      if (limiter.add(entry)) call.markWaiting(limiter.isPaused ? "etcdserver: no leader" : BEHIND_OTHERS);
     };
     const transmit = (call: PendingCall<unknown>): void => {
-      if (place?.isOvertaken === true) return call.settle(failed("ABORTED", OVERTAKEN, false));
-      if (place?.hasEarlier !== true) return enterLane(call);
-      call.markWaiting(BEHIND_EARLIER_WRITE);
-      place.whenDue(() => {
+      if (orderedWrite?.isOvertaken === true) return call.settle(failed("ABORTED", SUPERSEDED_MESSAGE, false));
+      if (orderedWrite?.hasEarlier !== true) return enterLimiter(call);
+      call.markWaiting(WAITED_FOR_EARLIER_WRITE);
+      orderedWrite.whenDue(() => {
         if (isClosed()) call.settle(failed("CANCELLED", "the client was closed", false));
-        else if (lane?.hasTimeFor(call) === false) call.expire();
-        else if (!call.isDone) enterLane(call);
+        else if (limiter?.hasTimeFor(call) === false) call.expire();
+        else if (!call.isDone) enterLimiter(call);
       });
     };
     const send = (call: PendingCall<unknown>): void => {
@@ -239,13 +241,13 @@ export class CallSender {
       else if (!call.isDone) transmit(call);
     };
     let ready = writes ? beforeWrite() : undefined;
-    ready?.catch(() => undefined); // an aborted call never looks at it
+    ready?.catch(() => undefined); // avoids an unhandled rejection if the call is aborted
     const sendWhenReady = (call: PendingCall<unknown>): void => {
       if (ready === undefined) return send(call);
       ready.then(
         () => {
           ready = undefined;
-          // The call was made before the client was closed, if that has happened.
+          // Send it even if the client has been closed since: the call was made before that.
           if (!call.isDone) transmit(call);
         },
         (error: unknown) => {
@@ -259,13 +261,13 @@ export class CallSender {
     };
     return new PendingCall(
       { writes, decode: withHeader, timeoutMs, lostAfterMs, signal, waitsFor, needsLeader },
-      { clock, login, policy, stamper: this.#stamper, transmit: sendWhenReady, finished },
+      { clock, login, policy, stamper: this.#sequencer, transmit: sendWhenReady, finished },
     ).promise;
   }
 
-  /** No write waits for a step of the library. Its conditions protect it, and the commits on a hot key must overlap. */
-  #placeOf({ written }: Call<unknown>, isStep: boolean): WritePlace | undefined {
-    if (written === undefined || (isStep && this.#order.isEmpty)) return undefined;
-    return this.#order.enter(written(), !isStep);
+  /** Enters a call into the write order. Later writes don't wait for an internal step of a recipe or transaction: its conditions protect it, and commits on a hot key must overlap. */
+  #enterWriteOrder({ written }: Call<unknown>, isStep: boolean): WritePlace | undefined {
+    if (written === undefined || (isStep && this.#writeOrder.isEmpty)) return undefined;
+    return this.#writeOrder.enter(written(), !isStep);
   }
 }

@@ -24,13 +24,13 @@ export interface ClientSpansOptions {
   readonly traceErrors?: boolean | undefined;
 }
 
-/** A span has at most so many bytes of a key. */
+/** The most bytes of a key that a span records. */
 const KEY_BYTES_MAX = 1024;
 const STATUS_ERROR = 2;
-/** A span has at most so many characters of an error's message, and of its stack. */
+/** The most characters of an error's message, and of its stack, that a span records. */
 const ERROR_CHARACTERS_MAX = 4000;
 
-/** True within the library's own loops. */
+/** True inside the library's background loops, such as lease renewal. */
 const IS_IN_BACKGROUND = new AsyncLocalStorage<boolean>();
 
 /**
@@ -38,83 +38,92 @@ const IS_IN_BACKGROUND = new AsyncLocalStorage<boolean>();
  * the application has neither a tracer nor a trace. No method throws, whatever the application's tracer does.
  */
 export class ClientSpans {
-  /** By operation. A call outside a trace needs this for the sampler, even if it then gets no span. */
-  readonly #starts = new Map<string, SpanStart>();
+  /** Caches the span name and attributes of each operation. The sampler needs them for a call outside a trace, even if that call then gets no span. */
+  readonly #spanStarts = new Map<string, SpanStart>();
 
   constructor(private readonly options: ClientSpansOptions) {}
 
-  /** Returns the trace context of the code that calls, also if it is not sampled: the cluster must follow that decision too. */
+  /** Returns the caller's trace context, even if it is not sampled: the cluster must follow that sampling decision too. */
   context(): string | undefined {
     const { traceparent } = this.options;
     if (traceparent === undefined) return quietly(activeTraceparent);
-    const given = quietly(traceparent);
-    return typeof given === "string" && TRACEPARENT.test(given) ? given : undefined;
+    const context = quietly(traceparent);
+    return typeof context === "string" && TRACEPARENT.test(context) ? context : undefined;
   }
 
-  /**
-   * Begins work that goes on for ever, such as renewals, or a worker's search for jobs. Its calls have no spans, and don't fill the sampled trace
-   * in which it began.
-   */
+  /** Starts long-running background work, such as lease renewals or a worker's search for jobs. Its calls get no spans, so they don't flood the sampled trace in which it started. */
   inBackground<T>(work: () => T): T {
     return IS_IN_BACKGROUND.run(true, work);
   }
 
-  /** Calls the application from such work. */
+  /** Runs application code from inside background work, with spans enabled again. */
   inForeground<T>(work: () => T): T {
     return IS_IN_BACKGROUND.run(false, work);
   }
 
-  /** @param operation `etcdserverpb.KV/Put` */
+  /**
+   * Starts the span of a call.
+   *
+   * @param operation Such as `etcdserverpb.KV/Put`.
+   */
   startCall(operation: string, request?: BatchCall): ClientSpan | undefined {
     const parent = this.context();
-    if (IS_IN_BACKGROUND.getStore() === true) return isSampled(parent) ? undefined : passing(parent);
-    if (!this.#makesSpan(parent)) return passing(parent);
-    const span = started(this.#starts.get(operation) ?? this.#describe(operation), parent);
+    if (IS_IN_BACKGROUND.getStore() === true) return isSampled(parent) ? undefined : passThroughSpan(parent);
+    if (!this.#shouldCreateSpan(parent)) return passThroughSpan(parent);
+    const span = startClientSpan(this.#spanStarts.get(operation) ?? this.#createSpanStart(operation), parent);
     if (span !== undefined && request !== undefined) this.nameKey(span, request);
     return span;
   }
 
   startAdd(queue: string): ClientSpan | undefined {
     const parent = this.context();
-    if (!this.#makesSpan(parent)) return passing(parent);
-    return started(
-      { name: `add ${queue}`, kind: "producer", attributes: messaging(queue, "add", "send") },
+    if (!this.#shouldCreateSpan(parent)) return passThroughSpan(parent);
+    return startClientSpan(
+      { name: `add ${queue}`, kind: "producer", attributes: messagingAttributes(queue, "add", "send") },
       parent,
     );
   }
 
-  /** @param cause The trace context of the job's `add`. */
+  /**
+   * Starts the span in which a worker processes a job.
+   *
+   * @param cause The trace context of the job's `add`.
+   */
   startRun(queue: string, cause: string | undefined): ClientSpan | undefined {
-    if (!this.#makesSpan(cause)) return passing(cause);
-    const attributes = messaging(queue, "process", "process");
-    return started(
+    if (!this.#shouldCreateSpan(cause)) return passThroughSpan(cause);
+    const attributes = messagingAttributes(queue, "process", "process");
+    return startClientSpan(
       { name: `process ${queue}`, kind: "consumer", attributes, cause },
       cause,
       this.options.traceErrors,
     );
   }
 
-  /** @param about A request, or its key. */
+  /**
+   * Records the key in the span, if `traceKeys` is set.
+   *
+   * @param about A request, or its key.
+   */
   nameKey(span: ClientSpan, about: BatchCall | Uint8Array): void {
-    if (this.options.traceKeys === true && span.isRecording) span.set("quorate.key", keyOf(about));
+    if (this.options.traceKeys === true && span.isRecording) span.set("quorate.key", formatKeyAttribute(about));
   }
 
-  /** An id that the application has chosen tells as much as a key. So by default a span has only the part that the library has made. */
+  /** Records a job's id in the span. An id that the application chose is as sensitive as a key, so by default only the part that the library generated is recorded. */
   nameJob(span: ClientSpan | undefined, storedId: string, id: string): void {
     span?.set("messaging.message.id", this.options.traceKeys === true ? id : storedId.split("~", 1)[0]);
   }
 
-  #describe(operation: string): SpanStart {
+  #createSpanStart(operation: string): SpanStart {
     const { cluster } = this.options;
     const name = spanNameOf(operation);
     const attributes = { "db.system.name": "quorate", "db.namespace": cluster, "db.operation.name": name };
     const start = { name: `${name} ${cluster}`, kind: "client", attributes } as const;
-    this.#starts.set(operation, start);
+    this.#spanStarts.set(operation, start);
     return start;
   }
 
-  /** The option `traceparent` means that another tracer than OpenTelemetry has the trace. */
-  #makesSpan(parent: string | undefined): boolean {
+  /** Returns whether to create a span. If the option `traceparent` is set, the application uses a tracer other than OpenTelemetry. */
+  #shouldCreateSpan(parent: string | undefined): boolean {
     return (
       this.options.traceparent === undefined && hasTracer() && (parent === undefined || isSampled(parent))
     );
@@ -123,21 +132,21 @@ export class ClientSpans {
 
 /** A step of the client in a trace. Without a span of its own, it only passes on the context of its parent. */
 export class ClientSpan {
-  #isOver = false;
+  #hasEnded = false;
 
   constructor(
-    /** The context for what this step causes. */
+    /** The trace context to propagate to the work that this step causes. */
     readonly traceparent: string,
     private readonly span?: Span,
-    /** Whether {@link recordError} may tell the message. */
+    /** Whether {@link recordError} may include the error's message. */
     private readonly showsMessages = false,
   ) {}
 
   get isRecording(): boolean {
-    return this.span !== undefined && !this.#isOver;
+    return this.span !== undefined && !this.#hasEnded;
   }
 
-  /** An empty text and 0 mean that the value is unknown. */
+  /** Sets an attribute. An empty string and 0 mean that the value is unknown, and are skipped. */
   set(name: string, value: string | number | undefined): void {
     if (value && this.isRecording) quietly(() => this.span!.setAttribute(name, value));
   }
@@ -164,18 +173,18 @@ export class ClientSpan {
     }
   }
 
-  /** Adds the event `exception`. By default it has the error's type and the lines of code, because a message may quote a payload. */
+  /** Adds the event `exception`. By default it has only the error's type and stack frames, because a message may quote a payload. */
   recordError(error: unknown): void {
     if (!this.isRecording) return;
     quietly(() => {
       const { name = "_OTHER", message, stack = "" }: Partial<Error> = error instanceof Error ? error : {};
-      const shown = this.showsMessages && {
+      const messageAttribute = this.showsMessages && {
         "exception.message": (message ?? String(error)).slice(0, ERROR_CHARACTERS_MAX),
       };
-      const lines = this.showsMessages ? stack : framesOf(stack, message);
+      const lines = this.showsMessages ? stack : stackFrames(stack, message);
       this.span!.addEvent("exception", {
         "exception.type": name,
-        ...shown,
+        ...messageAttribute,
         ...(lines !== "" && { "exception.stacktrace": lines.slice(0, ERROR_CHARACTERS_MAX) }),
       });
     });
@@ -192,12 +201,12 @@ export class ClientSpan {
     this.end(type ?? "_OTHER");
   }
 
-  /** Only the first end counts. */
+  /** Ends the span. Later calls do nothing. */
   end(errorType?: string): void {
     const { span } = this;
-    if (span === undefined || this.#isOver) return;
+    if (span === undefined || this.#hasEnded) return;
     this.set("error.type", errorType);
-    this.#isOver = true;
+    this.#hasEnded = true;
     quietly(() => {
       if (errorType !== undefined) span.setStatus({ code: STATUS_ERROR });
       span.end();
@@ -206,23 +215,23 @@ export class ClientSpan {
 }
 
 /** Returns a stack trace without the message at its head, which may itself have lines that look like frames. */
-function framesOf(stack: string, message = ""): string {
+function stackFrames(stack: string, message = ""): string {
   const lines = stack.replace(`: ${message}`, "").split("\n");
   return lines.filter((line) => line.startsWith("    at ")).join("\n");
 }
 
-function passing(parent: string | undefined): ClientSpan | undefined {
+function passThroughSpan(parent: string | undefined): ClientSpan | undefined {
   return parent === undefined ? undefined : new ClientSpan(parent);
 }
 
-function started(
+function startClientSpan(
   start: SpanStart,
   parent: string | undefined,
   showsMessages?: boolean,
 ): ClientSpan | undefined {
   const span = quietly(() => startSpan(start));
   const traceparent = quietly(() => traceparentOf(span));
-  if (traceparent === undefined) return passing(parent);
+  if (traceparent === undefined) return passThroughSpan(parent);
   return new ClientSpan(
     traceparent,
     quietly(() => span!.isRecording()) === true ? span : undefined,
@@ -230,7 +239,7 @@ function started(
   );
 }
 
-function messaging(queue: string, name: string, type: string): Attributes {
+function messagingAttributes(queue: string, name: string, type: string): Attributes {
   return {
     "messaging.system.name": "quorate",
     "messaging.destination.name": queue,
@@ -239,7 +248,7 @@ function messaging(queue: string, name: string, type: string): Attributes {
   };
 }
 
-function keyOf(about: BatchCall | Uint8Array): string | undefined {
+function formatKeyAttribute(about: BatchCall | Uint8Array): string | undefined {
   const key = "kind" in about ? quietly(() => firstKeyOf(about)) : about;
   return key == null ? undefined : keyText(key.subarray(0, KEY_BYTES_MAX));
 }

@@ -11,24 +11,25 @@ export type WatchStream = Pick<
 >;
 
 export interface WatchListener {
-  /** Gets all items once and in order. It must call `consumed(delivery)` at once or later. */
+  /** Receives all items exactly once and in order. It must call `consumed(delivery)`, at once or later. */
   readonly receive: (items: readonly WatchItem[], delivery: number, traces?: RevisionTraces) => void;
-  /** Called once if the cluster refuses the watch. Nothing follows. */
+  /** Called once if the cluster rejects the watch. No callback follows. */
   readonly failed: (error: Error) => void;
-  /** Called once if the store was restored or replaced, with the revision of the new one. Nothing follows. */
+  /** Called once if the store was restored or replaced, with the new store's revision. No callback follows. */
   readonly restored: (revision: number) => void;
-  /** Called when nobody has served the watch for some seconds. It goes on trying. */
+  /** Called when no server has served the watch for some seconds. The stream keeps retrying. */
   readonly interrupted?: (() => void) | undefined;
-  /**
-   * True if the listener takes progress as proof that it has all past events. A fan-out always guarantees that. At a client address the
-   * server may be an old etcd, where the guarantee costs more.
-   */
+  /** True if the listener treats a progress notification as proof that it has all past events. A fan-out always guarantees that. Behind a client URL the server may be an old etcd, where the guarantee costs more. */
   readonly needsReliableProgress?: boolean | undefined;
 }
 
-/** A connection to a client address of the cluster, without a broker. Requests have the same subjects and answers as on one. */
+/** A direct connection to a client URL of the cluster, without a broker. Requests have the same subjects and responses as through a broker. */
 export interface EndpointConnection extends Pick<Transport, "request"> {
-  /** @param login Gives the stream its token. `undefined`: the client has no credentials. */
+  /**
+   * Opens a watch stream.
+   *
+   * @param login Supplies the stream's auth token. `undefined` if the client has no credentials.
+   */
   openWatch(listener: WatchListener, login?: RequestLogin): WatchStream;
 }
 

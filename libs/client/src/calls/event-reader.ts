@@ -1,8 +1,8 @@
-/** Answers the `next` calls of a loop over events. The owner keeps the events, and tells when more have come. */
+/** Implements `next` of an async iterator over events. The owner buffers the events, and calls `wake` when new ones arrive. */
 export class EventReader<T> {
-  #waiting: PromiseWithResolvers<IteratorResult<T, undefined>> | undefined;
+  #pendingNext: PromiseWithResolvers<IteratorResult<T, undefined>> | undefined;
   #isEnded = false;
-  /** The error of the end, until it has been thrown. Later calls report a normal end. */
+  /** The error that ended the iteration, until it has been thrown. Later calls report a normal end. */
   #error: Error | undefined;
 
   /** @param take Removes and returns the owner's next event, if there is one. */
@@ -15,17 +15,17 @@ export class EventReader<T> {
   next(): Promise<IteratorResult<T, undefined>> {
     const event = this.take();
     if (event !== undefined) return Promise.resolve({ done: false, value: event });
-    const { promise } = (this.#waiting ??= Promise.withResolvers());
+    const { promise } = (this.#pendingNext ??= Promise.withResolvers());
     if (this.#isEnded) this.#reportEnd();
     return promise;
   }
 
-  /** Gives the next event to a call that waits. */
+  /** Resolves a pending `next` call with the next event, if there is one. */
   wake(): void {
-    const event = this.#waiting === undefined ? undefined : this.take();
+    const event = this.#pendingNext === undefined ? undefined : this.take();
     if (event === undefined) return;
-    this.#waiting?.resolve({ done: false, value: event });
-    this.#waiting = undefined;
+    this.#pendingNext?.resolve({ done: false, value: event });
+    this.#pendingNext = undefined;
   }
 
   /** Ends the loop after the events that the owner still has. */
@@ -36,9 +36,9 @@ export class EventReader<T> {
   }
 
   #reportEnd(): void {
-    if (this.#waiting === undefined) return;
-    if (this.#error === undefined) this.#waiting.resolve({ done: true, value: undefined });
-    else this.#waiting.reject(this.#error);
-    this.#waiting = this.#error = undefined;
+    if (this.#pendingNext === undefined) return;
+    if (this.#error === undefined) this.#pendingNext.resolve({ done: true, value: undefined });
+    else this.#pendingNext.reject(this.#error);
+    this.#pendingNext = this.#error = undefined;
   }
 }

@@ -11,9 +11,9 @@ export interface HealthCheckOptions {
   readonly named?: Headers | undefined;
 }
 
-const NO_LEASE = etcdserverpb.LeaseKeepAliveRequest.encode({}).finish();
-/** These count as success, because a gateway asks the quorum before it refuses a user. */
-const REFUSALS_OF_USER: readonly QuorateErrorCode[] = [
+const EMPTY_KEEP_ALIVE_REQUEST = etcdserverpb.LeaseKeepAliveRequest.encode({}).finish();
+/** Auth failures count as a healthy result, because a gateway confirms with a quorum before it rejects a user. */
+const AUTH_FAILURE_CODES: readonly QuorateErrorCode[] = [
   "UNAUTHENTICATED",
   "INVALID_ARGUMENT",
   "PERMISSION_DENIED",
@@ -28,8 +28,8 @@ export function healthCheckOf(
   return ({ checks, isPrivate }, { timeoutMs, waitsForLeader }, done) => {
     const session = (isPrivate() ? login?.session : undefined) ?? ANONYMOUS;
     const headers = { ...headersOf(session, named), ...(!waitsForLeader && NEEDS_LEADER) };
-    attempt(checks, { subject, payload: NO_LEASE, timeoutMs, headers }, (result) =>
-      done(result.kind === "ok" || REFUSALS_OF_USER.includes(result.code)),
+    attempt(checks, { subject, payload: EMPTY_KEEP_ALIVE_REQUEST, timeoutMs, headers }, (result) =>
+      done(result.kind === "ok" || AUTH_FAILURE_CODES.includes(result.code)),
     );
   };
 }

@@ -1,10 +1,10 @@
 import { TAKES_PARTS, type Headers } from "@quorate/transport";
 
-/** What one login has brought. A refused request names the session that it was sent with. */
+/** The result of one login. A request whose token is rejected passes its session to `renew`, so that one expired token causes only one new login. */
 export interface LoginSession {
-  /** `undefined`: the cluster wants no users, or nobody has logged in yet. */
+  /** The auth token. `undefined` if authentication is disabled, or before the first login. */
   readonly token: string | undefined;
-  /** The headers of calls. */
+  /** The headers that each call sends. */
   readonly headers: Headers;
 }
 
@@ -15,14 +15,14 @@ export function sessionOf(token: string | undefined): LoginSession {
 /** Returns the headers of a request: those of the session, the client's name, and the trace. */
 export function headersOf(
   { headers }: LoginSession,
-  named: Headers | undefined,
+  nameHeader: Headers | undefined,
   traceparent?: string,
 ): Headers {
-  if (traceparent !== undefined) return { ...headers, ...named, traceparent };
-  return named === undefined ? headers : { ...headers, ...named };
+  if (traceparent !== undefined) return { ...headers, ...nameHeader, traceparent };
+  return nameHeader === undefined ? headers : { ...headers, ...nameHeader };
 }
 
-/** Makes a gateway without a leader refuse a call at once. The header is etcd's. */
+/** etcd's "require leader" header: a gateway without a leader rejects the call at once. */
 export const NEEDS_LEADER: Headers = { hasleader: "true" };
 
 /** The session of a client without credentials. */
@@ -30,20 +30,20 @@ export const ANONYMOUS = sessionOf(undefined);
 
 /** The login that all requests of a client share. */
 export interface RequestLogin {
-  /** Why a login that is under way must be repeated. */
+  /** The error message of the last attempt, while a login is being retried. */
   readonly whyRepeated?: string | undefined;
   /** The name of that failure. */
   readonly nameRepeated?: string | undefined;
-  /** The user of the newest token, if it tells one. */
+  /** The user name in the newest token, if the token has one. */
   readonly user?: string | undefined;
   /** The newest session, also while the next login is under way. */
   readonly session: LoginSession;
-  /** False: requests wait for `renew`. */
+  /** False while requests must wait for `renew`. */
   readonly isReady: boolean;
   /** How often in a row a request may renew its refused token. Default: once. */
   readonly renewalsMax?: number;
   /** Called when the cluster has served a request. */
   noteAccepted?(): void;
-  /** Logs in, unless that has happened since `outdated`. Rejects with the error that the requests get. */
+  /** Logs in again, unless the session has changed since `outdated`. Rejects with the error that the waiting requests fail with. */
   renew(outdated: LoginSession): Promise<void>;
 }

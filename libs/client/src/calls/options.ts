@@ -15,7 +15,7 @@ export interface Option<T> {
   readonly accepts: (value: unknown) => value is T;
   /** Names a wrong value, if its type alone doesn't show the mistake. */
   readonly describe?: (value: unknown) => string;
-  /** Set for a condition: `undefined` is refused with this advice, because the write would happen unconditionally. */
+  /** Set for an option that makes a write conditional. `undefined` is rejected with this advice, because the write would become unconditional. */
   readonly ifUndefined?: string;
   readonly isRequired?: true;
 }
@@ -26,7 +26,7 @@ export type OptionGroup = Readonly<Record<string, Option<unknown>>>;
 type ValueOf<Declared> = Declared extends Option<infer T> ? T : never;
 type IsRequired = { readonly isRequired: true };
 
-/** The object that a caller gives for a group of options. */
+/** The type of the options object that a caller passes for a group of options. */
 export type OptionsOf<Group extends OptionGroup> = {
   readonly [Name in keyof Group as Group[Name] extends IsRequired ? Name : never]: ValueOf<Group[Name]>;
 } & {
@@ -34,8 +34,8 @@ export type OptionsOf<Group extends OptionGroup> = {
     ValueOf<Group[Name]> | undefined;
 };
 
-/** Allows no other options than those of the group. Symbols are options that only the library gives. */
-type NoOthers<Given, Group> = Record<Exclude<keyof Given, keyof Group | symbol>, never>;
+/** Forbids options that the group doesn't declare. Symbol keys are allowed: they are the library's internal options. */
+type NoExtraOptions<Given, Group> = Record<Exclude<keyof Given, keyof Group | symbol>, never>;
 
 export function option<T>(mustBe: string, accepts: (value: unknown) => boolean): Option<T> {
   return { mustBe, accepts: accepts as Option<T>["accepts"] };
@@ -45,7 +45,7 @@ export function required<T>(declared: Option<T>): Option<T> & IsRequired {
   return { ...declared, isRequired: true };
 }
 
-export function callback<Callback extends (...given: never[]) => unknown>(): Option<Callback> {
+export function callback<Callback extends (...args: never[]) => unknown>(): Option<Callback> {
   return option("a function", (value) => typeof value === "function");
 }
 
@@ -54,36 +54,36 @@ export function oneOf<const Name extends string>(...allowed: readonly Name[]): O
   return option(names.join(" or "), (value) => allowed.includes(value as Name));
 }
 
-function numberThat(mustBe: string, accepts: (value: number) => boolean): Option<number> {
+function numberOption(mustBe: string, accepts: (value: number) => boolean): Option<number> {
   return option(mustBe, (value) => typeof value === "number" && accepts(value));
 }
 
 export const BOOLEAN = option<boolean>("true or false", (value) => typeof value === "boolean");
 export const STRING = option<string>("a string", (value) => typeof value === "string");
 export const ID = option<bigint>("a bigint, such as lease.id", (value) => typeof value === "bigint");
-export const AMOUNT = numberThat("a whole number above 0", (n) => Number.isSafeInteger(n) && n > 0);
-export const LIMIT = numberThat(
+export const AMOUNT = numberOption("a whole number above 0", (n) => Number.isSafeInteger(n) && n > 0);
+export const LIMIT = numberOption(
   "a whole number above 0, or Infinity",
   (n) => n === Infinity || AMOUNT.accepts(n),
 );
-export const REVISION = numberThat(
+export const REVISION = numberOption(
   "a revision: a whole number from 0 to 2^53",
   (n) => Number.isSafeInteger(n) && n >= 0,
 );
-export const SECONDS = numberThat("a number of seconds above 0", (n) => n > 0 && n < Infinity);
-/** The cluster raises the TTL of a lease to its minimum. */
-export const LEASE_SECONDS = numberThat("a number of seconds", (n) => n >= 0 && n < Infinity);
-export const MILLISECONDS = numberThat("a number of milliseconds", (n) => n >= 0);
-export const POSITIVE_MILLISECONDS = numberThat("a number of milliseconds above 0", (n) => n > 0);
+export const SECONDS = numberOption("a number of seconds above 0", (n) => n > 0 && n < Infinity);
+/** A lease's TTL. 0 is allowed, because the cluster raises a TTL to its minimum. */
+export const LEASE_SECONDS = numberOption("a number of seconds", (n) => n >= 0 && n < Infinity);
+export const MILLISECONDS = numberOption("a number of milliseconds", (n) => n >= 0);
+export const POSITIVE_MILLISECONDS = numberOption("a number of milliseconds above 0", (n) => n > 0);
 /** A delay is often computed from a time, which may have passed. So it may be negative. */
-export const DELAY = numberThat("a number of milliseconds", (n) => n < Infinity);
+export const DELAY = numberOption("a number of milliseconds", (n) => n < Infinity);
 export const SIGNAL = option<AbortSignal>("an AbortSignal, such as controller.signal", (value) => {
   const { aborted, addEventListener } = (value ?? {}) as Partial<AbortSignal>;
   return typeof aborted === "boolean" && typeof addEventListener === "function";
 });
 
-/** Our options, by the names that other clients have for them. */
-const OUR_NAMES: ReadonlyMap<string, string> = new Map(
+/** Maps option names of other client libraries to ours, for the "did you mean" hint in an error. */
+const OPTION_NAME_HINTS: ReadonlyMap<string, string> = new Map(
   Object.entries({
     ttl: "ttlSeconds",
     timeout: "timeoutMs",
@@ -108,11 +108,12 @@ const OUR_NAMES: ReadonlyMap<string, string> = new Map(
   }),
 );
 
-/** The fields of a key-value and of a bucket's entry. A program may give either as options, to keep the key's `lease`. */
+/** The fields that identify a `KeyValue` or a `BucketEntry`. A program may pass either as options, to keep the key's `lease`. */
 const KEY_VALUE_FIELDS = ["key", "value", "createRevision", "version", "lease"];
+/** The fields of such an object that are data, and are removed before it is checked as options. */
 const KEY_VALUE_DATA = ["key", "keyText", "value", "text", "createRevision", "modRevision", "version"];
 
-/** The options of one call. */
+/** Declares which options one API call accepts, and validates them. */
 export class CallDeclaration<Group extends OptionGroup> {
   /** Every declaration of the library, by the name of its call. */
   static readonly all = new Map<string, CallDeclaration<OptionGroup>>();
@@ -131,15 +132,15 @@ export class CallDeclaration<Group extends OptionGroup> {
   }
 
   /**
-   * Checks what a caller has given. An option that is `undefined` counts as missing, unless it is a condition.
+   * Validates the caller's options. An option that is `undefined` counts as missing, unless it is a condition.
    *
-   * @returns The options to use: without the fields of a key-value that are no options.
+   * @returns The options to use. If the caller passed a `KeyValue`, its data fields are removed.
    * @throws {QuorateError} INVALID_ARGUMENT
    */
-  check<Given extends OptionsOf<Group> & NoOthers<Given, Group>>(given: Given): Given {
-    if (!isRecord(given))
-      throw invalidArgument(`The options of ${this.call} must be an object, not ${described(given)}`);
-    const options = "createRevision" in given ? this.#withoutKeyValue(given) : given;
+  check<Given extends OptionsOf<Group> & NoExtraOptions<Given, Group>>(input: Given): Given {
+    if (!isRecord(input))
+      throw invalidArgument(`The options of ${this.call} must be an object, not ${described(input)}`);
+    const options = "createRevision" in input ? this.#withoutKeyValue(input) : input;
     for (const name in options) this.#checkOption(name, options[name]);
     for (const name of this.#required)
       if (options[name] === undefined)
@@ -150,37 +151,37 @@ export class CallDeclaration<Group extends OptionGroup> {
   #checkOption(name: string, value: unknown): void {
     const declared = this.options.get(name);
     if (value === undefined) {
-      // Also a call without a guard must not take one for granted.
-      if (declared === undefined && name === "guard") throw this.#unknown(name);
+      // Reject `guard: undefined` also if the call has no such option: the caller believes that the call is guarded.
+      if (declared === undefined && name === "guard") throw this.#unknownOptionError(name);
       if (declared?.ifUndefined === undefined) return;
       throw invalidArgument(`The option ${name} is undefined: ${declared.ifUndefined}`);
     }
-    if (declared === undefined) throw this.#unknown(name);
+    if (declared === undefined) throw this.#unknownOptionError(name);
     if (declared.accepts(value)) return;
     const { mustBe, describe = described } = declared;
     throw invalidArgument(`The option ${name} must be ${mustBe}, not ${describe(value)}`);
   }
 
-  #unknown(name: string): Error {
+  #unknownOptionError(name: string): Error {
     const names = [...this.options.keys()];
-    const meant = names.find((ours) => ours === OUR_NAMES.get(name));
-    const advice = Object.hasOwn(this.advice, name) ? this.advice[name] : meant && `Give "${meant}".`;
-    const known = names.length === 0 ? "It has no options" : `Its options are: ${names.join(", ")}`;
+    const suggestion = names.find((declaredName) => declaredName === OPTION_NAME_HINTS.get(name));
+    const advice = Object.hasOwn(this.advice, name) ? this.advice[name] : suggestion && `Give "${suggestion}".`;
+    const optionList = names.length === 0 ? "It has no options" : `Its options are: ${names.join(", ")}`;
     return invalidArgument(
-      [`${this.call} has no option "${name}".`, advice, known].filter(Boolean).join(" "),
+      [`${this.call} has no option "${name}".`, advice, optionList].filter(Boolean).join(" "),
     );
   }
 
-  #withoutKeyValue(given: Record<string, unknown>): Record<string, unknown> {
-    if (!KEY_VALUE_FIELDS.every((field) => field in given)) return given;
+  #withoutKeyValue(input: Record<string, unknown>): Record<string, unknown> {
+    if (!KEY_VALUE_FIELDS.every((field) => field in input)) return input;
     const unused = ["lease", "revision"].filter((field) => !this.options.has(field));
-    const options = { ...given };
+    const options = { ...input };
     for (const field of [...KEY_VALUE_DATA, ...unused]) delete options[field];
     return options;
   }
 }
 
-/** For a call without options. It may be given to `map`, which adds an index, so only an object counts as options. */
+/** Returns the check for a call that has no options. Such a function may be passed to `map`, which adds an index argument, so only an object counts as options. */
 export function withoutOptions(
   call: string,
   advice?: Readonly<Record<string, string>>,

@@ -1,13 +1,13 @@
 import { messageOf, type Clock } from "@quorate/base";
 
-/** A new leader or a new connection takes less time. */
-const SILENT_MS = 10_000;
-/** By clock, so that the thousands of watches of one process give one warning for each reason. */
+/** How long failures must last before a warning. A leader election or a reconnect takes less time. */
+const WARN_AFTER_MS = 10_000;
+/** The recent warnings, per clock, so that thousands of watches in one process give only one warning for each reason. */
 const lastWarnings = new WeakMap<Clock, { readonly at: number; readonly messages: Set<string> }>();
 
-/** Warns the process if something that is tried again without end has failed for a while. Otherwise nobody would learn why it waits. */
+/** Emits a process warning when an operation that retries forever has been failing for a while. Otherwise the user would never learn why it hangs. */
 export class OutageWarning {
-  #failsSince: number | undefined;
+  #failingSince: number | undefined;
   #hasWarned = false;
 
   /** @param what The subject of the warning, such as "An informer". */
@@ -18,12 +18,12 @@ export class OutageWarning {
 
   failed(error: unknown): void {
     const now = this.clock.now();
-    this.#failsSince ??= now;
-    if (this.#hasWarned || now - this.#failsSince < SILENT_MS) return;
+    this.#failingSince ??= now;
+    if (this.#hasWarned || now - this.#failingSince < WARN_AFTER_MS) return;
     this.#hasWarned = true;
-    const message = `${this.what} has not been served for ${SILENT_MS / 1000} s, and goes on trying: ${messageOf(error)}`;
+    const message = `${this.what} has not been served for ${WARN_AFTER_MS / 1000} s, and goes on trying: ${messageOf(error)}`;
     let last = lastWarnings.get(this.clock);
-    if (last === undefined || now - last.at >= SILENT_MS)
+    if (last === undefined || now - last.at >= WARN_AFTER_MS)
       lastWarnings.set(this.clock, (last = { at: now, messages: new Set() }));
     if (last.messages.has(message)) return;
     last.messages.add(message);
@@ -31,7 +31,7 @@ export class OutageWarning {
   }
 
   succeeded(): void {
-    this.#failsSince = undefined;
+    this.#failingSince = undefined;
     this.#hasWarned = false;
   }
 }

@@ -19,7 +19,7 @@ export const CALL_OPTIONS = {
   onHeader: callback<(header: ResponseHeader) => void>(),
 };
 export type CallOptions = OptionsOf<typeof CALL_OPTIONS>;
-/** For the calls that have no options of their own. */
+/** Validates the options of calls that have only the common ones. */
 export const PLAIN_CALL = new CallDeclaration("this call", CALL_OPTIONS);
 
 /** The result of one attempt. `payload` is borrowed: it must be decoded and copied before `settle` returns. */
@@ -30,24 +30,24 @@ export type AttemptResult =
       readonly code: QuorateErrorCode;
       readonly message: string;
       readonly unknownOutcome: boolean;
-      /** What the gateway calls the failure. */
+      /** The gateway's name for the failure, such as `no-leader`. */
       readonly name?: string | undefined;
-      /** Its fields as JSON. */
+      /** The failure's fields as JSON. */
       readonly details?: string | undefined;
       readonly cause?: unknown;
       /** The request has not left this process, so even a write may be sent again. */
       readonly isUnsent?: boolean;
-      /** It has waited in vain for a gateway. The call goes on until its timeout, as it does without a leader. */
+      /** True if the request was buffered while no gateway was available, and never sent. The call retries until its timeout, as it does without a leader. */
       readonly isHeld?: boolean | undefined;
     };
 
-type Failure = Extract<AttemptResult, { kind: "failed" }>;
+type FailedAttempt = Extract<AttemptResult, { kind: "failed" }>;
 
 export interface PendingCallOptions<T> extends CallKind {
   /** Whether the call may change something. If so, it is sent once, and its outcome may be unknown after a failure. */
   readonly writes: boolean;
   readonly timeoutMs: number;
-  /** Set for a step: see `step` in policy/retries.ts. */
+  /** After how many milliseconds an internal step counts as lost, so that it can be retried. See `step` in policy/retries.ts. */
   readonly lostAfterMs?: number | undefined;
   readonly signal: AbortSignal | undefined;
   readonly decode: (payload: Uint8Array) => T;
@@ -59,18 +59,18 @@ export interface PendingCallDependencies {
   readonly transmit: (call: PendingCall<unknown>) => void;
   /** Called once when the call has succeeded or failed. */
   readonly finished: () => void;
-  /** `undefined`: the client has no credentials. */
+  /** The login state. `undefined` if the client has no credentials. */
   readonly login?: RequestLogin | undefined;
   readonly policy?: CallPolicy;
   readonly stamper?: WriteStamper;
 }
 
-/** Only a member that has carried out the call gives these. */
-const REFUSALS_OF_THE_STORE: ReadonlySet<QuorateErrorCode> = new Set(["NOT_FOUND", "OUT_OF_RANGE"]);
-/** How often a step asks again whether it is lost. */
+/** Error codes that come from the store itself, and so prove that a member executed the call. */
+const STORE_ERROR_CODES: ReadonlySet<QuorateErrorCode> = new Set(["NOT_FOUND", "OUT_OF_RANGE"]);
+/** The interval at which an internal step checks whether its request is lost. */
 const LOST_CHECK_MS = 250;
-/** So often a stale write is sent again without a delay. More refusals mean that gateways disagree about the leader. */
-const PROMPT_RESENDS_MAX = 3;
+/** How many times a stale write is resent without a delay. More rejections mean that gateways disagree about the leader. */
+const IMMEDIATE_RESENDS_MAX = 3;
 
 /**
  * One call with its deadline, its abort signal, the login that it needs and the retries of a read.
@@ -86,16 +86,16 @@ export class PendingCall<T> {
   #timeout: Timer;
   #retryTimer: Timer | undefined;
   #attempts = 0;
-  /** The failure after which the call waits for its next attempt. It tells more than the timeout. */
-  #whyRepeated: FailureReport | undefined;
+  /** The failure after which the call waits for its next attempt. A timeout error includes it. */
+  #retryReason: FailureReport | undefined;
   /** Why and when a read was last sent again. */
-  #retried: { readonly why: FailureReport; readonly at: number } | undefined;
-  /** Why a write has found no connection. It stays when the write is tried again, because that attempt may meet the deadline. */
-  #whyUnsent: FailureReport | undefined;
+  #lastRetry: { readonly why: FailureReport; readonly at: number } | undefined;
+  /** The failure of a write that found no connection. It is kept during the retry, because that attempt may run into the deadline. */
+  #unsentReason: FailureReport | undefined;
   #sent = false;
   /** The session of the last attempt. */
   #session = ANONYMOUS;
-  #stamp: Stamp | undefined;
+  #sequenceHeader: Stamp | undefined;
   #renewals = 0;
   #resends = 0;
   #done = false;
@@ -111,7 +111,7 @@ export class PendingCall<T> {
     });
     const { clock } = dependencies;
     this.#deadline = clock.now() + options.timeoutMs;
-    this.#timeout = clock.setTimer(options.lostAfterMs ?? options.timeoutMs, () => this.#checkTime());
+    this.#timeout = clock.setTimer(options.lostAfterMs ?? options.timeoutMs, () => this.#onTimer());
     options.signal?.addEventListener("abort", this.#abort, { once: true });
     if (options.signal?.aborted === true) this.#abort();
     else if (options.timeoutMs === 0) this.expire();
@@ -122,11 +122,11 @@ export class PendingCall<T> {
     return this.#done;
   }
 
-  /** Why the call, or the login that it waits for, must be repeated. */
+  /** The failure that makes the call, or the login that it waits for, retry. */
   get whyRepeated(): FailureReport | undefined {
-    if (this.#whyRepeated !== undefined) return this.#whyRepeated;
-    // An attempt that has only just begun says less than the failure before it.
-    const retried = this.#retried;
+    if (this.#retryReason !== undefined) return this.#retryReason;
+    // If the retry has only just started, the failure before it is still the best explanation.
+    const retried = this.#lastRetry;
     if (retried !== undefined && this.#dependencies.clock.now() - retried.at < BACK_OFF.maxMs)
       return retried.why;
     const { whyRepeated: message, nameRepeated: name } = this.#dependencies.login ?? {};
@@ -145,20 +145,20 @@ export class PendingCall<T> {
     return Math.max(1, this.#deadline - this.#dependencies.clock.now());
   }
 
-  /** Called when the call has to wait in its lane. */
+  /** Records why the call is queued, for the message of a timeout. */
   markWaiting(why: string): void {
-    this.#whyRepeated = { message: why };
+    this.#retryReason = { message: why };
   }
 
   /** Called before the request is sent. From then on, the outcome of a write is unknown until the response. */
-  markSent(session: LoginSession = ANONYMOUS, stamp?: Stamp): void {
-    this.#stamp = stamp;
+  markSent(session: LoginSession = ANONYMOUS, sequenceHeader?: Stamp): void {
+    this.#sequenceHeader = sequenceHeader;
     this.#sent = true;
-    this.#whyRepeated = undefined;
+    this.#retryReason = undefined;
     this.#session = session;
   }
 
-  /** Called if an attempt can't be sent yet, because an earlier write of its keys must end first. */
+  /** Queues the call again, because an earlier write of its keys must finish first. */
   holdBack(): void {
     this.#dependencies.policy?.attemptEnded(this, this.#options, "other");
     this.#dependencies.transmit(this as PendingCall<unknown>);
@@ -168,7 +168,7 @@ export class PendingCall<T> {
   settle(result: AttemptResult): void {
     if (this.#done) return;
     if (result.kind === "failed" && result.name === "stale-write") return this.#resend(result);
-    const end = this.#endOf(result);
+    const end = this.#classifyResult(result);
     this.#dependencies.policy?.attemptEnded(this, this.#options, end);
     if (result.kind === "failed") {
       if (end === "no-leader" || result.isHeld === true) {
@@ -177,10 +177,10 @@ export class PendingCall<T> {
       }
       if (result.isUnsent === true && this.#options.writes) {
         this.#sent = false;
-        this.#whyUnsent = result;
+        this.#unsentReason = result;
       }
       if (this.#mayRetry(result)) this.#retryLater(result);
-      else if (this.#mayRenew(result)) this.#renew();
+      else if (this.#mayRenewToken(result)) this.#renewToken();
       else this.#fail(result.code, result.message, result.unknownOutcome, result);
       return;
     }
@@ -196,39 +196,39 @@ export class PendingCall<T> {
     this.#resolve(value);
   }
 
-  #resend(refusal: Failure): void {
+  #resend(failure: FailedAttempt): void {
     const { stamper, policy } = this.#dependencies;
-    stamper?.learnEpoch(refusal.details!);
+    stamper?.learnEpoch(failure.details!);
     policy?.attemptEnded(this, this.#options, "stale");
     this.#sent = false;
     this.#resends += 1;
-    // A write that leaves at its deadline could only end with an unknown outcome.
-    if (this.#resends <= PROMPT_RESENDS_MAX && this.remainingMs > 1) this.#attempt();
-    else this.#retryLater(refusal);
+    // A write that is sent at its deadline could only end with an unknown outcome.
+    if (this.#resends <= IMMEDIATE_RESENDS_MAX && this.remainingMs > 1) this.#attempt();
+    else this.#retryLater(failure);
   }
 
-  #endOf(result: AttemptResult): AttemptEnd {
+  #classifyResult(result: AttemptResult): AttemptEnd {
     if (result.kind === "ok") return "answered";
     const { code, message, name, unknownOutcome } = result;
     if (code === "DEADLINE_EXCEEDED") return "overloaded";
     if (unknownOutcome) return "other";
-    if (REFUSALS_OF_THE_STORE.has(code)) return "answered";
-    const refusal = failureNamed(name, message);
-    if (refusal === "too-many-requests") return "overloaded";
-    const waits = refusal === "no-leader" && this.#dependencies.policy?.waitsHereForLeader(this.#options);
-    return waits === true ? "no-leader" : "other";
+    if (STORE_ERROR_CODES.has(code)) return "answered";
+    const failureName = failureNamed(name, message);
+    if (failureName === "too-many-requests") return "overloaded";
+    const waitsForLeader = failureName === "no-leader" && this.#dependencies.policy?.waitsHereForLeader(this.#options);
+    return waitsForLeader === true ? "no-leader" : "other";
   }
 
   #attempt(): void {
     this.#attempts += 1;
-    this.#whyRepeated = undefined;
+    this.#retryReason = undefined;
     const { login, transmit, policy } = this.#dependencies;
     policy?.attemptBegins(this.#options);
     if (login === undefined || login.isReady) transmit(this as PendingCall<unknown>);
     else this.#logIn(login);
   }
 
-  #mayRenew(failure: Failure): boolean {
+  #mayRenewToken(failure: FailedAttempt): boolean {
     const { login } = this.#dependencies;
     return (
       login !== undefined &&
@@ -238,7 +238,7 @@ export class PendingCall<T> {
     );
   }
 
-  #renew(): void {
+  #renewToken(): void {
     this.#renewals += 1;
     this.#sent = false; // the refused attempt had no effect
     this.#logIn(this.#dependencies.login!);
@@ -256,26 +256,26 @@ export class PendingCall<T> {
     );
   }
 
-  #mayRetry({ code, isUnsent = false }: Failure): boolean {
-    const isHarmless = isUnsent || !this.#options.writes;
-    return code === "UNAVAILABLE" && isHarmless && this.remainingMs > BACK_OFF.firstMs;
+  #mayRetry({ code, isUnsent = false }: FailedAttempt): boolean {
+    const isSafeToRetry = isUnsent || !this.#options.writes;
+    return code === "UNAVAILABLE" && isSafeToRetry && this.remainingMs > BACK_OFF.firstMs;
   }
 
-  #checkTime(): void {
+  #onTimer(): void {
     const { lostAfterMs } = this.#options;
     const { clock, policy } = this.#dependencies;
-    const leftMs = this.#deadline - clock.now();
-    const isEarly = lostAfterMs !== undefined && leftMs > 0;
-    if (isEarly && policy?.laneOf(this.#options)?.isLost(this, lostAfterMs) === false) {
-      this.#timeout = clock.setTimer(Math.min(leftMs, LOST_CHECK_MS), () => this.#checkTime());
+    const remainingMs = this.#deadline - clock.now();
+    const isBeforeDeadline = lostAfterMs !== undefined && remainingMs > 0;
+    if (isBeforeDeadline && policy?.laneOf(this.#options)?.isLost(this, lostAfterMs) === false) {
+      this.#timeout = clock.setTimer(Math.min(remainingMs, LOST_CHECK_MS), () => this.#onTimer());
       return;
     }
-    policy?.attemptEnded(this, this.#options, isEarly ? "other" : "overloaded");
+    policy?.attemptEnded(this, this.#options, isBeforeDeadline ? "other" : "overloaded");
     this.expire();
   }
 
   expire(): void {
-    const unsent = this.#whyUnsent;
+    const unsent = this.#unsentReason;
     if (unsent !== undefined) return this.#fail("UNAVAILABLE", unsent.message, this.#sent, unsent);
     const why = this.whyRepeated;
     const message = `context deadline exceeded${why === undefined ? "" : `: ${why.message}`}`;
@@ -286,11 +286,11 @@ export class PendingCall<T> {
   }
 
   #retryLater(why: FailureReport): void {
-    this.#whyRepeated = why;
+    this.#retryReason = why;
     const delayMs = retryDelayMs(this.#attempts);
     this.#retryTimer = this.#dependencies.clock.setTimer(delayMs, () => {
-      if (!this.#options.writes) this.#retried = { why, at: this.#dependencies.clock.now() };
-      // A write that leaves at its deadline could only end with an unknown outcome.
+      if (!this.#options.writes) this.#lastRetry = { why, at: this.#dependencies.clock.now() };
+      // A write that is sent at its deadline could only end with an unknown outcome.
       if (!this.#options.writes || this.remainingMs > BACK_OFF.firstMs) this.#attempt();
     });
   }
@@ -304,12 +304,12 @@ export class PendingCall<T> {
     code: QuorateErrorCode,
     message: string,
     unknownOutcome = this.#sent,
-    { cause, name, details }: Pick<Failure, "cause" | "name" | "details"> = {},
+    { cause, name, details }: Pick<FailedAttempt, "cause" | "name" | "details"> = {},
   ): void {
     if (this.#done) return;
     const outcome = this.#options.writes && unknownOutcome ? "unknown" : "definite";
-    // First, because the end of this call lets the next write of its keys go.
-    if (outcome === "unknown" && this.#stamp !== undefined) this.#dependencies.stamper?.giveUp(this.#stamp);
+    // This must precede #finish, which releases the next write of the same keys.
+    if (outcome === "unknown" && this.#sequenceHeader !== undefined) this.#dependencies.stamper?.giveUp(this.#sequenceHeader);
     this.#finish();
     this.#reject(callError(code, { message, name, details }, outcome, cause));
   }

@@ -1,9 +1,9 @@
 import { quotaRefusalInText, quotaRefusalOf } from "@quorate/protocol";
 import { QuorateError } from "../errors";
 
-/** A quota refuses the call. Nothing was changed, and the library doesn't repeat the call. */
+/** The call exceeds a quota. Nothing was changed, and the library doesn't retry the call. */
 export class QuotaError extends QuorateError {
-  /** The whole prefix, with the client's namespace. `undefined`: the quota is that of `user`. */
+  /** The full prefix, including the client's namespace. `undefined` if the quota is that of `user`. */
   readonly prefix: Uint8Array | undefined;
   readonly user: string | undefined;
   /** Which limit is reached. */
@@ -27,7 +27,11 @@ export class QuotaError extends QuorateError {
   }
 }
 
-/** Returns `undefined` for another failure. @param message That of the error, if it says more than the server's. */
+/**
+ * Converts a server's failure to a `QuotaError`. Returns `undefined` for any other failure.
+ *
+ * @param message The error's message. Default: the server's.
+ */
 export function quotaErrorOf(
   report: {
     readonly message: string;

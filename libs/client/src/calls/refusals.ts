@@ -7,16 +7,17 @@ export function isRefusal(error: unknown, failure: Failure): boolean {
   return error instanceof QuorateError && error.failure === failure && error.outcome === "definite";
 }
 
-/** Whether a quota or a limit has refused a call. It may let the call pass later. */
+/** Returns whether a quota or a limit rejected a call. The call may succeed later. */
 export function isExhausted(error: unknown): boolean {
   return error instanceof QuorateError && error.code === "RESOURCE_EXHAUSTED";
 }
 
-/** Whether a call was refused only for now: the store is full or busy, or a rate is used up. */
+/** Returns whether a call was rejected only temporarily: the store is full or overloaded, or a rate limit is reached. */
 export function isExhaustedForNow(error: unknown): boolean {
   return isBusy(error) || (isExhausted(error) && (error as QuorateError).failure === "no-space");
 }
 
+/** Returns whether a call was rejected by a rate limit or by backpressure. */
 export function isBusy(error: unknown): boolean {
   if (error instanceof QuotaError) return error.retryMs !== undefined;
   if (!isExhausted(error)) return false;
@@ -29,7 +30,7 @@ export function isOversized(error: unknown): boolean {
   return isRefusal(error, "too-many-operations") || isRefusal(error, "too-large");
 }
 
-/** False also for a failure without a name: released gateways call some of those definite although the write has happened. */
+/** Returns whether a failed call certainly had no effect. False for the code UNKNOWN, because released gateways report some such failures as definite although the write happened. */
 export function hasHadNoEffect(error: unknown): boolean {
   return error instanceof QuorateError && error.outcome === "definite" && error.code !== "UNKNOWN";
 }

@@ -9,12 +9,12 @@ export interface RepeatOptions {
   readonly signal?: AbortSignal | undefined;
   /** Milliseconds after which no new attempt starts. Default: no limit. */
   readonly forMs?: number | undefined;
-  /** Returns true if the call is repeated after this failure. Default: {@link isTemporary}. */
+  /** Returns true if the call is retried after this failure. Default: {@link isTemporary}. */
   readonly after?: (error: unknown) => boolean;
 }
 
 /**
- * Repeats a call with growing delays while the cluster is unavailable or doesn't answer. Only for calls that may take effect
+ * Retries a call with exponential backoff while the cluster is unavailable or doesn't answer. Only for calls that may take effect
  * twice, since an earlier attempt with an unknown outcome may still do so.
  *
  * @param call Gets the number of the attempt, counted from 1.
@@ -24,14 +24,14 @@ export async function repeat<T>(
   call: (attempts: number) => Promise<T>,
   { clock, signal, forMs = Infinity, after = isTemporary }: RepeatOptions,
 ): Promise<T> {
-  const end = clock.now() + forMs;
+  const deadline = clock.now() + forMs;
   const outage = forMs === Infinity ? new OutageWarning("A lock, an election or a queue", clock) : undefined;
   for (let attempts = 1; ; attempts += 1) {
     try {
       return await call(attempts);
     } catch (error) {
       const delayMs = retryDelayMs(attempts);
-      if (!after(error) || clock.now() + delayMs >= end) throw error;
+      if (!after(error) || clock.now() + delayMs >= deadline) throw error;
       outage?.failed(error);
       await delay(clock, delayMs, signal);
     }

@@ -3,8 +3,8 @@ import { withoutOptions } from "./options";
 
 // Uses the application's own OpenTelemetry without importing it. Every copy of `@opentelemetry/api` 1.x finds the registered context
 // manager and tracer provider, and the span of a context, under these two symbols.
-const API = Symbol.for("opentelemetry.js.api.1");
-const SPAN = Symbol.for("OpenTelemetry Context Key SPAN");
+const OTEL_API_KEY = Symbol.for("opentelemetry.js.api.1");
+const OTEL_SPAN_KEY = Symbol.for("OpenTelemetry Context Key SPAN");
 
 interface SpanContext {
   readonly traceId: string;
@@ -33,10 +33,10 @@ export interface SpanStart {
 }
 
 /** The numbers of OpenTelemetry's `SpanKind`. */
-const KINDS = { client: 2, producer: 3, consumer: 4 } as const;
+const SPAN_KINDS = { client: 2, producer: 3, consumer: 4 } as const;
 const NO_TRACE_ID = "0".repeat(32);
 
-interface Registered {
+interface OtelGlobals {
   readonly context?: ContextManager;
   readonly trace?: { getTracer(name: string): { startSpan(name: string, options: object): Span } };
 }
@@ -59,7 +59,7 @@ export interface Traced {
 
 export const TRACEPARENT = /^[0-9a-f]{2}-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$/;
 
-/** True for a context whose lowest flag is set. */
+/** Returns whether a trace context has the `sampled` flag, which is its lowest bit. */
 export function isSampled(traceparent: string | undefined): boolean {
   return typeof traceparent === "string" && "13579bdf".includes(traceparent.slice(-1));
 }
@@ -77,17 +77,17 @@ export function quietly<T>(observe: () => T): T | undefined {
   }
 }
 
-function registered(): Registered | undefined {
-  return (globalThis as { [API]?: Registered })[API];
+function otelGlobals(): OtelGlobals | undefined {
+  return (globalThis as { [OTEL_API_KEY]?: OtelGlobals })[OTEL_API_KEY];
 }
 
 export function hasTracer(): boolean {
-  return registered()?.trace !== undefined;
+  return otelGlobals()?.trace !== undefined;
 }
 
 /** Returns the W3C trace context of OpenTelemetry's active span. */
 export function activeTraceparent(): string | undefined {
-  return traceparentOf(registered()?.context?.active().getValue(SPAN));
+  return traceparentOf(otelGlobals()?.context?.active().getValue(OTEL_SPAN_KEY));
 }
 
 /** Returns `undefined` for the placeholder that OpenTelemetry makes while tracing is suppressed. */
@@ -100,15 +100,15 @@ export function traceparentOf(span: Span | undefined): string | undefined {
 export function startSpan({ name, kind, attributes, cause }: SpanStart): Span | undefined {
   const links = cause === undefined ? [] : [{ context: remoteContext(cause) }];
   const start = (): Span | undefined =>
-    registered()
+    otelGlobals()
       ?.trace?.getTracer("@quorate/client")
-      .startSpan(name, { kind: KINDS[kind], attributes, links });
+      .startSpan(name, { kind: SPAN_KINDS[kind], attributes, links });
   return cause === undefined ? start() : inTrace(cause, start);
 }
 
 export function inSpan<T>(span: object, work: () => T): T {
-  const manager = registered()?.context;
-  const context = quietly(() => manager?.active().setValue(SPAN, span));
+  const manager = otelGlobals()?.context;
+  const context = quietly(() => manager?.active().setValue(OTEL_SPAN_KEY, span));
   return context === undefined ? work() : manager!.with(context, work);
 }
 
@@ -138,26 +138,26 @@ export async function handleEach<E extends Traced>(
   extra?: unknown,
 ): Promise<void> {
   checkForEachOptions(extra);
-  // Otherwise a handler that calls `enterWith` would leave its context to the next event.
+  // Restore the caller's async context for each event. Otherwise a handler that calls `enterWith` would leak its context to the next one.
   const inCallersContext = AsyncLocalStorage.snapshot();
   for await (const event of events) await inCallersContext(() => inTraceOf(event, () => handler(event)));
 }
 
 /** A span of another process. Like OpenTelemetry's own, it ignores all changes. */
 function remoteSpan(context: SpanContext): object {
-  const same = (): object => span;
+  const returnSpan = (): object => span;
   const span = {
     spanContext: () => context,
     isRecording: () => false,
-    setAttribute: same,
-    setAttributes: same,
-    addEvent: same,
-    addLink: same,
-    addLinks: same,
-    setStatus: same,
-    updateName: same,
-    recordException: same,
-    end: same,
+    setAttribute: returnSpan,
+    setAttributes: returnSpan,
+    addEvent: returnSpan,
+    addLink: returnSpan,
+    addLinks: returnSpan,
+    setStatus: returnSpan,
+    updateName: returnSpan,
+    recordException: returnSpan,
+    end: returnSpan,
   };
   return span;
 }

@@ -13,7 +13,7 @@ import type { FailureReport } from "./access-error";
 import type { AttemptResult } from "./pending-call";
 import type { Stamp } from "./write-stamper";
 
-/** Sends a request of calls to a gateway. Every failure goes to `settle`, also that of a request which is too large to be sent. */
+/** Sends one request to a gateway. Every failure goes to `settle`, also that of a request which is too large to be sent. */
 export function attempt(
   transport: Pick<Transport, "request">,
   { subject, payload, timeoutMs, headers, isWrite = false, stamp }: AttemptRequest,
@@ -22,7 +22,7 @@ export function attempt(
   try {
     const options: InstanceRequestOptions = {
       timeoutMs,
-      headers: headersOfAttempt(headers, timeoutMs, stamp),
+      headers: attemptHeaders(headers, timeoutMs, stamp),
       isWrite,
     };
     transport.request(subject, payload, options, (result) => settle(attemptResultOf(result, subject)));
@@ -31,14 +31,14 @@ export function attempt(
   }
 }
 
-/** The header has eight digits at most. */
-const HEADER_MS_MAX = 99_999_999;
+/** The largest timeout that the `Grpc-Timeout` header can carry: it has at most eight digits. */
+const GRPC_TIMEOUT_MS_MAX = 99_999_999;
 
-function headersOfAttempt(ofSession: Headers, timeoutMs: number, stamp: Stamp | undefined): Headers {
-  const headers: Record<string, string> = { ...ofSession };
-  // It tells the gateway when nobody waits for the response any more.
-  if (timeoutMs <= HEADER_MS_MAX) headers["Grpc-Timeout"] = `${Math.ceil(timeoutMs)}m`;
-  if (stamp !== undefined) headers[WRITE_STAMP_HEADER] = stamp.text;
+function attemptHeaders(sessionHeaders: Headers, timeoutMs: number, sequenceHeader: Stamp | undefined): Headers {
+  const headers: Record<string, string> = { ...sessionHeaders };
+  // Tells the gateway when the client stops waiting for the response.
+  if (timeoutMs <= GRPC_TIMEOUT_MS_MAX) headers["Grpc-Timeout"] = `${Math.ceil(timeoutMs)}m`;
+  if (sequenceHeader !== undefined) headers[WRITE_STAMP_HEADER] = sequenceHeader.text;
   return headers;
 }
 
@@ -60,37 +60,37 @@ export interface AttemptRequest {
   readonly subject: string;
   readonly payload: Uint8Array;
   readonly timeoutMs: number;
-  /** Those of the session. */
+  /** The headers of the login session. */
   readonly headers: Headers;
   readonly isWrite?: boolean;
   readonly stamp?: Stamp | undefined;
 }
 
-/** The broker's words at `max_subscriptions`. */
+/** The broker's error text when `max_subscriptions` is reached. */
 export const SUBSCRIPTION_LIMIT = "maximum subscriptions exceeded";
 export const SUBSCRIPTION_REFUSED = `the broker has refused a subscription: ${SUBSCRIPTION_LIMIT}. Raise max_subscriptions of the broker, the account or the user`;
 
 /** JetStream's acknowledgement of a message, or its refusal, with the name of the stream. */
-const ACKNOWLEDGEMENT = /^\{(?:"error":\{.*\},)?"stream": ?"([^"]+)",(?:"domain":"[^"]*",)? ?"seq": ?\d/;
-const ACKNOWLEDGEMENT_BYTES_MAX = 1024;
-/** No message of protobuf begins with it. */
+const JETSTREAM_ACK = /^\{(?:"error":\{.*\},)?"stream": ?"([^"]+)",(?:"domain":"[^"]*",)? ?"seq": ?\d/;
+const JETSTREAM_ACK_BYTES_MAX = 1024;
+/** The first byte of a JSON object. No protobuf message starts with it. */
 const OPENING_BRACE = 0x7b;
 
 /** Returns the name of the JetStream stream that has answered in place of a service, if one has. */
 export function answeringStreamOf(result: RequestResult): string | undefined {
   if (result.kind !== "answer" || result.payload[0] !== OPENING_BRACE) return undefined;
-  return ACKNOWLEDGEMENT.exec(textOf(result.payload.subarray(0, ACKNOWLEDGEMENT_BYTES_MAX)))?.[1];
+  return JETSTREAM_ACK.exec(textOf(result.payload.subarray(0, JETSTREAM_ACK_BYTES_MAX)))?.[1];
 }
 
 /** Converts the result of a transport request, including errors in the headers of a response. */
 export function attemptResultOf(result: RequestResult, subject?: string): AttemptResult {
-  const converted = plainResultOf(result, subject);
+  const converted = convertResult(result, subject);
   if (converted.kind === "ok" || !("brokerError" in result)) return converted;
   if (converted.message.includes(result.brokerError)) return converted;
   return { ...converted, message: `${converted.message} (the broker's last error: ${result.brokerError})` };
 }
 
-function plainResultOf(result: RequestResult, subject: string | undefined): AttemptResult {
+function convertResult(result: RequestResult, subject: string | undefined): AttemptResult {
   switch (result.kind) {
     case "answer": {
       const stream = answeringStreamOf(result);
@@ -105,9 +105,9 @@ function plainResultOf(result: RequestResult, subject: string | undefined): Atte
       return failed(errorCodeOf(error.code), error.message, error.unknownOutcome, error);
     }
     case "no-responders": {
-      const question =
+      const hint =
         subject === undefined ? "" : `: is "${subject.split(".")[1]}" its name, and does it run?`;
-      return failed("UNAVAILABLE", `no gateway of this cluster answers on the broker${question}`, false);
+      return failed("UNAVAILABLE", `no gateway of this cluster answers on the broker${hint}`, false);
     }
     case "not-sent":
       return {

@@ -43,19 +43,19 @@ import { isTemporary } from "./repeat";
 import { answeringStreamOf, attemptResultOf, SUBSCRIPTION_REFUSED, type Requests } from "./transport-failure";
 
 export interface WatchConnectionOptions {
-  /** Set by a gateway: the client that the stream is for, and its connection. */
+  /** The flow of the fan-out's fair queue that this stream belongs to: the client, and its connection. Set by a gateway. */
   readonly share?: readonly [string, string];
   /** The header with the name of an application. */
   readonly named?: Headers | undefined;
   /** The subject for a request to open a stream. Any fan-out may answer. */
   readonly openSubject: string;
-  /** The subject of a fan-out that is nearer than the others. It is asked first. */
+  /** The subject of a fan-out that is closer than the others. It is tried first. */
   readonly nearOpenSubject?: string | undefined;
   /** Returns the subject of the fan-out that serves the stream. */
   readonly controlSubject: (source: SourceId) => string;
-  /** The subject for deliveries. No other stream may use it. It may be another after a reconnect. */
+  /** The subject for deliveries. No other stream may use it. It may change after a reconnect. */
   readonly deliverSubject: string;
-  /** Bytes of events that may be in flight or not consumed yet. */
+  /** The flow control window: the bytes of events that may be in flight or not consumed yet. */
   readonly windowBytes: number;
   /** The interval of heartbeats to the fan-out, in milliseconds. */
   readonly heartbeatMs: number;
@@ -67,53 +67,48 @@ export interface WatchConnectionOptions {
 
 export interface WatchConnectionDependencies {
   readonly transport: Transport;
-  /** Sends the requests to open a stream, and ends those that the broker denies. Default: `transport`. */
+  /** Sends the requests that open a stream, and fails those that the broker denies. Default: `transport`. */
   readonly requests?: Requests | undefined;
-  /** Settles when all that the broker has sent so far has arrived. Default: the link to the broker is fast. */
+  /** Settles when everything that the broker has sent so far has arrived. Omit it if the link to the broker is fast. */
   readonly drained?: (() => Promise<void>) | undefined;
-  /** Hears why a stream could not be opened. */
+  /** Is notified of each failure to open a stream, and of each success. */
   readonly outage?: Pick<OutageWarning, "failed" | "succeeded"> | undefined;
-  /** Sees each delivery first, with the revision of its fan-out. If it returns false, the delivery is dropped. */
+  /** Filters deliveries. It is called first for each, with the revision of its fan-out. If it returns false, the delivery is dropped. */
   readonly accepts?: (origin: WatchOrigin, revision: Revision) => boolean;
-  /** Shared by all streams of a client. Default: requests are sent at once. */
+  /** Throttles the requests of all streams of a client. Default: requests are sent at once. */
   readonly pace?: WatchThrottles | undefined;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** Returns a random id, never the same twice. */
   readonly newStreamId: () => StreamId;
-  /**
-   * Gets all items once and in order. It must call `consumed(delivery)` at once or later. Until then the items count against
-   * the window.
-   */
+  /** Receives all items exactly once and in order. It must call `consumed(delivery)`, at once or later. Until then the items count against the flow control window. */
   readonly consumer: (
     items: readonly WatchItem[],
     delivery: number,
     origin: WatchOrigin,
     traces?: RevisionTraces,
   ) => void;
-  /** Gives the requests their token. Default: none needed. */
+  /** Supplies the auth token for requests. Default: none is needed. */
   readonly login?: RequestLogin | undefined;
-  /** Called once if the cluster refuses the user, after which the connection is closed. Default: it is tried again for ever. */
+  /** Called once if the cluster rejects the user. The connection is then closed. Default: the stream retries forever. */
   readonly refused?: (error: QuorateError) => void;
   /** Called when the stream has lost its fan-out or finds none, once until it works again. */
   readonly lost?: (() => void) | undefined;
-  /** Called after that, if several attempts to find one have failed. */
+  /** Called after `lost`, if several attempts to find a fan-out have failed. */
   readonly interrupted?: (() => void) | undefined;
 }
 
 type Inbound = Pick<InboundMessage, "payload" | "isLasting" | "parcel">;
 
 const BACK_OFF = { firstMs: 50, maxMs: 1000 };
-/** The watchers of a lost stream count against the quota until its fan-out notices the loss. So many attempts take longer than that. */
+/** How many times a stream that exceeds the watcher quota retries. The watchers of a lost stream count against the quota until its fan-out notices the loss, and these attempts take longer than that. */
 const OVER_QUOTA_ATTEMPTS = 15;
-/**
- * A new stream gives up once it has been refused for this long. Among thousands, its attempts wait their turn and may take minutes. Their
- * load would delay the heartbeats of working streams, and it would take the place of one of those.
- */
+/** A stream that has never worked gives up after being rejected for this long. With thousands of streams, its throttled attempts may take minutes. Their load would delay the heartbeats of working streams, and it would then displace one of those. */
 const NEW_STREAM_REFUSED_MS = 10_000;
-/** They take 2 s if no fan-out runs, and 10 s if it hangs. */
+/** The number of failed attempts after which `interrupted` is called. They take 2 s if no fan-out runs, and 10 s if it hangs. */
 const INTERRUPTED_ATTEMPTS = 7;
-const ACK_DELIVERIES = 32;
+/** After this many consumed deliveries, an acknowledgement is sent without waiting for the next heartbeat. */
+const DELIVERIES_PER_ACK = 32;
 
 /**
  * A watch stream that survives the loss of messages, fan-outs and the connection to the broker. It is reopened and continues
@@ -122,29 +117,29 @@ const ACK_DELIVERIES = 32;
 export class WatchConnection {
   readonly #subscriber = new WatchSubscriber();
   #subscription: Inbox;
-  readonly #status: Subscription;
+  readonly #statusSubscription: Subscription;
   #timer: Timer | undefined;
   #isSendPosted = false;
-  /** The kinds of requests that wait in their line. */
-  readonly #isWaiting = { open: false, heartbeat: false };
+  /** For each kind of request, whether one is queued in its throttle. */
+  readonly #isThrottled = { open: false, heartbeat: false };
   #isReopening = false;
   #isLoggingIn = false;
-  /** The new logins since the stream last worked. */
+  /** The number of token renewals since the stream last worked. */
   #renewals = 0;
-  /** True if the stream will be reopened when the consumer has made room. */
-  #reopensWithRoom = false;
-  /** True if a fan-out may hold all watchers in an earlier stream. */
-  #mayBeCounted = false;
+  /** True if the stream will be reopened once the consumer has freed space in the window. */
+  #waitsForWindow = false;
+  /** True if a fan-out may still count these watchers against the quota, as part of an earlier stream. */
+  #mayCountAgainstQuota = false;
   #hasWorked = false;
   #firstRefusedAt: number | undefined;
-  /** True if the present stream has had a message on the subscription. Heartbeats are answered elsewhere. */
+  /** True if the current stream has received a message on the subscription. Responses to heartbeats arrive on another subject. */
   #hasDelivery = false;
-  /** The count of refused subscriptions when this one was made, or last had a message. */
-  #refusalsBefore = 0;
-  #missed = 0;
-  #attempts = 0;
-  /** True after the near fan-out has not served the stream, until another one has been asked. */
-  #asksOthers = false;
+  /** The connection's count of refused subscriptions when this subscription was created, or last received a message. */
+  #refusedSubscriptionsBefore = 0;
+  #missedHeartbeats = 0;
+  #reopenAttempts = 0;
+  /** True if the next request to open the stream goes to any fan-out, because the near one has failed. */
+  #skipsNearFanout = false;
   /** The deliveries that aren't consumed yet, also of earlier streams. */
   readonly #unconsumed = new Deque<{ readonly delivery: number; readonly bytes: number }>();
   #unconsumedBytes = 0;
@@ -161,11 +156,11 @@ export class WatchConnection {
     const { transport } = dependencies;
     this.#subscription = this.#subscribe();
     // The next login may be that of another user, to whom the broker would deny this subscription. So it lasts for one connection.
-    const mayMove = transport.inboxPrefix !== undefined;
-    if (mayMove && transport.status !== "connected") this.#subscription.unsubscribe();
-    this.#status = transport.onStatus((status) => {
+    const inboxMayChange = transport.inboxPrefix !== undefined;
+    if (inboxMayChange && transport.status !== "connected") this.#subscription.unsubscribe();
+    this.#statusSubscription = transport.onStatus((status) => {
       const { subject } = this.#subscription;
-      if (mayMove) {
+      if (inboxMayChange) {
         this.#subscription.unsubscribe();
         if (status === "connected") this.#subscription = this.#subscribe();
       }
@@ -183,7 +178,7 @@ export class WatchConnection {
 
   /** True while it looks for a fan-out. */
   get isUnserved(): boolean {
-    return this.#attempts > 0 && !this.#reopensWithRoom;
+    return this.#reopenAttempts > 0 && !this.#waitsForWindow;
   }
 
   /** True if the fan-out hasn't confirmed all commands. */
@@ -196,11 +191,11 @@ export class WatchConnection {
     return this.#subscriber.isBehind(watcher);
   }
 
-  /** Leaves a fan-out that answers but is of no use. The stream goes on at the one that is chosen next. */
+  /** Abandons a fan-out that responds but is of no use, and reopens the stream at another. */
   move(): void {
     if (this.#closed || this.#isReopening) return;
     this.#isReopening = true;
-    this.#asksOthers = true;
+    this.#skipsNearFanout = true;
     this.#closeStream();
     this.#open();
   }
@@ -245,44 +240,44 @@ export class WatchConnection {
     const hasProgressed = this.#subscriber.consumed(delivery);
     if (this.#closed) return;
     if (this.#isReopening) {
-      if (this.#reopensWithRoom && this.#hasRoom) this.#open();
+      if (this.#waitsForWindow && this.#hasWindowSpace) this.#open();
       return;
     }
-    const isMuch = this.#consumedBytes * 4 >= this.options.windowBytes;
-    if (!hasProgressed || (!isMuch && this.#consumedDeliveries < ACK_DELIVERIES)) return; // the next heartbeat acknowledges it
+    const hasFreedQuarterWindow = this.#consumedBytes * 4 >= this.options.windowBytes;
+    if (!hasProgressed || (!hasFreedQuarterWindow && this.#consumedDeliveries < DELIVERIES_PER_ACK)) return; // the next heartbeat acknowledges it
     const { source } = this.#subscriber;
     if (source === undefined) return;
-    publishPayload(this.dependencies.transport, this.options.controlSubject(source), this.#control(false));
+    publishPayload(this.dependencies.transport, this.options.controlSubject(source), this.#buildControlMessage(false));
   }
 
-  /** Idempotent. */
+  /** Closes the stream. Idempotent. */
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
     this.#timer?.cancel();
     this.#subscription.unsubscribe();
-    this.#status.unsubscribe();
+    this.#statusSubscription.unsubscribe();
     this.#closeStream();
   }
 
   #subscribe(): Inbox {
     const subject = this.options.deliverSubject;
-    this.#refusalsBefore = this.#refusals;
+    this.#refusedSubscriptionsBefore = this.#refusedSubscriptions;
     const subscription = this.dependencies.transport.subscribe(subject, (message) => {
       this.#hasDelivery = true;
-      this.#refusalsBefore = this.#refusals;
+      this.#refusedSubscriptionsBefore = this.#refusedSubscriptions;
       this.#receive(message);
     });
     return { subject, unsubscribe: () => subscription.unsubscribe() };
   }
 
-  get #refusals(): number {
+  get #refusedSubscriptions(): number {
     return this.dependencies.requests?.refusedSubscriptions ?? 0;
   }
 
-  /** The broker doesn't say which subscription it has refused. It is this one if its stream has missed all deliveries. */
+  /** Reopens the stream after a gap in its deliveries, or fails if the broker refused its subscription. The broker doesn't say which subscription it refused, so this one is assumed if the stream has received no delivery. */
   #recoverFromGap(): void {
-    if (this.#hasDelivery || this.#refusals === this.#refusalsBefore) return this.#reopen();
+    if (this.#hasDelivery || this.#refusedSubscriptions === this.#refusedSubscriptionsBefore) return this.#reopen();
     this.#fail(
       callError(
         "RESOURCE_EXHAUSTED",
@@ -292,7 +287,7 @@ export class WatchConnection {
     );
   }
 
-  get #hasRoom(): boolean {
+  get #hasWindowSpace(): boolean {
     return this.#unconsumedBytes < this.options.windowBytes;
   }
 
@@ -306,20 +301,20 @@ export class WatchConnection {
     }
   }
 
-  /** Calls `send` when it is the turn of this stream. One request of each kind waits at most, and it is made when it leaves. */
-  #inTurn(kind: keyof WatchThrottles, send: () => void): void {
-    const line = this.dependencies.pace?.[kind];
-    if (line === undefined) return send();
-    if (this.#isWaiting[kind]) return;
-    this.#isWaiting[kind] = true;
-    line.whenFree(() => {
-      this.#isWaiting[kind] = false;
+  /** Calls `send` when the throttle allows it. At most one request of each kind is queued, and it is built only when it is sent. */
+  #throttle(kind: keyof WatchThrottles, send: () => void): void {
+    const throttle = this.dependencies.pace?.[kind];
+    if (throttle === undefined) return send();
+    if (this.#isThrottled[kind]) return;
+    this.#isThrottled[kind] = true;
+    throttle.whenFree(() => {
+      this.#isThrottled[kind] = false;
       send();
     });
   }
 
   #open(): void {
-    this.#inTurn("open", () => this.#openNow());
+    this.#throttle("open", () => this.#openNow());
   }
 
   #openNow(): void {
@@ -328,41 +323,41 @@ export class WatchConnection {
     if (login?.isReady === false) return this.#logIn(login, login.session);
     // Each stream starts with an empty window. Without this check, a consumer that never reads would take another window of
     // memory after every lost connection.
-    this.#reopensWithRoom = !this.#hasRoom;
-    if (this.#reopensWithRoom) return;
+    this.#waitsForWindow = !this.#hasWindowSpace;
+    if (this.#waitsForWindow) return;
     this.#isReopening = false;
     const { transport, requests = transport, newStreamId, pace, outage } = this.dependencies;
     const { deliverSubject: deliver, windowBytes, share, named } = this.options;
     const stream = newStreamId();
     const commands = this.#subscriber.begin(stream);
     const open = encodeWatchOpen({ stream, deliver, windowBytes, commands, parts: true, share });
-    this.#missed = 0;
+    this.#missedHeartbeats = 0;
     this.#hasDelivery = false;
     this.#timer?.cancel();
     const session = this.#session;
     this.#nextHeaders = { ...this.#nextHeaders, ...named, ...TAKES_PARTS };
-    const answered = pace?.open.take();
+    const releaseSlot = pace?.open.take();
     requests.request(this.#takeOpenSubject(), open, this.#requestOptions(session), (result) => {
-      answered?.();
+      releaseSlot?.();
       if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
       const why = this.dependencies.requests?.whyWatchesFail;
       if (why !== undefined)
         return this.#fail(
           callError("FAILED_PRECONDITION", { message: `Cannot watch, because ${why}` }, "definite"),
         );
-      if (this.#isRefused(result, session)) return;
-      this.#mayBeCounted ||= result.kind === "no-answer";
-      const source = sourceOf(result);
+      if (this.#handleRejection(result, session)) return;
+      this.#mayCountAgainstQuota ||= result.kind === "no-answer";
+      const source = parseSourceId(result);
       if (source === undefined || !this.#subscriber.bind(source, stream)) {
         if (this.#subscriber.source === undefined) {
-          outage?.failed(whyNotOpened(result));
+          outage?.failed(describeOpenFailure(result));
           return this.#reopen();
         }
         // The response was lost, but a delivery has shown which fan-out serves the stream. It needs heartbeats, or it would
         // close the stream after a while.
         return this.#sendHeartbeat();
       }
-      if (commands.length > 0) this.#planHeartbeat();
+      if (commands.length > 0) this.#scheduleHeartbeat();
       else this.#sendHeartbeat(); // without watchers, no delivery comes by itself
       if (this.#subscriber.hasUnsentCommands) this.#sendCommandsSoon();
     });
@@ -371,8 +366,8 @@ export class WatchConnection {
   /** Alternates between the near fan-out and any one, until a stream works. */
   #takeOpenSubject(): string {
     const { openSubject, nearOpenSubject } = this.options;
-    const asksNear = nearOpenSubject !== undefined && !this.#asksOthers;
-    this.#asksOthers = asksNear;
+    const asksNear = nearOpenSubject !== undefined && !this.#skipsNearFanout;
+    this.#skipsNearFanout = asksNear;
     return asksNear ? nearOpenSubject : openSubject;
   }
 
@@ -380,16 +375,16 @@ export class WatchConnection {
     return this.dependencies.login?.session ?? ANONYMOUS;
   }
 
-  /** Returns whether the user was refused. Then a new login follows if it may help, or else the end. */
-  #isRefused(result: RequestResult, session: LoginSession): boolean {
+  /** Handles a rejection of the user: logs in again if that may help, and otherwise fails the stream. Returns whether there was such a rejection. */
+  #handleRejection(result: RequestResult, session: LoginSession): boolean {
     const { login, refused } = this.dependencies;
     const failure = attemptResultOf(result);
     if (refused === undefined || failure.kind === "ok") return false;
-    // A watch that has worked waits until the operator has corrected the stream.
+    // A watch that has worked before keeps retrying until the operator has corrected the JetStream stream that intercepts its requests.
     if (this.#hasWorked && answeringStreamOf(result) !== undefined) return false;
     const error = callError(failure.code, failure, "definite");
-    const isLasting = result.kind === "answer" && !isTemporary(error) && this.#isLastAttempt(error);
-    if (!(error instanceof AccessError) && !isLasting) return false;
+    const isPermanent = result.kind === "answer" && !isTemporary(error) && this.#isLastAttempt(error);
+    if (!(error instanceof AccessError) && !isPermanent) return false;
     if (login !== undefined && this.#renewals < (login.renewalsMax ?? 1) && needsLogin(error)) {
       this.#renewals += 1;
       this.#closeStream();
@@ -398,12 +393,12 @@ export class WatchConnection {
     return true;
   }
 
-  /** A refusal is tried again, because another fan-out may have memory for the watchers. Only the user's quota is the same everywhere. */
+  /** Returns whether to give up after a rejection. It is normally retried, because another fan-out may have memory for the watchers. Only the user's quota is the same everywhere. */
   #isLastAttempt(refusal: QuorateError): boolean {
     const now = this.dependencies.clock.now();
     this.#firstRefusedAt ??= now;
     if (!this.#hasWorked && now - this.#firstRefusedAt >= NEW_STREAM_REFUSED_MS) return true;
-    return (refusal instanceof QuotaError && !this.#mayBeCounted) || this.#attempts >= OVER_QUOTA_ATTEMPTS;
+    return (refusal instanceof QuotaError && !this.#mayCountAgainstQuota) || this.#reopenAttempts >= OVER_QUOTA_ATTEMPTS;
   }
 
   /** Opens the stream after a login. */
@@ -411,7 +406,7 @@ export class WatchConnection {
     this.#isLoggingIn = true;
     this.#isReopening = true; // nothing may be sent on the last stream
     this.#timer?.cancel();
-    const next = (error?: QuorateError): void => {
+    const afterLogin = (error?: QuorateError): void => {
       this.#isLoggingIn = false;
       this.#isReopening = false;
       if (error === undefined) this.#open();
@@ -420,7 +415,7 @@ export class WatchConnection {
         this.#reopen();
       } else if (!this.#closed) this.#fail(error);
     };
-    login.renew(outdated).then(() => next(), next);
+    login.renew(outdated).then(() => afterLogin(), afterLogin);
   }
 
   #fail(error: QuorateError): void {
@@ -433,10 +428,10 @@ export class WatchConnection {
     if (this.#isReopening) return;
     this.#isReopening = true;
     this.#closeStream();
-    const delay = this.#attempts === 0 ? 0 : backOffMs(BACK_OFF, this.#attempts);
-    this.#attempts += 1;
-    if (this.#attempts === 1) this.dependencies.lost?.();
-    if (this.#attempts === INTERRUPTED_ATTEMPTS) this.dependencies.interrupted?.();
+    const delay = this.#reopenAttempts === 0 ? 0 : backOffMs(BACK_OFF, this.#reopenAttempts);
+    this.#reopenAttempts += 1;
+    if (this.#reopenAttempts === 1) this.dependencies.lost?.();
+    if (this.#reopenAttempts === INTERRUPTED_ATTEMPTS) this.dependencies.interrupted?.();
     this.#timer?.cancel();
     this.#timer = this.dependencies.clock.setTimer(delay, () => this.#open());
   }
@@ -445,7 +440,7 @@ export class WatchConnection {
   #closeStream(): void {
     const { source } = this.#subscriber;
     if (source === undefined) return;
-    publishPayload(this.dependencies.transport, this.options.controlSubject(source), this.#control(true));
+    publishPayload(this.dependencies.transport, this.options.controlSubject(source), this.#buildControlMessage(true));
   }
 
   /** Sends commands at the end of this turn, so that many share a message. */
@@ -458,17 +453,17 @@ export class WatchConnection {
     });
   }
 
-  #planHeartbeat(): void {
+  #scheduleHeartbeat(): void {
     const { clock } = this.dependencies;
     const { heartbeatMs, heartbeatGridMs: gridMs = 1 } = this.options;
     const now = Math.round(clock.now());
-    const at = Math.round((now + heartbeatMs) / gridMs) * gridMs;
+    const dueAt = Math.round((now + heartbeatMs) / gridMs) * gridMs;
     this.#timer?.cancel();
-    this.#timer = clock.setTimer(at - now, () => this.#sendHeartbeat());
+    this.#timer = clock.setTimer(dueAt - now, () => this.#sendHeartbeat());
   }
 
   #sendHeartbeat(): void {
-    this.#inTurn("heartbeat", () => this.#sendHeartbeatNow());
+    this.#throttle("heartbeat", () => this.#sendHeartbeatNow());
   }
 
   /** Sends all unconfirmed commands and requests the stream's position. */
@@ -476,29 +471,29 @@ export class WatchConnection {
     const { stream, source } = this.#subscriber;
     if (this.#closed || this.#isReopening || source === undefined) return;
     const { controlSubject } = this.options;
-    this.#planHeartbeat();
-    const control = this.#control(false);
+    this.#scheduleHeartbeat();
+    const control = this.#buildControlMessage(false);
     const { transport, pace } = this.dependencies;
     const session = this.#session;
-    const answered = pace?.heartbeat.take();
+    const releaseSlot = pace?.heartbeat.take();
     requestPayload(transport, controlSubject(source), control, this.#requestOptions(session), (result) => {
-      answered?.();
+      releaseSlot?.();
       if (this.#closed || this.#isReopening || stream !== this.#subscriber.stream) return;
-      if (this.#isRefused(result, session)) return;
+      if (this.#handleRejection(result, session)) return;
       if (result.kind === "answer") return this.#receive(result);
       if (result.kind === "not-sent") return; // disconnected: it continues with the next heartbeat or connection
-      this.#missed += 1;
+      this.#missedHeartbeats += 1;
       if (result.kind === "no-responders") this.#reopen();
-      else if (this.#missed === 2) this.#reopenIfSilent();
+      else if (this.#missedHeartbeats === 2) this.#reopenIfUnresponsive();
     });
   }
 
-  /** On a slow link, answers wait behind a large event. A new stream would send that event again, for ever. */
-  #reopenIfSilent(): void {
+  /** Reopens the stream if the fan-out is still unresponsive after pending data has arrived. On a slow link, responses queue behind a large event, and each new stream would resend that event. */
+  #reopenIfUnresponsive(): void {
     const { drained } = this.dependencies;
     if (drained === undefined) return this.#reopen();
     const decide = (): void => {
-      if (!this.#closed && this.#missed >= 2) this.#reopen();
+      if (!this.#closed && this.#missedHeartbeats >= 2) this.#reopen();
     };
     drained().then(decide, decide);
   }
@@ -511,7 +506,7 @@ export class WatchConnection {
     return { timeoutMs, headers };
   }
 
-  #control(close: boolean): Parcel {
+  #buildControlMessage(close: boolean): Parcel {
     this.#consumedBytes = 0;
     this.#consumedDeliveries = 0;
     const stream = this.#subscriber.stream!;
@@ -520,23 +515,23 @@ export class WatchConnection {
 
   #receive(inbound: Inbound): void {
     if (this.#closed || this.#isReopening) return;
-    const message = WATCH_DELIVERIES.valueIn(inbound) ?? decodedDelivery(inbound);
+    const message = WATCH_DELIVERIES.valueIn(inbound) ?? decodeDelivery(inbound);
     if (message === undefined) return; // it counts as lost, and the next delivery shows the gap
     if (message.kind === "unknown") {
       if (this.#subscriber.bind(message.source, message.stream)) this.#reopen();
       return;
     }
-    const isOwn = this.#subscriber.bind(message.source, message.delivery.stream);
-    if (isOwn && this.dependencies.accepts?.(message.origin, message.delivery.revision) === false) return;
+    const isCurrentStream = this.#subscriber.bind(message.source, message.delivery.stream);
+    if (isCurrentStream && this.dependencies.accepts?.(message.origin, message.delivery.revision) === false) return;
     const received = this.#subscriber.receive(message.source, message.delivery);
     if (received.kind === "ignored") return;
     if (received.kind === "broken") return this.#recoverFromGap();
-    this.#missed = 0;
-    this.#attempts = 0;
+    this.#missedHeartbeats = 0;
+    this.#reopenAttempts = 0;
     this.#hasWorked = true;
     this.dependencies.outage?.succeeded();
-    this.#mayBeCounted ||= !this.#subscriber.hasUnsentCommands;
-    this.#asksOthers = false;
+    this.#mayCountAgainstQuota ||= !this.#subscriber.hasUnsentCommands;
+    this.#skipsNearFanout = false;
     this.#renewals = 0;
     this.dependencies.login?.noteAccepted?.();
     const { items, delivery } = received;
@@ -549,20 +544,20 @@ export class WatchConnection {
   }
 }
 
-function decodedDelivery({ payload, isLasting }: Inbound): WatchDeliveryMessage | undefined {
-  // The consumer gets views into it, which must last and be no `Buffer`.
+function decodeDelivery({ payload, isLasting }: Inbound): WatchDeliveryMessage | undefined {
+  // The consumer gets views into these bytes, so they must stay valid and must not be a `Buffer`.
   const { buffer, byteOffset, length } = payload;
   const bytes = isLasting === true ? new Uint8Array(buffer, byteOffset, length) : new Uint8Array(payload);
   return tryDecode(decodeWatchDelivery, bytes);
 }
 
-function whyNotOpened(result: RequestResult): string {
+function describeOpenFailure(result: RequestResult): string {
   if (result.kind === "no-responders") return "no watch-fanout of this cluster answers on the broker";
   const opened = attemptResultOf(result);
   return opened.kind === "failed" ? opened.message : "the answer of the watch-fanout can't be read";
 }
 
-function sourceOf(result: RequestResult): SourceId | undefined {
+function parseSourceId(result: RequestResult): SourceId | undefined {
   const opened = attemptResultOf(result);
   return opened.kind === "ok" ? tryDecode(decodeWatchOpened, opened.payload) : undefined;
 }

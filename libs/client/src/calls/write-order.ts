@@ -1,11 +1,9 @@
 /**
- * Lets the writes of one key take effect in the order of their calls.
+ * Makes the writes of one key take effect in the order of their calls.
  *
- * Many things can hold a write up while a later one passes: it waits for a lease or a schema, is sent in parts, is sent again, or goes to
- * another gateway. So each write takes a *place* when it is called, and leaves only after the earlier writes of its keys have ended.
+ * Many things can delay a write while a later one overtakes it: it waits for a lease or a schema, is sent in fragments, is retried, or goes to another gateway. So each write is registered as an `OrderedWrite` when it is called, and is sent only after the earlier writes of its keys have finished.
  *
- * That alone would allow one write of a key for each round trip. But the cluster keeps the order within one message. So a write may also
- * leave in the same message as those before it.
+ * That alone would allow only one write of a key per round trip. But the cluster keeps the order within one message, so a write may also be sent in the same message as the writes before it.
  */
 import { everyKey, includes, type KeyRange } from "../values/key-range";
 
@@ -15,7 +13,7 @@ export interface WrittenKeys {
   readonly rangeEnd?: Uint8Array | null;
 }
 
-/** A symbol, because it is no option for applications. It passes the place of a write on to its steps. */
+/** The internal option that passes an `OrderedWrite` on to the steps of its write. It is a symbol, so that applications can't set it. */
 export const WRITE_PLACE = Symbol("writePlace");
 
 export interface OrderOptions {
@@ -23,74 +21,78 @@ export interface OrderOptions {
 }
 
 const EVERY_KEY: readonly WrittenKeys[] = [{ key: everyKey().start, rangeEnd: everyKey().end! }];
-const NOTHING: readonly WrittenKeys[] = [];
-/** Each write is compared with all pending deletes of ranges. Beyond so many, the next one counts as a write of every key and replaces them. */
+const NO_KEYS: readonly WrittenKeys[] = [];
+/** The most pending range deletes that are tracked, because each write is compared with all of them. Beyond that, the next one counts as a write of every key and replaces them. */
 const RANGE_WRITES_MAX = 64;
-/** So many places that are done may stay in the list of pending ones, beyond as many as are pending. */
-const DONE_PLACES_MAX = 1024;
+/** How many finished writes may stay in the list before it is pruned, in addition to as many as are pending. */
+const FINISHED_WRITES_MAX = 1024;
 
-/** A write's place among those of its keys. */
+/** A pending write, linked to the earlier and later writes of the same keys. */
 export class WritePlace {
-  /** False if the write may be sent again after an ordinary answer, so that later ones must wait for its end. */
+  /** False if the write may be sent again after an ordinary response. Later writes must then wait until it has finished. */
   mayShareMessage = true;
-  /** True if a later write of its keys has or may have taken effect. It must not be sent again then. */
+  /** True if a later write of the same keys has or may have taken effect. This write must then not be sent again. */
   isOvertaken = false;
   /** The message in which it was last sent. */
   #message: object | undefined;
-  /** The writes that come directly before it, and are not done. */
-  #earlier: Set<WritePlace> | undefined;
-  #later: WritePlace[] | undefined;
-  /** True while it waits for the message of this turn. */
+  /** The unfinished writes that directly precede this one. */
+  #predecessors: Set<WritePlace> | undefined;
+  #successors: WritePlace[] | undefined;
+  /** True while the write is queued for the batch of this event loop turn. */
   #isQueued = false;
-  /** How many of the earlier writes are not queued. */
-  #blockers = 0;
+  /** The number of predecessors that are not queued for the same batch. The write can't be sent until it is 0. */
+  #blockerCount = 0;
   #hasEnded = false;
   #send: (() => void) | undefined;
 
-  /** @param onDone Called when it and all earlier writes of its keys have ended. From then on `written` is empty. */
+  /** @param onDone Called when this write and all earlier writes of its keys have finished. From then on `keys` is empty. */
   constructor(
     public written: readonly WrittenKeys[],
-    private readonly onDone: (place: WritePlace) => void,
+    private readonly onDone: (write: WritePlace) => void,
   ) {}
 
   get hasEarlier(): boolean {
-    return this.#earlier !== undefined && this.#earlier.size > 0;
+    return this.#predecessors !== undefined && this.#predecessors.size > 0;
   }
 
   follow(earlier: WritePlace): void {
-    if (earlier === this || this.#earlier?.has(earlier) === true) return;
-    (this.#earlier ??= new Set()).add(earlier);
-    (earlier.#later ??= []).push(this);
-    if (!earlier.#isQueued) this.#blockers += 1;
+    if (earlier === this || this.#predecessors?.has(earlier) === true) return;
+    (this.#predecessors ??= new Set()).add(earlier);
+    (earlier.#successors ??= []).push(this);
+    if (!earlier.#isQueued) this.#blockerCount += 1;
   }
 
-  /** Calls `send` once each earlier write is done, or waits for the message of this turn. */
+  /** Calls `send` once each earlier write has finished or is queued for the current batch. */
   whenDue(send: () => void): void {
-    if (this.#blockers === 0) send();
+    if (this.#blockerCount === 0) send();
     else this.#send = send;
   }
 
-  /** Called when it waits for the message of this turn. */
+  /** Called when the write is queued for the current batch. */
   queued(): void {
-    this.#setQueued(this.mayShareMessage && this.#blockers === 0);
-    if (this.#isQueued) this.#wakeLater();
+    this.#setQueued(this.mayShareMessage && this.#blockerCount === 0);
+    if (this.#isQueued) this.#wakeSuccessors();
   }
 
-  /** Called when the messages of its turn are being made. */
+  /** Called when the batcher takes the write from its queue to build messages. */
   dequeued(): void {
     this.#setQueued(false);
   }
 
-  /** @returns False if an earlier write is neither done nor in this message. */
+  /**
+   * Adds the write to a message. Returns false if an earlier write is neither finished nor in this message.
+   *
+   * @returns False if an earlier write is neither done nor in this message.
+   */
   joinMessage(message: object): boolean {
-    if (this.#earlier?.values().some((earlier) => earlier.#message !== message) === true) return false;
+    if (this.#predecessors?.values().some((earlier) => earlier.#message !== message) === true) return false;
     this.#message = message;
     return true;
   }
 
-  /** Called if it, or a later write of its message, has or may have taken effect. */
+  /** Marks the predecessors as superseded. Called if this write, or a later one in its message, has or may have taken effect. */
   overtakeEarlier(): void {
-    for (const earlier of this.#earlier ?? []) earlier.isOvertaken = true;
+    for (const earlier of this.#predecessors ?? []) earlier.isOvertaken = true;
   }
 
   /** Called when the write has succeeded or failed. */
@@ -104,99 +106,99 @@ export class WritePlace {
   #setQueued(isQueued: boolean): void {
     if (isQueued === this.#isQueued) return;
     this.#isQueued = isQueued;
-    if (this.#later !== undefined) for (const later of this.#later) later.#blockers += isQueued ? -1 : 1;
+    if (this.#successors !== undefined) for (const later of this.#successors) later.#blockerCount += isQueued ? -1 : 1;
   }
 
   #advance(): void {
     if (this.#hasEnded && !this.hasEarlier) {
       this.onDone(this);
-      this.written = NOTHING;
+      this.written = NO_KEYS;
       this.#message = undefined;
-      if (this.#later === undefined) return;
-      for (const later of this.#later) {
-        later.#earlier!.delete(this);
-        later.#blockers -= 1;
+      if (this.#successors === undefined) return;
+      for (const later of this.#successors) {
+        later.#predecessors!.delete(this);
+        later.#blockerCount -= 1;
       }
-      this.#wakeLater();
-      this.#later = undefined;
-    } else if (this.#send !== undefined && this.#blockers === 0) {
+      this.#wakeSuccessors();
+      this.#successors = undefined;
+    } else if (this.#send !== undefined && this.#blockerCount === 0) {
       const send = this.#send;
       this.#send = undefined;
       send();
     }
   }
 
-  /** The places that are to advance. Each may wake the next, and thousands of nested calls would overflow the stack. */
-  static #woken: WritePlace[] | undefined;
+  /** The work list of writes to advance. Each may wake the next, and thousands of nested calls would overflow the stack. */
+  static #wakeQueue: WritePlace[] | undefined;
 
-  #wakeLater(): void {
-    if (this.#later === undefined) return;
-    if (WritePlace.#woken !== undefined) {
-      for (const later of this.#later) WritePlace.#woken.push(later);
+  #wakeSuccessors(): void {
+    if (this.#successors === undefined) return;
+    if (WritePlace.#wakeQueue !== undefined) {
+      for (const later of this.#successors) WritePlace.#wakeQueue.push(later);
       return;
     }
-    WritePlace.#woken = [...this.#later];
+    WritePlace.#wakeQueue = [...this.#successors];
     try {
-      for (const place of WritePlace.#woken) place.#advance();
+      for (const write of WritePlace.#wakeQueue) write.#advance();
     } finally {
-      WritePlace.#woken = undefined;
+      WritePlace.#wakeQueue = undefined;
     }
   }
 }
 
 /** The pending writes of one client. */
 export class WriteOrder {
-  /** By the hash of the key, because strings as keys would cost a put 5 %. Keys with the same hash only wait for each other needlessly. */
-  readonly #lastOfKey = new Map<number, WritePlace>();
+  /** The last pending write of each key, by the key's hash: strings as map keys would slow a put by 5 %. A hash collision only causes a needless wait. */
+  readonly #lastWriteByKeyHash = new Map<number, WritePlace>();
   readonly #rangeWrites = new Set<WritePlace>();
-  /** All places that later writes wait for. Those that are done are removed now and then. */
-  #places: WritePlace[] = [];
-  #pruneAbove = DONE_PLACES_MAX;
+  /** All writes that later ones may wait for. Finished ones are pruned from time to time. */
+  #writes: WritePlace[] = [];
+  #pruneThreshold = FINISHED_WRITES_MAX;
 
   get isEmpty(): boolean {
-    return this.#lastOfKey.size === 0 && this.#rangeWrites.size === 0;
+    return this.#lastWriteByKeyHash.size === 0 && this.#rangeWrites.size === 0;
   }
 
   /**
-   * Returns a place behind all pending writes of these keys. Its `end` must follow.
+   * Registers a write behind all pending writes of these keys. The caller must call `end` on the result.
    *
-   * @param holdsLater False: later writes don't wait for this one.
+   * @param blocksLaterWrites False if later writes don't wait for this one.
    */
-  enter(written: readonly WrittenKeys[], holdsLater = true): WritePlace {
-    const hasRange = written.some(isRange);
-    const replacesAll = holdsLater && hasRange && this.#rangeWrites.size >= RANGE_WRITES_MAX;
-    const place = new WritePlace(replacesAll ? EVERY_KEY : written, this.#forget);
+  enter(writtenKeys: readonly WrittenKeys[], blocksLaterWrites = true): WritePlace {
+    const hasRange = writtenKeys.some(isRange);
+    const replacesAll = blocksLaterWrites && hasRange && this.#rangeWrites.size >= RANGE_WRITES_MAX;
+    const write = new WritePlace(replacesAll ? EVERY_KEY : writtenKeys, this.#forget);
     if (hasRange || this.#rangeWrites.size > 0)
-      for (const earlier of hasRange ? this.#places : this.#rangeWrites)
-        if (overlap(earlier.written, place.written)) place.follow(earlier);
+      for (const earlier of hasRange ? this.#writes : this.#rangeWrites)
+        if (keysOverlap(earlier.written, write.written)) write.follow(earlier);
     if (replacesAll) {
-      this.#places = [];
+      this.#writes = [];
       this.#rangeWrites.clear();
     }
-    for (const keys of place.written) {
+    for (const keys of write.written) {
       if (isRange(keys)) continue;
       const hash = hashOf(keys.key!);
-      const last = this.#lastOfKey.get(hash);
-      if (last !== undefined) place.follow(last);
-      if (holdsLater) this.#lastOfKey.set(hash, place);
+      const last = this.#lastWriteByKeyHash.get(hash);
+      if (last !== undefined) write.follow(last);
+      if (blocksLaterWrites) this.#lastWriteByKeyHash.set(hash, write);
     }
-    if (holdsLater) this.#add(place, hasRange);
-    return place;
+    if (blocksLaterWrites) this.#add(write, hasRange);
+    return write;
   }
 
-  #add(place: WritePlace, hasRange: boolean): void {
-    if (hasRange) this.#rangeWrites.add(place);
-    if (this.#places.push(place) <= this.#pruneAbove) return;
-    this.#places = this.#places.filter(({ written }) => written.length > 0);
-    this.#pruneAbove = 2 * this.#places.length + DONE_PLACES_MAX;
+  #add(write: WritePlace, hasRange: boolean): void {
+    if (hasRange) this.#rangeWrites.add(write);
+    if (this.#writes.push(write) <= this.#pruneThreshold) return;
+    this.#writes = this.#writes.filter(({ written }) => written.length > 0);
+    this.#pruneThreshold = 2 * this.#writes.length + FINISHED_WRITES_MAX;
   }
 
-  readonly #forget = (place: WritePlace): void => {
-    for (const keys of place.written) {
-      if (isRange(keys)) this.#rangeWrites.delete(place);
+  readonly #forget = (write: WritePlace): void => {
+    for (const keys of write.written) {
+      if (isRange(keys)) this.#rangeWrites.delete(write);
       else {
         const hash = hashOf(keys.key!);
-        if (this.#lastOfKey.get(hash) === place) this.#lastOfKey.delete(hash);
+        if (this.#lastWriteByKeyHash.get(hash) === write) this.#lastWriteByKeyHash.delete(hash);
       }
     }
   };
@@ -206,16 +208,16 @@ function isRange({ rangeEnd }: WrittenKeys): boolean {
   return rangeEnd != null;
 }
 
-function overlap(some: readonly WrittenKeys[], others: readonly WrittenKeys[]): boolean {
+function keysOverlap(some: readonly WrittenKeys[], others: readonly WrittenKeys[]): boolean {
   const rangeOf = ({ key, rangeEnd }: WrittenKeys): KeyRange => ({ start: key!, end: rangeEnd ?? undefined });
-  return some.some((one) =>
-    others.some((other) => includes(rangeOf(one), other.key!) || includes(rangeOf(other), one.key!)),
+  return some.some((keys) =>
+    others.some((other) => includes(rangeOf(keys), other.key!) || includes(rangeOf(other), keys.key!)),
   );
 }
 
 /** FNV-1a, cut to the 30 bits that V8 stores without an allocation. */
 function hashOf(key: Uint8Array): number {
   let hash = 0x811c9dc5;
-  for (let at = 0; at < key.length; at += 1) hash = Math.imul(hash ^ key[at]!, 0x01000193);
+  for (let index = 0; index < key.length; index += 1) hash = Math.imul(hash ^ key[index]!, 0x01000193);
   return hash >>> 2;
 }

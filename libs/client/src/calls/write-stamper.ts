@@ -1,26 +1,30 @@
 import { randomInt } from "node:crypto";
 import { epochIn, NO_EPOCH, writeStampText } from "@quorate/protocol";
 
-/** The stamp of one message of writes. */
+/** The sequence number of one message of writes, and the header value that carries it. */
 export interface Stamp {
   readonly sequence: number;
   readonly text: string;
 }
 
-/** Stamps a client's writes, so that one with an unknown outcome can't take effect after a later one. `WriteStamp` explains the protocol. */
+/** Numbers a client's writes, so that one with an unknown outcome can't take effect after a later one. `WriteSequence` explains the protocol. */
 export class WriteStamper {
-  readonly #client = randomInt(2 ** 47, 2 ** 48);
+  readonly #clientId = randomInt(2 ** 47, 2 ** 48);
   #sequence = 0;
-  #givenUp = 0;
+  #highestAbandoned = 0;
   #epoch = NO_EPOCH;
 
-  /** @param repeatsKeys The message has several writes of one key. */
+  /**
+   * Returns the header for the next message of writes.
+   *
+   * @param repeatsKeys Whether the message has several writes of one key.
+   */
   stamp(repeatsKeys: boolean): Stamp {
     const sequence = (this.#sequence += 1);
     const text = writeStampText({
-      client: this.#client,
+      client: this.#clientId,
       sequence,
-      givenUp: this.#givenUp,
+      givenUp: this.#highestAbandoned,
       repeatsKeys,
       epoch: this.#epoch,
     });
@@ -29,10 +33,14 @@ export class WriteStamper {
 
   /** Called when a write of this message has ended with an unknown outcome. */
   giveUp({ sequence }: Stamp): void {
-    this.#givenUp = Math.max(this.#givenUp, sequence);
+    this.#highestAbandoned = Math.max(this.#highestAbandoned, sequence);
   }
 
-  /** @param details The fields of the failure `stale-write`. */
+  /**
+   * Adopts the leader's epoch after it has rejected a write.
+   *
+   * @param details The fields of the failure `stale-write`.
+   */
   learnEpoch(details: string): void {
     this.#epoch = epochIn(details);
   }

@@ -24,12 +24,7 @@ export interface ApplicationLinkOptions {
 
 const NO_RESPONDERS = 503;
 
-/**
- * The broker link of a client that uses a connection of the application. Closing it ends its own subscriptions only.
- *
- * It uses the connection's public methods, so any version works. They don't tell at once when the connection is lost. A request
- * of that moment may be sent after the reconnect, and ends with an unknown outcome.
- */
+/** The broker link of a client that uses the application's NATS connection. Closing it ends only its own subscriptions. It uses only the connection's public methods, so any version of the NATS client works. But these report a lost connection late. A request made in that moment may be sent after the reconnect, and ends with an unknown outcome. */
 export class ApplicationLink implements BrokerLink {
   readonly inbox: string;
   readonly #options: ApplicationLinkOptions;
@@ -44,11 +39,11 @@ export class ApplicationLink implements BrokerLink {
     this.inbox = createInbox(options.inboxPrefix);
     this.#status = isConnected(connection) ? "connected" : "disconnected";
     void this.#followStatus();
-    void connection.closed().then(() => this.#change("closed"));
+    void connection.closed().then(() => this.#setStatus("closed"));
   }
 
   get connected(): boolean {
-    // A connection that drains still sends, but takes no responses.
+    // A draining connection still sends, but receives no responses.
     return (
       this.#status === "connected" &&
       isConnected(this.#connection) &&
@@ -111,19 +106,19 @@ export class ApplicationLink implements BrokerLink {
     await this.#connection.flush();
   }
 
-  /** Leaves the connection open. */
+  /** Ends this link's subscriptions, and leaves the application's connection open. */
   close(): Promise<void> {
     for (const subscription of this.#subscriptions) if (!subscription.isClosed()) subscription.unsubscribe();
     this.#subscriptions.clear();
-    this.#change("closed");
+    this.#setStatus("closed");
     return Promise.resolve();
   }
 
   async #followStatus(): Promise<void> {
     for await (const event of this.#connection.status()) {
       if (this.#status === "closed") return;
-      if (event.type === "disconnect") this.#change("disconnected");
-      else if (event.type === "reconnect") this.#change("connected");
+      if (event.type === "disconnect") this.#setStatus("disconnected");
+      else if (event.type === "reconnect") this.#setStatus("connected");
       else if (event.type === "error") {
         const subject = deniedSubject(event);
         if (subject !== undefined) this.#options.onDenied(subject);
@@ -132,14 +127,14 @@ export class ApplicationLink implements BrokerLink {
     }
   }
 
-  #change(status: TransportStatus): void {
+  #setStatus(status: TransportStatus): void {
     if (status === this.#status || this.#status === "closed") return;
     this.#status = status;
     this.#statusChanged(status);
   }
 }
 
-/** The public API has no such property. Without the one that both packages have, the events tell it a little later. */
+/** Reads the private `protocol.connected`, which both NATS packages have, because the public API has no such property. If it is missing, status events report a disconnect a little later. */
 function isConnected(connection: NatsConnectionLike): boolean {
   const { protocol } = connection as { readonly protocol?: { readonly connected?: boolean } };
   return !connection.isClosed() && protocol?.connected !== false;
@@ -159,7 +154,7 @@ function errorText(event: object, connection: NatsConnectionLike): string {
   return messageOf(error ?? protocol?.lastError ?? data);
 }
 
-/** An exception must not pass through the connection: it would stop the application's other subscriptions. */
+/** Passes a message to its receiver. An exception is rethrown asynchronously: inside the connection it would stop the application's other subscriptions. */
 function deliver(message: NatsMessageLike, receive: LinkReceiver): void {
   try {
     receive(linkMessage(message));

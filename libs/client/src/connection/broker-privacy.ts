@@ -1,12 +1,12 @@
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 import { QuorateError } from "../errors";
 
-/** The parts of a broker's greeting that tell who else can listen. */
+/** The fields of a NATS server's INFO message that show whether other clients could eavesdrop. */
 export interface BrokerGreeting {
   readonly server_name?: string | undefined;
   readonly cluster?: string | undefined;
   readonly auth_required?: boolean | undefined;
-  /** A broker sends it if some of its users have keys, also if it lets others in without one. */
+  /** A broker sends a nonce if some of its users have nkeys, even if it also admits clients without one. */
   readonly nonce?: string | undefined;
 }
 
@@ -14,7 +14,7 @@ export interface BrokerGreeting {
 export type PrivacyCheck = () => QuorateError | undefined;
 
 /**
- * Refuses secrets where another client of the broker could hear them, or the responses to them.
+ * Returns an error if another client of the broker could read a password or token, or the response to it.
  *
  * @param hasOwnInbox Whether the connection logs in to the broker, and receives at the inbox of its user.
  */
@@ -22,7 +22,7 @@ export function privacyError(
   broker: BrokerGreeting | undefined,
   hasOwnInbox: boolean,
 ): QuorateError | undefined {
-  // An application's connection forgets the greeting while it reconnects.
+  // An application's connection has no server info while it reconnects.
   if (broker === undefined) return new QuorateError("UNAVAILABLE", "not connected to the broker", "definite");
   if (broker.server_name?.endsWith(PRIVATE_BROKER_SUFFIX) === true) return undefined;
   const hasUsers = broker.auth_required === true || broker.nonce !== undefined;

@@ -5,7 +5,7 @@ import type { NatsConnectionLike } from "./nats-connection";
 /**
  * Returns why a connection has ended, or `undefined` if the application has closed it.
  *
- * @param shared The application's connection. Only the client may close one of its own.
+ * @param shared The application's connection, or `undefined` if the client opened its own.
  * @param wasConnected False if it had lost its broker before.
  */
 export async function failureOfClosed(

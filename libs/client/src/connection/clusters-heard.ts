@@ -12,12 +12,12 @@ export interface ListenOptions {
   readonly expected?: string | undefined;
 }
 
-/** Returns the subject on which all processes of a service tell their subjects, as every service of NATS does. */
+/** Returns the NATS service discovery subject, on which all instances of a service report their endpoints. */
 export function infoSubject(service: string): string {
   return `$SRV.INFO.${service}`;
 }
 
-/** Returns the names of the clusters whose services answer through the broker, sorted. A user with other rights hears none. */
+/** Returns the sorted names of the clusters whose services respond through the broker. A user without permission for service discovery finds none. */
 export async function clustersHeard(
   { inboxPrefix, services, listenMs, expected }: ListenOptions,
   {
@@ -26,21 +26,21 @@ export async function clustersHeard(
   }: { readonly transport: Pick<Transport, "subscribe" | "publish">; readonly clock: Clock },
 ): Promise<string[]> {
   const inbox = `${inboxPrefix}.${randomBytes(8).toString("hex")}`;
-  const found = new Set<string>();
+  const clusters = new Set<string>();
   const done = Promise.withResolvers<void>();
   const subscription = transport.subscribe(inbox, ({ payload }) => {
-    for (const name of clustersOf(textOf(payload))) found.add(name);
-    if (expected !== undefined && found.has(expected)) done.resolve();
+    for (const name of parseClusterNames(textOf(payload))) clusters.add(name);
+    if (expected !== undefined && clusters.has(expected)) done.resolve();
   });
   for (const service of services) transport.publish(infoSubject(service), EMPTY_BYTES, { reply: inbox });
   const timer = clock.setTimer(listenMs, done.resolve);
   await done.promise;
   timer.cancel();
   subscription.unsubscribe();
-  return [...found].sort();
+  return [...clusters].sort();
 }
 
-/** Returns the clusters in the subjects of a service's INFO, such as `quorate.NAME.kv.put`. Anybody may answer, so it may be no INFO. */
-function clustersOf(info: string): string[] {
+/** Extracts cluster names from the subjects in a service's INFO, such as `quorate.NAME.kv.put`. Any client may respond, so the text may not be an INFO. */
+function parseClusterNames(info: string): string[] {
   return Array.from(info.matchAll(/"subject":"quorate\.([\w-]{1,64})\./g), ([, name]) => name!);
 }

@@ -30,7 +30,7 @@ export const CLIENT_OPTIONS = {
   name: STRING,
   /** The default timeout of a call in milliseconds. Default: 5000. */
   timeoutMs: POSITIVE_MILLISECONDS,
-  /** Calls that may be pending. One more is refused with RESOURCE_EXHAUSTED. Default: 65,536. */
+  /** The most calls that may be pending. Further calls are rejected with RESOURCE_EXHAUSTED. Default: 65,536. */
   pendingCallsMax: LIMIT,
   /**
    * Returns the W3C trace context of the code that makes a call. The cluster follows its sampling decision. Default: the client
@@ -58,10 +58,7 @@ export type ClientOptions = {
 export const CLUSTER_OPTIONS = {
   /** The cluster's name. Default: the only cluster on the broker, which must be running. */
   cluster: STRING,
-  /**
-   * What to do if only other clusters answer on the broker. True: `connect` fails. False: it doesn't look. Default: it succeeds, and
-   * calls that fail name the other clusters.
-   */
+  /** What to do if only other clusters respond on the broker. If true, `connect` fails. If false, it doesn't check. By default it succeeds, and calls that fail name the other clusters. */
   checkCluster: BOOLEAN,
 };
 /** Which cluster on the broker is meant. */
@@ -79,12 +76,12 @@ export type TlsOptions = OptionsOf<typeof TLS_OPTIONS>;
 
 export const BROKER_OPTIONS = {
   /** The brokers' addresses: `nats://127.0.0.1:4222`, or `nats://user:password@127.0.0.1:4222`. Several are a list, or have commas between them. */
-  servers: required(option<string | readonly string[]>("the brokers' addresses", isAddresses)),
+  servers: required(option<string | readonly string[]>("the brokers' addresses", isAddressList)),
   /** The name of the service. The broker's monitoring shows it, too. */
   name: STRING,
   /** A file with the client's credentials: the seed of an nkey, USER:PASSWORD, or a creds file of `nsc`. It is read for each login. */
   credentialsFile: FILE,
-  /** Demands TLS, also if it is `{}`. */
+  /** The TLS settings. Any value requires TLS, even `{}`. */
   tls: option<TlsOptions>("an object, such as { trustedCaFile }", isRecord),
   /** Called when the broker refuses a subject. Must not throw. */
   onDenied: callback<(subject: string) => void>(),
@@ -127,12 +124,12 @@ const ADVICE = {
   servers: "Give either servers or connection, and not both.",
   nc: 'Give "connection" in place of "servers".',
 };
-const CONNECT = new CallDeclaration(
+const CONNECT_CALL = new CallDeclaration(
   "connect",
   { ...BROKER_OPTIONS, ...CLUSTER_OPTIONS, ...CLIENT_OPTIONS },
   ADVICE,
 );
-const CONNECT_SHARED = new CallDeclaration(
+const SHARED_CONNECT_CALL = new CallDeclaration(
   "connect with a connection",
   { ...SHARED_CONNECTION_OPTIONS, ...CLUSTER_OPTIONS, ...CLIENT_OPTIONS },
   ADVICE,
@@ -151,10 +148,10 @@ export function checkConnectOptions(options: ConnectOptions | SharedConnectOptio
   if (isConnection(options))
     throw invalidArgument("Give a NATS connection as an option: connect({ connection })");
   if ((options as Partial<SharedConnectOptions>).connection === undefined) {
-    const { tls } = CONNECT.check(options as ConnectOptions);
+    const { tls } = CONNECT_CALL.check(options as ConnectOptions);
     if (tls !== undefined) TLS.check(tls);
   } else {
-    const { connection } = CONNECT_SHARED.check(options as SharedConnectOptions);
+    const { connection } = SHARED_CONNECT_CALL.check(options as SharedConnectOptions);
     if (connection.isClosed() || connection.isDraining?.() === true)
       throw invalidArgument("The option connection is a closed connection");
   }
@@ -165,7 +162,7 @@ function isConnection(value: unknown): boolean {
   return typeof (value as Partial<NatsConnectionLike> | null)?.subscribe === "function";
 }
 
-function isAddresses(servers: unknown): boolean {
+function isAddressList(servers: unknown): boolean {
   const addresses: unknown[] = Array.isArray(servers) ? servers : [servers];
   return addresses.length > 0 && addresses.every(STRING.accepts);
 }

@@ -30,18 +30,18 @@ export interface Connected {
   readonly inboxPrefix: string;
   readonly secrecy: PrivacyCheck;
   readonly denials: Denials;
-  /** `undefined`: the connection is the application's. */
+  /** Chooses the broker, and moves to another if needed. `undefined` if the connection is the application's. */
   readonly choice?: LeaderSearch;
-  /** Returns the prefix that this client would have in a cluster, or without knowing one. */
+  /** Returns the inbox prefix that this client would use in the given cluster, or while the cluster is unknown. */
   readonly inboxPrefixIn: (cluster: string | undefined) => string;
-  /** Returns the name that the brokers give their own cluster, if a cluster of Quorate could have it. */
+  /** Returns the name of the NATS cluster, if it is also a valid name for a Quorate cluster. */
   readonly brokerCluster: () => string | undefined;
 }
 
-/** Other brokers of the cluster may let everybody hear `_INBOX`. So the responses to a user go elsewhere. */
-function inboxOf(cluster: string | undefined, user: string | undefined, usual: string): string {
+/** Returns the inbox prefix for a user. Other brokers of the cluster may let every client subscribe to `_INBOX`, so a user's responses go to a private inbox. */
+function userInboxPrefix(cluster: string | undefined, user: string | undefined, defaultPrefix: string): string {
   return cluster === undefined || user === undefined
-    ? usual
+    ? defaultPrefix
     : new PublicSubjects(parseClusterName(cluster)).inbox(user);
 }
 
@@ -49,7 +49,7 @@ function anonymousUser({ credentials }: InboxOptions): string | undefined {
   return credentials === undefined ? undefined : ANONYMOUS_USER;
 }
 
-function clusterOf(broker: BrokerGreeting | undefined): string | undefined {
+function natsClusterName(broker: BrokerGreeting | undefined): string | undefined {
   return /^[\w-]{1,64}$/.exec(broker?.cluster ?? "")?.[0];
 }
 
@@ -62,14 +62,14 @@ function isShared(options: AnyConnectOptions): options is SharedConnectionOption
   return "connection" in options && options.connection !== undefined;
 }
 
-interface GreetedConnection extends BrokerConnection {
+interface DialedConnection extends BrokerConnection {
   readonly checks: InstanceChoice;
   readonly greeting: () => BrokerGreeting | undefined;
   readonly addresses: () => readonly BrokerAddress[];
   readonly secrecy: PrivacyCheck;
 }
 
-const GREETING_MS = 2000;
+const SERVER_INFO_TIMEOUT_MS = 2000;
 
 /** Connects to one of the brokers. */
 async function connectToBroker(
@@ -79,7 +79,7 @@ async function connectToBroker(
   const { servers, tls, credentialsFile } = options;
   const denials = new Denials(options.onDenied);
   const { login, ...access } = brokerAccess({
-    natsUrl: typeof servers === "string" ? addressesIn(servers) : servers,
+    natsUrl: typeof servers === "string" ? splitAddresses(servers) : servers,
     brokerCredentials: credentialsFile,
     needsTls: tls !== undefined,
     brokerTrustedCaFile: tls?.trustedCaFile,
@@ -87,20 +87,20 @@ async function connectToBroker(
     brokerKeyFile: tls?.keyFile,
   });
   const inboxPrefixIn = (cluster: string | undefined): string =>
-    inboxOf(cluster, login ?? anonymousUser(options), ANONYMOUS_INBOX);
+    userInboxPrefix(cluster, login ?? anonymousUser(options), ANONYMOUS_INBOX);
   let inboxPrefix = inboxPrefixIn(options.cluster);
-  // A member's broker has the name of its cluster. It would refuse the usual inbox to a user with a login, and log that.
-  const inboxPrefixAt = (broker: BrokerGreeting | undefined): string => {
+  // A member's broker is named after its cluster, so the inbox can be guessed from the server info. That broker would deny the default inbox to a logged-in user, and log an error.
+  const guessInboxPrefix = (broker: BrokerGreeting | undefined): string => {
     if (broker?.server_name?.endsWith(PRIVATE_BROKER_SUFFIX) === true)
-      inboxPrefix = inboxPrefixIn(clusterOf(broker));
+      inboxPrefix = inboxPrefixIn(natsClusterName(broker));
     return inboxPrefix;
   };
   const guessesInbox = options.cluster === undefined && login !== undefined;
-  const known = new KnownBrokers(clock);
-  const dial = async (first?: BrokerAddress): Promise<GreetedConnection> => {
-    let greeting: BrokerGreeting | undefined;
+  const knownBrokers = new KnownBrokers(clock);
+  const dial = async (first?: BrokerAddress): Promise<DialedConnection> => {
+    let serverInfo: BrokerGreeting | undefined;
     let addresses: readonly BrokerAddress[] = [];
-    let connection: GreetedConnection | undefined = undefined;
+    let connection: DialedConnection | undefined = undefined;
     const isCurrent = (): boolean =>
       connection === undefined ? first === undefined : connection === choice.current;
     const transport = await NatsTransport.connect(
@@ -108,18 +108,18 @@ async function connectToBroker(
         ...access,
         first,
         inboxPrefix,
-        inboxPrefixAt: guessesInbox && first === undefined ? inboxPrefixAt : undefined,
+        inboxPrefixAt: guessesInbox && first === undefined ? guessInboxPrefix : undefined,
         name: options.name ?? "quorate-client",
         onAddresses: (announced) => {
           addresses = announced;
-          if (isCurrent()) known.update(addresses);
+          if (isCurrent()) knownBrokers.update(addresses);
         },
         onSilent: () => choice.silent(connection!),
-        onBroker: (info) => (greeting = info),
+        onBroker: (info) => (serverInfo = info),
         onNotice: (notice) => {
           if (notice.kind === "permission-denied") {
-            const isOfCheck = connection?.checks.handleDenial(notice.subject) === true;
-            if (!isOfCheck && isCurrent()) denials.notice(notice.subject);
+            const isForHealthCheck = connection?.checks.handleDenial(notice.subject) === true;
+            if (!isForHealthCheck && isCurrent()) denials.notice(notice.subject);
           }
           if (!isCurrent()) return;
           if (notice.kind === "broker-error") denials.noticeError(notice.error);
@@ -131,25 +131,25 @@ async function connectToBroker(
       },
       { clock },
     );
-    const secrecy = (): ReturnType<PrivacyCheck> => privacyError(greeting, login !== undefined);
+    const secrecy = (): ReturnType<PrivacyCheck> => privacyError(serverInfo, login !== undefined);
     return (connection = {
       transport,
       checks: new InstanceChoice({}, transport, clock),
       secrecy,
       isPrivate: () => secrecy() === undefined,
-      greeting: () => greeting,
+      greeting: () => serverInfo,
       addresses: () => addresses,
     });
   };
   const brokers = {
-    addresses: (): string[] => known.inOrder(choice.current.transport.broker?.()?.address),
-    dial: async (address: string, isOtherWanted: boolean): Promise<GreetedConnection> => {
-      const broker = known.get(address)!;
-      // The greeting is read apart, before a secret is sent. And `nats` would leave its socket open at a broker that is paused.
-      const { name, cluster, isHandshakeFirst } = await askBroker(broker.url, GREETING_MS, access.tls);
-      const present = choice.current.greeting();
-      if (isOtherWanted && name === present?.server_name) throw new Error("it is the same broker");
-      if (broker.withdrawnAt < Infinity && cluster !== present?.cluster)
+    addresses: (): string[] => knownBrokers.inOrder(choice.current.transport.broker?.()?.address),
+    dial: async (address: string, isOtherWanted: boolean): Promise<DialedConnection> => {
+      const broker = knownBrokers.get(address)!;
+      // Read the server info over a separate connection, before any secret is sent. Also, `nats` would leave its socket open at a paused broker.
+      const { name, cluster, isHandshakeFirst } = await askBroker(broker.url, SERVER_INFO_TIMEOUT_MS, access.tls);
+      const currentInfo = choice.current.greeting();
+      if (isOtherWanted && name === currentInfo?.server_name) throw new Error("it is the same broker");
+      if (broker.withdrawnAt < Infinity && cluster !== currentInfo?.cluster)
         throw new Error("the address belongs to another cluster now");
       const connection = await dial({ ...broker, isHandshakeFirst });
       if (options.credentials === undefined || connection.isPrivate() || !choice.current.isPrivate())
@@ -158,11 +158,11 @@ async function connectToBroker(
       throw new Error("others could hear a password there");
     },
   };
-  const choice: BrokerChoice<GreetedConnection> = new BrokerChoice(await dial(), brokers, clock);
+  const choice: BrokerChoice<DialedConnection> = new BrokerChoice(await dial(), brokers, clock);
   choice.transport.onStatus((status) => {
     if (status !== "connected") return;
     denials.whyLoginFails = undefined;
-    known.update(choice.current.addresses());
+    knownBrokers.update(choice.current.addresses());
   });
   return {
     transport: choice.transport,
@@ -171,12 +171,12 @@ async function connectToBroker(
     inboxPrefixIn,
     denials,
     secrecy: () => choice.current.secrecy(),
-    brokerCluster: () => clusterOf(choice.current.greeting()),
+    brokerCluster: () => natsClusterName(choice.current.greeting()),
   };
 }
 
 /** Splits at commas, as the command line does. In one address with a login, a comma is a part of the password. */
-function addressesIn(servers: string): string[] {
+function splitAddresses(servers: string): string[] {
   return servers.split("@").length === 2 ? [servers] : servers.split(",").map((address) => address.trim());
 }
 
@@ -190,11 +190,11 @@ function shareConnection(
 ): Connected {
   const { connection } = options;
   const denials = new Denials(options.onDenied);
-  const { options: own } = connection as { readonly options?: { readonly inboxPrefix?: string } };
-  const given = options.inboxPrefix ?? own?.inboxPrefix ?? ANONYMOUS_INBOX;
-  const hasOwnInbox = given.split(".", 1)[0] !== ANONYMOUS_INBOX;
+  const { options: connectionOptions } = connection as { readonly options?: { readonly inboxPrefix?: string } };
+  const configuredPrefix = options.inboxPrefix ?? connectionOptions?.inboxPrefix ?? ANONYMOUS_INBOX;
+  const hasOwnInbox = configuredPrefix.split(".", 1)[0] !== ANONYMOUS_INBOX;
   const inboxPrefixIn = (cluster: string | undefined): string =>
-    inboxOf(cluster, hasOwnInbox ? undefined : anonymousUser(options), given);
+    userInboxPrefix(cluster, hasOwnInbox ? undefined : anonymousUser(options), configuredPrefix);
   const inboxPrefix = inboxPrefixIn(options.cluster);
   const link = new ApplicationLink(
     { inboxPrefix, onDenied: denials.notice, onError: denials.noticeError },
@@ -212,11 +212,11 @@ function shareConnection(
     inboxPrefixIn,
     denials,
     secrecy: () => privacyError(connection.info, hasOwnInbox),
-    brokerCluster: () => clusterOf(connection.info),
+    brokerCluster: () => natsClusterName(connection.info),
   };
 }
 
-/** Gives options without a name that of the application's connection. Both NATS packages keep it in `options`. */
+/** Defaults the option `name` to the name of the application's connection. Both NATS packages keep that in `options`. */
 export function withName<Options extends { readonly name?: string | undefined }>(options: Options): Options {
   const { connection } = options as {
     readonly connection?: { readonly options?: { readonly name?: string } };

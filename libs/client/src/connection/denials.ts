@@ -1,28 +1,28 @@
 import { groupSubjectOf, type RequestResult, type Transport } from "@quorate/transport";
 import { refusal, SUBSCRIPTION_LIMIT } from "../calls/transport-failure";
 
-/** The requests to a subject that has never answered. */
-interface Unanswered {
+/** The pending requests to a subject that has never responded, and how many denials the broker has sent for it. */
+interface PendingRequests {
   readonly ends: Set<(result: RequestResult) => void>;
   denials: number;
 }
 
-/** Hears which subjects the broker refuses. The broker tells that apart from the request, which would wait until its timeout. */
+/** Tracks the broker's permission violations, and fails the affected requests at once. The broker reports a violation separately from its request, which would otherwise wait until its timeout. */
 export class Denials {
-  /** While `connect` looks for the cluster, it collects the refused subjects here. The application didn't ask for those. */
+  /** While `connect` discovers the cluster, denied subjects are collected here and not reported: the application didn't make those requests. */
   collected: Set<string> | undefined;
-  /** Set by `connect` if the broker had only other clusters. It holds until the cluster has answered. */
+  /** The explanation for failing calls, set by `connect` if the broker had only other clusters. It applies until the cluster has responded. */
   whyNobodyAnswers: string | undefined;
   /** Why the last login has failed. */
   whyLoginFails: string | undefined;
-  /** Returns true if it takes a denial as that of its own probe. The application didn't ask for those either. */
+  /** Returns true if a denial belongs to a probe of the library. Such a denial is not reported either. */
   takenByProbe: ((subject: string) => boolean) | undefined;
-  /** The broker's last error that names no subject, such as that of a limit. It holds until the next response or connection. */
+  /** The broker's last error that names no subject, such as an exceeded limit. It is cleared by the next response or connection. */
   brokerError: string | undefined;
   /** Counts the subscriptions that the broker has refused at its limit. It doesn't tell which they were. */
   refusedSubscriptions = 0;
-  readonly #answered = new Set<string>();
-  readonly #unanswered = new Map<string, Unanswered>();
+  readonly #respondedSubjects = new Set<string>();
+  readonly #pendingBySubject = new Map<string, PendingRequests>();
 
   constructor(private readonly onDenied: ((subject: string) => void) | undefined) {}
 
@@ -30,14 +30,14 @@ export class Denials {
     if (this.takenByProbe?.(subject) === true || groupSubjectOf(subject) !== undefined) return;
     if (this.collected !== undefined) return void this.collected.add(subject);
     this.onDenied?.(subject);
-    const waiting = this.#unanswered.get(subject);
-    if (waiting === undefined) return;
-    waiting.denials += 1;
-    // A denial names no request. With fewer denials than requests, one may have passed before the permissions changed.
-    if (waiting.denials < waiting.ends.size) return;
+    const pending = this.#pendingBySubject.get(subject);
+    if (pending === undefined) return;
+    pending.denials += 1;
+    // A denial doesn't identify its request. With fewer denials than requests, one request may have passed before the permissions changed.
+    if (pending.denials < pending.ends.size) return;
     const message = `the broker doesn't let this connection send to ${subject}: its user lacks the permission, or the cluster has another name`;
-    const more = this.#answered.size === 0 && this.whyNobodyAnswers ? `. ${this.whyNobodyAnswers}` : "";
-    for (const end of [...waiting.ends]) end(refusal("PERMISSION_DENIED", message + more));
+    const hint = this.#respondedSubjects.size === 0 && this.whyNobodyAnswers ? `. ${this.whyNobodyAnswers}` : "";
+    for (const end of [...pending.ends]) end(refusal("PERMISSION_DENIED", message + hint));
   };
 
   readonly noticeError = (text: string): void => {
@@ -45,26 +45,26 @@ export class Denials {
     if (text.includes(SUBSCRIPTION_LIMIT)) this.refusedSubscriptions += 1;
   };
 
-  /** Returns the requests of `transport`, which now end when the broker refuses them. Subjects that have answered cost nothing. */
+  /** Wraps `transport`, so that a request fails as soon as the broker denies it. Subjects that have responded once bypass the tracking. */
   guard(transport: Pick<Transport, "request">): Pick<Transport, "request"> {
     return {
       request: (subject, payload, options, callback) => {
-        if (this.#answered.has(subject)) return transport.request(subject, payload, options, callback);
-        const waiting = this.#unanswered.get(subject) ?? { ends: new Set(), denials: 0 };
+        if (this.#respondedSubjects.has(subject)) return transport.request(subject, payload, options, callback);
+        const pending = this.#pendingBySubject.get(subject) ?? { ends: new Set(), denials: 0 };
         const end = (result: RequestResult): void => {
-          if (!waiting.ends.delete(end)) return;
-          if (waiting.ends.size === 0) this.#unanswered.delete(subject);
+          if (!pending.ends.delete(end)) return;
+          if (pending.ends.size === 0) this.#pendingBySubject.delete(subject);
           callback(result);
         };
         transport.request(subject, payload, options, (result) => {
-          if (result.kind === "answer") this.#answered.add(subject);
+          if (result.kind === "answer") this.#respondedSubjects.add(subject);
           // The denials so far may be this request's.
-          else waiting.denials = 0;
-          const why = this.#answered.size === 0 ? this.whyNobodyAnswers : undefined;
+          else pending.denials = 0;
+          const why = this.#respondedSubjects.size === 0 ? this.whyNobodyAnswers : undefined;
           end(result.kind === "no-responders" && why !== undefined ? refusal("UNAVAILABLE", why) : result);
         });
-        waiting.ends.add(end);
-        this.#unanswered.set(subject, waiting);
+        pending.ends.add(end);
+        this.#pendingBySubject.set(subject, pending);
       },
     };
   }

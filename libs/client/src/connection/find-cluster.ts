@@ -18,11 +18,11 @@ export class UnknownClusterError extends QuorateError {
 }
 
 /** The longest wait for the broker. After it, the cluster is taken to be there. */
-const PROBE_MS = 1000;
+const PROBE_TIMEOUT_MS = 1000;
 /** Nobody tells how many services will answer, so a round of listening lasts this long. */
 const LISTEN_MS = 250;
 /** Rounds while nobody is heard. A client without a name can't go on, so it waits longer for a busy gateway. */
-const ROUNDS = { named: 2, nameless: 12 };
+const DISCOVERY_ROUNDS = { named: 2, nameless: 12 };
 /** A fan-out shows that its cluster exists, also before a gateway is up. */
 const SERVICES = [SERVICE_NAME.gateway, SERVICE_NAME.fanout];
 
@@ -39,16 +39,16 @@ export async function connectToCluster(
   const { cluster, checkCluster } = options;
   const connected = await openConnection(options, clock);
   if (cluster !== undefined && checkCluster === false) return { ...connected, cluster };
-  let found: string;
+  let clusterName: string;
   try {
     const search = new ClusterSearch(connected, clock);
-    found = await (cluster === undefined ? search.only() : search.confirmed(cluster, options));
+    clusterName = await (cluster === undefined ? search.only() : search.confirmed(cluster, options));
     if (
-      connected.inboxPrefixIn(found) === connected.inboxPrefix &&
+      connected.inboxPrefixIn(clusterName) === connected.inboxPrefix &&
       (cluster !== undefined || !search.isInboxDenied)
     ) {
       connected.denials.collected = undefined;
-      return { ...connected, cluster: found };
+      return { ...connected, cluster: clusterName };
     }
   } catch (error) {
     await connected.transport[Symbol.asyncDispose]();
@@ -56,7 +56,7 @@ export async function connectToCluster(
   }
   // The inbox of a user has the cluster's name in it.
   await connected.transport[Symbol.asyncDispose]();
-  return connectToCluster({ ...options, cluster: found }, clock);
+  return connectToCluster({ ...options, cluster: clusterName }, clock);
 }
 
 class ClusterSearch {
@@ -79,7 +79,7 @@ class ClusterSearch {
 
   /** Returns the name of the only cluster. */
   async only(): Promise<string> {
-    const clusters = await this.#clustersWithoutName();
+    const clusters = await this.#discoverWithoutName();
     if (clusters.length === 1) return clusters[0]!;
     const { brokerError } = this.connected.denials;
     const why =
@@ -101,9 +101,9 @@ class ClusterSearch {
 
   /** Returns `cluster`, unless the name is wrong or no response of it could arrive. */
   async confirmed(cluster: string, { credentials, checkCluster }: AnyConnectOptions): Promise<string> {
-    const calls = new PublicSubjects(parseClusterName(cluster)).api("kv", "batch");
-    if ((await this.#mayBeHeardAt(calls)) && !this.isInboxDenied) return cluster;
-    const clusters = await this.#clusters(ROUNDS.named, cluster);
+    const batchSubject = new PublicSubjects(parseClusterName(cluster)).api("kv", "batch");
+    if ((await this.#mayHaveSubscriber(batchSubject)) && !this.isInboxDenied) return cluster;
+    const clusters = await this.#discover(DISCOVERY_ROUNDS.named, cluster);
     const reportMissing = (others: string): void => {
       const message = `There was no cluster "${cluster}" on the broker when this client connected. ${others}`;
       if (checkCluster === true) throw new UnknownClusterError("NOT_FOUND", message, clusters);
@@ -112,8 +112,8 @@ class ClusterSearch {
     if (clusters.length > 0 && !clusters.includes(cluster))
       reportMissing(`There were: ${clusters.join(", ")}`);
     // Another account sends its responses only to inboxes with the right name, so the other clusters can't be listed.
-    const isUnheard = clusters.length === 0 && this.#hasGateway && this.#denied.size === 0;
-    if (isUnheard && (await this.#hasOnlyOtherGateways(calls)))
+    const mayBeInOtherAccount = clusters.length === 0 && this.#hasGateway && this.#denied.size === 0;
+    if (mayBeInOtherAccount && (await this.#hasOnlyOtherGateways(batchSubject)))
       reportMissing("There was another, whose name this account can't ask for");
     const { inboxPrefix, secrecy, denials } = this.connected;
     // A client that may not send its password learns that, and what to do, from its first call.
@@ -125,28 +125,28 @@ class ClusterSearch {
   }
 
   /** Asks again, because the cluster's own gateway may have started or stopped in the meantime. */
-  async #hasOnlyOtherGateways(calls: string): Promise<boolean> {
-    const subjects = [calls, infoSubject(SERVICE_NAME.gateway)];
-    const [own, any] = await Promise.all(subjects.map((subject) => this.#mayBeHeardAt(subject)));
+  async #hasOnlyOtherGateways(batchSubject: string): Promise<boolean> {
+    const subjects = [batchSubject, infoSubject(SERVICE_NAME.gateway)];
+    const [own, any] = await Promise.all(subjects.map((subject) => this.#mayHaveSubscriber(subject)));
     return any === true && own === false;
   }
 
   /** A client with a login may have guessed its inbox from the greeting, at a broker that only looks like that of a member. */
-  async #clustersWithoutName(): Promise<string[]> {
-    const usual = this.connected.inboxPrefixIn(undefined);
-    if (usual !== this.connected.inboxPrefix) {
-      const atGuess = await this.#clusters(ROUNDS.named);
-      if (atGuess.length > 0) return atGuess;
-      const atUsual = await this.#clusters(ROUNDS.nameless, undefined, usual);
-      if (atUsual.length > 0) return atUsual;
+  async #discoverWithoutName(): Promise<string[]> {
+    const defaultInbox = this.connected.inboxPrefixIn(undefined);
+    if (defaultInbox !== this.connected.inboxPrefix) {
+      const viaGuessedInbox = await this.#discover(DISCOVERY_ROUNDS.named);
+      if (viaGuessedInbox.length > 0) return viaGuessedInbox;
+      const viaDefaultInbox = await this.#discover(DISCOVERY_ROUNDS.nameless, undefined, defaultInbox);
+      if (viaDefaultInbox.length > 0) return viaDefaultInbox;
     }
-    return await this.#clusters(ROUNDS.nameless);
+    return await this.#discover(DISCOVERY_ROUNDS.nameless);
   }
 
-  async #clusters(rounds: number, expected?: string, otherInbox?: string): Promise<string[]> {
+  async #discover(rounds: number, expected?: string, otherInbox?: string): Promise<string[]> {
     const { transport, brokerCluster, inboxPrefixIn } = this.connected;
-    const mayAnswer = await Promise.all(SERVICES.map((service) => this.#mayBeHeardAt(infoSubject(service))));
-    const services = SERVICES.filter((_, at) => mayAnswer[at]);
+    const mayRespond = await Promise.all(SERVICES.map((service) => this.#mayHaveSubscriber(infoSubject(service))));
+    const services = SERVICES.filter((_, index) => mayRespond[index]);
     this.#hasGateway = services.includes(SERVICE_NAME.gateway);
     let inboxPrefix = otherInbox ?? this.connected.inboxPrefix;
     if (otherInbox === undefined && this.isInboxDenied) {
@@ -168,10 +168,10 @@ class ClusterSearch {
    * Returns false if the broker refuses the subject or has no subscriber for it. Only the broker is waited for, and no service
    * sees a request: a cluster that is busy, has no majority or wants a user makes no difference.
    */
-  async #mayBeHeardAt(subject: string): Promise<boolean> {
+  async #mayHaveSubscriber(subject: string): Promise<boolean> {
     const { transport } = this.connected;
     const result = Promise.withResolvers<string>();
-    const options = { timeoutMs: PROBE_MS, headers: IGNORED_HEADERS };
+    const options = { timeoutMs: PROBE_TIMEOUT_MS, headers: IGNORED_HEADERS };
     transport.request(subject, EMPTY_BYTES, options, ({ kind }) => result.resolve(kind));
     // The broker's refusal comes before the end of the first flush, but the connection reports it some turns later.
     const flushed = transport.flush().then(() => transport.flush());

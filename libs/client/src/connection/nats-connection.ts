@@ -1,4 +1,4 @@
-/** What a received message of either package has. */
+/** The fields of a received message that both NATS packages have. */
 export interface NatsMessageLike {
   readonly subject: string;
   readonly data: Uint8Array;

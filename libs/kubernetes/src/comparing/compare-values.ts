@@ -10,19 +10,20 @@ import { withoutNoise } from "./noise";
 import { writerOf, type WriterOptions } from "./writer";
 
 export interface CompareOptions extends DisplayOptions, WriterOptions {
-  /** Keeps leases, events, `status` and bookkeeping such as `managedFields`. */
+  /** Also shows changes that count as noise: leases, events, `status`, and bookkeeping such as `managedFields`. */
   readonly showNoise?: boolean | undefined;
 }
 
+/** The result of comparing two values of a key. */
 export interface Comparison {
   readonly differences: readonly Difference[];
   /** How many differences were left out as noise. */
   readonly noiseCount: number;
-  /** The field manager that wrote the newer value, if `managedFields` tells. */
+  /** The field manager that wrote the newer value, if `managedFields` identifies one. */
   readonly writer: string | undefined;
   /** Why no difference can be shown, such as `encrypted by Kubernetes`. */
   readonly note: string | undefined;
-  /** The kind of the newer value, if both are objects of Kubernetes. */
+  /** The kind of the newer value, if both values are Kubernetes objects. */
   readonly kind: string | undefined;
 }
 
@@ -34,7 +35,7 @@ export const NO_DIFFERENCES: Comparison = {
   kind: undefined,
 };
 
-/** Compares two values of any key: as objects of Kubernetes, as JSON, or as text. */
+/** Compares two values of any key: as Kubernetes objects, as JSON, or as text. */
 export function compareValues(
   key: string,
   before: Uint8Array,
@@ -57,7 +58,7 @@ export function compareValues(
     return { ...NO_DIFFERENCES, note: `binary, ${before.length} -> ${after.length} bytes` };
   return {
     ...NO_DIFFERENCES,
-    differences: compareTexts(oldText, newText).map((found) => toDifference(found, false)),
+    differences: compareTexts(oldText, newText).map((difference) => toDifference(difference, false)),
   };
 }
 
@@ -66,17 +67,17 @@ function compareObjects(before: JsonObject, after: JsonObject, options: CompareO
   const all = jsonDifferences(before, after, kindSchema(textAt(after, "apiVersion")!, kind));
   const shown = options.showNoise ? all : withoutNoise(all);
   const secrets = options.showSecrets ? [] : secretPaths([before, after]);
-  // Nothing records who has removed a field.
-  const hasOtherWriter = options.spansWrites === true && shown.some((found) => found.after === undefined);
+  // `managedFields` doesn't record who removed a field, so across several writes a removal may have come from any writer.
+  const mayHaveOtherWriter = options.spansWrites === true && shown.some((difference) => difference.after === undefined);
   return {
-    differences: shown.map((found) =>
+    differences: shown.map((difference) =>
       toDifference(
-        found,
-        secrets.some((path) => overlaps(found, path)),
+        difference,
+        secrets.some((path) => overlaps(difference, path)),
       ),
     ),
     noiseCount: all.length - shown.length,
-    writer: hasOtherWriter ? undefined : writerOf(before, after, options),
+    writer: mayHaveOtherWriter ? undefined : writerOf(before, after, options),
     note: all.length === 0 ? "the same object in another encoding" : undefined,
     kind,
   };
@@ -84,13 +85,13 @@ function compareObjects(before: JsonObject, after: JsonObject, options: CompareO
 
 /** True if a difference lies inside a path, or contains it. */
 function overlaps({ path }: JsonDifference, other: MemberPath): boolean {
-  return other.every((name, at) => at >= path.length || path[at] === name);
+  return other.every((name, index) => index >= path.length || path[index] === name);
 }
 
-/** JSON that differs only in its spelling is compared as text. */
+/** Compares two texts as JSON if both parse, and otherwise as plain text. JSON that differs only in its formatting is also compared as text. */
 function compareTexts(before: string, after: string): JsonDifference[] {
   const oldJson = /^\s*[[{]/.test(before) ? parseJson(before) : undefined;
   const newJson = /^\s*[[{]/.test(after) ? parseJson(after) : undefined;
-  const found = oldJson === undefined || newJson === undefined ? [] : jsonDifferences(oldJson, newJson);
-  return found.length > 0 ? found : [{ path: [], before, after }];
+  const differences = oldJson === undefined || newJson === undefined ? [] : jsonDifferences(oldJson, newJson);
+  return differences.length > 0 ? differences : [{ path: [], before, after }];
 }

@@ -10,30 +10,30 @@ export interface Difference {
   readonly change: "added" | "removed" | "changed";
   readonly before?: Json;
   readonly after?: Json;
-  /** The values are a Secret's, and are left out. */
+  /** True if the values belong to a Secret. They are then left out. */
   readonly isHidden?: true;
-  /** Replaces the values if they are texts of several lines. A line begins with `- `, `+ ` or two spaces, or is `...`. */
+  /** A line diff, which replaces `before` and `after` for multi-line texts. Each line begins with `- `, `+ ` or two spaces, or is `...`. */
   readonly lines?: readonly string[];
 }
 
-/** A line shows at most so many characters of a value. */
+/** The maximum number of characters of a value that one line shows. */
 const VALUE_CHARACTERS_MAX = 200;
-/** A shortened value begins so many characters before its first difference. */
+/** How many characters of a shortened value are shown before its first difference. */
 const CONTEXT_CHARACTERS = 40;
-const BARE_TEXT = /^[\w/][\w.:/@+=-]*$/;
-const LOOKS_TYPED = /^(?:true|false|null|[\d.]+(?:e[+-]?\d+)?)$/;
+const UNQUOTED_TEXT = /^[\w/][\w.:/@+=-]*$/;
+const LOOKS_LIKE_LITERAL = /^(?:true|false|null|[\d.]+(?:e[+-]?\d+)?)$/;
 
 export function toDifference({ path, before, after }: JsonDifference, isHidden: boolean): Difference {
   const change = before === undefined ? "added" : after === undefined ? "removed" : "changed";
-  const place = { path: pathText(path), change } as const;
-  if (isHidden) return { ...place, isHidden };
+  const common = { path: pathText(path), change } as const;
+  if (isHidden) return { ...common, isHidden };
   const lines =
     typeof before === "string" && typeof after === "string" ? changedLines(before, after) : undefined;
-  if (lines !== undefined) return { ...place, lines };
-  return { ...place, ...(before === undefined ? {} : { before }), ...(after === undefined ? {} : { after }) };
+  if (lines !== undefined) return { ...common, lines };
+  return { ...common, ...(before === undefined ? {} : { before }), ...(after === undefined ? {} : { after }) };
 }
 
-/** Returns the lines that show a difference. They can't control a terminal, and long values are shortened. */
+/** Formats a difference as lines of text. Control characters are escaped, and long values are shortened. */
 export function differenceLines({ path, change, before, after, isHidden, lines }: Difference): string[] {
   const label = path === "" ? "value" : printable(path);
   if (isHidden) return [`${label}: ${change} (hidden)`];
@@ -53,19 +53,19 @@ function pathText(path: readonly PathStep[]): string {
   return steps.join("").replace(/^\./, "");
 }
 
-/** Returns `undefined` if both texts are single lines, or have too many differences. */
+/** Returns a line diff of two texts, or `undefined` if both are single lines or they have too many differences. */
 function changedLines(before: string, after: string): string[] | undefined {
   if (![before, after].some((text) => text.slice(0, -1).includes("\n"))) return undefined;
   const patch = structuredPatch("", "", before, after, "", "", { context: 1, maxEditLength: EDITS_MAX });
-  return patch?.hunks.flatMap(({ lines }, at) => [
-    ...(at === 0 ? [] : ["..."]),
+  return patch?.hunks.flatMap(({ lines }, index) => [
+    ...(index === 0 ? [] : ["..."]),
     ...lines.map((line) => (line.startsWith("\\") ? line : `${line[0]} ${line.slice(1)}`)),
   ]);
 }
 
 function valueText(json: Json | undefined): string {
   if (json === undefined) return "(none)";
-  return typeof json === "string" && BARE_TEXT.test(json) && !LOOKS_TYPED.test(json) ? json : jsonText(json);
+  return typeof json === "string" && UNQUOTED_TEXT.test(json) && !LOOKS_LIKE_LITERAL.test(json) ? json : jsonText(json);
 }
 
 /** Shortens a text to the part around a position. */

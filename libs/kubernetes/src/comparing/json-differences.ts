@@ -1,28 +1,28 @@
-/** Finds where two values of JSON differ. */
+/** Finds where two JSON values differ. */
 import { diffArrays } from "diff";
 import { equalJson, isList, isObject, jsonText, valueAt, type Json } from "../json/json";
 import { fieldNamed, messageSchema, type MessageSchema } from "../schema/schema";
 
-/** The name of a member, or an item of a list by its merge keys or its index. */
+/** One step of a path into JSON: a property name, or a list item identified by its merge keys or its index. */
 export type PathStep = string | { readonly item: string };
 
 export interface JsonDifference {
   readonly path: readonly PathStep[];
-  /** `undefined` if it was added. */
+  /** The old value. `undefined` if the value was added. */
   readonly before: Json | undefined;
-  /** `undefined` if it was removed. */
+  /** The new value. `undefined` if the value was removed. */
   readonly after: Json | undefined;
 }
 
-/** The last step of a difference in the order of a list's items. Its values are the items' merge keys. */
+/** The last path step of a difference that says that a list was reordered. The values of such a difference are the items' merge keys. */
 export const ORDER_STEP: PathStep = { item: "order of items" };
-/** Aligning two lists or texts takes time with the square of their differences. Beyond this many, they aren't aligned. */
+/** The maximum edit distance up to which two lists or texts are aligned. Aligning takes time that is quadratic in the number of differences. */
 export const EDITS_MAX = 1000;
-/** The merge keys that are tried where the table has none, as for custom resources. */
+/** The merge keys to try for a list that has none in the schema, as in custom resources. */
 const USUAL_MERGE_KEYS = [["name"], ["type"]];
 
-/** What the table knows of a value. */
-interface Known {
+/** What the generated schema says about a value. */
+interface TypeInfo {
   readonly schema?: MessageSchema | undefined;
   readonly mergeKeys?: readonly string[];
   readonly isMap?: boolean;
@@ -30,19 +30,19 @@ interface Known {
 
 /** Returns the smallest parts that differ. An added or removed item of a list is one difference. */
 export function jsonDifferences(before: Json, after: Json, schema?: MessageSchema): JsonDifference[] {
-  const found: JsonDifference[] = [];
-  compare({ path: [], before, after }, { schema }, found);
-  return found;
+  const differences: JsonDifference[] = [];
+  compare({ path: [], before, after }, { schema }, differences);
+  return differences;
 }
 
-function compare(pair: JsonDifference, known: Known, found: JsonDifference[]): void {
+function compare(pair: JsonDifference, typeInfo: TypeInfo, differences: JsonDifference[]): void {
   const { path, before, after } = pair;
   if (equalJson(before, after)) return;
   // A missing object or list counts as an empty one, so that each of its entries is named.
   const mayBeMissing = typeof path.at(-1) === "string";
   const oldValue = before ?? (mayBeMissing ? emptyLike(after) : before);
   const newValue = after ?? (mayBeMissing ? emptyLike(before) : after);
-  const count = found.length;
+  const countBefore = differences.length;
   if (isObject(oldValue) && isObject(newValue)) {
     for (const name of new Set([...Object.keys(oldValue), ...Object.keys(newValue)])) {
       const member = {
@@ -50,30 +50,30 @@ function compare(pair: JsonDifference, known: Known, found: JsonDifference[]): v
         before: valueAt(oldValue, name),
         after: valueAt(newValue, name),
       };
-      compare(member, knownMember(known, name), found);
+      compare(member, propertyTypeInfo(typeInfo, name), differences);
     }
   } else if (isList(oldValue) && isList(newValue)) {
     const pairs =
-      pairsByKey(oldValue, newValue, known.mergeKeys ?? []) ?? pairsByPosition(oldValue, newValue);
+      pairsByKey(oldValue, newValue, typeInfo.mergeKeys ?? []) ?? pairsByPosition(oldValue, newValue);
     for (const item of pairs)
-      if (item.path[0] === ORDER_STEP) found.push({ ...item, path: [...path, ORDER_STEP] });
-      else compare({ ...item, path: [...path, ...item.path] }, { schema: known.schema }, found);
+      if (item.path[0] === ORDER_STEP) differences.push({ ...item, path: [...path, ORDER_STEP] });
+      else compare({ ...item, path: [...path, ...item.path] }, { schema: typeInfo.schema }, differences);
   }
-  if (found.length === count) found.push(pair);
+  if (differences.length === countBefore) differences.push(pair);
 }
 
 function emptyLike(json: Json | undefined): Json | undefined {
   return isList(json) ? [] : isObject(json) ? {} : undefined;
 }
 
-function knownMember({ schema, isMap }: Known, name: string): Known {
+function propertyTypeInfo({ schema, isMap }: TypeInfo, name: string): TypeInfo {
   if (isMap) return { schema };
   const field = fieldNamed(schema, name);
   if (field === undefined) return {};
   return { schema: messageSchema(field.type), mergeKeys: field.mergeKeys, isMap: field.shape === "map" };
 }
 
-/** Returns `undefined` if no merge keys tell all items apart. */
+/** Pairs the items of two lists by their merge keys. Returns `undefined` if no merge keys identify every item uniquely. */
 function pairsByKey(
   before: readonly Json[],
   after: readonly Json[],
@@ -88,7 +88,7 @@ function pairsByKey(
       before: oldItems.get(item),
       after: newItems.get(item),
     }));
-    // The order matters for init containers and variables.
+    // The order of items matters for init containers and environment variables.
     const oldOrder = [...oldItems.keys()].filter((item) => newItems.has(item));
     const newOrder = [...newItems.keys()].filter((item) => oldItems.has(item));
     if (!equalJson(oldOrder, newOrder)) pairs.push({ path: [ORDER_STEP], before: oldOrder, after: newOrder });
@@ -107,7 +107,7 @@ function itemsByKey(items: readonly Json[], keys: readonly string[]): Map<string
   return byKey.size === items.length ? byKey : undefined;
 }
 
-/** Pairs the items between the equal ones, so that one inserted item is one difference. A removed item has its old index. */
+/** Pairs the items of two lists by position, after aligning the equal items, so that one inserted item is one difference. A removed item has its old index. */
 function pairsByPosition(before: readonly Json[], after: readonly Json[]): JsonDifference[] {
   const runs = diffArrays(before.map(jsonText), after.map(jsonText), { maxEditLength: EDITS_MAX }) ?? [];
   const pairs: JsonDifference[] = [];

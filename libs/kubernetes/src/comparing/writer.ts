@@ -1,8 +1,7 @@
 /**
- * Tells who wrote a version of an object, from its `managedFields`.
+ * Finds the field manager that wrote a version of an object, from its `managedFields`.
  *
- * An API server stamps the writer's entry with the time of each write that sets a field. It records nothing for a write that only removes
- * fields. A restore or an undo writes past it, and brings back old entries. A wrong name is worse than none, so any doubt gives none.
+ * An API server stamps the writer's entry with the time of each write that sets a field. It records nothing for a write that only removes fields. A restore or an undo bypasses the API server, and brings back old entries. A wrong name is worse than none, so no writer is reported if there is any doubt.
  */
 import {
   equalJson,
@@ -16,20 +15,21 @@ import {
   type JsonObject,
 } from "../json/json";
 
-/** The clocks of the API server and of the store may differ by so many milliseconds. */
+/** The tolerated difference between the clocks of the API server and of the store. */
 const CLOCK_SKEW_MS = 60_000;
 
 export interface WriterOptions {
-  /**
-   * The newer value was not written before this time, in milliseconds since 1970. With it, an object that was restored isn't taken for
-   * a write of its old manager.
-   */
+  /** The earliest time at which the newer value can have been written, in milliseconds since 1970. It keeps a restored object from being attributed to its old manager. */
   readonly earliest?: number | undefined;
-  /** There may have been many writes between the two values, as between a snapshot and the live cluster. */
+  /** True if there may have been many writes between the two values, as between a snapshot and the live cluster. */
   readonly spansWrites?: boolean | undefined;
 }
 
-/** @param before `undefined` if the write created the object. */
+/**
+ * Returns the field manager that wrote `after`, or `undefined` if that isn't certain.
+ *
+ * @param before The previous version. `undefined` if the write created the object.
+ */
 export function writerOf(
   before: JsonObject | undefined,
   after: JsonObject,
@@ -41,15 +41,15 @@ export function writerOf(
     before !== undefined && textAt(before, "metadata", "uid") !== textAt(after, "metadata", "uid");
   if (isReplaced || generationOf(after) < generationOf(before)) return undefined;
   const notBefore = oldEntries.reduce<number>(
-    (time, entry) => Math.max(time, timeOf(entry) ?? 0),
+    (time, entry) => Math.max(time, entryTime(entry) ?? 0),
     earliest - CLOCK_SKEW_MS,
   );
-  // The entry of a write through `scale` has no time.
-  const recent = newEntries.filter((entry) => (timeOf(entry) ?? Infinity) >= notBefore);
+  // A write through the `scale` subresource leaves an entry without a time.
+  const recent = newEntries.filter((entry) => (entryTime(entry) ?? Infinity) >= notBefore);
   if (before === undefined && recent.length < newEntries.length) return undefined;
   // Whoever changes a field becomes its owner.
   const owners = recent.filter((entry) => ownsChange(valueAt(entry, "fieldsV1"), before, after));
-  // An entry that is as it was proves nothing: a put past the API server leaves it so, too.
+  // An unchanged entry proves nothing, because a put that bypasses the API server also leaves it unchanged.
   const provenManagerOf = (entries: readonly Json[]): string | undefined =>
     entries.some((entry) => oldEntries.some((old) => equalJson(old, entry)))
       ? undefined
@@ -72,7 +72,7 @@ function generationOf(object: JsonObject | undefined): number {
   return typeof generation === "number" ? generation : 0;
 }
 
-function timeOf(entry: Json): number | undefined {
+function entryTime(entry: Json): number | undefined {
   const time = textAt(entry, "time");
   // eslint-disable-next-line no-restricted-globals -- This parses a given time, and reads no clock.
   return time === undefined ? undefined : Date.parse(time);
@@ -82,15 +82,15 @@ function stampOf(entry: Json): string {
   return JSON.stringify(["manager", "operation", "subresource", "time"].map((name) => textAt(entry, name)));
 }
 
-/** True if a set of fields has one that got a new value. In the set, `f:NAME` is a member, and `k:JSON` an item with these members. */
+/** Returns true if a `fieldsV1` set contains a field that got a new value. In the set, `f:NAME` is a property, and `k:JSON` is the list item with these properties. */
 function ownsChange(fields: Json | undefined, before: Json | undefined, after: Json | undefined): boolean {
   if (!isObject(fields) || after === undefined || equalJson(before, after)) return false;
   const steps = Object.entries(fields);
   if (steps.length === 0) return !isObject(after);
-  return steps.some(([step, inner]) => ownsChange(inner, follow(before, step), follow(after, step)));
+  return steps.some(([step, inner]) => ownsChange(inner, followStep(before, step), followStep(after, step)));
 }
 
-function follow(json: Json | undefined, step: string): Json | undefined {
+function followStep(json: Json | undefined, step: string): Json | undefined {
   if (step.startsWith("f:")) return valueAt(json, step.slice(2));
   const keys = step.startsWith("k:") ? parseJson(step.slice(2)) : undefined;
   if (!isObject(keys) || !isList(json)) return undefined;

@@ -1,19 +1,19 @@
 /**
  * Turns a protobuf message into the JSON that Kubernetes' Go types would write for it.
  *
- * Nothing is dropped. A field that the table lacks, or whose bytes don't fit its type, appears under its number, as in `#17`.
+ * Nothing is dropped. A field that the schema lacks, or whose bytes don't fit its type, appears under its number, as in `#17`.
  */
 import { base64Text, utf8Text, validText } from "../json/byte-text";
 import { parseJson, setMember, valueAt, type Json, type JsonObject } from "../json/json";
 import { messageSchema, parseFields, type FieldSchema, type MessageSchema } from "../schema/schema";
 import { protobufFields, varintValue, WIRE_TYPE, type ProtobufField } from "./protobuf-fields";
 
-/** Unknown fields that are nested more deeply appear as bytes. */
+/** How deeply unknown fields are decoded. Those that are nested more deeply appear as bytes. */
 const UNKNOWN_DEPTH_MAX = 20;
-/** The seconds since 1970 of the years 1 and 10000. */
-const SECONDS = { min: -62_135_596_800, max: 253_402_300_800 };
+/** The range of valid timestamps, in seconds since 1970: from the year 1 to the year 10000. */
+const TIMESTAMP_SECONDS = { min: -62_135_596_800, max: 253_402_300_800 };
 
-/** A message that JSON shows as one value. `toJson` returns `undefined` for fields that make no such value. */
+/** A message type that JSON shows as a single value, such as a quantity. `toJson` returns `undefined` if the fields don't form such a value. */
 interface Wrapper {
   readonly schema: MessageSchema;
   readonly toJson: (fields: JsonObject) => Json | undefined;
@@ -30,21 +30,21 @@ const WRAPPERS: ReadonlyMap<string, Wrapper> = new Map([
   wrapper("microTime", "1 seconds int,2 nanos int", (fields) => timeJson(fields, true)),
 ]);
 
-/** Returns `undefined` if the bytes are no message. */
+/** Decodes a message with its schema. Returns `undefined` if the bytes aren't a valid protobuf message. */
 export function decodeMessage(bytes: Uint8Array, schema: MessageSchema): Record<string, Json> | undefined {
   const fields = protobufFields(bytes);
   if (fields === undefined) return undefined;
   const object: Record<string, Json> = {};
   const unknown: ProtobufField[] = [];
   for (const field of fields) {
-    const known = schema.get(field.number);
-    if (known === undefined || !addField(object, field, known)) unknown.push(field);
+    const fieldSchema = schema.get(field.number);
+    if (fieldSchema === undefined || !addField(object, field, fieldSchema)) unknown.push(field);
   }
   for (const { name, isNullIfMissing } of schema.values()) if (isNullIfMissing) object[name!] ??= null;
   return unknown.length === 0 ? object : Object.assign(object, unknownFields(unknown, 0));
 }
 
-/** Returns false if the bytes don't fit the field's type. */
+/** Decodes a field and adds it to `object`. Returns false if the bytes don't fit the field's type. */
 function addField(object: Record<string, Json>, field: ProtobufField, schema: FieldSchema): boolean {
   const { name, shape, type, omitsZero } = schema;
   if (shape === "map") return addEntry(object, field, schema);
@@ -59,7 +59,7 @@ function addField(object: Record<string, Json>, field: ProtobufField, schema: Fi
   return true;
 }
 
-/** An entry of a map is a message with the key in field 1 and the value in field 2. */
+/** Adds a map entry to `object`. In protobuf, an entry is a message with the key in field 1 and the value in field 2. */
 function addEntry(object: Record<string, Json>, entry: ProtobufField, { name, type }: FieldSchema): boolean {
   const fields = entry.wireType === WIRE_TYPE.lengthDelimited ? protobufFields(entry.bytes) : undefined;
   const [keyField, valueField, extra] = fields ?? [];
@@ -85,7 +85,7 @@ function decodeField({ wireType, bytes }: ProtobufField, type: string): Json | u
   return Object.keys(object).some((name) => name.startsWith("#")) ? undefined : wrapped.toJson(object);
 }
 
-/** Without a type, a field that occurs once is taken for a single value, and any other for a list. */
+/** Decodes fields that have no schema. A field that occurs once becomes a single value, and a repeated field becomes a list. */
 function unknownFields(fields: readonly ProtobufField[], depth: number): JsonObject {
   const object: Record<string, Json> = {};
   for (const [number, group] of Map.groupBy(fields, (field) => field.number)) {
@@ -105,15 +105,15 @@ function unknownValue({ wireType, bytes }: ProtobufField, depth: number): Json {
   return fields === undefined ? (text ?? { "#base64": base64Text(bytes) }) : unknownFields(fields, depth + 1);
 }
 
-/** Go writes a time without fields as `null`. */
+/** Formats a protobuf timestamp as Go does. A timestamp without fields becomes `null`. */
 function timeJson(fields: JsonObject, hasMicroseconds: boolean): Json | undefined {
   if (Object.keys(fields).length === 0) return null;
   const seconds = Number(valueAt(fields, "seconds") ?? 0);
   const nanos = Number(valueAt(fields, "nanos") ?? 0);
-  if (seconds < SECONDS.min || seconds >= SECONDS.max || nanos < 0 || nanos >= 1e9) return undefined;
+  if (seconds < TIMESTAMP_SECONDS.min || seconds >= TIMESTAMP_SECONDS.max || nanos < 0 || nanos >= 1e9) return undefined;
   // eslint-disable-next-line no-restricted-globals -- This formats a given time, and reads no clock.
-  const whole = new Date(seconds * 1000).toISOString().slice(0, -".000Z".length);
-  return hasMicroseconds ? `${whole}.${String(Math.floor(nanos / 1000)).padStart(6, "0")}Z` : `${whole}Z`;
+  const dateAndTime = new Date(seconds * 1000).toISOString().slice(0, -".000Z".length);
+  return hasMicroseconds ? `${dateAndTime}.${String(Math.floor(nanos / 1000)).padStart(6, "0")}Z` : `${dateAndTime}Z`;
 }
 
 function wrapper(type: string, row: string, toJson: Wrapper["toJson"]): [string, Wrapper] {

@@ -5,7 +5,7 @@ import { decodeCbor } from "./decode-cbor";
 import { decodeMessage } from "./decode-message";
 import { protobufFields, WIRE_TYPE } from "./protobuf-fields";
 
-/** What an API server has stored. An object has its `apiVersion` and `kind`, and no `resourceVersion`: that is the key's revision. */
+/** A decoded value that an API server has stored. An object has its `apiVersion` and `kind`, but no `resourceVersion`, which is the key's revision. */
 export type StoredValue =
   | { readonly format: "protobuf" | "json" | "cbor"; readonly object: JsonObject }
   /** `keyName` names the provider and the key, as in `aescbc:v1:key1`. */
@@ -19,27 +19,27 @@ const KEY_NAME_BYTES_MAX = 512;
 /** The fields of the message `runtime.Unknown`, which follows the four bytes of `PROTOBUF`. */
 const ENVELOPE = { type: 1, object: 2 };
 const TYPE_META = parseFields("1 apiVersion string,2 kind string");
-/** Every kind has its metadata in field 1. */
+/** The schema for an unknown kind. Every kind has its metadata in field 1. */
 const UNKNOWN_KIND = parseFields("1 metadata ObjectMeta");
 
-/** Decodes any bytes, and never throws. The result has a Secret's data, so it is not for display. */
+/** Decodes any bytes, and never throws. The result includes a Secret's data, so it must not be displayed. */
 export function decodeValue(value: Uint8Array): StoredValue {
   if (startsWith(value, ENCRYPTED)) {
     const start = utf8Text(value.subarray(ENCRYPTED.length, KEY_NAME_BYTES_MAX));
     return { format: "encrypted", keyName: /^([^:]+:[^:]+:[^:]+):/.exec(start)?.[1] };
   }
-  if (startsWith(value, PROTOBUF)) return typed("protobuf", decodeEnvelope(value.subarray(PROTOBUF.length)));
-  if (startsWith(value, CBOR)) return typed("cbor", decodeCbor(value));
-  return typed("json", startsWith(value, "{") ? parseJson(validText(value) ?? "") : undefined);
+  if (startsWith(value, PROTOBUF)) return toStoredValue("protobuf", decodeEnvelope(value.subarray(PROTOBUF.length)));
+  if (startsWith(value, CBOR)) return toStoredValue("cbor", decodeCbor(value));
+  return toStoredValue("json", startsWith(value, "{") ? parseJson(validText(value) ?? "") : undefined);
 }
 
-/** Returns `undefined` if the value is encrypted, or is no object of Kubernetes. */
+/** Decodes a stored Kubernetes object. Returns `undefined` if the value is encrypted, or isn't such an object. */
 export function objectOf(value: Uint8Array): JsonObject | undefined {
   const stored = decodeValue(value);
   return "object" in stored ? stored.object : undefined;
 }
 
-function typed(format: "protobuf" | "json" | "cbor", object: Json | undefined): StoredValue {
+function toStoredValue(format: "protobuf" | "json" | "cbor", object: Json | undefined): StoredValue {
   const isTyped = isObject(object) && textAt(object, "apiVersion") && textAt(object, "kind");
   return isTyped ? { format, object } : { format: "other" };
 }
@@ -56,7 +56,7 @@ function decodeEnvelope(envelope: Uint8Array): JsonObject | undefined {
   return object && { apiVersion, kind, ...(kind === "StatefulSet" ? withTypedClaims(object) : object) };
 }
 
-/** Protobuf has no types for nested objects. An API server adds them to the claims of a StatefulSet, and nowhere else. */
+/** Adds `apiVersion` and `kind` to the volume claim templates of a StatefulSet. Protobuf doesn't store them for nested objects, and this is the only place where an API server adds them. */
 function withTypedClaims(object: JsonObject): JsonObject {
   const claims = listAt(object, "spec", "volumeClaimTemplates").filter(isObject);
   if (claims.length === 0) return object;

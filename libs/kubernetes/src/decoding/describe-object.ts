@@ -7,11 +7,11 @@ import { isKeyOfSecret, secretPaths, withHidden } from "./secrets";
 export interface DisplayOptions {
   /** Shows a Secret's data, and the annotations that repeat them. */
   readonly showSecrets?: boolean | undefined;
-  /** The start of the API server's keys, if it isn't `/registry/`. */
+  /** The API server's key prefix, if it isn't `/registry/`. */
   readonly prefix?: string | undefined;
 }
 
-/** A stored value for people. Control characters are escaped. */
+/** A stored value, formatted for display. Control characters are escaped. */
 export interface ObjectDescription {
   /** Such as `Deployment shop/api (apps/v1)`. */
   readonly title: string;
@@ -24,7 +24,7 @@ export interface ObjectDescription {
 }
 
 /**
- * Returns a value as `kubectl get -o yaml` shows it, or `undefined` if it isn't of Kubernetes.
+ * Formats a value as `kubectl get -o yaml` shows it. Returns `undefined` if Kubernetes didn't write the value.
  *
  * @param options `revision` is the key's mod revision, which Kubernetes shows as `resourceVersion`.
  */

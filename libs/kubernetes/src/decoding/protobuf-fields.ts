@@ -1,4 +1,4 @@
-/** Splits protobuf messages. The reader of protobufjs would bring its whole runtime, a fifth of the web UI's size. */
+/** Splits protobuf messages into their fields. The reader of protobufjs isn't used, because its runtime would be a fifth of the web UI's size. */
 import { integerJson } from "../json/json";
 
 export const WIRE_TYPE = { varint: 0, fixed64: 1, lengthDelimited: 2, fixed32: 5 } as const;
@@ -18,25 +18,25 @@ const VARINT_BYTES_MAX = 10;
 const SHORT_VARINT_BYTES_MAX = 7;
 const FIELD_NUMBER_MAX = 2 ** 29 - 1;
 
-/** Returns the fields in their order, or `undefined` if the bytes are no message. */
+/** Returns the fields in their encoded order, or `undefined` if the bytes aren't a valid protobuf message. */
 export function protobufFields(message: Uint8Array): ProtobufField[] | undefined {
   const fields: ProtobufField[] = [];
   for (let start = 0; start < message.length;) {
-    let from = varintEnd(message, start);
-    const tag = smallVarint(message, start, from);
+    let valueStart = varintEnd(message, start);
+    const tag = smallVarint(message, start, valueStart);
     const number = Math.floor(tag / 8);
     const wireType = tag % 8;
     let end = Infinity;
-    if (wireType === WIRE_TYPE.varint) end = varintEnd(message, from);
-    else if (wireType === WIRE_TYPE.fixed64) end = from + 8;
-    else if (wireType === WIRE_TYPE.fixed32) end = from + 4;
+    if (wireType === WIRE_TYPE.varint) end = varintEnd(message, valueStart);
+    else if (wireType === WIRE_TYPE.fixed64) end = valueStart + 8;
+    else if (wireType === WIRE_TYPE.fixed32) end = valueStart + 4;
     else if (wireType === WIRE_TYPE.lengthDelimited) {
-      const lengthStart = from;
-      from = varintEnd(message, lengthStart);
-      end = from + smallVarint(message, lengthStart, from);
+      const lengthStart = valueStart;
+      valueStart = varintEnd(message, lengthStart);
+      end = valueStart + smallVarint(message, lengthStart, valueStart);
     }
     if (end > message.length || number < 1 || number > FIELD_NUMBER_MAX) return undefined;
-    fields.push({ number, wireType, start, end, bytes: message.subarray(from, end) });
+    fields.push({ number, wireType, start, end, bytes: message.subarray(valueStart, end) });
     start = end;
   }
   return fields;
@@ -56,13 +56,13 @@ export function varintValue(bytes: Uint8Array): number | bigint {
 /** Returns the position after a varint, or infinity if it is cut off or too long. */
 function varintEnd(bytes: Uint8Array, start: number): number {
   const limit = Math.min(bytes.length, start + VARINT_BYTES_MAX);
-  for (let at = start; at < limit; at += 1) if (bytes[at]! < 0x80) return at + 1;
+  for (let offset = start; offset < limit; offset += 1) if (bytes[offset]! < 0x80) return offset + 1;
   return Infinity;
 }
 
 function smallVarint(bytes: Uint8Array, start: number, end: number): number {
   if (end === Infinity) return Infinity;
   let value = 0;
-  for (let at = end - 1; at >= start; at -= 1) value = value * 0x80 + (bytes[at]! & 0x7f);
+  for (let offset = end - 1; offset >= start; offset -= 1) value = value * 0x80 + (bytes[offset]! & 0x7f);
   return value;
 }

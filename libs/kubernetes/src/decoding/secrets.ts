@@ -3,18 +3,18 @@ import { textOfBase64 } from "../json/byte-text";
 import { isObject, objectAt, setMember, textAt, valueAt, type Json, type JsonObject } from "../json/json";
 import { parseRegistryKey } from "../schema/registry-key";
 
-/** The names of members, from the top of an object. */
+/** A path of property names, starting at the root of an object. */
 export type MemberPath = readonly string[];
 
 const HIDDEN = "(hidden)";
-/** Any other member of a Secret is hidden, so that one which the table lacks is safe too. */
-const PUBLIC_MEMBERS: ReadonlySet<string> = new Set(["apiVersion", "kind", "metadata", "type", "immutable"]);
+/** The properties of a Secret that may be shown. All others are hidden, so a property that the schema lacks is safe too. */
+const PUBLIC_PROPERTIES: ReadonlySet<string> = new Set(["apiVersion", "kind", "metadata", "type", "immutable"]);
 /** The annotations in which kubectl, kapp, Rancher, OpenShift and others keep a copy of the object or of its data. */
-const COPY_NAME = /applied|original|secret\.value/i;
-/** A manifest in JSON or YAML, or gzip or zip in base64. Such a copy may have data that the Secret no longer has. */
-const COPY_VALUE = /\b(?:data|stringData)\\*["']?\s*:|^H4sI|^UEsDB/;
+const COPY_ANNOTATION_NAME = /applied|original|secret\.value/i;
+/** Matches an annotation value that may be a copy of a Secret: a JSON or YAML manifest, or gzip or zip in base64. Such a copy may contain data that the Secret no longer has. */
+const COPY_ANNOTATION_VALUE = /\b(?:data|stringData)\\*["']?\s*:|^H4sI|^UEsDB/;
 
-/** True for the key of a Secret. A value there that can't be decoded is hidden whole. */
+/** Returns true for the key of a Secret. If the value of such a key can't be decoded, all of it is hidden. */
 export function isKeyOfSecret(key: string, prefix?: string): boolean {
   const parsed = parseRegistryKey(key, prefix);
   return parsed?.resource === "secrets" && parsed.group === undefined;
@@ -29,31 +29,31 @@ export function secretPaths(versions: readonly JsonObject[]): MemberPath[] {
   const paths: MemberPath[] = [];
   const texts = new Set<string>();
   for (const [name, member] of versions.flatMap((version) => Object.entries(version))) {
-    if (PUBLIC_MEMBERS.has(name)) continue;
+    if (PUBLIC_PROPERTIES.has(name)) continue;
     if (!isObject(member)) paths.push([name]);
     for (const [entry, value] of Object.entries(isObject(member) ? member : {})) {
       paths.push([name, entry]);
-      if (typeof value === "string") for (const text of spellingsOf(value)) texts.add(text);
+      if (typeof value === "string") for (const text of encodingsOf(value)) texts.add(text);
     }
   }
   texts.delete("");
-  const spellings = [...texts];
-  const repeats = (value: Json): boolean =>
-    typeof value !== "string" || COPY_VALUE.test(value) || spellings.some((text) => value.includes(text));
+  const encodings = [...texts];
+  const mayRepeatSecret = (value: Json): boolean =>
+    typeof value !== "string" || COPY_ANNOTATION_VALUE.test(value) || encodings.some((text) => value.includes(text));
   for (const version of versions)
     for (const [name, value] of Object.entries(objectAt(version, "metadata", "annotations") ?? {}))
-      if (COPY_NAME.test(name) || repeats(value)) paths.push(["metadata", "annotations", name]);
+      if (COPY_ANNOTATION_NAME.test(name) || mayRepeatSecret(value)) paths.push(["metadata", "annotations", name]);
   return paths;
 }
 
-/** Returns a copy of an object with a placeholder at each of its paths. */
+/** Returns a copy of an object in which the value at each of `paths` is replaced by a placeholder. */
 export function withHidden(object: JsonObject, paths: readonly MemberPath[]): JsonObject {
   const copy = { ...object };
   for (const [name, group] of Map.groupBy(paths, (path) => path[0]!)) {
     const member = valueAt(object, name);
     const inner = group.map((path) => path.slice(1));
-    const isWhole = !isObject(member) || inner.some((path) => path.length === 0);
-    if (member !== undefined) setMember(copy, name, isWhole ? HIDDEN : withHidden(member, inner));
+    const hidesAll = !isObject(member) || inner.some((path) => path.length === 0);
+    if (member !== undefined) setMember(copy, name, hidesAll ? HIDDEN : withHidden(member, inner));
   }
   return copy;
 }
@@ -62,8 +62,8 @@ function isSecret(object: JsonObject): boolean {
   return textAt(object, "kind") === "Secret" && textAt(object, "apiVersion") === "v1";
 }
 
-/** The forms in which an annotation may have an entry: in base64, as text, and as text inside JSON. */
-function spellingsOf(value: string): string[] {
+/** Returns the forms in which an annotation may contain a Secret's entry: as base64, as text, and as text inside JSON. */
+function encodingsOf(value: string): string[] {
   const text = (textOfBase64(value) ?? value).trim();
   return [value.replace(/={1,2}$/, ""), text, JSON.stringify(text).slice(1, -1)];
 }

@@ -1,16 +1,16 @@
-/** Converts bytes to text without `Buffer`, which browsers lack. */
-const LENIENT = new TextDecoder("utf-8", { ignoreBOM: true });
-const STRICT = new TextDecoder("utf-8", { ignoreBOM: true, fatal: true });
+/** Byte helpers that work in browsers. The web UI runs this library, so it can't use the helpers of `@quorate/base`, which need Node's `Buffer`. */
+const LENIENT_DECODER = new TextDecoder("utf-8", { ignoreBOM: true });
+const STRICT_DECODER = new TextDecoder("utf-8", { ignoreBOM: true, fatal: true });
 
-/** Invalid UTF-8 becomes the replacement character, as in Go's JSON. */
+/** Decodes UTF-8. Invalid bytes become the replacement character, as in Go's JSON. */
 export function utf8Text(bytes: Uint8Array): string {
-  return LENIENT.decode(bytes);
+  return LENIENT_DECODER.decode(bytes);
 }
 
-/** Returns `undefined` unless the bytes are UTF-8 without a zero byte. The text may have other control characters. */
+/** Decodes bytes that are text: valid UTF-8 without a zero byte. Otherwise returns `undefined`. The text may have other control characters. */
 export function validText(bytes: Uint8Array): string | undefined {
   try {
-    return bytes.includes(0) ? undefined : STRICT.decode(bytes);
+    return bytes.includes(0) ? undefined : STRICT_DECODER.decode(bytes);
   } catch {
     return undefined;
   }
@@ -22,7 +22,7 @@ export function base64Text(bytes: Uint8Array): string {
   return btoa(binary);
 }
 
-/** Returns the text that base64 stands for, or `undefined` if it is no base64. */
+/** Decodes base64 to text. Returns `undefined` if the input isn't valid base64. */
 export function textOfBase64(base64: string): string | undefined {
   try {
     return utf8Text(Uint8Array.from(atob(base64), (character) => character.charCodeAt(0)));
@@ -31,9 +31,13 @@ export function textOfBase64(base64: string): string | undefined {
   }
 }
 
-/** @param start One character for each byte. */
-export function startsWith(bytes: Uint8Array, start: string): boolean {
-  for (let at = 0; at < start.length; at += 1) if (bytes[at] !== start.charCodeAt(at)) return false;
+/**
+ * Returns true if the bytes begin with `prefix`, which has one character for each byte.
+ *
+ * @param prefix One character for each byte.
+ */
+export function startsWith(bytes: Uint8Array, prefix: string): boolean {
+  for (let index = 0; index < prefix.length; index += 1) if (bytes[index] !== prefix.charCodeAt(index)) return false;
   return true;
 }
 

@@ -1,13 +1,13 @@
 import { printable } from "@quorate/base";
 
-/** A value of JSON. An integer that a `number` would round is a `bigint`. */
+/** A JSON value. An integer that a `number` would round is a `bigint`. */
 export type Json = null | boolean | number | bigint | string | readonly Json[] | JsonObject;
 
 export interface JsonObject {
   readonly [name: string]: Json;
 }
 
-/** Deeper values aren't read as JSON, because the functions that walk them are recursive. */
+/** The maximum nesting depth of a JSON value. Deeper values are rejected, because the functions that walk them are recursive. */
 export const DEPTH_MAX = 200;
 
 export function isList(json: Json | undefined): json is readonly Json[] {
@@ -18,7 +18,7 @@ export function isObject(json: Json | undefined): json is JsonObject {
   return typeof json === "object" && json !== null && !isList(json);
 }
 
-/** Follows the names of members. `undefined` if one is missing. */
+/** Returns the value at a path of property names, or `undefined` if a property is missing. */
 export function valueAt(json: Json | undefined, ...path: readonly string[]): Json | undefined {
   let value = json;
   for (const name of path) value = isObject(value) && Object.hasOwn(value, name) ? value[name] : undefined;
@@ -35,13 +35,13 @@ export function objectAt(json: Json | undefined, ...path: readonly string[]): Js
   return isObject(value) ? value : undefined;
 }
 
-/** Returns an empty list if there is none. */
+/** Returns the list at a path of property names, or an empty list if there is none. */
 export function listAt(json: Json | undefined, ...path: readonly string[]): readonly Json[] {
   const value = valueAt(json, ...path);
   return isList(value) ? value : [];
 }
 
-/** Sets a member whose name a user chose. An assignment to `__proto__` would lose it. */
+/** Sets a property whose name comes from user data. A plain assignment would lose a property named `__proto__`. */
 export function setMember(object: Record<string, Json>, name: string, value: Json): void {
   if (name !== "__proto__") object[name] = value;
   else Object.defineProperty(object, name, { value, enumerable: true, writable: true, configurable: true });
@@ -51,7 +51,7 @@ export function integerJson(integer: bigint): number | bigint {
   return Number.isSafeInteger(Number(integer)) ? Number(integer) : integer;
 }
 
-/** Returns `undefined` if the text is no JSON, or is nested too deeply. */
+/** Parses JSON and keeps large integers exact. Returns `undefined` if the text isn't valid JSON, or is nested too deeply. */
 export function parseJson(text: string): Json | undefined {
   try {
     // A reviver makes parsing several times slower, so only a text with a long number gets one.
@@ -72,7 +72,7 @@ function isShallow(json: Json, levels: number): boolean {
   return levels > 0 && Object.values(json).every((member) => isShallow(member, levels - 1));
 }
 
-/** Writes JSON in one line, with exact integers, and with escapes for all that could control a terminal. */
+/** Formats JSON on one line, with exact integers. Characters that could control a terminal are escaped. */
 export function jsonText(json: Json): string {
   if (typeof json === "bigint") return String(json);
   if (isList(json)) return `[${json.map(jsonText).join(",")}]`;
@@ -81,10 +81,10 @@ export function jsonText(json: Json): string {
   return `{${members.join(",")}}`;
 }
 
-/** The order of an object's members doesn't count. */
+/** Compares two JSON values deeply. The order of an object's properties doesn't matter. */
 export function equalJson(a: Json | undefined, b: Json | undefined): boolean {
   if (a === b || Object.is(a, b)) return true;
-  if (isList(a)) return isList(b) && a.length === b.length && a.every((item, at) => equalJson(item, b[at]));
+  if (isList(a)) return isList(b) && a.length === b.length && a.every((item, index) => equalJson(item, b[index]));
   if (!isObject(a) || !isObject(b)) return false;
   const names = Object.keys(a);
   return (

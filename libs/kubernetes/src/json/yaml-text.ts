@@ -1,8 +1,8 @@
-/** Writes YAML in the layout of `kubectl get -o yaml`. A library for that would make the web UI half as large again. */
+/** Writes YAML in the layout of `kubectl get -o yaml`. A YAML library would make the web UI 50 % larger. */
 import { printable } from "@quorate/base";
 import { isList, isObject, jsonText, type Json } from "./json";
 
-/** Text that no version of YAML reads as anything else. */
+/** Matches text that needs no quotes, because every YAML version reads it as a string. */
 const PLAIN = /^(?:[A-Za-z_/]|\d+[ACDF-NP-WYZac-df-np-wyz])(?:[\w./@=+,()-]|[: ](?=[\w/(]))*$/;
 /** YAML 1.1 reads these as booleans, null or numbers. */
 const KEYWORD = /^(?:y|n|yes|no|true|false|on|off|null|e[+-]?\d+)$/i;
@@ -13,14 +13,19 @@ export function yamlText(json: Json): string {
   return `${lines.join("\n")}\n`;
 }
 
-/** @param start What stands before the value in its first line. @param indent What stands before its other lines. */
+/**
+ * Appends the YAML lines of a value to `lines`.
+ *
+ * @param start The text before the value on its first line.
+ * @param indent The text before each of its other lines.
+ */
 function write(json: Json, start: string, indent: string, lines: string[]): void {
   if (isList(json) && json.length > 0) {
-    json.forEach((item, at) => write(item, `${at === 0 ? start : indent}- `, `${indent}  `, lines));
+    json.forEach((item, index) => write(item, `${index === 0 ? start : indent}- `, `${indent}  `, lines));
   } else if (isObject(json) && Object.keys(json).length > 0) {
-    for (const [at, name] of Object.keys(json).sort().entries()) {
+    for (const [index, name] of Object.keys(json).sort().entries()) {
       const value = json[name]!;
-      const label = `${at === 0 ? start : indent}${scalarText(name)}:`;
+      const label = `${index === 0 ? start : indent}${scalarText(name)}:`;
       const inner = isList(value) ? indent : `${indent}  `;
       const hasOwnLines = typeof value === "object" && value !== null && Object.keys(value).length > 0;
       if (hasOwnLines) lines.push(label);
@@ -34,7 +39,7 @@ function write(json: Json, start: string, indent: string, lines: string[]): void
   }
 }
 
-/** True for several lines that a block keeps exactly. It has no escapes, and treats white space at its ends specially. */
+/** Returns true for a multi-line text that a YAML block scalar preserves exactly. A block scalar has no escapes, and treats white space at its ends specially. */
 function fitsBlock(text: string): boolean {
   const visible = text.replaceAll(/[\n\t]/g, "");
   return text.includes("\n") && /^\S/.test(text) && /\S\n?$/.test(text) && printable(visible) === visible;

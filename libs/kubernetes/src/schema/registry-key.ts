@@ -1,16 +1,17 @@
-/** What the key of a Kubernetes object tells. That works with encrypted values too. */
+/** Parses the keys of Kubernetes objects. A key gives the resource, namespace and name even if the value is encrypted. */
 import { KINDS } from "./api-types";
 
 export const REGISTRY_PREFIX = "/registry/";
 
+/** The parts of the key under which an API server stores an object. */
 export interface RegistryKey {
   /** The start of all keys of the API server. It ends with a slash. */
   readonly prefix: string;
-  /** Only the keys of custom resources, of their definitions and of APIServices have it. */
+  /** The API group. Only the keys of custom resources, of their definitions and of APIServices contain it. */
   readonly group: string | undefined;
-  /** As it is stored, such as `pods`, `ingress` or `services/specs`. */
+  /** The resource as it appears in the key, such as `pods`, `ingress` or `services/specs`. */
   readonly resource: string;
-  /** `undefined` for an object of the whole cluster. */
+  /** The namespace. `undefined` for a cluster-scoped object. */
   readonly namespace: string | undefined;
   readonly name: string;
 }
@@ -25,7 +26,7 @@ const STORED_AS: ReadonlyMap<string, string> = new Map([
   ["CustomResourceDefinition", "apiextensions.k8s.io/customresourcedefinitions"],
   ["APIService", "apiregistration.k8s.io/apiservices"],
 ]);
-/** The built-in kinds that are stored as JSON, and so aren't in the table. */
+/** The built-in kinds that are stored as JSON, and so aren't in the generated protobuf schema. */
 const JSON_KINDS = [
   "apiextensions.k8s.io/v1 CustomResourceDefinition",
   "apiregistration.k8s.io/v1 APIService",
@@ -42,7 +43,7 @@ let builtIns:
   { readonly kindByPath: Map<string, string>; readonly pathByKind: Map<string, string> } | undefined;
 
 /**
- * After the prefix, the key of an object is `[GROUP/]RESOURCE/[NAMESPACE/]NAME`. Groups have a dot, and resources don't. Services and
+ * Splits the key of an object into its parts. After the prefix, the key of an object is `[GROUP/]RESOURCE/[NAMESPACE/]NAME`. Groups have a dot, and resources don't. Services and
  * endpoints are below `services/`. Returns `undefined` for any other key.
  */
 export function parseRegistryKey(key: string, prefix = REGISTRY_PREFIX): RegistryKey | undefined {
@@ -60,12 +61,12 @@ export function isInNamespace(key: RegistryKey, namespace: string): boolean {
   return key.namespace === namespace || (storedPathOf(key) === "namespaces" && key.name === namespace);
 }
 
-/** The rule of Kubernetes for such names. */
+/** Returns true if Kubernetes accepts this as the name of a namespace. */
 export function isNamespaceName(name: string): boolean {
   return /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(name);
 }
 
-/** Returns `undefined` for a custom resource, whose kind only its value or its definition tells. */
+/** Returns the built-in kind that is stored under a key. Returns `undefined` for a custom resource, whose kind is only in its value or its definition. */
 export function builtInKindOf(key: RegistryKey): string | undefined {
   return builtInKinds().kindByPath.get(storedPathOf(key));
 }
@@ -81,9 +82,9 @@ export function storedResourceOf(apiVersion: string, kind: string): string | und
  * @returns The kind, and the part of its keys that {@link storedResourceOf} gives.
  */
 export function builtInKindNamed(
-  given: string,
+  kubectlName: string,
 ): { readonly kind: string; readonly path: string } | undefined {
-  const [name, ...labels] = given.toLowerCase().split(".");
+  const [name, ...labels] = kubectlName.toLowerCase().split(".");
   const abbreviations = SHORT_NAMES.split(",");
   for (const [groupAndKind, path] of builtInKinds().pathByKind) {
     const [group, kind = ""] = groupAndKind.split(" ");

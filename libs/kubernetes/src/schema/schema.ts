@@ -1,8 +1,7 @@
 /**
- * Reads the generated table of Kubernetes' messages, each when it is first needed.
+ * Reads the generated table of Kubernetes' protobuf messages. Each message is parsed when it is first needed.
  *
- * A row lists fields as `NUMBER NAME TYPE`. The name `-` marks an inlined struct. Before a type, `{}` means a map, and `[name]` a list
- * with its merge keys. After it, `?` means that JSON leaves out the zero value, and `!` that it has `null` for a missing field.
+ * A row lists fields as `NUMBER NAME TYPE`. The name `-` marks an inlined struct. Before a type, `{}` means a map, and `[name]` a list with its merge keys. After it, `?` means that JSON leaves out the zero value, and `!` that JSON has `null` for a missing field.
  */
 import { KINDS, MESSAGES } from "./api-types";
 
@@ -13,25 +12,25 @@ export interface FieldSchema {
   readonly shape: "single" | "list" | "map";
   /** A scalar such as `string` or `quantity`, or the name of a message. */
   readonly type: string;
-  /** The members that identify an item of a list. */
+  /** The properties that identify an item of a list. */
   readonly mergeKeys: readonly string[];
   readonly omitsZero: boolean;
   readonly isNullIfMissing: boolean;
 }
 
-/** The fields by number. */
+/** The fields of a message, by field number. */
 export type MessageSchema = ReadonlyMap<number, FieldSchema>;
 
 const FIELD = /(\d+) (\S+) (\{\}|\[(.*?)\])?(\w+)([?!]?)/g;
-const parsed = new Map<string, MessageSchema>();
+const schemaCache = new Map<string, MessageSchema>();
 
-/** Returns `undefined` for a scalar. */
+/** Returns the schema of a message type, or `undefined` for a scalar type. */
 export function messageSchema(type: string): MessageSchema | undefined {
-  if (!parsed.has(type) && Object.hasOwn(MESSAGES, type)) parsed.set(type, parseFields(MESSAGES[type]!));
-  return parsed.get(type);
+  if (!schemaCache.has(type) && Object.hasOwn(MESSAGES, type)) schemaCache.set(type, parseFields(MESSAGES[type]!));
+  return schemaCache.get(type);
 }
 
-/** Returns `undefined` for a kind that the table lacks. */
+/** Returns the schema of a kind, or `undefined` if the generated table lacks it. */
 export function kindSchema(apiVersion: string, kind: string): MessageSchema | undefined {
   const type = KINDS[`${apiVersion} ${kind}`];
   return type === undefined ? undefined : messageSchema(type);
@@ -40,8 +39,8 @@ export function kindSchema(apiVersion: string, kind: string): MessageSchema | un
 /** Finds a field by its name in JSON, also in inlined structs. */
 export function fieldNamed(schema: MessageSchema | undefined, name: string): FieldSchema | undefined {
   for (const field of schema?.values() ?? []) {
-    const found = field.name === undefined ? fieldNamed(messageSchema(field.type), name) : field;
-    if (found?.name === name) return found;
+    const candidate = field.name === undefined ? fieldNamed(messageSchema(field.type), name) : field;
+    if (candidate?.name === name) return candidate;
   }
   return undefined;
 }

@@ -5,9 +5,9 @@
  * name of the originals, and know the originals' addresses as those of their peers. Once their brokers connect, no member can tell the two
  * clusters apart, and each takes the other's terms and starts for its own.
  *
- * A start at a new address can't be refused or made a new cluster, because a member that has only moved looks the same. But the two differ
- * later: nobody answers at the address that a moved member has left, while a clone finds its original there. And only the clone knows both
- * places, so it alone can keep them apart.
+ * Data at a new address start only if the operator has confirmed the move (`confirmMove`), or if they know no other member. But they must
+ * ask their peers for that, and the operator may be wrong. A moved member and a clone differ later: nobody answers at the address that a
+ * moved member has left, while a clone finds its original there. Only the clone knows both addresses, so it alone can keep them apart.
  *
  * So a member notes the address that it has *vacated*, and tells its peers. While it knows of any such address, it may be a clone. Its
  * broker then calls a listed address only after that has answered, and no address at all while a vacated one answers (`safeUrls`).

@@ -15,6 +15,12 @@ export type RefusalReason =
   | { readonly kind: "half-restored" | "half-taken-over" | "other-files" }
   | { readonly kind: "other-cluster-name"; readonly stored: string }
   | { readonly kind: "clone-of-running-member"; readonly name: string; readonly url: string }
+  | {
+      readonly kind: "move-unlisted" | "move-unconfirmed";
+      /** The peer URLs of the last start. */
+      readonly from: readonly string[];
+      readonly movedId: bigint;
+    }
   | { readonly kind: "force-needs-data" }
   | { readonly kind: "needs-initial-backup" }
   | { readonly kind: "has-backups"; readonly last: LastBackup }
@@ -61,6 +67,7 @@ export function describeRefusal(reason: RefusalReason, flags: Flags, path: strin
 
 const CODES: Partial<Record<RefusalReason["kind"], RefusalDescription["code"]>> = {
   "clone-of-running-member": "member-claimed",
+  "move-unconfirmed": "join-unanswered",
   corrupt: "fenced",
   "force-needs-whole-data": "fenced",
   retired: "fenced",
@@ -100,6 +107,19 @@ function textOf(reason: RefusalReason, flags: Flags, path: string): string {
         "to take its place, stop that one first. For one more member, start with an empty directory and another --name. " +
         remedyText({ kind: "separate-copy" })
       );
+    case "move-unlisted":
+    case "move-unconfirmed": {
+      const why =
+        reason.kind === "move-unlisted"
+          ? "the member list doesn't have the new address"
+          : `no leader has confirmed the new address ${waited}`;
+      return (
+        `Cannot start ${name} at ${peerUrls.join()}: its data last ran at ${reason.from.join()}, and ${why}. If the member has moved, run ` +
+        `\`etcdctl member update ${hexId(reason.movedId)} --peer-urls=${peerUrls.join()}\` and start it again. If the cluster has no quorum ` +
+        `for that, start it with \`--moved-from ${reason.from[0]}\`. Never do so with a copy of a member. ` +
+        remedyText({ kind: "separate-copy" })
+      );
+    }
     case "force-needs-data":
       return `--force-new-cluster needs a member that has run before, and ${path} is empty: there is no member in it. Leave the flag out. If the member has lost its data, add --auto-heal: it then replaces itself.`;
     case "needs-initial-backup":

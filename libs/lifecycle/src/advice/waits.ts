@@ -23,6 +23,8 @@ export type WaitReason =
     }
   | { readonly kind: "node-id-unknown"; readonly cluster: string }
   | { readonly kind: "member-id-unknown" }
+  /** `from`: the peer URLs of the last start. */
+  | { readonly kind: "move-unconfirmed"; readonly from: readonly string[] }
   | { readonly kind: "two-clusters" | "restored-apart" }
   | { readonly kind: "target-unreadable"; readonly problem: string }
   | { readonly kind: "targets-unchecked"; readonly names: readonly string[] }
@@ -82,6 +84,10 @@ export function describeWait(reason: WaitReason): WaitDescription {
       return {
         text: "waiting for the cluster, which knows the id of this member. With --nats-url, --initial-cluster-token must be that of the other members",
         remedy: RESTORE_MAJORITY,
+      };
+    case "move-unconfirmed":
+      return {
+        text: `waiting for a leader to confirm this member's new address: its data last ran at ${reason.from.join()}`,
       };
     case "two-clusters":
       return { text: "waiting: TWO CLUSTERS of this name run", remedy: CHOOSE_CLUSTER };

@@ -27,8 +27,14 @@ export function bootstrap(facts: Facts): Step {
   if (decision.kind === "wait" && missing.length === 0 && objection === undefined) return wait();
   // The initial members that answer may all be empty, while healed ones and members that joined later have the data.
   if (heard.notices === undefined) return ask({ about: "notices" });
+  // After a swap of volumes, an empty initial member answers under the id of a member that runs elsewhere. It hides that member's response,
+  // which may be the only one that knows of a lost disk.
+  const { founders, notices } = heard;
+  const isResponseHidden = founders.some(
+    ({ id, answer }) => answer?.kind === "empty" && notices.some(({ sender }) => sender === id),
+  );
   const found = findEarlierRun(facts, self, decision, heard.founders, heard.notices);
-  if (found !== undefined) return joinAsLateFounder(facts, self, found);
+  if (found !== undefined) return joinAsLateFounder(facts, self, { ...found, isResponseHidden });
   if (missing.length > 0)
     return wait({ kind: "founders-missing", names: missing, mayLeaveOut: flags.givenIds === undefined });
   // The target comes last. A missing initial member may have been restored from those backups, and then needs this one.

@@ -14,6 +14,8 @@ export interface Flags {
   readonly name: string;
   /** A raft-node needs none. */
   readonly peerUrls: readonly string[];
+  /** `--moved-from`: the peer URL that this member has left for good. */
+  readonly movedFrom?: string | undefined;
   /** The name of the cluster, if it is a new one. */
   readonly cluster: string;
   /** The same name, if the operator has given it by `--initial-cluster-token` or `--cluster`. */

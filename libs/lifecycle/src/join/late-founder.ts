@@ -9,6 +9,8 @@ export interface ClusterHasRun {
   /** True: this initial member was part of it, and has lost its disk. False: that is unknown, and only the list of members tells. */
   readonly hasLostData: boolean;
   readonly copies: readonly FoundCopy[];
+  /** A running member could not say whether this one has lost its disk, because another process has responded under its id. */
+  readonly isResponseHidden?: boolean;
 }
 
 /** Decides for an empty initial member that finds its cluster running. */
@@ -20,7 +22,7 @@ export function joinAsLateFounder(facts: Facts, memberId: bigint, found: Cluster
   return step ?? wait({ kind: "cluster-has-run", hasLostData, copies });
 }
 
-function joinAsMember(facts: Facts, memberId: bigint, { hasLostData }: ClusterHasRun): Step | undefined {
+function joinAsMember(facts: Facts, memberId: bigint, { hasLostData, isResponseHidden }: ClusterHasRun): Step | undefined {
   // An initial member that has lost its data never votes, even if the majority needs it.
   const list = askForMembers(
     facts,
@@ -32,6 +34,7 @@ function joinAsMember(facts: Facts, memberId: bigint, { hasLostData }: ClusterHa
   const self = founder ?? list.members.find((member) => hasOwnUrls(facts, member));
   if (self === undefined || hasRun(self) || (founder !== undefined && hasLostData))
     return healOrRefuse(facts, self?.id);
+  if (founder !== undefined && isResponseHidden === true) return undefined;
   // This initial member has never run, but it starts as a joining member. If two empty members started as initial members, they could elect one of
   // themselves, although the third initial member has restored data.
   return firstRun(facts, { memberId: self.id, clusterId: list.clusterId, origin: "joined" });

@@ -12,10 +12,14 @@ export function lookForSuccessors(facts: Facts, identity: Identity): Successor[]
   const own = lineageOf(record, identity.clusterId);
   if (!flags.hasOwnBroker)
     return successorsAmong(record.notedSuccessor ? [{ lineage: record.notedSuccessor, where: "" }] : [], own);
-  if (heard.greetings === undefined)
-    return { about: "greetings", urls: knownUrls(facts, identity), purpose: "check" };
+  if (heard.greetings === undefined) return greetingsQuestion(facts, identity);
   const sightings = sightingsAt(withoutOriginals(greeted(heard.greetings), record.addresses));
   return successorsAmong(sightings, own).filter((one) => isBinding(one, record, own));
+}
+
+/** Returns the question that asks who answers at each peer URL that this member knows. */
+export function greetingsQuestion(facts: Facts, identity: Identity): Question {
+  return { about: "greetings", urls: knownUrls(facts, identity), purpose: "check" };
 }
 
 /** Whether any listed peer runs in a cluster that names this member's cluster as replaced. */

@@ -18,6 +18,7 @@ import { healUnfitData, quarantineReplacedData } from "../quarantine";
 import { lineageOf, NONE, retirementIn, withAddresses, type Identity } from "../record";
 import { checkCancellation, meetSuccessorAtStart } from "../split-brain";
 import { ask, refuse, write, type Step } from "../step";
+import { confirmMove } from "./confirm-move";
 import { force } from "./force";
 import { identityOf } from "./identity";
 
@@ -35,6 +36,7 @@ export function decideWithData(facts: Facts): Step {
     (retirement?.state === "replaced" ? quarantineReplacedData(facts, retirement) : undefined) ??
     refuseClone(facts, identity) ??
     writeMove(facts, identity) ??
+    confirmMove(facts, identity) ??
     checkCancellation(facts, identity) ??
     meetSuccessorAtStart(facts, identity) ??
     healUnfitData(facts, identity) ??

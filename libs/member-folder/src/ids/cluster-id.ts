@@ -7,18 +7,22 @@ import { hexId } from "@quorate/base";
  * from its data alone what its broker must be called.
  */
 
-/** @param keepsName The former cluster has the same name. */
+/**
+ * Returns a random cluster id.
+ *
+ * @param keepsName The former cluster has the same name.
+ */
 export function drawClusterId(keepsName: boolean): bigint {
   const id = randomBytes(8).readBigUInt64BE();
-  return keepsName ? marked(id) : id;
+  return keepsName ? withChecksum(id) : id;
 }
 
 /** Whether a cluster with this id was forced or recovered under the name of its former cluster. */
 export function isSeparated(clusterId: bigint): boolean {
-  return clusterId === marked(clusterId);
+  return clusterId === withChecksum(clusterId);
 }
 
-function marked(id: bigint): bigint {
+function withChecksum(id: bigint): bigint {
   const beginning = id >> 32n;
   return (beginning << 32n) | BigInt(createHash("sha256").update(hexId(beginning)).digest().readUInt32BE());
 }

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 
-/** A founding member of the cluster. */
+/** An initial member of the cluster. */
 export interface Founder {
   readonly name: string;
   readonly peerUrls: readonly string[];
@@ -12,7 +12,7 @@ export interface FounderIdentity extends Founder {
 
 /** Derives the id of an initial member from its peer URLs and the cluster's token, as etcd does. So all initial members know all ids from the start. */
 export function founderId(peerUrls: readonly string[], token: string): bigint {
-  return firstEight([...peerUrls].sort().join("") + token);
+  return hashToId([...peerUrls].sort().join("") + token);
 }
 
 export function foundersOf(founders: readonly Founder[], token: string): FounderIdentity[] {
@@ -30,22 +30,22 @@ export function foundedClusterId(
   directories: ReadonlyMap<bigint, string> = new Map(),
 ): bigint {
   const bytes = Buffer.alloc(members.length * 8);
-  [...members].sort((a, b) => (a < b ? -1 : 1)).forEach((id, at) => bytes.writeBigUInt64BE(id, at * 8));
-  return firstEight(Buffer.concat([bytes, Buffer.from([...directories.values()].sort().join(""))]));
+  [...members].sort((a, b) => (a < b ? -1 : 1)).forEach((id, index) => bytes.writeBigUInt64BE(id, index * 8));
+  return hashToId(Buffer.concat([bytes, Buffer.from([...directories.values()].sort().join(""))]));
 }
 
 /** Parses `--initial-cluster`: NAME=URL,NAME=URL. A name may have several URLs. */
 export function parseInitialCluster(text: string): Founder[] {
   const urls = new Map<string, string[]>();
   for (const part of text.split(",")) {
-    const at = part.indexOf("=");
-    const name = part.slice(0, at).trim();
-    const url = part.slice(at + 1).trim();
+    const separatorIndex = part.indexOf("=");
+    const name = part.slice(0, separatorIndex).trim();
+    const url = part.slice(separatorIndex + 1).trim();
     urls.getOrInsert(name, []).push(url);
   }
   return [...urls].map(([name, peerUrls]) => ({ name, peerUrls: peerUrls.sort() }));
 }
 
-function firstEight(content: string | Buffer): bigint {
+function hashToId(content: string | Buffer): bigint {
   return createHash("sha1").update(content).digest().readBigUInt64BE(0);
 }

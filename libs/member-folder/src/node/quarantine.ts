@@ -2,7 +2,7 @@
 import { existsSync, lstatSync, readdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
-import { fileSystemOf } from "@quorate/service";
+import { fileSystemOf } from "@quorate/options";
 import { asideNames, freeAsideName, moveInto } from "./aside";
 import type { DamagedPart } from "./fence-mark";
 import { DAMAGED_STATE_PREFIX as STATE_PREFIX, quarantinedAt } from "./recover-member";

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { lstatSync, mkdirSync, readdirSync, renameSync, rmSync, existsSync, writeFileSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { syncDirectory } from "@quorate/files";
-import { namesIn } from "@quorate/service";
+import { namesIn } from "@quorate/options";
 
 const MARK = "restoring";
 const UNFINISHED = ".restoring-";

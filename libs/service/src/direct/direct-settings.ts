@@ -1,4 +1,4 @@
-import { matching } from "../options/schemas";
+import { matching } from "@quorate/options";
 
 const FORM = "auto, off, PORT or HOST:PORT";
 const PORT_MAX = 65_535;

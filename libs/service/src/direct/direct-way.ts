@@ -1,10 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { networkInterfaces } from "node:os";
 import { systemClock, messageOf } from "@quorate/base";
+import { PROCESS_FILES, type Logger } from "@quorate/telemetry";
 import { DirectConnections, isEveryAddress, TcpChannels, type TcpChannelsOptions } from "@quorate/transport";
 import { hasOneReceiver, isReplySubject } from "@quorate/wire";
-import { PROCESS_FILES } from "../metrics/open-files";
-import type { Logger } from "../telemetry/logger";
 
 const SECRET_BYTES = 24;
 

@@ -8,9 +8,9 @@ import {
   type Lineage,
 } from "@quorate/lifecycle";
 import { tryDecode } from "@quorate/protocol";
+import type { Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import { decodeLeaderNotice, type Subjects } from "@quorate/wire";
-import type { Logger } from "../telemetry/logger";
 import { identityText, type ClusterScope } from "./cluster-link";
 
 export interface ClusterBindingOptions {

@@ -13,11 +13,13 @@ import { groupSubjectOf } from "../core/instance-subjects";
 import { inboxOf } from "../subject";
 import type { RequestResult, Transport } from "../transport";
 import type { ProberDependencies } from "./prober";
-import { Route, type InstanceRequestOptions, type RouteOptions } from "./route";
+import type { RequestQueueOptions } from "./request-queue";
+import { Route } from "./route";
+import type { InstanceRequestOptions } from "./routed-request";
 
 export type { InstanceRequestOptions };
 
-export interface InstanceChoiceOptions extends RouteOptions, Pick<ProberDependencies, "probed"> {}
+export interface InstanceChoiceOptions extends RequestQueueOptions, Pick<ProberDependencies, "probed"> {}
 
 export class InstanceChoice implements Pick<Transport, "request"> {
   /** By the subject of the queue group. */
@@ -63,8 +65,8 @@ export class InstanceChoice implements Pick<Transport, "request"> {
   /** Called when the broker has refused a message to `subject`. Returns true if that was a probe, or went to an instance subject. */
   handleDenial(subject: string): boolean {
     const groupSubject = groupSubjectOf(subject);
-    if (groupSubject === undefined) return this.#routes.get(subject)?.handleDenialOfGroup() === true;
-    return this.#routes.get(groupSubject)?.handleDenialOf(inboxOf(subject)) === true;
+    if (groupSubject === undefined) return this.#routes.get(subject)?.handleGroupDenial() === true;
+    return this.#routes.get(groupSubject)?.handleInstanceDenial(inboxOf(subject)) === true;
   }
 
   /** Sends the requests that wait and all later ones without a probe. Its response would come after the connection was closed. */

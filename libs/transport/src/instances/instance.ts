@@ -1,63 +1,104 @@
 import type { Instant } from "@quorate/base";
+import type { ToldInstance } from "../core/instance-subjects";
 import type { InstanceState } from "../transport";
 
-/** A request leaves at once only if its instance has answered within this time. So an idle client loses no write to one that hangs. */
-const HEARD_MS = 1000;
-/**
- * A response may have waited in the socket while this process paused, and the broker may have closed the connection since. So the
- * request that it answers must be recent too. A member's broker closes a connection after some seconds without a pong.
- */
-const ASKED_MS = 2000;
-/** An instance is silent if it leaves a check unanswered for so long, and answers nothing else. */
-const SILENT_MS = 400;
+/** A request is sent at once only if its instance has responded within this time. So an idle client loses no write to an instance that hangs. */
+const RECENT_RESPONSE_MS = 1000;
+/** A response counts as recent only if its request was sent within this time. The response may have waited in the socket while this process paused, and the broker may have closed the connection since. A member's broker does so after some seconds without a pong. */
+const RECENT_REQUEST_MS = 2000;
+/** An instance is unresponsive if it sends no response at all for this long after a health check. */
+const UNRESPONSIVE_MS = 400;
 
-/** What a client knows of one instance of a service. */
+/** Whether the instance has responded since its last health check. */
+type Liveness =
+  | { readonly kind: "responded" }
+  /** `since` is the time of the oldest health check that no response has followed. */
+  | { readonly kind: "awaiting-response"; readonly since: Instant };
+
+/** Whether the in-flight requests of the instance are failing over to another one. */
+type Failover =
+  | { readonly kind: "none" }
+  /** The selected instance has been healthy, and better than this one, since `since`. */
+  | { readonly kind: "replaced"; readonly since: Instant };
+
+const RESPONDED: Liveness = { kind: "responded" };
+const NO_FAILOVER: Failover = { kind: "none" };
+
+/** What a client knows of one instance of a service. Its states are independent: each of them can change while the others stay. */
 export class Instance<Request> {
-  /** Those that it has not answered yet, with the time of sending, oldest first. */
-  readonly requests = new Map<Request, Instant>();
+  /** The requests that await a response from this instance, with the time of sending, oldest first. */
+  readonly inFlight = new Map<Request, Instant>();
+  /** The readiness that the instance reported in its last response to a probe. */
   state: InstanceState = "ready";
-  /** True if its subject has stopped working. It may still answer the requests that it has. */
-  isGone = false;
-  /** Since when another instance is known to be better. */
-  replacedAt: Instant | undefined;
-  checkedAt = -Infinity;
-  #heardAt = -Infinity;
-  #askedAt = -Infinity;
-  #silentSince: Instant | undefined;
+  /** "gone" means that the subject has expired or can't be reached. The instance may still respond to its in-flight requests. */
+  subjectState: "valid" | "gone" = "valid";
+  lastCheckAt = -Infinity;
+  #liveness = RESPONDED;
+  #failover = NO_FAILOVER;
+  #lastResponseAt = -Infinity;
+  /** When the newest request that got a response was sent. */
+  #lastAnsweredSentAt = -Infinity;
 
   constructor(
     readonly id: string,
     public subject: string,
   ) {}
 
-  /** Called for each response. */
-  heard(sentAt: Instant, now: Instant): void {
-    this.#heardAt = now;
-    this.#askedAt = Math.max(this.#askedAt, sentAt);
-    this.#silentSince = undefined;
+  get isReplaced(): boolean {
+    return this.#failover.kind === "replaced";
   }
 
-  /** Called when a check is sent. */
-  checked(now: Instant): void {
-    this.checkedAt = now;
-    this.#silentSince ??= now;
+  /** Adopts the state and the subject from the instance's response to a discovery probe. */
+  update({ state, subject }: ToldInstance): void {
+    this.state = state;
+    this.subject = subject;
+    this.subjectState = "valid";
   }
 
-  isHeardLately(now: Instant): boolean {
-    return now - this.#heardAt < HEARD_MS && now - this.#askedAt < ASKED_MS;
+  recordResponse(sentAt: Instant, now: Instant): void {
+    this.#lastResponseAt = now;
+    this.#lastAnsweredSentAt = Math.max(this.#lastAnsweredSentAt, sentAt);
+    this.#liveness = RESPONDED;
   }
 
-  isSilent(now: Instant): boolean {
-    return now - (this.#silentSince ?? now) >= SILENT_MS;
+  recordCheckSent(now: Instant): void {
+    this.lastCheckAt = now;
+    if (this.#liveness.kind === "responded") this.#liveness = { kind: "awaiting-response", since: now };
+  }
+
+  /** Records that a message to `subject` has reached no service. That is ignored if the instance has a newer subject by now. */
+  recordUndelivered(subject: string): void {
+    if (subject === this.subject) this.subjectState = "gone";
+  }
+
+  markReplaced(now: Instant): void {
+    if (this.#failover.kind === "none") this.#failover = { kind: "replaced", since: now };
+  }
+
+  cancelFailover(): void {
+    this.#failover = NO_FAILOVER;
+  }
+
+  /** Returns how long the instance has been replaced, or 0 if it isn't. */
+  replacedForMs(now: Instant): number {
+    return this.#failover.kind === "replaced" ? now - this.#failover.since : 0;
+  }
+
+  hasRespondedRecently(now: Instant): boolean {
+    return now - this.#lastResponseAt < RECENT_RESPONSE_MS && now - this.#lastAnsweredSentAt < RECENT_REQUEST_MS;
+  }
+
+  isUnresponsive(now: Instant): boolean {
+    return this.#liveness.kind === "awaiting-response" && now - this.#liveness.since >= UNRESPONSIVE_MS;
   }
 
   isBetterThan(other: Instance<Request>, now: Instant): boolean {
-    if (other === this || this.isSilent(now)) return false;
-    return other.isSilent(now) || (this.state !== "unready" && other.state === "unready");
+    if (other === this || this.isUnresponsive(now)) return false;
+    return other.isUnresponsive(now) || (this.state !== "unready" && other.state === "unready");
   }
 
-  /** True if any instance that works would be better. */
+  /** True if any healthy instance would be better than this one. */
   isFailing(now: Instant): boolean {
-    return this.state === "unready" || this.isSilent(now);
+    return this.state === "unready" || this.isUnresponsive(now);
   }
 }

@@ -13,13 +13,13 @@ export interface ProberDependencies {
 }
 
 /** Gets the results of draws. An instance's id is its inbox. */
-export interface DrawListener {
-  readonly found: (id: string, told: ToldInstance, sentAt: Instant) => void;
+export interface DiscoveryListener {
+  readonly onInstanceFound: (id: string, told: ToldInstance, sentAt: Instant) => void;
   /** The instance that has answered can be reached only through the queue group. */
-  readonly foundGroup: (sentAt: Instant) => void;
-  readonly unreachable: (id: string) => void;
+  readonly onGroupFound: (sentAt: Instant) => void;
+  readonly onUnreachable: (id: string) => void;
   /** A request would have met the same end, so it needn't wait. */
-  readonly failed: (result: RequestResult) => void;
+  readonly onFailure: (result: RequestResult) => void;
 }
 
 /** On a slow link, even a late response counts. */
@@ -42,21 +42,25 @@ export class Prober {
 
   constructor(
     private readonly groupSubject: string,
-    private readonly listener: DrawListener,
+    private readonly listener: DiscoveryListener,
     private readonly dependencies: ProberDependencies,
   ) {}
 
-  /** Lets the broker pick an instance. */
-  draw(): void {
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Sends a discovery probe: a probe to the queue group, for which the broker picks a random instance. */
+  discover(): void {
     const number = (this.#draws += 1);
     const sentAt = this.dependencies.clock.now();
     this.#openDraws += 1;
     this.probe(this.groupSubject, (result, told) => {
       this.#openDraws = Math.max(0, this.#openDraws - 1);
       if (result.kind === "answer") this.#drawn(told, number, sentAt);
-      else if (result.kind === "no-responders") this.listener.failed(result);
+      else if (result.kind === "no-responders") this.listener.onFailure(result);
       else if (result.kind === "not-sent" || result.why !== "timeout")
-        this.listener.failed({ kind: "not-sent" });
+        this.listener.onFailure({ kind: "not-sent" });
     });
   }
 
@@ -85,10 +89,10 @@ export class Prober {
     return this.#tested.has(id);
   }
 
-  noteUnreachable(id: string): void {
+  markUnreachable(id: string): void {
     this.#tested.delete(id);
     this.dependencies.reachable.set(id, { isReachable: false, at: this.dependencies.clock.now() });
-    this.listener.unreachable(id);
+    this.listener.onUnreachable(id);
   }
 
   /** Ignores the responses that are still to come. */
@@ -97,17 +101,17 @@ export class Prober {
   }
 
   #drawn(told: ToldInstance | undefined, number: number, sentAt: Instant): void {
-    if (told === undefined) return this.listener.foundGroup(sentAt);
+    if (told === undefined) return this.listener.onGroupFound(sentAt);
     const { reachable, clock } = this.dependencies;
     for (const [id, { at }] of reachable) if (clock.now() - at >= REACHABLE_MS) reachable.delete(id);
     const id = inboxOf(told.subject);
     const isReachable = reachable.get(id)?.isReachable;
-    if (isReachable === true) return this.listener.found(id, told, sentAt);
-    if (isReachable === false) return this.listener.foundGroup(sentAt);
+    if (isReachable === true) return this.listener.onInstanceFound(id, told, sentAt);
+    if (isReachable === false) return this.listener.onGroupFound(sentAt);
     const testedAfter = this.#tested.get(id);
     if (testedAfter === undefined) this.#test(id, told.subject);
     // Messages keep their order. So the test was dropped if its instance answers a later draw first.
-    else if (number > testedAfter) this.noteUnreachable(id);
+    else if (number > testedAfter) this.markUnreachable(id);
   }
 
   #test(id: string, subject: string): void {
@@ -115,8 +119,8 @@ export class Prober {
     this.#tested.set(id, this.#draws);
     this.probe(subject, (result, told) => {
       this.#tested.delete(id);
-      if (result.kind === "no-responders") this.noteUnreachable(id);
-      else if (told !== undefined) this.listener.found(id, told, sentAt);
+      if (result.kind === "no-responders") this.markUnreachable(id);
+      else if (told !== undefined) this.listener.onInstanceFound(id, told, sentAt);
     });
   }
 }

@@ -1,6 +1,6 @@
 import { BlobStoreError } from "@quorate/backup";
 import { messageOf, type Clock } from "@quorate/base";
-import type { Logger, Span } from "@quorate/service";
+import type { Logger, Span } from "@quorate/telemetry";
 import type { WallClock } from "../wall-clock";
 
 export type BackupEventName = "started" | "finished" | "failed" | "late" | "verified";

@@ -13,7 +13,7 @@ import {
 import { hexId, pause, type Clock } from "@quorate/base";
 import { votersOf } from "@quorate/quorum";
 import { stateDigest, voterSetsIn } from "@quorate/state-source";
-import type { Logger, TraceContext, Tracer } from "@quorate/service";
+import type { Logger, TraceContext, Tracer } from "@quorate/telemetry";
 import { summaryOf, type BackupNotice } from "../agent-status";
 import { SourceError, type ClusterView } from "../source/backup-source";
 import type { MemberSource } from "../source/member-source";

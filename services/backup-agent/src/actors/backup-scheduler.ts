@@ -7,7 +7,7 @@ import type {
   BackupKey,
 } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
-import type { Logger, Span, TraceContext, Tracer } from "@quorate/service";
+import type { Logger, Span, TraceContext, Tracer } from "@quorate/telemetry";
 import type { AgentMetrics } from "../agent-metrics";
 import { summaryOf, type BackupNotice } from "../agent-status";
 import type { WallClock } from "../wall-clock";

@@ -9,7 +9,7 @@ import {
   type RevisionMark,
 } from "@quorate/backup";
 import { isLearnerRole } from "@quorate/quorum";
-import { type Logger, QUORATE_VERSION, type TraceContext, type Tracer } from "@quorate/service";
+import { QUORATE_VERSION, type Logger, type TraceContext, type Tracer } from "@quorate/telemetry";
 import { SourceError, type ClusterView, type MemberHash } from "../source/backup-source";
 import type { MemberReading } from "../source/member-reading";
 import type { MemberSource } from "../source/member-source";

@@ -6,7 +6,7 @@
  */
 import type { BackupCatalog, BackupRecord, BackupRepository, Branch } from "@quorate/backup";
 import { messageOf, type Clock } from "@quorate/base";
-import type { Logger, Span, Tracer } from "@quorate/service";
+import type { Logger, Span, Tracer } from "@quorate/telemetry";
 import type { AgentMetrics } from "../agent-metrics";
 import { DivergedError, type ClusterView } from "../source/backup-source";
 import type { MemberReading } from "../source/member-reading";

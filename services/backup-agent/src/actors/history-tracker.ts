@@ -18,7 +18,7 @@ import {
 } from "@quorate/backup";
 import { maxOf, pause, type Clock } from "@quorate/base";
 import { isSameCluster } from "@quorate/lifecycle";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import type { ClusterView } from "../source/backup-source";
 import type { MemberSource } from "../source/member-source";
 import type { RevisionMarks } from "./revision-marks";

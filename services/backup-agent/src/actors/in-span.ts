@@ -1,4 +1,4 @@
-import type { Span } from "@quorate/service";
+import type { Span } from "@quorate/telemetry";
 
 /** Ends `span` when `work` ends, and records its error. There is no span if the run is not sampled. */
 export async function inSpan<T>(span: Span | undefined, work: () => Promise<T>): Promise<T> {

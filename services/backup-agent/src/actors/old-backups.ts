@@ -6,7 +6,7 @@ import {
   type RetentionPolicy,
 } from "@quorate/backup";
 import { messageOf, type Clock } from "@quorate/base";
-import type { Logger, TraceContext, Tracer } from "@quorate/service";
+import type { Logger, TraceContext, Tracer } from "@quorate/telemetry";
 import type { AgentMetrics } from "../agent-metrics";
 import type { WallClock } from "../wall-clock";
 import { inSpan } from "./in-span";

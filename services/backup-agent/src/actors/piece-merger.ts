@@ -9,7 +9,7 @@ import {
   type BackupRepository,
 } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
-import type { Logger, Tracer } from "@quorate/service";
+import type { Logger, Tracer } from "@quorate/telemetry";
 import type { AgentMetrics } from "../agent-metrics";
 import type { BackupHealth } from "./backup-health";
 import { unlessAborted } from "./backup-writer";

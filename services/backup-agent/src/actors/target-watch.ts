@@ -1,6 +1,6 @@
 import { branchesOf, lastTimeOf, type BackupCatalog, type BackupRecord, type History } from "@quorate/backup";
 import { messageOf, type Clock } from "@quorate/base";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import type { AgentMetrics } from "../agent-metrics";
 import { SourceError } from "../source/backup-source";
 import type { BackupHealth } from "./backup-health";

@@ -19,7 +19,7 @@ import {
 } from "@quorate/backup";
 import { hasErrorCode, messageOf } from "@quorate/base";
 import { scratchHash } from "@quorate/restore";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import { SourceError, type MemberHash } from "../source/backup-source";
 import type { MemberSource } from "../source/member-source";
 import type { WallClock } from "../wall-clock";

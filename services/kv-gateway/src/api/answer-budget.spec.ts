@@ -1,4 +1,4 @@
-import { NO_PRESSURE } from "@quorate/service";
+import { NO_PRESSURE } from "@quorate/memory";
 import * as fc from "fast-check";
 import type { Share } from "@quorate/protocol";
 import { AnswerBudget, type AnswerClaim } from "./answer-budget";

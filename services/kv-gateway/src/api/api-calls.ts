@@ -1,6 +1,6 @@
 import type { Clock, ActorRef } from "@quorate/base";
 import { DecodeError } from "@quorate/protocol";
-import { sampledContext, type Tracer } from "@quorate/service";
+import { sampledContext, type Tracer } from "@quorate/telemetry";
 import type { LeaderTracker } from "../routing/leader-tracker";
 import { RoutedCall, type CallKind, type CallListener, type RoutedCallFields } from "../call/routed-call";
 import {
@@ -42,7 +42,7 @@ export class ApiCalls {
   ) {}
 
   /**
-   * Runs `start`, unless the caller requires a leader and none is known. A `DecodeError` in `start` is answered as `malformed`.
+   * Runs `start`, unless the caller requires a leader and none is known. A `DecodeError` in `start` fails the call as `malformed`.
    *
    * @param start Returns the call that it began, the code of a failure, or nothing if there is no call to abandon.
    */
@@ -69,11 +69,11 @@ export class ApiCalls {
     kind: K,
     bytes: Uint8Array,
     context: CallContext,
-    answer: AnswerCallback,
+    respond: AnswerCallback,
   ): RoutedCall<K> {
     const done: AnswerCallback = (outcome) => {
-      if (outcome.kind === "failed" || outcome.parts === undefined) return answer(outcome);
-      this.dependencies.answers.deliver(outcome.bytes, outcome.parts, context, answer);
+      if (outcome.kind === "failed" || outcome.parts === undefined) return respond(outcome);
+      this.dependencies.answers.deliver(outcome.bytes, outcome.parts, context, respond);
     };
     const startedAt = this.dependencies.clock.now();
     const deadline = startedAt + Math.min(context.timeoutMs, this.options.requestTimeoutMs);
@@ -96,13 +96,13 @@ export class ApiCalls {
       listener,
       done,
     };
-    if (context.trace !== undefined) return this.#traced(fields, context.trace);
+    if (context.trace !== undefined) return this.#createTraced(fields, context.trace);
     const call = new RoutedCall(fields);
     call.writerTrace = sampledContext(context.traceparent);
     return call;
   }
 
-  /** Begins a call that names no key, and hands it to the proposer or a reader. */
+  /** Begins a call that has no key, and sends it to the proposer or a reader. */
   send<K extends CallKind>(
     to: ActorRef<RoutedCall<K>>,
     kind: K,
@@ -115,8 +115,8 @@ export class ApiCalls {
     return call;
   }
 
-  /** A call gets a span of its own if it is only a step of its request, such as a transaction of a lock. */
-  #traced<K extends CallKind>(fields: RoutedCallFields<K>, request: CallTrace): RoutedCall<K> {
+  /** Creates a traced call. It gets a span of its own if it is only one step of its request, such as a transaction of a lock. */
+  #createTraced<K extends CallKind>(fields: RoutedCallFields<K>, request: CallTrace): RoutedCall<K> {
     const { listener, tracer } = this.dependencies;
     const name = SPAN_NAMES[fields.kind];
     const step = name === request.name ? undefined : tracer.startSpan(name, request.context);
@@ -128,9 +128,9 @@ export class ApiCalls {
         valuesRewritten: (write, values) => listener?.valuesRewritten?.(write, values),
         ended: (ended, outcome) => {
           // Members trace a batch once. The other calls of the batch get a link to that trace.
-          const shared = ended.attempt?.trace ?? context;
-          if (shared !== context)
-            tracer.startSpan("shared batch", context, undefined, { links: [shared] })?.end();
+          const batchContext = ended.attempt?.trace ?? context;
+          if (batchContext !== context)
+            tracer.startSpan("shared batch", context, undefined, { links: [batchContext] })?.end();
           if (outcome?.kind === "failed") step?.fail(outcome.failure.code);
           step?.end();
           listener?.ended(ended, outcome);
@@ -163,7 +163,7 @@ const SPAN_NAMES: Readonly<Record<CallKind, string>> = {
   quotas: "quota.list",
 };
 
-/** Returns whether `request` is a message of that type. If not, it answers with the failure. */
+/** Returns whether `request` can be decoded as that type. If not, it fails the call. */
 export function isReadable(
   type: { decode(bytes: Uint8Array): unknown },
   request: Uint8Array,
@@ -178,7 +178,7 @@ export function isReadable(
   }
 }
 
-/** Returns whether the caller requires a leader and none is known. If so, it answers with the failure. */
+/** Returns whether the caller requires a leader and none is known. If so, it fails the call. */
 export function lacksLeader(context: CallContext, tracker: LeaderTracker, done: AnswerCallback): boolean {
   if (!context.requireLeader || !tracker.isLeaderless) return false;
   fail(done, "no-leader");

@@ -28,55 +28,55 @@ export interface AuthApiDependencies {
 }
 
 const BCRYPT_HASH = /^\$2[abxy]\$\d\d\$[./A-Za-z0-9]{53}$/;
-/** What the role root may do, whether it exists or not. */
-const EVERYTHING: KeyPermission = {
+/** The permission of the role root, whether that role exists or not. */
+const ROOT_PERMISSION: KeyPermission = {
   access: "read-write",
   key: new Uint8Array(0),
   rangeEnd: Uint8Array.of(0),
 };
 
-/** After these changes, a caller who was admitted may be refused. `Status` learns of them from its own member. */
-const ENDS_LOGINS: ReadonlySet<AuthCommand["action"]> = new Set([
+/** The changes that can invalidate a caller's login. `Status` learns of them from its own member, so their response waits until the members have applied them. */
+const LOGIN_INVALIDATING_ACTIONS: ReadonlySet<AuthCommand["action"]> = new Set([
   "enable",
   "user-delete",
   "user-change-password",
   "set-token-key",
 ]);
 
-type Message<T> = { decode(bytes: Uint8Array): T };
+type Decoder<T> = { decode(bytes: Uint8Array): T };
 
 /** etcd's Auth service. Changes go through the log, and the members check who may make them. */
 export class AuthApi {
   constructor(private readonly dependencies: AuthApiDependencies) {}
 
-  readonly enable = this.#change(etcdserverpb.AuthEnableRequest, () => ({
+  readonly enable = this.#writeMethod(etcdserverpb.AuthEnableRequest, () => ({
     action: "enable",
     tokenKey: this.dependencies.drawTokenKey(),
   }));
-  readonly disable = this.#change(etcdserverpb.AuthDisableRequest, () => ({ action: "disable" }));
-  readonly userDelete = this.#change(etcdserverpb.AuthUserDeleteRequest, ({ name }) => ({
+  readonly disable = this.#writeMethod(etcdserverpb.AuthDisableRequest, () => ({ action: "disable" }));
+  readonly userDelete = this.#writeMethod(etcdserverpb.AuthUserDeleteRequest, ({ name }) => ({
     action: "user-delete",
     name,
   }));
-  readonly userGrantRole = this.#change(etcdserverpb.AuthUserGrantRoleRequest, ({ user, role }) => ({
+  readonly userGrantRole = this.#writeMethod(etcdserverpb.AuthUserGrantRoleRequest, ({ user, role }) => ({
     action: "user-grant-role",
     name: user,
     role,
   }));
-  readonly userRevokeRole = this.#change(etcdserverpb.AuthUserRevokeRoleRequest, ({ name, role }) => ({
+  readonly userRevokeRole = this.#writeMethod(etcdserverpb.AuthUserRevokeRoleRequest, ({ name, role }) => ({
     action: "user-revoke-role",
     name,
     role,
   }));
-  readonly roleAdd = this.#change(etcdserverpb.AuthRoleAddRequest, ({ name }) => ({
+  readonly roleAdd = this.#writeMethod(etcdserverpb.AuthRoleAddRequest, ({ name }) => ({
     action: "role-add",
     name,
   }));
-  readonly roleDelete = this.#change(etcdserverpb.AuthRoleDeleteRequest, ({ role }) => ({
+  readonly roleDelete = this.#writeMethod(etcdserverpb.AuthRoleDeleteRequest, ({ role }) => ({
     action: "role-delete",
     name: role,
   }));
-  readonly roleGrantPermission = this.#change(
+  readonly roleGrantPermission = this.#writeMethod(
     etcdserverpb.AuthRoleGrantPermissionRequest,
     ({ name, perm }) => ({
       action: "role-grant-permission",
@@ -84,7 +84,7 @@ export class AuthApi {
       permission: perm ? permissionOf(perm) : undefined,
     }),
   );
-  readonly roleRevokePermission = this.#change(
+  readonly roleRevokePermission = this.#writeMethod(
     etcdserverpb.AuthRoleRevokePermissionRequest,
     ({ role, key, rangeEnd }) => ({
       action: "role-revoke-permission",
@@ -103,7 +103,7 @@ export class AuthApi {
       const add = (passwordHash: string): void =>
         this.#propose({ action: "user-add", name, passwordHash, noPassword }, context, done);
       if (noPassword) add("");
-      else this.#hashOf(request, context, done, add);
+      else this.#resolvePasswordHash(request, context, done, add);
     });
 
   readonly userChangePassword: ApiMethod = (bytes, context, done) =>
@@ -113,18 +113,18 @@ export class AuthApi {
       const { name, password, hashedPassword } = request;
       const change = (passwordHash: string): void =>
         this.#propose({ action: "user-change-password", name, passwordHash }, context, done);
-      // As in etcd, no password logs in after a change to the empty one.
+      // As in etcd, an empty new password means that no password works any more.
       if (password === "" && hashedPassword === "") change("");
-      else this.#hashOf(request, context, done, change);
+      else this.#resolvePasswordHash(request, context, done, change);
     });
 
   readonly replaceTokenKey: ApiMethod = (_bytes, context, done) =>
     this.dependencies.calls.checked(context, done, () => {
-      const { view, drawTokenKey } = this.dependencies;
+      const { view, drawTokenKey: randomTokenKey } = this.dependencies;
       view.current((result) => {
         if ("code" in result) return done({ kind: "failed", failure: result });
         if (!result.access.state.isEnabled) return fail(done, "auth-not-enabled");
-        this.#propose({ action: "set-token-key", tokenKey: drawTokenKey(), replaces: true }, context, done);
+        this.#propose({ action: "set-token-key", tokenKey: randomTokenKey(), replaces: true }, context, done);
       });
     });
 
@@ -153,21 +153,21 @@ export class AuthApi {
       const client = hostOf(context);
       const deadline = clock.now() + context.timeoutMs;
       let isAbandoned = false;
-      // Logins that come together would all pass one check at their arrival. So it is repeated before and after the comparison.
-      const isRefused = (): boolean => {
+      // Concurrent logins would all pass a single rate-limit check at their arrival. So the check is repeated before and after the password comparison.
+      const rejectIfRateLimited = (): boolean => {
         const waitMs = attempts.waitMs(name, client);
         if (waitMs === 0) return false;
         limitReached("login-attempts");
         done({ kind: "failed", failure: tooManyRequests(waitMs) });
         return true;
       };
-      const isWanted = (): boolean => {
+      const shouldProceed = (): boolean => {
         if (isAbandoned) return false;
-        if (clock.now() < deadline) return !isRefused();
+        if (clock.now() < deadline) return !rejectIfRateLimited();
         fail(done, "timeout");
         return false;
       };
-      if (isRefused()) return undefined;
+      if (rejectIfRateLimited()) return undefined;
       const check = (result: AuthSnapshot | RequestFailure, isCurrent = true): void => {
         if ("code" in result) return done({ kind: "failed", failure: result });
         const { state } = result.access;
@@ -175,11 +175,11 @@ export class AuthApi {
         const user = state.users.get(name);
         if (user?.noPassword === true) return fail(done, "no-password-user");
         const hash = user?.passwordHash || hashForUnknown(name, state.users.values());
-        const comparison = { client, password, hash, requestBytes: bytes.length, isWanted };
-        const isAsked = passwords.compare(comparison, (isRight) => {
-          if (isRefused()) return;
-          if (isRight && hash === user?.passwordHash) {
-            if (isCurrent) return this.#issue(result, user, context, done);
+        const comparison = { client, password, hash, requestBytes: bytes.length, isWanted: shouldProceed };
+        const isQueued = passwords.compare(comparison, (isMatch) => {
+          if (rejectIfRateLimited()) return;
+          if (isMatch && hash === user?.passwordHash) {
+            if (isCurrent) return this.#issueToken(result, user, context, done);
             const answer = {
               header: result.header,
               token: healthToken(state, user, this.dependencies.wallClock()),
@@ -189,19 +189,19 @@ export class AuthApi {
           attempts.failed(name, client);
           fail(done, "authentication-failed");
         });
-        if (!isAsked) this.#refuseWaiting(done);
+        if (!isQueued) this.#rejectQueueFull(done);
       };
       if (context.token !== HEALTH_IS_ENOUGH) view.current(check);
       else view.currentOrKnown(check);
       return { abandon: () => void (isAbandoned = true) };
     });
 
-  readonly status = this.#read(
+  readonly status = this.#readMethod(
     etcdserverpb.AuthStatusRequest,
     etcdserverpb.AuthStatusResponse,
     (_request, { access: { state } }) => ({ enabled: state.isEnabled, authRevision: state.revision }),
   );
-  readonly userGet = this.#read(
+  readonly userGet = this.#readMethod(
     etcdserverpb.AuthUserGetRequest,
     etcdserverpb.AuthUserGetResponse,
     ({ name, withHashedPassword }, { access: { state } }) => {
@@ -212,55 +212,55 @@ export class AuthApi {
       return { roles, hashedPassword: Buffer.from(user.passwordHash).toString("base64") };
     },
   );
-  readonly userList = this.#read(
+  readonly userList = this.#readMethod(
     etcdserverpb.AuthUserListRequest,
     etcdserverpb.AuthUserListResponse,
     (_request, { access: { state } }) => ({ users: [...state.users.keys()] }),
   );
-  readonly roleGet = this.#read(
+  readonly roleGet = this.#readMethod(
     etcdserverpb.AuthRoleGetRequest,
     etcdserverpb.AuthRoleGetResponse,
     ({ role }, { access: { state } }) => {
-      const permissions = role === ROOT ? [EVERYTHING] : state.roles.get(role)?.permissions;
+      const permissions = role === ROOT ? [ROOT_PERMISSION] : state.roles.get(role)?.permissions;
       return permissions === undefined ? "role-not-found" : { perm: permissions.map(wirePermission) };
     },
   );
-  readonly roleList = this.#read(
+  readonly roleList = this.#readMethod(
     etcdserverpb.AuthRoleListRequest,
     etcdserverpb.AuthRoleListResponse,
     (_request, { access: { state } }) => ({ roles: [...state.roles.keys()] }),
   );
 
-  #change<T>(type: Message<T>, commandOf: (request: T) => AuthCommand): ApiMethod {
+  #writeMethod<T>(type: Decoder<T>, toCommand: (request: T) => AuthCommand): ApiMethod {
     return (bytes, context, done) =>
       this.dependencies.calls.checked(context, done, () =>
-        this.#propose(commandOf(decodeMessage("the request", type, bytes)), context, done),
+        this.#propose(toCommand(decodeMessage("the request", type, bytes)), context, done),
       );
   }
 
-  #read<Request, Response>(
-    type: Message<Request>,
+  #readMethod<Request, Response>(
+    type: Decoder<Request>,
     responseType: { encode(response: Response): { finish(): Uint8Array } },
-    answerOf: (request: Request, snapshot: AuthSnapshot) => Omit<Response, "header"> | FailureCode,
+    toFields: (request: Request, snapshot: AuthSnapshot) => Omit<Response, "header"> | FailureCode,
   ): ApiMethod {
     return (bytes, context, done) =>
       this.dependencies.calls.checked(context, done, () => {
         const request = decodeMessage("the request", type, bytes);
         this.dependencies.view.current((result) => {
           if ("code" in result) return done({ kind: "failed", failure: result });
-          const answer = answerOf(request, result);
-          if (typeof answer === "string") return fail(done, answer);
-          const response = { ...answer, header: result.header } as Response;
+          const fields = toFields(request, result);
+          if (typeof fields === "string") return fail(done, fields);
+          const response = { ...fields, header: result.header } as Response;
           done({ kind: "ok", bytes: responseType.encode(response).finish() });
         });
       });
   }
 
-  /** A restored cluster has no key, because its members must have equal states. Its first login sets one through the log. */
-  #issue({ access, header }: AuthSnapshot, user: User, context: CallContext, done: AnswerCallback): void {
-    const { view, tokens, drawTokenKey } = this.dependencies;
+  /** Issues a token. A restored cluster has no token key, because its members must have equal states. Its first login sets one through the log. */
+  #issueToken({ access, header }: AuthSnapshot, user: User, context: CallContext, done: AnswerCallback): void {
+    const { view, tokens, drawTokenKey: randomTokenKey } = this.dependencies;
     if (access.state.tokenKey !== "") {
-      // Only the web UI logs in like this. Its token must stay ended after a logout, even if all gateways restart.
+      // Only the web UI logs in like this. Its token must stay invalid after a logout, even if all gateways restart.
       const isSession = context.token === HEALTH_IS_ENOUGH && context.client?.protocol === "http";
       const issued = tokens.issue(access.state, user, { isSession });
       if (typeof issued === "string") return fail(done, issued);
@@ -269,7 +269,7 @@ export class AuthApi {
         bytes: etcdserverpb.AuthenticateResponse.encode({ header, ...issued }).finish(),
       });
     }
-    const command = { action: "set-token-key", tokenKey: drawTokenKey(), replaces: false } as const;
+    const command = { action: "set-token-key", tokenKey: randomTokenKey(), replaces: false } as const;
     this.#propose(command, { ...context, caller: SYSTEM }, (outcome) => {
       if (outcome.kind === "failed") return done(outcome);
       view.current((result) => {
@@ -278,28 +278,28 @@ export class AuthApi {
         if (!isEnabled) return fail(done, "auth-not-enabled");
         // The password may have changed meanwhile.
         if (users.get(user.name)?.since !== user.since) return fail(done, "authentication-failed");
-        this.#issue(result, user, context, done);
+        this.#issueToken(result, user, context, done);
       });
     });
   }
 
-  /** A change whose caller has left is made all the same. */
+  /** Proposes a change of users or roles. It is made even if its caller has disconnected. */
   #propose(command: AuthCommand, context: CallContext, done: AnswerCallback): void {
     const { calls, proposer, view } = this.dependencies;
     calls.send(proposer, "auth", encodeAuthCommand(command), context, (outcome) => {
       if (outcome.kind === "failed") return done(outcome);
       const bytes = new Uint8Array(outcome.bytes);
-      // This gateway knows the change before its caller does.
+      // Refresh the view first, so that this gateway knows the change before its caller does.
       view.current(() => {
-        const answer = (): void => done({ kind: "ok", bytes });
-        if (ENDS_LOGINS.has(command.action)) view.whenAllApplied(answer);
-        else answer();
+        const respond = (): void => done({ kind: "ok", bytes });
+        if (LOGIN_INVALIDATING_ACTIONS.has(command.action)) view.whenAllApplied(respond);
+        else respond();
       });
     });
   }
 
-  /** As in etcd, `hashedPassword` only counts without a `password`. */
-  #hashOf(
+  /** Passes the hash of a request's password to `next`. As in etcd, `hashedPassword` only counts without a `password`. */
+  #resolvePasswordHash(
     { password, hashedPassword }: { readonly password: string; readonly hashedPassword: string },
     context: CallContext,
     done: AnswerCallback,
@@ -313,14 +313,14 @@ export class AuthApi {
     }
     if (Buffer.byteLength(password) > PASSWORD_BYTES_MAX)
       return fail(done, "internal", "bcrypt: password length exceeds 72 bytes");
-    const isAsked = this.dependencies.passwords.hash(hostOf(context), password, (hash) => {
+    const isQueued = this.dependencies.passwords.hash(hostOf(context), password, (hash) => {
       if (hash === undefined) fail(done, "internal", "the password could not be hashed");
       else next(hash);
     });
-    if (!isAsked) this.#refuseWaiting(done);
+    if (!isQueued) this.#rejectQueueFull(done);
   }
 
-  #refuseWaiting(done: AnswerCallback): void {
+  #rejectQueueFull(done: AnswerCallback): void {
     this.dependencies.limitReached("waiting-passwords");
     fail(done, "too-many-requests");
   }

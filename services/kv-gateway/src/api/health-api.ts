@@ -17,14 +17,14 @@ export class HealthService {
   stop(): void {
     this.#serving = false;
     for (const watcher of this.#watchers) {
-      watcher.send(this.#answer());
+      watcher.send(this.#currentStatus());
       watcher.end();
     }
     this.#watchers.clear();
   }
 
   readonly check: ApiMethod = (request, _context, done) => {
-    if (serviceNameOf(request) === "") done({ kind: "ok", bytes: this.#answer() });
+    if (serviceNameOf(request) === "") done({ kind: "ok", bytes: this.#currentStatus() });
     else return fail(done, "unknown-service");
   };
 
@@ -33,7 +33,7 @@ export class HealthService {
       // The protocol keeps the stream open, because an unknown service may appear later. Here none will.
       if (serviceNameOf(request) !== "") sink.send(encodeStatus(ServingStatus.SERVICE_UNKNOWN));
       else {
-        sink.send(this.#answer());
+        sink.send(this.#currentStatus());
         if (!this.#serving) return sink.end();
       }
       this.#watchers.add(sink);
@@ -43,7 +43,7 @@ export class HealthService {
     cancel: () => void this.#watchers.delete(sink),
   });
 
-  #answer(): Uint8Array {
+  #currentStatus(): Uint8Array {
     return encodeStatus(this.#serving ? ServingStatus.SERVING : ServingStatus.NOT_SERVING);
   }
 }

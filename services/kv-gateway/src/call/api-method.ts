@@ -2,7 +2,7 @@ import type { Caller } from "@quorate/auth";
 import type { KeyRange } from "@quorate/mvcc";
 import { tooLargeText } from "@quorate/grpc";
 import type { JsonInputOptions, JsonOutputOptions, WriteStamp } from "@quorate/protocol";
-import type { TraceContext } from "@quorate/service";
+import type { TraceContext } from "@quorate/telemetry";
 import type { CallOutcome } from "./routed-call";
 import type { ClientOrigin } from "./client-origin";
 import { type FailureCode, type RequestFailure, definite } from "./request-failure";

@@ -1,7 +1,7 @@
 import type { Caller } from "@quorate/auth";
 import type { KeptValue, KeyRange, PutRequest, TxnRequest } from "@quorate/mvcc";
 import type { WriteStamp } from "@quorate/protocol";
-import type { TraceContext } from "@quorate/service";
+import type { TraceContext } from "@quorate/telemetry";
 import type { Headers } from "@quorate/transport";
 import type { RawCommand, RawLeaseQuery, RawRead } from "@quorate/wire";
 import { EMPTY_BYTES, type Instant, type JoinedBytes } from "@quorate/base";

@@ -1,4 +1,4 @@
-import type { MetricRegistry } from "@quorate/service";
+import type { MetricRegistry } from "@quorate/telemetry";
 import type { AuditLog } from "../middleware/audit/audit-log";
 
 /** The metrics of a gateway with an audit log. */

@@ -1,7 +1,7 @@
 import { maxOf, minOf, type Clock } from "@quorate/base";
 import { readSmallFileAsync } from "@quorate/files";
 import type { GatewayFacts } from "@quorate/inspection";
-import { certificatesIn } from "@quorate/service";
+import { certificatesIn } from "@quorate/tls";
 
 /** Paths by the flag that names them. */
 export type CertificateFiles = Readonly<Record<string, string | undefined>>;

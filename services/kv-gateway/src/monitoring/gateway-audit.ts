@@ -3,7 +3,7 @@ import type { Worker } from "node:worker_threads";
 import type { Server } from "node:net";
 import { resolve } from "node:path";
 import { hexId, utf8, type Clock, messageOf } from "@quorate/base";
-import { telemetryFailed, type Logger, type MetricRegistry } from "@quorate/service";
+import { telemetryFailed, type Logger, type MetricRegistry } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import type { Gateway } from "../gateway";

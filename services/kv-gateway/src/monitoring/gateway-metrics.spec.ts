@@ -1,5 +1,5 @@
 import { VirtualTime } from "@quorate/base";
-import { MetricRegistry } from "@quorate/service";
+import { MetricRegistry } from "@quorate/telemetry";
 import { memberId } from "../../testing/bench";
 import { testGateway } from "../../testing/test-gateway";
 import { GatewayMetrics } from "./gateway-metrics";

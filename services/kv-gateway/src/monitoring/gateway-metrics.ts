@@ -1,11 +1,6 @@
+import { registerProcessMetrics } from "@quorate/http-server";
 import { watcherCountOf } from "@quorate/inspection";
-import {
-  type MetricRegistry,
-  QUORATE_VERSION,
-  registerMemberMetrics,
-  registerProcessMetrics,
-  type Sample,
-} from "@quorate/service";
+import { QUORATE_VERSION, registerMemberMetrics, type MetricRegistry, type Sample } from "@quorate/telemetry";
 import type { AgedNote, NodeStatus, StatusWithMetrics, StatusWithNotes } from "@quorate/wire";
 import { natsWatchersIn } from "../api/inspection/note-contents";
 import type { MemberId } from "../routing/leader-view";

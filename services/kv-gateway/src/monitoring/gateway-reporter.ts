@@ -1,8 +1,8 @@
 import { randomBytes } from "node:crypto";
 import { type Clock, type Timer, everyBeat } from "@quorate/base";
 import type { NoteContents } from "@quorate/inspection";
+import { contained } from "@quorate/telemetry";
 import type { Note } from "@quorate/wire";
-import { contained } from "@quorate/service";
 import type { Gateway } from "../gateway";
 import type { MemberId } from "../routing/leader-view";
 import type { Certificates } from "./certificates";

@@ -1,6 +1,5 @@
 import { SYSTEM } from "@quorate/auth";
 import { utf8 } from "@quorate/base";
-import { etcdserverpb } from "@quorate/protocol";
 import {
   brokerCheck,
   instantCheck,
@@ -8,7 +7,8 @@ import {
   type HealthCheck,
   type HealthVerdict,
   type StopNotice,
-} from "@quorate/service";
+} from "@quorate/http-server";
+import { etcdserverpb } from "@quorate/protocol";
 import type { Transport } from "@quorate/transport";
 import type { LeaderTracker } from "../routing/leader-tracker";
 import type { MemberDirectory } from "../routing/member-directory";

@@ -1,6 +1,6 @@
 import { maxOf } from "@quorate/base";
 import { JOB_STATES, type QueueFacts } from "@quorate/inspection";
-import type { MetricRegistry, Sample } from "@quorate/service";
+import type { MetricRegistry, Sample } from "@quorate/telemetry";
 import type { ActivityMeter } from "../middleware/metrics/activity-meter";
 import type { Certificates } from "./certificates";
 import type { QuotaSampler } from "../api/inspection/quota-sampler";

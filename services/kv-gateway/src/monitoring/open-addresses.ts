@@ -1,4 +1,5 @@
-import { isEncryptedUrl, isLocalUrl, type Logger, type TlsSettings } from "@quorate/service";
+import { isEncryptedUrl, isLocalUrl, type TlsSettings } from "@quorate/options";
+import type { Logger } from "@quorate/telemetry";
 import type { AuthView } from "../middleware/auth/auth-view";
 
 export interface OpenAddressesDependencies {

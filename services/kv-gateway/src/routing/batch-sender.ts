@@ -1,3 +1,4 @@
+import { traceHeaders } from "@quorate/telemetry";
 import { requestPayload, type Headers, type Transport, type RequestResult } from "@quorate/transport";
 import { memberWaitsOf, type Subjects, type AnswerAs, type Result } from "@quorate/wire";
 import {
@@ -8,7 +9,6 @@ import {
   type ActorRef,
   DeadlineTimer,
 } from "@quorate/base";
-import { traceHeaders } from "@quorate/service";
 import type { RoutedCall, Attempt } from "../call/routed-call";
 import { definite, tooManyRequests, unknownOutcome, type RequestFailure } from "../call/request-failure";
 import type { NewestRevision } from "./newest-revision";

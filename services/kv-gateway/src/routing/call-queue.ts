@@ -1,6 +1,6 @@
 import { Deque, type Instant, invariant } from "@quorate/base";
 import { BATCH_COST } from "@quorate/fair";
-import type { MemoryPressure } from "@quorate/service";
+import type { MemoryPressure } from "@quorate/memory";
 import type { CallKind, RoutedCall } from "../call/routed-call";
 import { CallCosts } from "./call-costs";
 import { CallTurns } from "./call-turns";

@@ -1,5 +1,5 @@
 import { everyBeat, parseHexId, type Clock, type Timer } from "@quorate/base";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import type { Subscription } from "@quorate/transport";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import type { MemberId } from "./leader-view";

@@ -1,5 +1,6 @@
 import type { Clock, Scheduler } from "@quorate/base";
-import type { MemoryPressure, Tracer } from "@quorate/service";
+import type { MemoryPressure } from "@quorate/memory";
+import type { Tracer } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import type { AnswerAs, Subjects } from "@quorate/wire";
 import type { LeaseQueryCall, RoutedCall } from "../call/routed-call";

@@ -1,4 +1,4 @@
-import { listOf, oneOf, onOrOff, text } from "@quorate/service";
+import { listOf, oneOf, onOrOff, text } from "@quorate/options";
 
 /** Options for what HTTP serves to whom, to be spread into those of a process. */
 export const ACCESS_SETTINGS = {

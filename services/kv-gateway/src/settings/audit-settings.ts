@@ -1,4 +1,4 @@
-import { integer, listOf, oneOf, text } from "@quorate/service";
+import { integer, listOf, oneOf, text } from "@quorate/options";
 import { DESCRIBED_OPERATIONS } from "../middleware/audit/described-operations";
 
 /** Smaller files would be replaced all the time. */

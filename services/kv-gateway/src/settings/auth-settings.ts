@@ -1,4 +1,4 @@
-import { integer } from "@quorate/service";
+import { integer } from "@quorate/options";
 import { TOKEN_SETTINGS } from "@quorate/tokens";
 
 /** The settings of logins that gateways and members share. */

@@ -1,4 +1,4 @@
-import { integer, listenUrl, listOf, oneOf, onOrOff } from "@quorate/service";
+import { integer, listenUrl, listOf, oneOf, onOrOff } from "@quorate/options";
 
 /** Options for the page, the load by prefix and traces, to be spread into those of a process. */
 export const INSPECTION_SETTINGS = {

@@ -1,4 +1,4 @@
-import { duration } from "@quorate/service";
+import { duration } from "@quorate/options";
 
 /** The largest value of the `--grpc-keepalive-*` options: 24 days. */
 const KEEPALIVE_MS_MAX = 2 ** 31 - 1;

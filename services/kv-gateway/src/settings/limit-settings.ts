@@ -1,4 +1,4 @@
-import { integer } from "@quorate/service";
+import { integer } from "@quorate/options";
 
 /** The largest value that HTTP/2 can announce. */
 const STREAMS_LIMIT = 2 ** 32 - 1;

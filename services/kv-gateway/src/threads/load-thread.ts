@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 
 const sources = new Map<string, string>();
 

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { listApplications, writeNewCredentials, type BrokerLogin } from "@quorate/broker";
-import { SILENT_LOGGER } from "@quorate/service";
+import { SILENT_LOGGER } from "@quorate/telemetry";
 import { ApplicationWatch } from "./application-watch";
 
 describe("ApplicationWatch", () => {

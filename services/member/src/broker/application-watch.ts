@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { backgroundClock, everyBeat, messageOf, type Timer } from "@quorate/base";
 import { applicationLogins, readSecretList, type BrokerLogin, type SecretList } from "@quorate/broker";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 
 const CHECK_MS = 1000;
 const COPY_ALL =

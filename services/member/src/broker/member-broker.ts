@@ -1,15 +1,9 @@
 import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Timer } from "@quorate/base";
+import { memoryBudget, processMemory } from "@quorate/memory";
+import { isEncryptedUrl, tlsOptionsOf } from "@quorate/options";
 import { EXIT } from "@quorate/raft-node";
-import {
-  isEncryptedUrl,
-  type Logger,
-  tlsOptionsOf,
-  memoryBudget,
-  openFilesMax,
-  processMemory,
-} from "@quorate/service";
 import { findNatsServer, freePort, natsServerInstallation } from "@quorate/programs";
 import {
   ApplicationInboxes,
@@ -30,6 +24,7 @@ import {
 import { replaceFileAsync } from "@quorate/files";
 import { StoredMemberError } from "@quorate/member-folder";
 import { parseClusterName } from "@quorate/protocol";
+import { openFilesMax, type Logger } from "@quorate/telemetry";
 import type { ShortWay } from "@quorate/transport";
 import { writeBrokerConfig } from "../folder/broker-files";
 import { serverNameOf, type BrokerTitle } from "../joining/broker-names";

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { hasSeveralAddresses } from "@quorate/broker";
-import { isEncryptedUrl } from "@quorate/service";
+import { isEncryptedUrl } from "@quorate/options";
 import { PortReservations } from "@quorate/programs";
 import type { NatsAccess } from "../options/nats-access";
 

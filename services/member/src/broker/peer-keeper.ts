@@ -1,5 +1,6 @@
 import { type Clock, type Timer, everyBeat } from "@quorate/base";
-import { socketPathOf, withoutZone, type Logger } from "@quorate/service";
+import { socketPathOf, withoutZone } from "@quorate/options";
+import type { Logger } from "@quorate/telemetry";
 import type { NodeMember } from "@quorate/wire";
 import { membersToCall, type Identity } from "@quorate/lifecycle";
 

@@ -1,6 +1,6 @@
 import { everyBeat, type Clock } from "@quorate/base";
 import type { NatsEntrance } from "@quorate/broker";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import { leaderLostAfterMs, type NodeStatus } from "@quorate/wire";
 
 export interface QuorumLossDependencies {

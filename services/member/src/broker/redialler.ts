@@ -1,7 +1,7 @@
 import { isIP } from "node:net";
 import { BackOff, everyBeat, hexId, type Clock, type Timer } from "@quorate/base";
+import { parseListenUrl, socketPathOf } from "@quorate/options";
 import type { MemberId } from "@quorate/raft";
-import { parseListenUrl, socketPathOf } from "@quorate/service";
 import type { NodeMember } from "@quorate/wire";
 import { isUsableUrl } from "./peer-keeper";
 

@@ -1,4 +1,5 @@
-import { ensureFree, ListenError, parseListenUrl, socketPathOf } from "@quorate/service";
+import { ensureFree, ListenError } from "@quorate/http-server";
+import { parseListenUrl, socketPathOf } from "@quorate/options";
 import { type PlannedAddress, type OpenAddress, planOfMember } from "./check-plan";
 import { failure, ok, warning, type Finding } from "./finding";
 import { listenerOf } from "./listener";

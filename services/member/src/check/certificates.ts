@@ -1,8 +1,7 @@
 import type { X509Certificate } from "node:crypto";
 import { statSync } from "node:fs";
 import { CERTIFICATE_DAYS_MIN } from "@quorate/inspection";
-import { certificatesIn, isForHost, TlsFilesError } from "@quorate/service";
-import { readTlsFiles, trialHandshake } from "@quorate/tls";
+import { certificatesIn, isForHost, readTlsFiles, TlsFilesError, trialHandshake } from "@quorate/tls";
 import type { PlannedCertificate } from "./check-plan";
 import { filesFinding, failure, ok, warning, type Finding } from "./finding";
 

@@ -1,5 +1,5 @@
 import { openAddresses, type GatewayProcessOptions } from "@quorate/kv-gateway";
-import { isEncryptedUrl, parseListenUrl, type TlsSettings } from "@quorate/service";
+import { isEncryptedUrl, parseListenUrl, type TlsSettings } from "@quorate/options";
 import type { BrokerSettings } from "@quorate/transport-nats";
 import type { AllowedNames, TlsFiles } from "@quorate/tls";
 import { storeOptionsOf, type GivenNodeOptions } from "@quorate/raft-node";

@@ -1,7 +1,7 @@
 import { messageOf } from "@quorate/base";
 import { givenDirectory } from "@quorate/member-folder";
+import { fileSystemOf, mebibytes } from "@quorate/options";
 import { storeOptionsOf } from "@quorate/raft-node";
-import { fileSystemOf, mebibytes } from "@quorate/service";
 import { checkAddresses } from "./addresses";
 import { planOfMember } from "./check-plan";
 import { failure, ok, warning, type Finding } from "./finding";

@@ -1,4 +1,4 @@
-import { brokerCountAdvice, voterCountAdvice } from "@quorate/service";
+import { brokerCountAdvice, voterCountAdvice } from "@quorate/options";
 import { independentBrokers } from "@quorate/transport-nats";
 import type { CheckPlan } from "./check-plan";
 import { ok, warning, type Finding, ANSWER_MS } from "./finding";

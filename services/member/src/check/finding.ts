@@ -1,4 +1,5 @@
-import type { Advice, TlsFilesError } from "@quorate/service";
+import type { Advice } from "@quorate/options";
+import type { TlsFilesError } from "@quorate/tls";
 
 /** The result of one check. */
 export interface Finding {

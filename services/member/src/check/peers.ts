@@ -1,6 +1,6 @@
 import { messageOf } from "@quorate/base";
-import { TlsFilesError } from "@quorate/service";
 import { Greetings, reasonInFiles, reasonForRelay, type PeerOptions } from "@quorate/broker";
+import { TlsFilesError } from "@quorate/tls";
 import { filesFinding, ok, warning, type Finding, ANSWER_MS } from "./finding";
 
 export interface PlannedPeers {

@@ -2,7 +2,7 @@
 import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "@quorate/base";
-import { fileSystemOf } from "@quorate/service";
+import { fileSystemOf } from "@quorate/options";
 import { failure, ok, warning, type Finding } from "./finding";
 
 /** Size of each write. etcd's documentation on hardware measures disks with fio and the same size. */

@@ -1,4 +1,4 @@
-import type { Advice } from "@quorate/service";
+import type { Advice } from "@quorate/options";
 
 /** The versions that a release brings along. Older ones may lack security fixes. */
 export const SHIPPED_VERSIONS = { node: "26.15.1", "nats-server": "2.15.1" } as const;

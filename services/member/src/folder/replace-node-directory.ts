@@ -2,7 +2,8 @@ import { rename, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { syncDirectory } from "@quorate/files";
 import { FOUNDING_FILE, freeFormerName, RECORD_FILE, moveInto } from "@quorate/member-folder";
-import { namesIn, type Logger } from "@quorate/service";
+import { namesIn } from "@quorate/options";
+import type { Logger } from "@quorate/telemetry";
 
 /** Puts an initial member's first data in place of `member/`. An initial member that is killed before the rename is like one that has lost its disk. */
 export async function replaceNodeDirectory(nodeDir: string, staged: string, logger: Logger): Promise<void> {

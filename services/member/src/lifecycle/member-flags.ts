@@ -1,6 +1,6 @@
 import type { Flags } from "@quorate/lifecycle";
+import { isLocalUrl } from "@quorate/options";
 import { nodeFlagsOf } from "@quorate/raft-node";
-import { isLocalUrl } from "@quorate/service";
 import { brokerClusterOf } from "../joining/broker-names";
 import type { MemberOptions } from "../options/member-options";
 import { memberSettingsOf, nodeOptionsOf } from "../settings/service-options";
@@ -19,6 +19,7 @@ export function flagsOf(options: MemberOptions): Flags {
   return {
     ...flags,
     givenCluster: options.givenCluster,
+    movedFrom: options.movedFrom,
     givenPeers: settings.givenPeers,
     hasOwnBroker,
     callWaitMs: hasOwnBroker ? Math.max(flags.callWaitMs, isSolitary ? 0 : CALL_WAIT_MS) : 0,

@@ -49,7 +49,7 @@ import {
   type PeerAccess,
   type WatchedHost,
 } from "@quorate/raft-node";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import { brokerAccess, connectWithRetry } from "@quorate/transport-nats";
 import { brokerUserOptions, Subjects } from "@quorate/wire";

@@ -2,7 +2,7 @@ import { lookup } from "node:dns/promises";
 import { messageOf, startTimer, systemClock, type Clock } from "@quorate/base";
 import { Greetings, type PeerOptions } from "@quorate/broker";
 import type { Answers, Greeting, GreetingPurpose, NoGreeting } from "@quorate/lifecycle";
-import { parseListenUrl, socketPathOf } from "@quorate/service";
+import { parseListenUrl, socketPathOf } from "@quorate/options";
 import { isUsableUrl } from "../broker/peer-keeper";
 import { brokerNameOf, titleIn } from "../joining/broker-names";
 import { advertisedPeerUrls } from "../options/founder-check";

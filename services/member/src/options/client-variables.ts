@@ -1,4 +1,4 @@
-import type { Environment } from "@quorate/service";
+import type { Environment } from "@quorate/options";
 
 const LOGIN = [
   "QUORATE_BROKER_CREDENTIALS",

@@ -1,6 +1,6 @@
 import { editedText, fileKindOf, pushAll, messageOf } from "@quorate/base";
 import { readSmallFile } from "@quorate/files";
-import { ConfigurationError } from "@quorate/service";
+import { ConfigurationError } from "@quorate/options";
 import { plainName, type GivenFlag } from "./etcd-flags";
 import { etcdFlag } from "./etcd-flag-table";
 import type { IgnoredSetting } from "./ignored-settings";

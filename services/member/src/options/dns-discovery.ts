@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { ConfigurationError, dnsSearchNames } from "@quorate/service";
+import { ConfigurationError, dnsSearchNames } from "@quorate/options";
 
 export interface DiscoveryOptions {
   /** The value of `--discovery-srv`. */

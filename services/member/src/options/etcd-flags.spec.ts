@@ -1,4 +1,4 @@
-import { ConfigurationError } from "@quorate/service";
+import { ConfigurationError } from "@quorate/options";
 import { flagsOfArguments, flagsOfEnvironment, parseEtcdFlags, type ParsedFlags } from "./etcd-flags";
 
 const SWITCHES = new Set(["client-cert-auth"]);

@@ -1,5 +1,5 @@
 import { pushAll } from "@quorate/base";
-import { ConfigurationError, type ConfigurationProblem, type Environment } from "@quorate/service";
+import { ConfigurationError, type ConfigurationProblem, type Environment } from "@quorate/options";
 import { REQUEST_BYTES_LIMIT } from "@quorate/state-machine";
 import { etcdFlag, type EtcdFlag, type FlagEffect } from "./etcd-flag-table";
 import { goBoolean, goDurationMs, goInteger } from "./go-values";

@@ -1,6 +1,6 @@
 import { parseInitialCluster } from "@quorate/member-folder";
+import type { OptionsOf } from "@quorate/options";
 import { checkLeftOut } from "@quorate/raft-node";
-import type { OptionsOf } from "@quorate/service";
 import { MEMBER_OPTIONS } from "./member-option-definitions";
 
 type FounderOptions = Pick<GivenOptions, "name" | "listenPeerUrls"> & Partial<GivenOptions>;

@@ -1,4 +1,4 @@
-import { parseDurationMs } from "@quorate/service";
+import { parseDurationMs } from "@quorate/options";
 
 // Values of flags, as Go's package `flag` reads them.
 

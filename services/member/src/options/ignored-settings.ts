@@ -4,7 +4,7 @@
  * force anyway. Many files repeat a restriction under a wrong name, such as `ca-file` beside `trusted-ca-file`.
  */
 import { resolve } from "node:path";
-import { flagName, isEncryptedUrl, type ConfigurationProblem, type OptionDefinition } from "@quorate/service";
+import { flagName, isEncryptedUrl, type ConfigurationProblem, type OptionDefinition } from "@quorate/options";
 import { ETCD_FLAGS, etcdFlag } from "./etcd-flag-table";
 import type { GivenFlag } from "./etcd-flags";
 import { goBoolean } from "./go-values";

@@ -9,7 +9,7 @@ import {
   onOrOff,
   SERVICE_OPTIONS,
   text,
-} from "@quorate/service";
+} from "@quorate/options";
 import { GATEWAY_SETTINGS } from "@quorate/kv-gateway";
 import { NODE_SETTINGS } from "@quorate/raft-node";
 import { FANOUT_SETTINGS } from "@quorate/watch-fanout";
@@ -44,6 +44,11 @@ export const MEMBER_OPTIONS = {
   initialAdvertisePeerUrls: {
     schema: listOf(listenUrl).optional(),
     description: "Peer URLs at which the other members reach this one; --listen-peer-urls unless given",
+  },
+  movedFrom: {
+    schema: listenUrl.optional(),
+    description:
+      "The peer URL that this member has left for good. Lets it start at a new one that the member list doesn't have, as when the cluster has no quorum for member update. Never give it to a copy of a member",
   },
   initialCluster: {
     schema: matching(

@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { InformationRequest } from "@quorate/service";
+import { InformationRequest } from "@quorate/options";
 import { ETCD_FLAGS, type EtcdFlag } from "./etcd-flag-table";
 import { parseMemberOptions, type ParsedMemberOptions } from "./member-options";
 import {

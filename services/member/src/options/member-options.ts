@@ -1,18 +1,18 @@
 import { pushAll } from "@quorate/base";
 import {
-  ConfigurationError,
-  defineOptions,
-  isEncryptedUrl,
-  type Environment,
-  valuesOf,
   BROKER_OPTIONS,
-  flagName,
   checkLogOutputs,
   clusterNameOf,
+  ConfigurationError,
+  defineOptions,
+  flagName,
+  isEncryptedUrl,
   unknownVariables,
+  valuesOf,
   variableWarnings,
+  type Environment,
   type OptionDefinition,
-} from "@quorate/service";
+} from "@quorate/options";
 import { checkGatewaySettings, ETCD_COMPATIBLE_VERSION } from "@quorate/kv-gateway";
 import type { RequestedRole } from "@quorate/lifecycle";
 import { checkNodeSettings, checkStartSettings, requestedRoleOf } from "@quorate/raft-node";

@@ -1,4 +1,4 @@
-import { isEncryptedUrl, socketPathOf, type TlsSettings } from "@quorate/service";
+import { isEncryptedUrl, socketPathOf, type TlsSettings } from "@quorate/options";
 
 /** Where the broker listens for applications, unless that port is taken. */
 export const NATS_URL_DEFAULT = "nats://127.0.0.1:4222";

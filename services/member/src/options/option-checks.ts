@@ -1,6 +1,6 @@
 import { encryptsPlainUrls, usesGeneratedCertificates, type PeerOptions } from "@quorate/broker";
 import { parseInitialCluster } from "@quorate/member-folder";
-import { givenFlags, isEncryptedUrl } from "@quorate/service";
+import { givenFlags, isEncryptedUrl } from "@quorate/options";
 
 interface PeerTlsOptions extends PeerOptions {
   /** The brokers run already, and have their own settings. */

@@ -5,7 +5,7 @@
  * Not every lone member does that. One that has lost its data may take itself for alone, and only the calls of the others tell it better.
  */
 import { peerUrlsWithoutCertificates, type PeerOptions } from "@quorate/broker";
-import { isLocalUrl, socketPathOf } from "@quorate/service";
+import { isLocalUrl, socketPathOf } from "@quorate/options";
 import { admitsLocalUsers, type NatsAccessSettings } from "./nats-access";
 
 export interface PeerAccessSettings extends PeerOptions, NatsAccessSettings {

@@ -24,7 +24,6 @@ import {
   type RestoreMembersRequest,
   FORMATS,
 } from "@quorate/raft-node";
-import type { Logger } from "@quorate/service";
 import { StorageLockedError, HEX_ID, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
 import {
@@ -39,6 +38,7 @@ import {
   readRecoveryFile,
   type DataPlace,
 } from "@quorate/member-folder";
+import type { Logger } from "@quorate/telemetry";
 import { tryLock } from "../folder/file-lock";
 import { lineageOfOldOrder } from "../migrations/staged-recovery";
 

@@ -2,18 +2,18 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { hexId } from "@quorate/base";
 import { GATEWAY_SETTINGS, type GatewayProcessOptions } from "@quorate/kv-gateway";
-import type { MemberId } from "@quorate/raft";
-import { NODE_SETTINGS, storeOptionsOf, type GivenNodeOptions } from "@quorate/raft-node";
 import {
+  isEncryptedUrl,
   NO_PROBES,
+  parseListenUrl,
   SERVICE_OPTIONS,
+  socketPathOf,
   valuesOf,
   type OptionsOf,
-  isEncryptedUrl,
-  parseListenUrl,
-  socketPathOf,
-  type DirectHosts,
-} from "@quorate/service";
+} from "@quorate/options";
+import type { MemberId } from "@quorate/raft";
+import { NODE_SETTINGS, storeOptionsOf, type GivenNodeOptions } from "@quorate/raft-node";
+import type { DirectHosts } from "@quorate/service";
 import { FANOUT_SETTINGS, type FanoutProcessOptions } from "@quorate/watch-fanout";
 import { encryptsPlainUrls } from "@quorate/broker";
 import { hasSelfSignedFiles } from "@quorate/tls";

@@ -1,5 +1,5 @@
 import { messageOf } from "@quorate/base";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 
 /** Sends a message such as `READY=1` to the service manager. Never throws. */
 export type Notify = (message: string) => void;

@@ -1,5 +1,5 @@
+import { instantCheck, type HealthCheck } from "@quorate/http-server";
 import { hasVote } from "@quorate/quorum";
-import { instantCheck, type HealthCheck } from "@quorate/service";
 import type { NodeStatus } from "@quorate/wire";
 
 /** Fails until the cluster knows this member's name. Others list it as not started before. */

@@ -1,4 +1,4 @@
-import { instantCheck } from "@quorate/service";
+import { instantCheck } from "@quorate/http-server";
 import { ServiceNotices } from "./service-notices";
 
 describe("ServiceNotices", () => {

@@ -1,5 +1,6 @@
 import { pause, startTimer } from "@quorate/base";
-import { runChecks, type HealthCheck, type Logger } from "@quorate/service";
+import { runChecks, type HealthCheck } from "@quorate/http-server";
+import type { Logger } from "@quorate/telemetry";
 import { notifySocket, type Notify } from "./notify-socket";
 
 const READY_CHECK_MS = 100;

@@ -1,4 +1,4 @@
-import { instantCheck, PageServer } from "@quorate/service";
+import { instantCheck, PageServer } from "@quorate/http-server";
 
 /**
  * Answers probes while a start converts or restores data, which may take longer than a supervisor waits. `/livez` passes, and `/readyz`

@@ -1,7 +1,7 @@
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import { Conversion } from "./convert";
 import { readEtcdFolder } from "./left-by-etcd";
 import { openCopy } from "./open-copy";

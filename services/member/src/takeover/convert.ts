@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 import { setImmediate as yieldToOthers } from "node:timers/promises";
 import { crc32, hexId, pause, utf8 } from "@quorate/base";
 import { syncDirectory } from "@quorate/files";
-import { namesIn, type Logger } from "@quorate/service";
+import { namesIn } from "@quorate/options";
 import type {
   AppliedPosition,
   CommittedEntry,
@@ -12,6 +12,7 @@ import type {
   LoadedState,
   Membership,
 } from "@quorate/state-machine";
+import type { Logger } from "@quorate/telemetry";
 import { drawTokenKey } from "@quorate/tokens";
 import { tryLock } from "../folder/file-lock";
 import type { EtcdFolder } from "./etcd-folder";

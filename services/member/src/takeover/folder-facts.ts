@@ -26,7 +26,7 @@ import {
   isEtcdFolder,
   TAKEOVER_FILE,
 } from "@quorate/member-folder";
-import { namesIn } from "@quorate/service";
+import { namesIn } from "@quorate/options";
 import { EtcdFolder, etcdPlaces, lastLogFile } from "./etcd-folder";
 import { isSeenRestore } from "./seen-restore";
 import { isMark, takeoverMarkOf, marksIn } from "./takeover-mark";

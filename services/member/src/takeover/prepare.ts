@@ -13,7 +13,7 @@ import {
   isEtcdFolder,
   memberDirectory,
 } from "@quorate/member-folder";
-import { fileSystemOf, mebibytes } from "@quorate/service";
+import { fileSystemOf, mebibytes } from "@quorate/options";
 import { StorageCorruptionError, StorageOpenError } from "@quorate/storage";
 import { tryLock } from "../folder/file-lock";
 import { lockHolder } from "../folder/lock-holder";

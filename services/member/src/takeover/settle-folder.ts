@@ -19,9 +19,9 @@ import {
   isEtcdFolder,
   ownDirectoryIn,
 } from "@quorate/member-folder";
-import type { Logger } from "@quorate/service";
 import { repairOverlaidData, storedIdentityOf } from "@quorate/raft-node";
 import { StorageLockedError, StorageFormatError } from "@quorate/storage";
+import type { Logger } from "@quorate/telemetry";
 import { lockHolder } from "../folder/lock-holder";
 import { contentsOf, problemTextIn, verdictOn, type FolderOptions } from "./folder-facts";
 import { readEtcdFolder } from "./left-by-etcd";

@@ -1,8 +1,8 @@
 import { hexId, messageOf, pause, type Clock } from "@quorate/base";
 import { remedyText, reportForAwaitedVoter } from "@quorate/lifecycle";
 import { directoryIdOf, readRecord, StoredMemberError } from "@quorate/member-folder";
-import type { Logger } from "@quorate/service";
 import { continueCluster } from "@quorate/raft-node";
+import type { Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import type { ClusterView } from "../joining/cluster-view";

@@ -1,6 +1,6 @@
-import { keepMemoryLimit, MEMORY_SETTINGS, tuneV8 } from "@quorate/service";
+import { keepMemoryLimit, MEMORY_SETTINGS, tuneV8 } from "@quorate/memory";
 
-/** Makes a command that moves a whole store treat its memory as a member does. By V8's defaults it would mostly collect garbage. */
+/** Sets the memory limit and tunes V8 as a member does, for a command that copies a whole store. With V8's defaults it would spend most of its time collecting garbage. */
 export function expectBulkData(): void {
   const limit = MEMORY_SETTINGS.memoryLimit.schema.safeParse(process.env["QUORATE_MEMORY_LIMIT"]).data;
   keepMemoryLimit(limit);

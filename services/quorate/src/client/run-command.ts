@@ -2,7 +2,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { messageOf, pause } from "@quorate/base";
 import type { HeldLock } from "@quorate/client";
-import { systemReason } from "@quorate/service";
+import { systemReason } from "@quorate/options";
 import { CommandError } from "../terminal/command-error";
 import { exitCodeOf } from "../terminal/interruption";
 import { ProcessTree } from "./process-tree";

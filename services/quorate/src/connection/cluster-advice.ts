@@ -10,8 +10,8 @@ import {
   type Overview,
   type SiteOverview,
 } from "@quorate/inspection";
+import { brokerCountAdvice, voterCountAdvice, type Advice } from "@quorate/options";
 import { independentBrokers } from "@quorate/transport-nats";
-import { brokerCountAdvice, voterCountAdvice, type Advice } from "@quorate/service";
 import type { ReachedCluster } from "./connection";
 
 const BROKER_ANSWER_MS = 1000;

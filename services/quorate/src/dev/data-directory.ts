@@ -1,7 +1,7 @@
 import { existsSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { readSmallFile } from "@quorate/files";
-import { namesIn, systemReason } from "@quorate/service";
+import { namesIn, systemReason } from "@quorate/options";
 import { writeJsonFile } from "@quorate/storage";
 import { CommandError } from "../terminal/command-error";
 import {

@@ -2,11 +2,11 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { messageOf } from "@quorate/base";
 import { DEVELOPMENT_BROKER } from "@quorate/inspection";
-import { openFilesMax, SILENT_LOGGER } from "@quorate/service";
 import { brokerConfig, developmentUsersText, keepOrWriteCredentials, NatsEntrance } from "@quorate/broker";
 import type { PortReservations } from "@quorate/programs";
 import { CommandError } from "../terminal/command-error";
 import { localNatsUrl } from "@quorate/member";
+import { openFilesMax, SILENT_LOGGER } from "@quorate/telemetry";
 import { brokerConfigPath, serviceCredentialsPath } from "../connection/cluster-file";
 
 export interface DevBrokerOptions {

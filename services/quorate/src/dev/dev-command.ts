@@ -10,6 +10,7 @@ import { openDataDirectory, readTopology } from "./data-directory";
 import { runDetached, reportStart } from "./detach";
 import { prepareDevBroker } from "./dev-broker";
 import { ownWitnessIn, parseDevOptions, type DevFlags, type DevOptions } from "./dev-options";
+import { unknownVariables, variableWarnings } from "@quorate/options";
 import {
   findNatsServer,
   findProgram,
@@ -22,7 +23,6 @@ import {
 } from "@quorate/programs";
 import { parseGatewayOptions } from "@quorate/kv-gateway";
 import { loadEngine, parseNodeOptions } from "@quorate/raft-node";
-import { unknownVariables, variableWarnings } from "@quorate/service";
 import { parseFanoutOptions } from "@quorate/watch-fanout";
 import { commandFor } from "../connection/hints";
 import { stopOrphans } from "./orphans";

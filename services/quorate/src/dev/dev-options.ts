@@ -1,8 +1,8 @@
 import { isServerAddress } from "@quorate/base";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
+import { ConfigurationError } from "@quorate/options";
 import { EVENT_PREFIX_FORM, isEventPrefix } from "@quorate/protocol";
-import { ConfigurationError } from "@quorate/service";
 import { usageError } from "../terminal/command-error";
 import { DATA_DIR_DEFAULT } from "../connection/cluster-file";
 import { parseNodeOptions } from "@quorate/raft-node";

@@ -1,4 +1,4 @@
-import { createLogger, type LogFacts } from "@quorate/service";
+import { createLogger, type LogFacts } from "@quorate/telemetry";
 import { renderLogLine } from "./log-line";
 
 const options = { color: false, nameWidth: 8 };

@@ -1,4 +1,4 @@
-import { voterCountAdvice } from "@quorate/service";
+import { voterCountAdvice } from "@quorate/options";
 import { textOf } from "@quorate/base";
 import type { ClusterProcess } from "../connection/cluster-file";
 import { commandFor, shownPath } from "../connection/hints";

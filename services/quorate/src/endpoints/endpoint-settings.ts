@@ -1,6 +1,5 @@
 import { hideCredentials } from "@quorate/base";
-import { TlsDialer, type TlsDialerOptions } from "@quorate/tls";
-import { TlsFilesError } from "@quorate/service";
+import { TlsDialer, TlsFilesError, type TlsDialerOptions } from "@quorate/tls";
 import { goBoolean, goDurationMs } from "@quorate/member";
 import type { GrpcAddress, MessageLimits } from "@quorate/grpc";
 import { ToolExit, usageError } from "../terminal/command-error";

@@ -1,6 +1,6 @@
 import type { SrvRecord } from "node:dns";
 import { resolveSrv } from "node:dns/promises";
-import { dnsSearchNames } from "@quorate/service";
+import { dnsSearchNames } from "@quorate/options";
 import { booleanOf } from "../endpoints/endpoint-settings";
 import { CommandError, ToolExit, usageError } from "../terminal/command-error";
 

@@ -11,7 +11,7 @@ import {
 import type { PartEncoder } from "./part-encoder";
 import { encodeOutcome, encodeRead, type FinishedRead } from "./results";
 
-/** The request that is answered. */
+/** How to encode the response to a request: the API form that the gateway wants, and the term for the header. */
 export interface AnswerFor {
   readonly answerAs: AnswerAs;
   readonly raftTerm: Term;
@@ -20,9 +20,9 @@ export interface AnswerFor {
 /** The gateway fetches a larger response in parts. */
 const LARGE_ANSWER_BYTES = 1024 * 1024;
 
-/** Encodes the results of commands and reads. Small ones are encoded at once. Of a large one, the result has only the header. */
+/** Encodes the results of commands and reads. A small response is encoded at once. For a large one, the result has only the header, and the gateway fetches the rest in parts. */
 export class AnswerEncoder {
-  /** @param parts Default: no response is sent in parts, so none may have unread key-values. */
+  /** @param parts Encodes large responses. Without it no response is sent in parts, so every outcome must have all its key-values in memory. */
   constructor(
     private readonly encoder: ResponseEncoder,
     private readonly parts?: PartEncoder,
@@ -30,20 +30,20 @@ export class AnswerEncoder {
 
   outcome(outcome: CommandOutcome, { answerAs, raftTerm }: AnswerFor): Result {
     const encoder = this.encoder.as(answerAs);
-    return this.#large(outcome, encoder, raftTerm) ?? encodeOutcome(encoder, outcome, raftTerm);
+    return this.#encodeIfLarge(outcome, encoder, raftTerm) ?? encodeOutcome(encoder, outcome, raftTerm);
   }
 
   read(outcome: FinishedRead, { answerAs, raftTerm }: AnswerFor): Result | RangeResult {
     const encoder = this.encoder.as(answerAs);
-    return this.#large(outcome, encoder, raftTerm) ?? encodeRead(encoder, outcome, raftTerm);
+    return this.#encodeIfLarge(outcome, encoder, raftTerm) ?? encodeRead(encoder, outcome, raftTerm);
   }
 
-  #large(
+  #encodeIfLarge(
     outcome: CommandOutcome | FinishedRead,
     encoder: ResponseEncoder,
     raftTerm: Term,
   ): Result | undefined {
-    const large = largeResponseOf(outcome);
+    const large = findLargeResponse(outcome);
     if (large === undefined || this.parts === undefined) return undefined;
     return {
       ok: true,
@@ -53,7 +53,7 @@ export class AnswerEncoder {
   }
 }
 
-function largeResponseOf(outcome: CommandOutcome | FinishedRead): ResponseOp | undefined {
+function findLargeResponse(outcome: CommandOutcome | FinishedRead): ResponseOp | undefined {
   if (!outcome.ok) return undefined;
   const answer = "kind" in outcome ? outcome : outcome.response;
   switch (answer.kind) {

@@ -8,9 +8,9 @@ import type { AnswerFailedReport } from "../messages/applier-messages";
  * @returns The reason for the client.
  * @throws The exception itself, if this member must not go on.
  */
-export function answerFailed(reports: ActorRef<AnswerFailedReport>, what: string, error: unknown): string {
+export function answerFailed(reports: ActorRef<AnswerFailedReport>, requestDescription: string, error: unknown): string {
   if (!isRequestFault(error)) throw error;
   const why = messageOf(error);
-  reports.tell({ kind: "answer-failed", what, why });
+  reports.tell({ kind: "answer-failed", what: requestDescription, why });
   return `the answer could not be made: ${why}`;
 }

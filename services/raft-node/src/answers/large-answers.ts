@@ -3,15 +3,16 @@ import { ANSWER_BYTES_MAX } from "@quorate/state-machine";
 import { encodeAnswerPart, type AnswerPartRequest } from "@quorate/wire";
 import type { AnswerPartsMessage, AnswerPartsReport } from "../messages/applier-messages";
 
-/** A gateway repeats its request as long as its client waits. After this long without a request the response is dropped. */
-const FORGET_AFTER_MS = 60_000;
+/** A response is dropped after this long without a request for it. A gateway repeats its request as long as its client waits. */
+const IDLE_TIMEOUT_MS = 60_000;
 
-const LOST = { totalBytes: 0, content: EMPTY_BYTES };
+/** The part that tells a gateway that this member no longer has the response. */
+const LOST_PART = { totalBytes: 0, content: EMPTY_BYTES };
 
-/** Stands for the number of a part in a request for the size. */
-const SIZE = -1;
+/** The pseudo part index of a request that asks only for the response's size. */
+const SIZE_ONLY_INDEX = -1;
 
-type Send = (bytes: Uint8Array) => void;
+type SendPart = (bytes: Uint8Array) => void;
 
 interface LargeAnswer {
   /** A part that has arrived at the gateway is `undefined`. */
@@ -20,9 +21,10 @@ interface LargeAnswer {
   /** The number of parts that the applier was asked for. */
   wanted: number;
   complete: boolean;
+  /** The index of the first part that the gateway still needs. */
   neededFrom: number;
   /** Requests for parts that are not encoded yet, or for the size. */
-  waiting: { readonly index: number; readonly send: Send }[];
+  waiting: { readonly index: number; readonly send: SendPart }[];
   askedAt: number;
   forgetting: Timer | undefined;
 }
@@ -51,19 +53,19 @@ export class LargeAnswers {
     answer.complete = complete;
     const ready = answer.waiting.filter(({ index }) => isReady(answer, index));
     answer.waiting = answer.waiting.filter(({ index }) => !isReady(answer, index));
-    for (const { index, send } of ready) send(partOf(answer, index));
+    for (const { index, send } of ready) send(encodePart(answer, index));
   }
 
   /** @param send `undefined`: the gateway only tells which parts it still needs. */
-  ask({ answer: id, index, neededFrom, isSizeOnly }: AnswerPartRequest, send: Send | undefined): void {
+  ask({ answer: id, index, neededFrom, isSizeOnly }: AnswerPartRequest, send: SendPart | undefined): void {
     const answer = this.#answers.get(id);
-    if (answer === undefined) return send?.(encodeAnswerPart(LOST));
+    if (answer === undefined) return send?.(encodeAnswerPart(LOST_PART));
     answer.askedAt = this.dependencies.clock.now();
-    if (isSizeOnly === true && send !== undefined) return this.#measure(id, answer, send);
-    const arrived = Math.min(neededFrom, answer.parts.length);
-    for (; answer.neededFrom < arrived; answer.neededFrom += 1) answer.parts[answer.neededFrom] = undefined;
+    if (isSizeOnly === true && send !== undefined) return this.#requestSize(id, answer, send);
+    const deliveredCount = Math.min(neededFrom, answer.parts.length);
+    for (; answer.neededFrom < deliveredCount; answer.neededFrom += 1) answer.parts[answer.neededFrom] = undefined;
     if (neededFrom > index) return this.#forget(id, answer);
-    if (isReady(answer, index)) return send?.(partOf(answer, index));
+    if (isReady(answer, index)) return send?.(encodePart(answer, index));
     if (send !== undefined) {
       answer.waiting.push({ index, send });
       answer.wanted = Math.max(answer.wanted, index + 1);
@@ -76,14 +78,14 @@ export class LargeAnswers {
     this.#answers.clear();
   }
 
-  #measure(id: bigint, answer: LargeAnswer, send: Send): void {
-    if (isReady(answer, SIZE)) return send(partOf(answer, SIZE));
-    answer.waiting.push({ index: SIZE, send });
+  #requestSize(id: bigint, answer: LargeAnswer, send: SendPart): void {
+    if (isReady(answer, SIZE_ONLY_INDEX)) return send(encodePart(answer, SIZE_ONLY_INDEX));
+    answer.waiting.push({ index: SIZE_ONLY_INDEX, send });
     this.dependencies.applier.tell({ kind: "answer-parts", id, wanted: answer.wanted, wantsSize: true });
   }
 
   #open(id: bigint): LargeAnswer {
-    const askedAt = this.dependencies.clock.now();
+    const lastRequestedAt = this.dependencies.clock.now();
     const answer: LargeAnswer = {
       parts: [],
       totalBytes: 0,
@@ -91,20 +93,20 @@ export class LargeAnswers {
       complete: false,
       neededFrom: 0,
       waiting: [],
-      askedAt,
+      askedAt: lastRequestedAt,
       forgetting: undefined,
     };
     this.#answers.set(id, answer);
-    this.#forgetLater(id, answer, FORGET_AFTER_MS);
+    this.#scheduleExpiry(id, answer, IDLE_TIMEOUT_MS);
     return answer;
   }
 
   /** Each response has one timer, however often parts of it are requested. */
-  #forgetLater(id: bigint, answer: LargeAnswer, afterMs: number): void {
+  #scheduleExpiry(id: bigint, answer: LargeAnswer, afterMs: number): void {
     const { clock } = this.dependencies;
     answer.forgetting = clock.setTimer(afterMs, () => {
-      const leftMs = answer.askedAt + FORGET_AFTER_MS - clock.now();
-      if (leftMs > 0) this.#forgetLater(id, answer, leftMs);
+      const leftMs = answer.askedAt + IDLE_TIMEOUT_MS - clock.now();
+      if (leftMs > 0) this.#scheduleExpiry(id, answer, leftMs);
       else this.#forget(id, answer);
     });
   }
@@ -117,12 +119,12 @@ export class LargeAnswers {
 }
 
 function isReady({ parts, totalBytes, complete }: LargeAnswer, index: number): boolean {
-  return complete || (index === SIZE ? totalBytes > 0 : index < parts.length);
+  return complete || (index === SIZE_ONLY_INDEX ? totalBytes > 0 : index < parts.length);
 }
 
-function partOf({ parts, totalBytes }: LargeAnswer, index: number): Uint8Array {
-  const content = index === SIZE ? EMPTY_BYTES : parts[index];
+function encodePart({ parts, totalBytes }: LargeAnswer, index: number): Uint8Array {
+  const content = index === SIZE_ONLY_INDEX ? EMPTY_BYTES : parts[index];
   if (content !== undefined) return encodeAnswerPart({ totalBytes, content });
   // A response that is too large for any client has no parts. Its size tells the gateway why.
-  return encodeAnswerPart(totalBytes > ANSWER_BYTES_MAX && index === 0 ? { ...LOST, totalBytes } : LOST);
+  return encodeAnswerPart(totalBytes > ANSWER_BYTES_MAX && index === 0 ? { ...LOST_PART, totalBytes } : LOST_PART);
 }

@@ -33,10 +33,10 @@ interface OpenAnswer {
   readonly parts: ResponseParts;
   /** The oldest revision that it reads; Infinity if all its key-values are in memory. */
   readonly revision: Revision;
-  /** The key-values that were read before the response was opened. */
+  /** The bytes of the key-values that were read before the response was opened. They stay in memory until it is closed. */
   readonly heldBytes: number;
   readonly begunAt: number;
-  /** Until then the compaction waits for it. */
+  /** Until this time the physical compaction must keep `revision` for this response. */
   heldUntil: number;
   totalBytes: number;
   encoded: number;
@@ -44,17 +44,17 @@ interface OpenAnswer {
   wantsSize: boolean;
 }
 
-/** A client delays the physical compaction for this long after its last part, and in all. Then a compaction ends its response. */
+/** How long a large response may delay the physical compaction: `idle` after its last part, and `all` in total. After that a compaction may abort the response. */
 export const ANSWER_HISTORY_MS = { idle: 60_000, all: 300_000 };
-/** A gateway that has got the header of a response says so within a second. After this long it has probably missed the header. */
-const UNASKED_MS = 3000;
-/** The keys of a lease are sent in parts if they have more bytes. */
-const FEW_KEYS_BYTES_MAX = 256 * 1024;
-/** An open scan keeps RocksDB from freeing memory and files. So a client gets this long to read the keys of a lease. */
+/** How long a new response delays the compaction before its first request. A gateway that has received the header says so within a second, so after this long it has probably missed the header. */
+const FIRST_REQUEST_TIMEOUT_MS = 3000;
+/** A lease's keys are sent in parts if together they are larger than this. */
+const INLINE_KEYS_BYTES_MAX = 256 * 1024;
+/** How long a client may take to read the keys of a lease. It is limited because an open scan keeps RocksDB from freeing memory and files. */
 export const SCAN_MS_MAX = 300_000;
 const NO_REVISION = Infinity as Revision;
 /** How often one step resumes the generator of a response. A step takes a few milliseconds. */
-const STEP_RESUMES = 4;
+const RESUMES_PER_STEP = 4;
 const STEP_PAUSE_MS = 1;
 
 /**
@@ -64,14 +64,14 @@ const STEP_PAUSE_MS = 1;
 export class PartEncoder {
   #nextId: bigint;
   readonly #open = new Map<bigint, OpenAnswer>();
-  /** The responses of which a part was asked for. They share the memory for sorting. */
-  readonly #begun = new Set<OpenAnswer>();
-  /** The responses of which more parts are wanted, in the order of their turns. */
+  /** The responses of which a gateway has requested a part. They share the memory budget for sorting. */
+  readonly #started = new Set<OpenAnswer>();
+  /** The responses that have more parts to encode, in round-robin order. */
   readonly #due = new Set<OpenAnswer>();
-  /** Each ends a response that holds scans of the state open. */
-  readonly #scanEnds = new Set<() => void>();
+  /** Callbacks that abort the responses which keep scans of the state open. */
+  readonly #scanAborts = new Set<() => void>();
   readonly #ranges: UnreadRanges;
-  #heldBytes = 0;
+  #bufferedBytes = 0;
   #isScheduled = false;
   #isPaused = false;
 
@@ -81,11 +81,11 @@ export class PartEncoder {
   ) {
     this.#nextId = options.firstAnswerId;
     const { wholeAnswerBytes = Infinity } = options;
-    const sortedBytes = (): number => wholeAnswerBytes / this.#begun.size;
+    const sortedBytes = (): number => wholeAnswerBytes / this.#started.size;
     this.#ranges = new UnreadRanges(() => dependencies.state.stateMachine.current, { sortedBytes });
   }
 
-  /** The revision beyond which the physical compaction must wait; Infinity if there is none. */
+  /** The oldest revision that an open response still reads, or Infinity. The physical compaction must not go beyond it. */
   get neededRevision(): number {
     const now = this.dependencies.clock.now();
     let oldest = Infinity;
@@ -94,26 +94,26 @@ export class PartEncoder {
     return oldest;
   }
 
-  /** The bytes of the key-values that open answers keep in memory. */
+  /** The bytes of the key-values that open responses keep in memory. */
   get heldBytes(): number {
-    return this.#heldBytes;
+    return this.#bufferedBytes;
   }
 
   /** @returns The id of the response. */
   openResponse(response: ResponseOp): bigint {
     return this.#add(
       responseParts(response, this.#ranges),
-      oldestRevisionOf(response),
+      oldestRevisionRead(response),
       heldBytesOf(response),
     );
   }
 
   /** Encodes the `keys` fields of a LeaseTimeToLiveResponse, as a result without a header. */
   leaseKeys(lease: LeaseId): Extract<Result, { readonly ok: true }> {
-    const few = this.dependencies.state.stateMachine.fewLeaseKeys(lease, FEW_KEYS_BYTES_MAX);
-    if (few?.length === 0) return { ok: true, bytes: new Uint8Array(0) };
-    if (few !== undefined) {
-      const parts = [...leaseKeyParts([few], [few])].filter((part) => typeof part === "object");
+    const inlineKeys = this.dependencies.state.stateMachine.fewLeaseKeys(lease, INLINE_KEYS_BYTES_MAX);
+    if (inlineKeys?.length === 0) return { ok: true, bytes: new Uint8Array(0) };
+    if (inlineKeys !== undefined) {
+      const parts = [...leaseKeyParts([inlineKeys], [inlineKeys])].filter((part) => typeof part === "object");
       return { ok: true, bytes: parts.length === 1 ? parts[0]! : Buffer.concat(parts) };
     }
     const parts: ResponseParts = this.#scanLeaseKeys(lease, () => void parts.return());
@@ -122,37 +122,37 @@ export class PartEncoder {
   }
 
   /**
-   * The store has no history of a lease's keys, so two scans keep them as they are when the gateway asks for the first part.
+   * Yields the parts with a lease's keys. The store has no history of those keys, so two scans, one to measure and one to encode, pin them as they are when the gateway requests the first part.
    *
    * @param end Ends this generator, which closes the scans.
    */
   *#scanLeaseKeys(lease: LeaseId, end: () => void): ResponseParts {
     const { state, clock } = this.dependencies;
-    using measured = state.stateMachine.scanLeaseKeys(lease);
-    using written = state.stateMachine.scanLeaseKeys(lease);
+    using sizeScan = state.stateMachine.scanLeaseKeys(lease);
+    using encodeScan = state.stateMachine.scanLeaseKeys(lease);
     const timer = clock.setTimer(SCAN_MS_MAX, end);
-    this.#scanEnds.add(end);
+    this.#scanAborts.add(end);
     try {
-      yield* leaseKeyParts(measured, written);
+      yield* leaseKeyParts(sizeScan, encodeScan);
     } finally {
       timer.cancel();
-      this.#scanEnds.delete(end);
+      this.#scanAborts.delete(end);
     }
   }
 
   /** @returns The id of the response. */
-  #add(parts: ResponseParts, revision: Revision, heldBytes = 0): bigint {
+  #add(parts: ResponseParts, revision: Revision, bufferedBytes = 0): bigint {
     const { reports, clock } = this.dependencies;
     const id = this.#nextId;
     this.#nextId += 1n;
-    this.#heldBytes += heldBytes;
+    this.#bufferedBytes += bufferedBytes;
     this.#open.set(id, {
       id,
       parts,
       revision,
-      heldBytes,
+      heldBytes: bufferedBytes,
       begunAt: clock.now(),
-      heldUntil: clock.now() + UNASKED_MS,
+      heldUntil: clock.now() + FIRST_REQUEST_TIMEOUT_MS,
       totalBytes: 0,
       encoded: 0,
       wanted: 0,
@@ -168,11 +168,11 @@ export class PartEncoder {
     if (answer === undefined) return;
     if (wanted === undefined) return this.#close(answer);
     const { idle, all } = ANSWER_HISTORY_MS;
-    const movedAt = wanted > answer.wanted ? this.dependencies.clock.now() : answer.begunAt;
-    answer.heldUntil = Math.min(answer.begunAt + all, Math.max(answer.heldUntil, movedAt + idle));
+    const progressedAt = wanted > answer.wanted ? this.dependencies.clock.now() : answer.begunAt;
+    answer.heldUntil = Math.min(answer.begunAt + all, Math.max(answer.heldUntil, progressedAt + idle));
     answer.wanted = wanted;
     answer.wantsSize ||= wantsSize === true;
-    if (wanted > 0 || answer.wantsSize) this.#begun.add(answer);
+    if (wanted > 0 || answer.wantsSize) this.#started.add(answer);
     if (isDue(answer)) this.#due.add(answer);
     this.#schedule();
   }
@@ -180,7 +180,7 @@ export class PartEncoder {
   /** Called before the state is closed or replaced. */
   pause(): void {
     this.#isPaused = true;
-    for (const end of this.#scanEnds) end();
+    for (const end of this.#scanAborts) end();
   }
 
   resume(): void {
@@ -190,9 +190,9 @@ export class PartEncoder {
 
   #close(answer: OpenAnswer): void {
     answer.parts.return();
-    this.#heldBytes -= answer.heldBytes;
+    this.#bufferedBytes -= answer.heldBytes;
     this.#open.delete(answer.id);
-    this.#begun.delete(answer);
+    this.#started.delete(answer);
     this.#due.delete(answer);
   }
 
@@ -206,7 +206,7 @@ export class PartEncoder {
     this.#isScheduled = false;
     const [answer] = this.#due;
     if (answer === undefined || this.#isPaused) return;
-    // The pause runs during the work, so that a response alone doesn't wait for it.
+    // Start the timer before the work, so that the pause overlaps it and a single response isn't slowed down.
     this.#schedule();
     this.#due.delete(answer);
     const parts: Uint8Array[] = [];
@@ -223,7 +223,7 @@ export class PartEncoder {
     const { state, reports } = this.dependencies;
     if (!state.stateMachine.hasRowsAt(answer.revision)) return true;
     try {
-      for (let left = STEP_RESUMES; left > 0 && isDue(answer); left -= 1) {
+      for (let left = RESUMES_PER_STEP; left > 0 && isDue(answer); left -= 1) {
         const { done, value } = answer.parts.next();
         if (done === true) return true;
         if (typeof value === "number") answer.totalBytes = value;
@@ -244,10 +244,10 @@ function isDue({ encoded, wanted, wantsSize, totalBytes }: OpenAnswer): boolean 
   return encoded < wanted || (wantsSize && totalBytes === 0);
 }
 
-function oldestRevisionOf(op: ResponseOp): Revision {
+function oldestRevisionRead(op: ResponseOp): Revision {
   if (op.kind !== "txn") return op.response.unread?.request.revision ?? NO_REVISION;
   return op.response.responses.reduce(
-    (oldest, inner) => Math.min(oldest, oldestRevisionOf(inner)) as Revision,
+    (oldest, inner) => Math.min(oldest, oldestRevisionRead(inner)) as Revision,
     NO_REVISION,
   );
 }

@@ -25,7 +25,7 @@ export interface ReadAnswersOptions {
    */
   readonly sliceBytesMax: number;
   readonly sliceRowsMax: number;
-  /** The limit of bytes for a gateway that would only join the slices. */
+  /** The byte limit that applies instead if the gateway would only concatenate the slices. */
   readonly largeSliceBytesMax: number;
 }
 
@@ -37,47 +37,48 @@ export interface ReadAnswersDependencies {
   readonly clock: Clock;
   /** Default: new memory for each response. */
   readonly memory?: AnswerMemory;
-  /** Hears when no slice is in use. */
+  /** The key-value cache. It is notified when no slice refers to its rows, so that it may evict some. */
   readonly cache?: { tidy(): void };
 }
 
 type ReadMessage = Extract<ApplierMessage, { kind: "read" }>;
 
-/** A request that has arrived. */
-interface Asked {
+/** A decoded read request that waits for its response. */
+interface PendingRead {
   readonly message: ReadMessage;
   readonly request: ReadRequest;
-  /** The end of the time for a read in steps. Set when it begins, or begins to wait. */
+  /** The deadline of a read that takes several steps. It is set when the read starts or is queued. */
   deadline?: number;
 }
 
 interface ReadJob {
-  readonly asked: Asked;
+  readonly asked: PendingRead;
   readonly to: AnswerFor;
   /** The last entry that the state includes. */
   readonly index: number;
 }
 
-type Unfinished = Extract<ReadOutcome, { readonly run: unknown }>;
+type UnfinishedOutcome = Extract<ReadOutcome, { readonly run: unknown }>;
 
 /** A sorted range or a transaction that takes several steps. */
 interface SteppedRead extends ReadJob {
-  readonly unfinished: Unfinished;
+  readonly unfinished: UnfinishedOutcome;
 }
 
-/** Reads in steps that run at the same time. Each may hold a large response. Further ones wait. */
-const STEPPED_MAX = 4;
+/** How many multi-step reads may run at the same time, since each may buffer a large response. Further ones wait. */
+const STEPPED_READS_MAX = 4;
+/** In a long request with at most this many reads, each read gets a minimum share of the rows. */
 const FEW_READS = 8;
-/** Turns after a short read or an entry in which more of them are expected. */
-const SHARED_TURNS = 16;
-/** A step reads this share of the rows for one request. */
-const STEP_PART = 1 / 4;
-/** Lets other messages in between two turns. */
+/** After a short read or an applied entry, more such work is expected for this many turns. */
+const CONTENDED_TURNS = 16;
+/** The fraction of one request's row limit that a step may read. */
+const STEP_FRACTION = 1 / 4;
+/** The pause between two turns, in which the applier handles other messages. */
 const TURN_PAUSE_MS = 1;
-/** Gateways give up an attempt after four seconds at most, so a later response is of no use. */
-const STEPPED_MS_MAX = 10_000;
-/** The result of a transaction that was put off. The gateway only looks whether there is a `next`. */
-const PUT_OFF: Result = { ok: true, bytes: EMPTY_BYTES, next: Uint8Array.of(0) };
+/** The time limit of a multi-step read. Gateways give up an attempt after four seconds at most, so a later response is of no use. */
+const STEPPED_READ_TIMEOUT_MS = 10_000;
+/** The result of a deferred transaction. The gateway only checks whether there is a `next`, and then sends the transaction again. */
+const DEFERRED_RESULT: Result = { ok: true, bytes: EMPTY_BYTES, next: Uint8Array.of(0) };
 
 /**
  * Answers reads from the applied state. Short ones are answered at once. Long ones take turns, and between two turns short reads are
@@ -85,18 +86,19 @@ const PUT_OFF: Result = { ok: true, bytes: EMPTY_BYTES, next: Uint8Array.of(0) }
  * its beginning.
  */
 export class ReadAnswers {
-  /** Long requests, and the reads in steps. The gateways have put them in a fair order, and each sends only a few at a time. */
-  readonly #turns = new Deque<Asked | SteppedRead>();
-  #stepped = 0;
+  /** The queue of long requests and multi-step reads. The gateways have put them in a fair order, and each sends only a few at a time. */
+  readonly #queue = new Deque<PendingRead | SteppedRead>();
+  #steppedCount = 0;
   /** Reads that begin their steps when another one has ended. */
-  readonly #waiting = new Deque<Asked>();
-  /** What long reads have used in this turn, as a share of the limits for one request. */
-  #spent = 0;
-  /** The other work since the last turn: whether there were short reads, and the entry that was applied then. */
+  readonly #waiting = new Deque<PendingRead>();
+  /** What long reads have used in this turn, as a fraction of the limits for one request. */
+  #spentFraction = 0;
+  /** Whether a short read was served since the last turn. */
   #hasShortReads = false;
-  #indexAtTurn = 0;
-  /** While this is above 0, there was other work in one of the last turns. */
-  #sharedTurns = 0;
+  /** The applied index at the last turn. If it has changed, entries were applied since. */
+  #indexAtLastTurn = 0;
+  /** Counts down the turns since the last short read or applied entry. Above 0, long reads compete with other work. */
+  #contendedTurnsLeft = 0;
   #isScheduled = false;
   #isPaused = false;
   readonly #offers = new JobOffers();
@@ -107,24 +109,24 @@ export class ReadAnswers {
   ) {}
 
   answer(message: ReadMessage): void {
-    const asked = { message, request: decodeReadRequest(message.request) };
-    if (asked.request.length === undefined) {
+    const pending = { message, request: decodeReadRequest(message.request) };
+    if (pending.request.length === undefined) {
       this.#hasShortReads = true;
-      return void this.#answer(asked);
+      return void this.#execute(pending);
     }
     this.#schedule();
-    if (this.#turns.size > 0 || this.#spent >= STEP_PART) this.#turns.push(asked);
-    else this.#spent += this.#answer(asked);
+    if (this.#queue.size > 0 || this.#spentFraction >= STEP_FRACTION) this.#queue.push(pending);
+    else this.#spentFraction += this.#execute(pending);
   }
 
   /** Called before a snapshot replaces the state. Reads in steps start again on the new state. */
   pause(): void {
     this.#isPaused = true;
-    for (const next of this.#turns.drain()) {
+    for (const next of this.#queue.drain()) {
       if ("unfinished" in next) next.unfinished.run[Symbol.dispose]();
-      this.#turns.push("unfinished" in next ? next.asked : next);
+      this.#queue.push("unfinished" in next ? next.asked : next);
     }
-    this.#stepped = 0;
+    this.#steppedCount = 0;
   }
 
   resume(): void {
@@ -132,19 +134,23 @@ export class ReadAnswers {
     this.#schedule();
   }
 
-  /** @returns The share of the limits for one request that it has used. */
-  #answer(asked: Asked): number {
-    const { reads, answerAs, takesLarge = false, length } = asked.request;
-    const to = { answerAs, raftTerm: asked.message.raftTerm };
+  /**
+   * Runs the reads of a request, and reports their results.
+   *
+   * @returns The fraction of the limits for one request that it has used.
+   */
+  #execute(pending: PendingRead): number {
+    const { reads, answerAs, takesLarge = false, length } = pending.request;
+    const context = { answerAs, raftTerm: pending.message.raftTerm };
     const { sliceBytesMax, largeSliceBytesMax, sliceRowsMax } = this.options;
     const bytes = takesLarge ? largeSliceBytesMax : sliceBytesMax;
     // Small slices cost more requests. They are worth it if long reads fill every turn, and other work waits for each.
-    const isCrowded = length === "long" && this.#turns.size > 0 && this.#sharedTurns > 0;
-    const rows = length === "steps" || isCrowded ? this.#stepRows : sliceRowsMax;
+    const isContended = length === "long" && this.#queue.size > 0 && this.#contendedTurnsLeft > 0;
+    const rows = length === "steps" || isContended ? this.#stepRows : sliceRowsMax;
     const budget: RangeBudget = { bytes, rows };
-    const job = { asked, to, index: this.dependencies.state.stateMachine.position.index };
+    const job = { asked: pending, to: context, index: this.dependencies.state.stateMachine.position.index };
     const results: (Result | RangeResult)[] = [];
-    // Each of a few long reads gets rows. Otherwise the last one might be sent again and again without progress.
+    // If the request has only a few long reads, each gets some rows. Otherwise the last one might be sent again and again without progress.
     const rowsMin =
       length === "long" && reads.length <= FEW_READS ? Math.floor(rows / reads.length) : -Infinity;
     let addedRows = 0;
@@ -152,37 +158,37 @@ export class ReadAnswers {
       addedRows += Math.max(0, rowsMin - budget.rows);
       budget.rows = Math.max(budget.rows, rowsMin);
       const result = this.#read(read, job, budget);
-      if (result === undefined) return STEP_PART;
+      if (result === undefined) return STEP_FRACTION;
       results.push(result);
     }
-    this.#tell(job, results);
+    this.#reportResults(job, results);
     return (rows + addedRows - budget.rows) / sliceRowsMax + (bytes - budget.bytes) / sliceBytesMax;
   }
 
   get #stepRows(): number {
-    return Math.ceil(this.options.sliceRowsMax * STEP_PART);
+    return Math.ceil(this.options.sliceRowsMax * STEP_FRACTION);
   }
 
   /** @returns `undefined` for a read that is answered after its steps. It is alone in its request. */
   #read(read: RawRead, job: ReadJob, budget: RangeBudget): Result | RangeResult | undefined {
     try {
       const command = decodeRead(read);
-      // A lookup takes less time than asking for it again, so it is done even if ranges have used all rows.
+      // A single-key lookup is cheaper than a repeated request for it, so it runs even if ranges have used up the row budget.
       if (budget.rows <= 0 && command.kind === "slice" && isSingleKey(command.request)) budget.rows = 1;
       const { stateMachine } = this.dependencies.state;
       const { reads, length, inParts } = job.asked.request;
       const isUnread = inParts === true && command.kind === "slice";
       const outcome = isUnread
         ? stateMachine.read({ ...command, kind: "unread" }, budget)
-        : (this.#offered(command, read.bytes, budget) ?? stateMachine.read(command, budget));
+        : (this.#readOfferedJobs(command, read.bytes, budget) ?? stateMachine.read(command, budget));
       if (!("run" in outcome)) return this.dependencies.encoder.read(outcome, job.to);
-      if (reads.length === 1 && length !== "long") return this.#begin({ ...job, unfinished: outcome });
+      if (reads.length === 1 && length !== "long") return this.#startSteppedRead({ ...job, unfinished: outcome });
       // The other reads must not wait for this one. It gets an empty response, and the gateway asks again.
       outcome.run[Symbol.dispose]();
       if (outcome.kind === "sorted-range") return this.#read(read, job, { bytes: 0, rows: 0 });
       // A transaction of single keys comes as a short read, and for those the gateway doesn't ask again.
       return length === "long"
-        ? PUT_OFF
+        ? DEFERRED_RESULT
         : this.#read(read, job, { bytes: this.options.sliceBytesMax, rows: Infinity });
     } catch (error) {
       const isMalformed = error instanceof DecodeError;
@@ -193,20 +199,20 @@ export class ReadAnswers {
     }
   }
 
-  #offered(command: ReadCommand, bytes: Uint8Array, budget: RangeBudget): ReadOutcome | undefined {
+  #readOfferedJobs(command: ReadCommand, bytes: Uint8Array, budget: RangeBudget): ReadOutcome | undefined {
     if (command.kind !== "slice") return undefined;
     const { state, clock } = this.dependencies;
-    const asked = offerRequestOf(bytes);
+    const offerRequest = offerRequestOf(bytes);
     return (
-      asked && this.#offers.answer(command, asked, { store: state.stateMachine, budget, now: clock.now() })
+      offerRequest && this.#offers.answer(command, offerRequest, { store: state.stateMachine, budget, now: clock.now() })
     );
   }
 
-  #begin(read: SteppedRead): undefined {
-    read.asked.deadline ??= this.dependencies.clock.now() + STEPPED_MS_MAX;
-    if (this.#stepped < STEPPED_MAX) {
-      this.#stepped += 1;
-      this.#turns.push(read);
+  #startSteppedRead(read: SteppedRead): undefined {
+    read.asked.deadline ??= this.dependencies.clock.now() + STEPPED_READ_TIMEOUT_MS;
+    if (this.#steppedCount < STEPPED_READS_MAX) {
+      this.#steppedCount += 1;
+      this.#queue.push(read);
       this.#schedule();
       return;
     }
@@ -217,27 +223,27 @@ export class ReadAnswers {
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    this.dependencies.clock.setTimer(TURN_PAUSE_MS, () => this.#turn());
+    this.dependencies.clock.setTimer(TURN_PAUSE_MS, () => this.#runTurn());
   }
 
-  #turn(): void {
+  #runTurn(): void {
     this.#isScheduled = false;
-    this.#spent = 0;
+    this.#spentFraction = 0;
     if (this.#isPaused) return;
     const { index } = this.dependencies.state.stateMachine.position;
-    this.#sharedTurns =
-      this.#hasShortReads || index !== this.#indexAtTurn ? SHARED_TURNS : this.#sharedTurns - 1;
+    this.#contendedTurnsLeft =
+      this.#hasShortReads || index !== this.#indexAtLastTurn ? CONTENDED_TURNS : this.#contendedTurnsLeft - 1;
     this.#hasShortReads = false;
-    this.#indexAtTurn = index;
-    if (this.#stepped < STEPPED_MAX && this.#waiting.size > 0) this.#turns.push(this.#waiting.shift()!);
-    if (this.#turns.size === 0) return;
-    // The pause runs during the work, so that a client alone doesn't wait for it.
+    this.#indexAtLastTurn = index;
+    if (this.#steppedCount < STEPPED_READS_MAX && this.#waiting.size > 0) this.#queue.push(this.#waiting.shift()!);
+    if (this.#queue.size === 0) return;
+    // Start the timer before the work, so that the pause overlaps it and a single client isn't slowed down.
     this.#schedule();
-    while (this.#spent < STEP_PART) {
-      const next = this.#turns.shift();
+    while (this.#spentFraction < STEP_FRACTION) {
+      const next = this.#queue.shift();
       if (next === undefined) return;
       try {
-        this.#spent += "unfinished" in next ? this.#step(next) : this.#answer(next);
+        this.#spentFraction += "unfinished" in next ? this.#step(next) : this.#execute(next);
       } catch (error) {
         answerFailed(this.dependencies.reports, "a read request", error); // the gateway asks again
       }
@@ -246,35 +252,35 @@ export class ReadAnswers {
 
   #step(read: SteppedRead): number {
     const isLate = this.dependencies.clock.now() >= read.asked.deadline!;
-    const result = isLate ? TOO_LATE : this.#resultOfStep(read);
-    if (result === undefined) this.#turns.push(read);
+    const result = isLate ? TOO_LATE : this.#runStep(read);
+    if (result === undefined) this.#queue.push(read);
     else {
       read.unfinished.run[Symbol.dispose]();
-      this.#stepped -= 1;
-      this.#tell(read, [result]);
+      this.#steppedCount -= 1;
+      this.#reportResults(read, [result]);
     }
-    return STEP_PART;
+    return STEP_FRACTION;
   }
 
-  #resultOfStep({ unfinished, to }: SteppedRead): Result | RangeResult | undefined {
+  #runStep({ unfinished, to }: SteppedRead): Result | RangeResult | undefined {
     const { kind, run } = unfinished;
     try {
-      const found = run.step({ bytes: this.options.sliceBytesMax, rows: this.#stepRows });
-      if (found === undefined) return undefined;
-      if ("error" in found) return { ok: false, failure: failureOf(found.error) };
-      const { response } = found;
+      const stepResult = run.step({ bytes: this.options.sliceBytesMax, rows: this.#stepRows });
+      if (stepResult === undefined) return undefined;
+      if ("error" in stepResult) return { ok: false, failure: failureOf(stepResult.error) };
+      const { response } = stepResult;
       return this.dependencies.encoder.read(
         "kvs" in response ? { ok: true, kind: "range", response } : { ok: true, kind: "txn", response },
         to,
       );
     } catch (error) {
-      const what = kind === "long-txn" ? "a txn" : "a sorted range";
-      const detail = answerFailed(this.dependencies.reports, what, error);
+      const description = kind === "long-txn" ? "a txn" : "a sorted range";
+      const detail = answerFailed(this.dependencies.reports, description, error);
       return internalFailure(detail);
     }
   }
 
-  #tell({ asked, index }: ReadJob, results: readonly (Result | RangeResult)[]): void {
+  #reportResults({ asked, index }: ReadJob, results: readonly (Result | RangeResult)[]): void {
     const bytes = encodeReadResults(results, this.dependencies.memory?.take);
     this.dependencies.reports.tell({ kind: "read-answer", id: asked.message.id, bytes, index });
     this.dependencies.cache?.tidy();

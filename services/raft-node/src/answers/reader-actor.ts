@@ -24,7 +24,7 @@ export interface ReaderDependencies {
 
 /** A read starts again if entries were applied meanwhile. After this many attempts the applier is clearly not stuck. */
 const ATTEMPTS_MAX = 3;
-/** The reader keeps nothing from one read to the next. */
+/** The reader's state machine has no cache, because it is created again for each read. */
 const WITHOUT_CACHE = { cacheBytesMax: 0, storedBytes: 0 };
 
 /**
@@ -59,19 +59,18 @@ export class ReaderActor implements Actor<ReaderMessage> {
       const stateMachine = new StateMachine(WITHOUT_CACHE, { view });
       const { index } = stateMachine.position;
       if (index < message.minIndex) return undefined;
-      // Leases have no history, so they can't be read as of before the steps of an entry.
+      // Leases have no history, so they can't be read while an entry that takes several steps is partly applied.
       if (stateMachine.isUnfinished && readsLeases) return undefined;
       const reports: (ReaderReport | AnswerFailedReport)[] = [];
-      const answers = new ReadAnswers(this.options, {
+      const executor = new ReadAnswers(this.options, {
         state: { stateMachine },
         encoder: this.#encoder,
         reports: { tell: (report) => void reports.push(report) },
         clock: this.dependencies.clock,
       });
-      answers.answer(message);
-      answers.pause(); // the applier answers a sorted range that takes several steps
-      // The engine shows the newest version of each row. The rows are consistent only if nothing was applied meanwhile.
-      // The mark is read before the position, because the batch that removes the mark also changes the position.
+      executor.answer(message);
+      executor.pause(); // the applier answers a sorted range that takes several steps
+      // The engine shows the newest version of each row, so the rows are consistent only if nothing was applied meanwhile. The marker of an unfinished entry is read before the position, because the batch that removes the marker also changes the position.
       if (isUnfinished(view) !== stateMachine.isUnfinished || loadPosition(view).index !== index) continue;
       const [report] = reports;
       return report?.kind === "read-answer" ? report : undefined;

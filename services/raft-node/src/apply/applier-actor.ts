@@ -2,8 +2,8 @@ import { type Actor, type ActorRef, assertNever, type Clock, pushAll } from "@qu
 import type { Entry, LogIndex, MemberId } from "@quorate/raft";
 import type { ApplyResult, CommandOutcome, CommittedEntry, StateColumn } from "@quorate/state-machine";
 import type { KeyValueBatch } from "@quorate/storage";
+import { contained } from "@quorate/telemetry";
 import { encodeReadResults, ResponseEncoder, type Result } from "@quorate/wire";
-import { contained } from "@quorate/service";
 import { answerFailed } from "../answers/answer-failure";
 import type { ApplyCrashes } from "./apply-crashes";
 import { EntryApplier, type Applied, type ApplyMemory } from "./entry-applier";
@@ -26,7 +26,7 @@ import type { Answer, ApplierMessage, ApplierReport, ApplyMessage } from "../mes
 import { internalFailure } from "../messages/node-answers";
 
 export interface ApplierOptions extends ReadAnswersOptions, PartEncoderOptions, ApplyMemory {
-  /** See `MemoryBudget`. */
+  /** The most bytes that the pool of response buffers keeps. See `MemoryBudget`. */
   readonly keptAnswerBytes?: number;
   readonly clusterId: bigint;
   readonly memberId: MemberId;
@@ -34,7 +34,7 @@ export interface ApplierOptions extends ReadAnswersOptions, PartEncoderOptions, 
   /** The applied state is synced after this many entries, or bytes of entries. The log may then drop the entries. */
   readonly syncEntries: number;
   readonly syncBytes: number;
-  /** Every row is read once within this many milliseconds. `undefined`: rows are read only when needed. */
+  /** The scrub reads every row once within this many milliseconds, to detect corruption. `undefined` turns it off. */
   readonly scrubIntervalMs?: number | undefined;
   /** See {@link EntryApplierOptions.voidEntry}. */
   readonly voidEntry?: number | undefined;
@@ -49,19 +49,19 @@ export interface ApplierDependencies {
   readonly crashes: ApplyCrashes;
   readonly reports: ActorRef<ApplierReport>;
   readonly clock: Clock;
-  /** The same that `snapshots` has. */
+  /** Paces background work. It must be the instance that `snapshots` uses. */
   readonly background: BackgroundPace;
-  /** Default: nobody reads the measurements. */
+  /** Collects this thread's metrics. Default: meters that nobody reads. */
   readonly meters?: ThreadMeters;
-  /** See `EntryApplierDependencies`. */
+  /** Called after a write to the state. See `EntryApplierDependencies`. */
   readonly written?: () => void;
-  /** See `CacheKeeperDependencies`. */
+  /** The memory that is available for the cache. See `CacheSizerDependencies`. */
   readonly cacheRoom?: CacheRoom | undefined;
 }
 
 type ReadMessage = Extract<ApplierMessage, { kind: "read" | "lease-list" | "lease-keys" }>;
 
-/** How often the engine is asked for its size on disk. It is a property call, and nothing needs a newer value. */
+/** How often the engine is asked for its size on disk. That takes a RocksDB property call, and nothing needs a newer value. */
 const DATABASE_SIZE_EVERY_MS = 1000;
 
 /**
@@ -71,18 +71,18 @@ const DATABASE_SIZE_EVERY_MS = 1000;
 export class ApplierActor implements Actor<ApplierMessage>, Disposable {
   private readonly dependencies: Required<Omit<ApplierDependencies, "cacheRoom">>;
   readonly #entries: EntryApplier;
-  /** Used for syncs. */
-  #batch: KeyValueBatch<StateColumn>;
-  readonly #answerEncoder: AnswerEncoder;
+  /** The batch with which `#sync` writes the position. */
+  #syncBatch: KeyValueBatch<StateColumn>;
+  readonly #resultEncoder: AnswerEncoder;
   readonly #parts: PartEncoder;
-  #applies: ApplyMessage[] = [];
-  #reads: ReadMessage[] = [];
+  #pendingApplies: ApplyMessage[] = [];
+  #pendingReads: ReadMessage[] = [];
   readonly #feed: FeedSource;
-  readonly #kept: KeptHistory;
+  readonly #retainedHistory: KeptHistory;
   readonly #background: BackgroundWork;
   readonly #cache: CacheKeeper;
-  readonly #memory: AnswerMemory;
-  readonly #readAnswers: ReadAnswers;
+  readonly #bufferPool: AnswerMemory;
+  readonly #readExecutor: ReadAnswers;
   readonly #scrub: Scrub | undefined;
   #unsyncedEntries = 0;
   #unsyncedBytes = 0;
@@ -91,7 +91,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
 
   constructor(
     private readonly options: ApplierOptions,
-    given: ApplierDependencies,
+    dependencies: ApplierDependencies,
   ) {
     const {
       state,
@@ -100,18 +100,18 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       background,
       meters = new ThreadMeters(),
       written = () => undefined,
-    } = given;
-    this.dependencies = { ...given, meters, written };
-    const applied = (batch: Applied): void => this.#applied(batch);
+    } = dependencies;
+    this.dependencies = { ...dependencies, meters, written };
+    const applied = (batch: Applied): void => this.#onBatchApplied(batch);
     const unsentAnswerBytes = (): number => this.#parts.heldBytes;
     this.#entries = new EntryApplier(options, { ...this.dependencies, applied, unsentAnswerBytes });
-    this.#batch = state.store.batch();
+    this.#syncBatch = state.store.batch();
     const encoder = new ResponseEncoder(options);
     this.#parts = new PartEncoder(options, { state, reports, clock });
-    this.#answerEncoder = new AnswerEncoder(encoder, this.#parts);
-    const kept = new KeptHistory(clock);
-    this.#kept = kept;
-    this.#feed = new FeedSource({ state, reports, kept });
+    this.#resultEncoder = new AnswerEncoder(encoder, this.#parts);
+    const retainedHistory = new KeptHistory(clock);
+    this.#retainedHistory = retainedHistory;
+    this.#feed = new FeedSource({ state, reports, kept: retainedHistory });
     this.#background = new BackgroundWork(options.background, {
       state,
       reports,
@@ -119,17 +119,17 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       background,
       meters,
       encoder,
-      kept,
+      kept: retainedHistory,
       answers: this.#parts,
     });
-    this.#cache = new CacheKeeper(given);
-    this.#memory = new AnswerMemory({ clock }, options.keptAnswerBytes);
-    this.#readAnswers = new ReadAnswers(options, {
+    this.#cache = new CacheKeeper(dependencies);
+    this.#bufferPool = new AnswerMemory({ clock }, options.keptAnswerBytes);
+    this.#readExecutor = new ReadAnswers(options, {
       state,
       reports,
       clock,
-      encoder: this.#answerEncoder,
-      memory: this.#memory,
+      encoder: this.#resultEncoder,
+      memory: this.#bufferPool,
       cache: this.#cache,
     });
     if (options.scrubIntervalMs === undefined) return;
@@ -149,24 +149,24 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     switch (message.kind) {
       case "apply":
         background.requested(message.entries.length);
-        this.#applies.push(message);
+        this.#pendingApplies.push(message);
         return;
       case "read":
       case "lease-list":
       case "lease-keys":
         background.requested();
-        this.#reads.push(message);
+        this.#pendingReads.push(message);
         return;
       case "answer-parts":
         background.requested();
         return this.#parts.ask(message);
       case "memory":
-        return this.#memory.giveBack(message.memory);
+        return this.#bufferPool.giveBack(message.memory);
       case "feed":
         this.#feed.mode = message.mode;
         return;
       case "keep-history":
-        this.#kept.neededFrom = message.from;
+        this.#retainedHistory.neededFrom = message.from;
         return;
       case "history":
         background.requested();
@@ -176,9 +176,9 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
         this.#background.ask(message);
         return;
       case "snapshot-install":
-        this.#applies = []; // the snapshot includes these entries
+        this.#pendingApplies = []; // the snapshot includes these entries
         this.#pause();
-        return this.dependencies.snapshots.receive(message, () => this.#installed());
+        return this.dependencies.snapshots.receive(message, () => this.#onSnapshotInstalled());
       case "snapshot-open":
       case "snapshot-close":
       case "snapshot-read":
@@ -187,7 +187,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
       case "snapshot-discard":
       case "backup-read":
       case "backup-close":
-        return this.dependencies.snapshots.receive(message, () => this.#installed());
+        return this.dependencies.snapshots.receive(message, () => this.#onSnapshotInstalled());
       default:
         assertNever(message);
     }
@@ -202,60 +202,60 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     this.#parts.pause();
     this.#background.pause();
     this.#cache.pause();
-    this.#readAnswers.pause();
+    this.#readExecutor.pause();
     this.#scrub?.pause();
   }
 
   turnEnded(): void {
     if (this.dependencies.snapshots.installing) return;
-    if (this.#applies.length > 0) this.#apply();
-    if (this.#reads.length > 0) this.#answerReads();
-    this.#answerHistories();
+    if (this.#pendingApplies.length > 0) this.#apply();
+    if (this.#pendingReads.length > 0) this.#serveReads();
+    this.#serveHistoryRequest();
   }
 
   /**
    * Called after a snapshot has replaced the state. Waiting messages are handled in a new turn, because opening the
    * state may have taken long.
    */
-  #installed(): void {
+  #onSnapshotInstalled(): void {
     this.#entries.stateReplaced();
-    this.#kept.clear();
-    this.#batch = this.dependencies.state.store.batch();
+    this.#retainedHistory.clear();
+    this.#syncBatch = this.dependencies.state.store.batch();
     this.#unsyncedEntries = 0;
     this.#unsyncedBytes = 0;
     this.#parts.resume();
     this.#background.resume();
     this.#cache.resume();
-    this.#readAnswers.resume();
+    this.#readExecutor.resume();
     this.#scrub?.resume();
     this.dependencies.clock.setTimer(0, () => this.turnEnded());
   }
 
   #apply(): void {
-    const messages = this.#applies;
-    this.#applies = [];
+    const messages = this.#pendingApplies;
+    this.#pendingApplies = [];
     this.#entries.apply(messages);
   }
 
-  #applied({ messages, entries, result, before }: Applied): void {
+  #onBatchApplied({ messages, entries, result, before }: Applied): void {
     const { reports } = this.dependencies;
     const { stateMachine } = this.dependencies.state;
     this.#background.applied();
-    const answers = this.#answers(messages, entries, result);
-    const told: ApplierReport[] = [];
+    const answers = this.#encodeResponses(messages, entries, result);
+    const pendingReports: ApplierReport[] = [];
     // The responses go first because clients wait for them. Encoding the events for the feed may take a while.
     if (answers.length > 0 && this.#feed.hasEvents) reports.tell({ kind: "answers", answers });
-    else if (answers.length > 0) told.push({ kind: "answers", answers });
+    else if (answers.length > 0) pendingReports.push({ kind: "answers", answers });
     const traces = contained("tracing", () => revisionTraces(messages, result.outcomes, before.revision));
-    pushAll(told, this.#feed.batch(before, result, messages.at(-1)!.raftTerm, traces));
+    pushAll(pendingReports, this.#feed.batch(before, result, messages.at(-1)!.raftTerm, traces));
     const { position, condition } = stateMachine;
-    this.#kept.applied(before.compactRevision, position.compactRevision);
+    this.#retainedHistory.applied(before.compactRevision, position.compactRevision);
     const { leases, effectHashes } = result;
     // Raft must learn of each configuration entry, also of a void one.
-    const isAboutMembers = messages.some((message) =>
+    const hasConfigurationEntry = messages.some((message) =>
       message.entries.some(({ type }) => type === "configuration"),
     );
-    const membership = isAboutMembers ? stateMachine.membership : result.membership;
+    const membership = hasConfigurationEntry ? stateMachine.membership : result.membership;
     const databaseBytes = this.#sizeOnDisk();
     this.#unsyncedEntries += entries.length;
     for (const { entries: applied } of messages)
@@ -264,8 +264,8 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     const isSyncing = this.#unsyncedEntries >= syncEntries || this.#unsyncedBytes >= syncBytes;
     const state = { position, databaseBytes, condition, leases, effectHashes, isSyncing };
     const report = { kind: "applied", ...state } as const;
-    told.push(membership === undefined ? report : { ...report, membership });
-    reports.tell(told.length === 1 ? told[0]! : { kind: "together", reports: told });
+    pendingReports.push(membership === undefined ? report : { ...report, membership });
+    reports.tell(pendingReports.length === 1 ? pendingReports[0]! : { kind: "together", reports: pendingReports });
     if (isSyncing) this.#sync();
   }
 
@@ -275,9 +275,9 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
    */
   #sync(): void {
     const { state, reports, clock, meters } = this.dependencies;
-    state.stateMachine.storePosition(this.#batch);
+    state.stateMachine.storePosition(this.#syncBatch);
     const startedAt = clock.now();
-    this.#batch.write({ sync: true });
+    this.#syncBatch.write({ sync: true });
     meters.committed(clock.now() - startedAt);
     this.#unsyncedEntries = 0;
     this.#unsyncedBytes = 0;
@@ -286,43 +286,43 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     reports.tell({ kind: "applied-durably", index: index as LogIndex });
   }
 
-  /** Answers one request per turn, so that entries and reads wait for at most one. */
-  #answerHistories(): void {
+  /** Answers one history request per turn, so that entries and reads wait for at most one. */
+  #serveHistoryRequest(): void {
     if (this.#feed.answerNext()) this.dependencies.clock.setTimer(0, () => this.turnEnded());
   }
 
-  #answers(
+  #encodeResponses(
     messages: readonly ApplyMessage[],
     entries: readonly CommittedEntry[],
     { outcomes, costs }: ApplyResult,
   ): Answer[] {
-    const now: Answer[] = [];
-    let at = 0;
+    const responses: Answer[] = [];
+    let entryOffset = 0;
     for (const message of messages) {
-      const answered = new Map(message.answered.map((pending) => [pending.index, pending]));
+      const pendingByIndex = new Map(message.answered.map((pending) => [pending.index, pending]));
       for (const entry of message.entries) {
-        const { commands } = entries[at]!;
+        const { commands } = entries[entryOffset]!;
         if (commands.some((command) => command.kind === "compact")) this.#background.compact();
-        const pending = answered.get(entry.index);
+        const pending = pendingByIndex.get(entry.index);
         if (pending !== undefined) {
-          const to = { answerAs: pending.answerAs, raftTerm: message.raftTerm };
-          now.push(this.#answer(to, entry, outcomes[at]!, costs));
+          const context = { answerAs: pending.answerAs, raftTerm: message.raftTerm };
+          responses.push(this.#encodeResponse(context, entry, outcomes[entryOffset]!, costs));
         }
-        at += 1;
+        entryOffset += 1;
       }
     }
-    return now;
+    return responses;
   }
 
-  #answer(
-    to: AnswerFor,
+  #encodeResponse(
+    context: AnswerFor,
     { index, term }: Entry,
     outcomes: readonly CommandOutcome[],
     costs: ApplyResult["costs"],
   ): Answer {
     const results = outcomes.map((outcome): Result => {
       try {
-        const result = this.#answerEncoder.outcome(outcome, to);
+        const result = this.#resultEncoder.outcome(outcome, context);
         const cost = costs?.get(outcome);
         return cost === undefined ? result : { ...result, cost };
       } catch (error) {
@@ -333,21 +333,21 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     return { index, term, bytes: encodeReadResults(results, Buffer.allocUnsafe) };
   }
 
-  #answerReads(): void {
+  #serveReads(): void {
     const applied = this.dependencies.state.stateMachine.position.index;
     const waiting: ReadMessage[] = [];
-    for (const read of this.#reads) {
+    for (const read of this.#pendingReads) {
       if (read.minIndex > applied) waiting.push(read);
       else this.#tryRead(read);
     }
-    this.#reads = waiting;
+    this.#pendingReads = waiting;
   }
 
   #read(message: ReadMessage): void {
     const { state, reports } = this.dependencies;
     switch (message.kind) {
       case "read":
-        return this.#readAnswers.answer(message);
+        return this.#readExecutor.answer(message);
       case "lease-list":
         return reports.tell({ kind: "lease-list", term: message.term, leases: state.stateMachine.leases() });
       case "lease-keys": {
@@ -359,7 +359,7 @@ export class ApplierActor implements Actor<ApplierMessage>, Disposable {
     }
   }
 
-  /** An exception ends only this response, unless this member must not go on. */
+  /** Serves a read. An exception fails only this request, unless it is fatal for the member. */
   #tryRead(message: ReadMessage): void {
     try {
       this.#read(message);

@@ -19,8 +19,9 @@ import { KeyCounting } from "./key-counting";
 import { answerWith, internalFailure, refusal, TOO_LATE } from "../messages/node-answers";
 
 export interface BackgroundWorkOptions {
-  /** Limit of one step in rows of ordinary size, and the rest after a step while the member has clients, in milliseconds. */
+  /** The most work in one step, in rows of ordinary size. */
   readonly stepWork: number;
+  /** The pause after a step while the member has clients. */
   readonly stepPauseMs: number;
   /** Default: a compaction works at full speed. */
   readonly pace?: CompactionPaceOptions | undefined;
@@ -33,7 +34,7 @@ export interface BackgroundWorkDependencies {
   /** Read again at each step, because a snapshot replaces the store and the state machine. */
   readonly state: Pick<AppliedState, "store" | "stateMachine" | "reload" | "queues">;
   readonly encoder: ResponseEncoder;
-  /** Default: no history is kept. */
+  /** The history that is retained for fan-outs, which compaction must not delete yet. Default: none. */
   readonly kept?: Pick<KeptHistory, "compactRevision">;
   /** The large responses that still read history. Default: there are none. */
   readonly answers?: { readonly neededRevision: number };
@@ -45,10 +46,10 @@ export interface BackgroundWorkDependencies {
 
 type MaintenanceMessage = Extract<ApplierMessage, { kind: "maintenance" }>;
 
-/** Hashes that may wait for the running one. Further ones are refused as overloaded. */
-const HASHES_MAX = 8;
+/** How many hash requests may wait behind the running one. Further ones are refused as overloaded. */
+const QUEUED_HASHES_MAX = 8;
 /** A step of a paced compaction does this share of a usual step's work. */
-const PACED_WORK = 0.25;
+const PACED_WORK_FRACTION = 0.25;
 
 interface HashJob {
   readonly message: MaintenanceMessage & {
@@ -64,7 +65,7 @@ interface RunningHash {
   readonly encode: (hash: number) => Uint8Array;
 }
 
-interface Waiter {
+interface CompactionWaiter {
   readonly id: number;
   readonly revision: Revision;
   /** Ends the wait, even if this member never compacts. */
@@ -79,15 +80,15 @@ interface Waiter {
  * After a restart an interrupted compaction goes on. Interrupted hashes are lost.
  */
 export class BackgroundWork {
-  #compacting: boolean;
-  /** The compaction waits for readers of the history. Nothing tells when they are done. */
-  #isHeldUp = false;
-  readonly #hashes: HashJob[] = [];
-  #hash: RunningHash | undefined;
-  readonly #waiters = new Set<Waiter>();
-  #next: { readonly timer: Timer; readonly at: number } | undefined;
+  #isCompacting: boolean;
+  /** True while the compaction is blocked by readers of old revisions. They send no signal when they are done, so it polls. */
+  #isCompactionBlocked = false;
+  readonly #hashQueue: HashJob[] = [];
+  #runningHash: RunningHash | undefined;
+  readonly #waiters = new Set<CompactionWaiter>();
+  #nextTurn: { readonly timer: Timer; readonly at: number } | undefined;
   readonly #pace: CompactionPace | undefined;
-  #hashNext = false;
+  #isHashTurn = false;
   #isPaused = false;
   readonly #keyCounting: KeyCounting;
   readonly #usage: UsageQueries;
@@ -104,7 +105,7 @@ export class BackgroundWork {
       clock,
       failed: (error) => answerFailed(reports, "the size of a prefix", error),
     });
-    this.#compacting = true; // the first step finds out whether a compaction was interrupted
+    this.#isCompacting = true; // the first step finds out whether a compaction was interrupted
     this.#schedule();
   }
 
@@ -116,8 +117,8 @@ export class BackgroundWork {
 
   /** Called after a logical compaction of the store. */
   compact(): void {
-    if (!this.#compacting) this.#pace?.begin(this.dependencies.clock.now());
-    this.#compacting = true;
+    if (!this.#isCompacting) this.#pace?.begin(this.dependencies.clock.now());
+    this.#isCompacting = true;
     this.#schedule();
   }
 
@@ -125,10 +126,10 @@ export class BackgroundWork {
   pause(): void {
     this.#isPaused = true;
     this.#keyCounting.pause();
-    if (this.#hash === undefined) return;
-    this.#hash.run[Symbol.dispose]();
-    this.#hashes.unshift(this.#hash.job);
-    this.#hash = undefined;
+    if (this.#runningHash === undefined) return;
+    this.#runningHash.run[Symbol.dispose]();
+    this.#hashQueue.unshift(this.#runningHash.job);
+    this.#runningHash = undefined;
   }
 
   /** Called once a state is open again, the same or another one. */
@@ -148,7 +149,7 @@ export class BackgroundWork {
           this.#waiters.delete(waiter);
           this.#answer(id, TOO_LATE);
         });
-        const waiter: Waiter = { id, revision: query.revision, timeout };
+        const waiter: CompactionWaiter = { id, revision: query.revision, timeout };
         this.#waiters.add(waiter);
         this.#answerWaiters();
         return this.#schedule();
@@ -156,8 +157,8 @@ export class BackgroundWork {
       case "hash":
       case "hash-kv":
       case "hash-state":
-        if (this.#hashes.length >= HASHES_MAX) return this.#refuse(message);
-        this.#hashes.push({ message: { ...message, query }, deadline });
+        if (this.#hashQueue.length >= QUEUED_HASHES_MAX) return this.#refuse(message);
+        this.#hashQueue.push({ message: { ...message, query }, deadline });
         return this.#schedule();
       case "usage": {
         const isAdded = this.#usage.add({ ...query, deadline, answer: (result) => this.#answer(id, result) });
@@ -170,7 +171,7 @@ export class BackgroundWork {
     }
   }
 
-  /** Until all keys are counted, the names are incomplete, and one count could read any number of keys. */
+  /** Counts the jobs of each queue. It refuses until all keys are counted, because until then the list of queue names is incomplete, and one count could read any number of keys. */
   #countQueues(message: MaintenanceMessage): void {
     const { state, reports } = this.dependencies;
     if (this.#isPaused || state.stateMachine.keyCount === undefined || state.stateMachine.isUnfinished)
@@ -189,42 +190,42 @@ export class BackgroundWork {
     const { clock, background } = this.dependencies;
     const delayMs = Math.max(waitMs, background.restMs);
     const at = clock.now() + delayMs;
-    if (this.#next !== undefined && this.#next.at <= at) return;
-    this.#next?.timer.cancel();
-    this.#next = { at, timer: background.afterRest(() => this.#turn(), delayMs) };
+    if (this.#nextTurn !== undefined && this.#nextTurn.at <= at) return;
+    this.#nextTurn?.timer.cancel();
+    this.#nextTurn = { at, timer: background.afterRest(() => this.#runTurn(), delayMs) };
   }
 
-  #turn(): void {
-    this.#next = undefined;
+  #runTurn(): void {
+    this.#nextTurn = undefined;
     if (this.#isPaused) return;
     const { stepWork, stepPauseMs } = this.options;
     const waitMs = this.#compactionWaitMs();
-    const compacts = this.#compacting && (waitMs ?? 0) === 0;
-    if (this.#isHashing && (this.#hashNext || !compacts)) this.#tryHashStep();
-    else if (compacts)
-      this.#tryCompactionStep(waitMs === undefined ? stepWork : Math.ceil(stepWork * PACED_WORK));
-    this.#hashNext = !this.#hashNext;
+    const shouldCompact = this.#isCompacting && (waitMs ?? 0) === 0;
+    if (this.#isHashing && (this.#isHashTurn || !shouldCompact)) this.#tryHashStep();
+    else if (shouldCompact)
+      this.#tryCompactionStep(waitMs === undefined ? stepWork : Math.ceil(stepWork * PACED_WORK_FRACTION));
+    this.#isHashTurn = !this.#isHashTurn;
     this.#usage.step(stepWork);
-    if (this.#isHashing && !this.#compacting && this.#usage.isIdle)
+    if (this.#isHashing && !this.#isCompacting && this.#usage.isIdle)
       this.#schedule(this.dependencies.background.takeBulkRestMs());
     else if (this.#isHashing || !this.#usage.isIdle) this.#schedule();
-    else if (this.#compacting)
-      this.#schedule(Math.max(this.#compactionWaitMs() ?? 0, this.#isHeldUp ? stepPauseMs : 0));
+    else if (this.#isCompacting)
+      this.#schedule(Math.max(this.#compactionWaitMs() ?? 0, this.#isCompactionBlocked ? stepPauseMs : 0));
   }
 
   get #isHashing(): boolean {
-    return this.#hash !== undefined || this.#hashes.length > 0;
+    return this.#runningHash !== undefined || this.#hashQueue.length > 0;
   }
 
   /** See `CompactionPace.waitMs`. */
   #compactionWaitMs(): number | undefined {
     const { clock, state } = this.dependencies;
-    if (!this.#compacting || this.#waiters.size > 0) return undefined;
+    if (!this.#isCompacting || this.#waiters.size > 0) return undefined;
     return this.#pace?.waitMs(clock.now(), state.stateMachine.condition);
   }
 
   #tryHashStep(): void {
-    const job = this.#hash?.job ?? this.#hashes.shift()!;
+    const job = this.#runningHash?.job ?? this.#hashQueue.shift()!;
     try {
       this.#hashStep(job);
     } catch (error) {
@@ -242,7 +243,7 @@ export class BackgroundWork {
       this.#pace?.stepped(startedAt, clock.now());
     } catch (error) {
       answerFailed(this.dependencies.reports, "a step of compaction", error);
-      this.#compacting = false;
+      this.#isCompacting = false;
       this.dependencies.state.reload(); // the step has updated counters in memory, but not in the store
     }
   }
@@ -256,10 +257,10 @@ export class BackgroundWork {
       kept?.compactRevision ?? compactRevision,
       answers?.neededRevision ?? Infinity,
     ) as Revision;
-    this.#isHeldUp = before >= upTo && upTo < compactRevision;
-    if (this.#isHeldUp) return;
+    this.#isCompactionBlocked = before >= upTo && upTo < compactRevision;
+    if (this.#isCompactionBlocked) return;
     const batch = store.batch();
-    this.#compacting = stateMachine.compactStep(batch, work, upTo) || upTo < compactRevision;
+    this.#isCompacting = stateMachine.compactStep(batch, work, upTo) || upTo < compactRevision;
     // A client that waits for the compaction must get its response only when the result is durable, as in etcd.
     const isAwaited = stateMachine.physicallyCompacted > before && this.#waiters.size > 0;
     if (batch.size > 0) {
@@ -281,9 +282,9 @@ export class BackgroundWork {
   }
 
   #hashStep(job: HashJob): void {
-    this.#hash ??= this.#beginHash(job);
-    if (this.#hash === undefined) return;
-    const { run, encode } = this.#hash;
+    this.#runningHash ??= this.#beginHash(job);
+    if (this.#runningHash === undefined) return;
+    const { run, encode } = this.#runningHash;
     const isLate = this.dependencies.clock.now() >= job.deadline;
     const hash = isLate ? undefined : run.step(this.options.stepWork);
     if (hash === undefined && !isLate) return;
@@ -291,8 +292,8 @@ export class BackgroundWork {
   }
 
   #endHash(job: HashJob, result: Result): void {
-    this.#hash?.run[Symbol.dispose]();
-    this.#hash = undefined;
+    this.#runningHash?.run[Symbol.dispose]();
+    this.#runningHash = undefined;
     this.#answer(job.message.id, result);
   }
 
@@ -306,13 +307,13 @@ export class BackgroundWork {
       const run = stateMachine.hash();
       return { run, job, encode: (hash) => encoder.hash({ revision, hash }, raftTerm) };
     }
-    const begun =
+    const started =
       query.kind === "hash-kv" ? stateMachine.hashKv(query.revision) : stateMachine.hashState(query.revision);
-    if (!begun.ok) {
-      this.#answer(id, { ok: false, failure: failureOf(begun.error) });
+    if (!started.ok) {
+      this.#answer(id, { ok: false, failure: failureOf(started.error) });
       return undefined;
     }
-    const { run, upTo, at } = begun;
+    const { run, upTo, at } = started;
     const { revision, compactRevision } = at;
     const encode = (hash: number): Uint8Array =>
       encoder.hashKv({ revision, hash, compactRevision, upTo }, raftTerm);

@@ -16,8 +16,8 @@ const BOOT_JSON = { format: 1, schema: z.object({ boot: z.string(), mayHaveAppli
 export function mayHaveAppliedUpTo(directory: string, logEnd: number): number {
   const path = join(directory, BOOT_FILE);
   const boot = bootId() ?? "";
-  const mark = readJsonFileIfWhole(path, BOOT_JSON);
-  if (boot !== "" && mark?.boot === boot) return mark.mayHaveAppliedUpTo;
+  const marker = readJsonFileIfWhole(path, BOOT_JSON);
+  if (boot !== "" && marker?.boot === boot) return marker.mayHaveAppliedUpTo;
   writeJsonFile(path, BOOT_JSON, { boot, mayHaveAppliedUpTo: logEnd });
   return logEnd;
 }

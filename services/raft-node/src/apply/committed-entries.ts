@@ -10,22 +10,22 @@ import { decodeCommandBatch, decodeMembershipEntry } from "@quorate/wire";
  * @throws {UnsupportedVersionError} only newer builds know the kind of the entry.
  */
 export function committedEntry(entry: Entry): CommittedEntry {
-  return { index: entry.index, term: entry.term, commands: commandsOf(entry) };
+  return { index: entry.index, term: entry.term, commands: decodeCommands(entry) };
 }
 
-/** Returns the entry without some of its requests. */
+/** Returns the entry with the requests at the positions in `voided` replaced by no-ops. */
 export function withVoided(entry: CommittedEntry, voided: ReadonlySet<number>): CommittedEntry {
   if (voided.size === 0) return entry;
   const { index, commands } = entry;
   return {
     ...entry,
-    commands: commands.map((command, at) =>
-      voided.has(at) ? { kind: "voided", request: { index } } : command,
+    commands: commands.map((command, position) =>
+      voided.has(position) ? { kind: "voided", request: { index } } : command,
     ),
   };
 }
 
-function commandsOf(entry: Entry): readonly Command[] {
+function decodeCommands(entry: Entry): readonly Command[] {
   try {
     switch (entry.type) {
       case "command":

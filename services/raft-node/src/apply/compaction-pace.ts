@@ -10,24 +10,24 @@ import type { StoreCondition } from "@quorate/state-machine";
 export interface CompactionPaceOptions {
   /** May be `Infinity`. */
   readonly quotaBytes: number;
-  /** From 0 to 1, and different for each member. It chooses this member's time to begin. */
+  /** A number from 0 to 1 that differs between members. It sets this member's delay within `SPREAD_MS`. */
   readonly phase: number;
 }
 
-/** Members begin within so many milliseconds. */
+/** The members' start times for a compaction are spread over this many milliseconds. */
 const SPREAD_MS = 5000;
-/** The pause after a step is so many times as long as the step. */
+/** The pause after a step is this multiple of the step's duration. */
 const PAUSE_FACTOR = 15;
 /** After this time the rest is deleted at full speed, so that a member never falls behind for good. */
 const PACED_MS_MAX = 60_000;
-/** A member that has applied nothing for so long has no write to disturb. */
+/** A member that has applied nothing for this long is idle, and compacts at full speed. */
 const IDLE_MS = 500;
-/** Beyond this share of the quota, the room is worth more than the latency. */
+/** Above this fraction of the quota, compaction runs at full speed: freeing space matters more than latency. */
 const PACED_QUOTA_MAX = 0.5;
 
-/** All times are monotonic milliseconds. */
+/** Paces the physical compaction, as `CompactionPaceOptions` describes. All times are monotonic milliseconds. */
 export class CompactionPace {
-  #begunAt = -Infinity;
+  #startedAt = -Infinity;
   #nextStepAt = -Infinity;
   #appliedAt = -Infinity;
 
@@ -37,9 +37,9 @@ export class CompactionPace {
     this.#appliedAt = now;
   }
 
-  /** Called for a compaction that finds the last one finished. A later one that meets unfinished work gets no time of its own. */
+  /** Starts the pacing of a new compaction. It isn't called while an earlier compaction is unfinished: the new one then continues on that one's schedule. */
   begin(now: number): void {
-    this.#begunAt = now;
+    this.#startedAt = now;
     this.#nextStepAt = now + this.options.phase * SPREAD_MS;
   }
 
@@ -49,12 +49,12 @@ export class CompactionPace {
 
   /** Returns the time until the next step, or until this is to be asked again. `undefined`: work at full speed. */
   waitMs(now: number, { storedBytes, alarms, reliefRevision }: StoreCondition): number | undefined {
-    const needsRoom =
+    const needsSpace =
       storedBytes > PACED_QUOTA_MAX * this.options.quotaBytes ||
       alarms.length > 0 ||
       reliefRevision !== undefined;
-    const hurriesAt = Math.min(this.#begunAt + PACED_MS_MAX, this.#appliedAt + IDLE_MS);
-    if (needsRoom || now >= hurriesAt) return undefined;
-    return Math.max(0, Math.min(this.#nextStepAt, hurriesAt) - now);
+    const fullSpeedAt = Math.min(this.#startedAt + PACED_MS_MAX, this.#appliedAt + IDLE_MS);
+    if (needsSpace || now >= fullSpeedAt) return undefined;
+    return Math.max(0, Math.min(this.#nextStepAt, fullSpeedAt) - now);
   }
 }

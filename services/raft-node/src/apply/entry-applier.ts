@@ -1,7 +1,7 @@
 /**
  * Applies committed entries to the state, and survives an entry that can't be applied.
  *
- * All members apply the same entries with the same code. So a request that meets a bug throws on every member. The usual answer to an
+ * All members apply the same entries with the same code. So a request that meets a bug throws on every member. The usual reaction to an
  * exception is to end the process. Here that would end all members one after another, and again at each restart, because the entry stays in
  * the log. A member can't just skip the entry either: another member may have applied it and answered the client, and their states would
  * then differ.
@@ -15,7 +15,7 @@
  * 4. If all members have reported the entry, the reported requests are *void*, and all members apply the rest. The reports stand behind the
  *    held entry in the log, so a held member reads ahead without applying. An operator can decide for members that are down.
  *
- * A report is a promise that this member hasn't applied the entry. The `HoldMark` keeps that promise across a restart: the member doesn't
+ * A report is a promise that this member hasn't applied the entry. The `HoldMarker` keeps that promise across a restart: the member doesn't
  * try the entry again before the log has decided.
  *
  * Errors of the disk or the memory are not the fault of a request, and still end the process.
@@ -32,7 +32,7 @@ import {
   type StateColumn,
 } from "@quorate/state-machine";
 import type { KeyValueBatch } from "@quorate/storage";
-import { contained } from "@quorate/service";
+import { contained } from "@quorate/telemetry";
 import type { ThreadMeters } from "../meters/thread-meters";
 import type { AppliedState } from "../disk/applied-state";
 import type { ApplyCrashes } from "./apply-crashes";
@@ -43,7 +43,7 @@ import { HeldEntry } from "./held-entry";
 import type { HoldMark, HoldMarks } from "./hold-mark";
 import { isRequestFault } from "../disk/damage";
 
-/** Entries that were applied together, and are in the store now. */
+/** A batch of entries that were applied together and are in the store now. */
 export interface Applied {
   readonly messages: readonly ApplyMessage[];
   readonly entries: readonly CommittedEntry[];
@@ -51,7 +51,7 @@ export interface Applied {
   readonly before: AppliedPosition;
 }
 
-/** See `MemoryBudget`. Default: no limits. */
+/** The memory limits for applying entries. See `MemoryBudget`. Default: no limits. */
 export interface ApplyMemory {
   readonly applyStepBytes?: number;
   readonly applyAnswerBytes?: number;
@@ -59,7 +59,7 @@ export interface ApplyMemory {
 
 export interface EntryApplierOptions extends ApplyMemory {
   readonly memberId: MemberId;
-  /** An operator has decided to void the failing requests of this entry, on behalf of the members that can't be asked. */
+  /** The index of an entry whose failing requests an operator has decided to void, on behalf of members that are down. */
   readonly voidEntry?: number | undefined;
   /** Entries up to this index may have been applied already, although the state lacks them: a power loss can undo its last writes. */
   readonly mayHaveAppliedUpTo: number;
@@ -71,38 +71,39 @@ export interface EntryApplierDependencies {
   readonly crashes: ApplyCrashes;
   readonly reports: ActorRef<ApplyFailureReport>;
   readonly applied: (applied: Applied) => void;
-  /** See `ApplyOptions`. */
+  /** Returns the bytes that responses which are not sent yet keep in memory. See `ApplyOptions`. */
   readonly unsentAnswerBytes: () => number;
   readonly clock: Clock;
   readonly meters: ThreadMeters;
-  /** Called after each step, and between the batches of one turn. Timers get no turn meanwhile, so garbage must be collected here. */
+  /** Called after each step, and between the batches of one turn. No timer can run meanwhile, so the callback must trigger garbage collection if it is needed. */
   readonly written?: () => void;
 }
 
-interface Decision {
+/** What the log has decided about a failing entry: the positions of the requests that all members leave out. */
+interface VoidDecision {
   readonly index: number;
   readonly voided: ReadonlySet<number>;
 }
 
-/** Entries that can't be applied together. Neither the store nor the memory holds anything of them. */
-interface Failure {
+/** Entries that failed when they were applied together. None of their changes remain in the store or in memory. */
+interface BatchFailure {
   readonly error: Error;
   readonly messages: readonly ApplyMessage[];
 }
 
-/** A batch ends at this cost, which is some tens of milliseconds. Small entries can read and delete much, so their bytes tell little. */
+/** The cost at which a batch ends, which is some tens of milliseconds of work. Cost counts rows and bytes touched, because a small entry can read and delete a lot. */
 export const BATCH_COST_MAX = { rows: 10_000, bytes: 16 * 1024 * 1024 } as const;
 
-const NOTHING_DECIDED: Decision = { index: 0, voided: new Set() };
+const NOTHING_DECIDED: VoidDecision = { index: 0, voided: new Set() };
 
 /** Applies committed entries in batches, or holds this member at an entry that fails. */
 export class EntryApplier {
   #batch: KeyValueBatch<StateColumn>;
   readonly #steps: ApplySteps;
-  #mark: HoldMark | undefined;
-  #held: HeldEntry | undefined;
+  #holdMarker: HoldMark | undefined;
+  #heldEntry: HeldEntry | undefined;
   /** The decision of the log on the entry that is applied next. */
-  #decided: Decision | undefined;
+  #decision: VoidDecision | undefined;
 
   constructor(
     private readonly options: EntryApplierOptions,
@@ -116,34 +117,34 @@ export class EntryApplier {
         dependencies.written?.();
       },
     };
-    this.#mark = dependencies.marks.read();
+    this.#holdMarker = dependencies.marks.read();
     this.durable(this.#appliedIndex);
   }
 
   apply(messages: readonly ApplyMessage[]): void {
-    if (this.#held !== undefined) return this.#readAhead(messages);
-    const due = this.#decided === undefined ? messages : this.#withoutReadAhead(messages);
-    if (due.length === 0) return;
-    const last = due.at(-1)!.entries.at(-1)!.index;
-    const isMarkAhead = this.#mark !== undefined && this.#mark.index > this.#appliedIndex;
-    const isCareful = this.dependencies.crashes.isCareful || (isMarkAhead && this.#mark!.index <= last);
-    if (isCareful) return this.#applyOneByOne(due.flatMap(splitByEntry), undefined);
-    const failure = this.#tryAll(due);
+    if (this.#heldEntry !== undefined) return this.#readAhead(messages);
+    const toApply = this.#decision === undefined ? messages : this.#withoutReadAhead(messages);
+    if (toApply.length === 0) return;
+    const last = toApply.at(-1)!.entries.at(-1)!.index;
+    const isMarkerAhead = this.#holdMarker !== undefined && this.#holdMarker.index > this.#appliedIndex;
+    const needsSingleSteps = this.dependencies.crashes.isCareful || (isMarkerAhead && this.#holdMarker!.index <= last);
+    if (needsSingleSteps) return this.#applyOneByOne(toApply.flatMap(splitByEntry), undefined);
+    const failure = this.#tryApplyAll(toApply);
     if (failure !== undefined) this.#applyOneByOne(failure.messages.flatMap(splitByEntry), failure.error);
   }
 
-  /** Everything up to `index` survives a power loss, so it is never applied again. */
+  /** Called when everything up to `index` survives a power loss, and so is never applied again. Removes a hold marker in that range. */
   durable(index: number): void {
-    if (this.#mark === undefined || this.#mark.index > index) return;
+    if (this.#holdMarker === undefined || this.#holdMarker.index > index) return;
     this.dependencies.marks.clear();
-    this.#mark = undefined;
+    this.#holdMarker = undefined;
   }
 
   /** Called after a snapshot has replaced the state. */
   stateReplaced(): void {
     this.#batch = this.dependencies.state.store.batch();
-    this.#held = undefined;
-    this.#decided = undefined;
+    this.#heldEntry = undefined;
+    this.#decision = undefined;
     this.durable(this.#appliedIndex);
   }
 
@@ -151,60 +152,64 @@ export class EntryApplier {
     return this.dependencies.state.stateMachine.position.index;
   }
 
-  /** @param before The reason why the entries can't be applied together. */
-  #applyOneByOne(messages: readonly ApplyMessage[], before: Error | undefined): void {
-    for (const [at, message] of messages.entries()) {
+  /**
+   * Applies the entries one at a time, and holds this member at the first one that fails.
+   *
+   * @param batchError The error with which the entries failed together.
+   */
+  #applyOneByOne(messages: readonly ApplyMessage[], batchError: Error | undefined): void {
+    for (const [position, message] of messages.entries()) {
       const { index } = message.entries[0]!;
       // After this member's report the others may have voided the entry. So the log must decide before this member tries it
       // again.
-      const isReported = this.#mark?.index === index && this.#decided?.index !== index;
-      const error = isReported ? undefined : (this.#deadly(message) ?? this.#tryAll([message])?.error);
+      const isReported = this.#holdMarker?.index === index && this.#decision?.index !== index;
+      const error = isReported ? undefined : (this.#checkCrashLoop(message) ?? this.#tryApplyAll([message])?.error);
       if (!isReported && error === undefined) continue;
       this.#hold(message, error);
-      return this.#readAhead(messages.slice(at));
+      return this.#readAhead(messages.slice(position));
     }
     const { index } = messages[0]!.entries[0]!;
-    if (before !== undefined)
-      this.dependencies.reports.tell({ kind: "apply-retried", index, why: before.message });
+    if (batchError !== undefined)
+      this.dependencies.reports.tell({ kind: "apply-retried", index, why: batchError.message });
   }
 
   /**
    * Returns an error for an entry that has crashed the process several times. Such an entry is tried again only after some of its requests
    * were voided.
    */
-  #deadly(message: ApplyMessage): DeadlyEntryError | undefined {
+  #checkCrashLoop(message: ApplyMessage): CrashingEntryError | undefined {
     const { crashes } = this.dependencies;
-    const { index, commands } = this.#committed(message.entries[0]!);
+    const { index, commands } = this.#decodeEntry(message.entries[0]!);
     if (!crashes.isCareful || commands.length === 0 || commands.some(({ kind }) => kind === "voided"))
       return undefined;
-    return crashes.crashesProcess(index) ? new DeadlyEntryError(index) : undefined;
+    return crashes.crashesProcess(index) ? new CrashingEntryError(index) : undefined;
   }
 
   /** Applies the entries in as many batches as their cost needs, up to the first batch that fails. */
-  #tryAll(all: readonly ApplyMessage[]): Failure | undefined {
+  #tryApplyAll(allMessages: readonly ApplyMessage[]): BatchFailure | undefined {
     const { state, clock } = this.dependencies;
-    const first = all[0]!.entries[0]!.index;
+    const first = allMessages[0]!.entries[0]!.index;
     invariant(first <= this.#appliedIndex + 1, "entries are applied without a gap", {
       before: this.#appliedIndex,
       first,
     });
-    const answered = new Set<number>();
+    const awaitedIndexes = new Set<number>();
     let leavesUnread = false;
-    for (const message of all)
+    for (const message of allMessages)
       for (const pending of message.answered) {
-        answered.add(pending.index);
+        awaitedIndexes.add(pending.index);
         leavesUnread ||= pending.leavesUnread === true;
       }
     let decoded: CommittedEntry[] | undefined;
-    for (let rest = all; ;) {
+    for (let remaining = allMessages; ;) {
       const { position: before } = state.stateMachine;
       const startedAt = clock.now();
       let result: ApplyResult;
       try {
-        decoded ??= this.#decode(all);
+        decoded ??= this.#decode(allMessages);
         result = state.stateMachine.apply(decoded, this.#batch, {
           costMax: BATCH_COST_MAX,
-          answered,
+          answered: awaitedIndexes,
           answerBytesMax: this.options.applyAnswerBytes,
           unsentAnswerBytes: leavesUnread ? Infinity : this.dependencies.unsentAnswerBytes(),
           steps: this.#steps,
@@ -213,69 +218,68 @@ export class EntryApplier {
         if (!isRequestFault(error)) throw error;
         this.#batch.clear();
         state.reload();
-        return { error: asError(error), messages: rest };
+        return { error: asError(error), messages: remaining };
       }
       if (result.outcomes.length === decoded.length)
-        return void this.#write({ messages: rest, entries: decoded, result, before }, startedAt);
+        return void this.#write({ messages: remaining, entries: decoded, result, before }, startedAt);
       const entries = decoded.slice(0, result.outcomes.length);
-      const [messages, later] = splitAfter(rest, entries.length);
+      const [messages, later] = splitAfter(remaining, entries.length);
       this.#write({ messages, entries, result, before }, startedAt);
       decoded = decoded.slice(entries.length);
-      rest = later;
+      remaining = later;
       this.dependencies.written?.();
     }
   }
 
   #decode(messages: readonly ApplyMessage[]): CommittedEntry[] {
     const decoded: CommittedEntry[] = [];
-    for (const { entries } of messages) for (const entry of entries) decoded.push(this.#committed(entry));
+    for (const { entries } of messages) for (const entry of entries) decoded.push(this.#decodeEntry(entry));
     return decoded;
   }
 
   #write(batch: Applied, startedAt: number): void {
     const { state, applied, clock, meters } = this.dependencies;
     const { entries, result } = batch;
-    // Other members may rely on the report that this member hasn't applied the entry. So this member must not forget that it
-    // now has.
-    const isMarked = this.#mark !== undefined && entries.some(({ index }) => index === this.#mark!.index);
+    // Other members may rely on the report that this member hasn't applied the entry. Now it has, and it must not forget that, so the write is synced.
+    const includesHeldEntry = this.#holdMarker !== undefined && entries.some(({ index }) => index === this.#holdMarker!.index);
     const appliedAt = clock.now();
-    this.#batch.write({ sync: isMarked });
+    this.#batch.write({ sync: includesHeldEntry });
     const writtenAt = clock.now();
     meters.committed(writtenAt - appliedAt);
     contained("metrics", () => meters.applied(entries, result, state.stateMachine, writtenAt - startedAt));
-    this.#tellVoided(entries);
+    this.#reportVoided(entries);
     applied(batch);
   }
 
-  #committed(entry: ApplyMessage["entries"][number]): CommittedEntry {
+  #decodeEntry(entry: ApplyMessage["entries"][number]): CommittedEntry {
     const committed = committedEntry(entry);
-    const { index, voided } = this.#decided ?? NOTHING_DECIDED;
+    const { index, voided } = this.#decision ?? NOTHING_DECIDED;
     return index === entry.index ? withVoided(committed, voided) : committed;
   }
 
-  #tellVoided(entries: readonly CommittedEntry[]): void {
-    if (this.#decided === undefined) return;
-    const { index, voided } = this.#decided;
+  #reportVoided(entries: readonly CommittedEntry[]): void {
+    if (this.#decision === undefined) return;
+    const { index, voided } = this.#decision;
     if (!entries.some((entry) => entry.index === index)) return;
-    this.#decided = undefined;
+    this.#decision = undefined;
     if (voided.size > 0)
       this.dependencies.reports.tell({ kind: "requests-voided", index, count: voided.size });
   }
 
   #hold(message: ApplyMessage, error: Error | undefined): void {
     const { state, marks, crashes, reports } = this.dependencies;
-    const entry = this.#committed(message.entries[0]!);
-    if (!(error instanceof DeadlyEntryError)) crashes.survived();
+    const entry = this.#decodeEntry(message.entries[0]!);
+    if (!(error instanceof CrashingEntryError)) crashes.survived();
     const failing = error === undefined ? [] : positionsToBlame(state, entry, error);
     const { index } = entry;
     const { memberId, mayHaveAppliedUpTo } = this.options;
-    const last = this.#mark?.index === index ? this.#mark : undefined;
+    const last = this.#holdMarker?.index === index ? this.#holdMarker : undefined;
     const mayHaveApplied = last?.mayHaveApplied ?? index <= mayHaveAppliedUpTo;
-    this.#mark = { index, attempt: (last?.attempt ?? 0) + 1, mayHaveApplied };
-    marks.write(this.#mark);
+    this.#holdMarker = { index, attempt: (last?.attempt ?? 0) + 1, mayHaveApplied };
+    marks.write(this.#holdMarker);
     const { configuration } = state.stateMachine.membership;
-    this.#held = new HeldEntry({ ...this.#mark, memberId, failing }, membersOf(configuration));
-    this.#decided = undefined;
+    this.#heldEntry = new HeldEntry({ ...this.#holdMarker, memberId, failing }, membersOf(configuration));
+    this.#decision = undefined;
     if (error !== undefined)
       reports.tell({
         kind: "apply-failed",
@@ -290,33 +294,35 @@ export class EntryApplier {
    * applied.
    */
   #readAhead(messages: readonly ApplyMessage[]): void {
-    const held = this.#held!;
+    const held = this.#heldEntry!;
     for (const { entries } of messages) for (const entry of entries) held.read(committedEntry(entry));
     const { decision } = held;
-    if (decision === undefined) return this.#tellHeld();
-    this.#held = undefined;
-    this.#decided = { index: held.report.index, voided: decision };
+    if (decision === undefined) return this.#reportHeld();
+    this.#heldEntry = undefined;
+    this.#decision = { index: held.report.index, voided: decision };
     this.dependencies.reports.tell({ kind: "apply-resumed" });
   }
 
-  #tellHeld(): void {
-    const { report, isReported, readAhead } = this.#held!;
+  #reportHeld(): void {
+    const { report, isReported, readAhead } = this.#heldEntry!;
     const { index } = report;
-    const operators = { ...report, memberId: OPERATOR, failing: [] };
-    const isOperators = index === this.options.voidEntry;
-    const due = !isReported ? report : isOperators ? operators : undefined;
-    this.dependencies.reports.tell({ kind: "apply-held", index, report: due, ...readAhead });
+    let reportToPropose: typeof report | undefined;
+    if (!isReported) reportToPropose = report;
+    else if (index === this.options.voidEntry)
+      reportToPropose = { ...report, memberId: OPERATOR, failing: [] };
+    this.dependencies.reports.tell({ kind: "apply-held", index, report: reportToPropose, ...readAhead });
   }
 
   /** Skips the entries that were handed over before this member resumed. Raft hands them over again. */
   #withoutReadAhead(messages: readonly ApplyMessage[]): readonly ApplyMessage[] {
-    const { index } = this.#decided!;
-    const again = messages.findIndex(({ entries }) => entries[0]!.index <= index);
-    return again === -1 ? [] : messages.slice(again);
+    const { index } = this.#decision!;
+    const firstRedelivered = messages.findIndex(({ entries }) => entries[0]!.index <= index);
+    return firstRedelivered === -1 ? [] : messages.slice(firstRedelivered);
   }
 }
 
-class DeadlyEntryError extends Error {
+/** An entry has crashed several processes in a row. */
+class CrashingEntryError extends Error {
   override readonly name = "DeadlyEntryError";
 
   constructor(index: number) {
@@ -324,38 +330,35 @@ class DeadlyEntryError extends Error {
   }
 }
 
-/**
- * Returns the positions of the requests to blame. For a deadly entry that is all of them, because finding the right one
- * would end this process.
- */
+/** Returns the positions of the requests to blame. For an entry that crashes the process that is all of them, because the search for the right one would crash this process too. */
 function positionsToBlame(state: AppliedState, entry: CommittedEntry, error: Error): readonly number[] {
-  return error instanceof DeadlyEntryError
-    ? entry.commands.map((_, at) => at)
+  return error instanceof CrashingEntryError
+    ? entry.commands.map((_, position) => position)
     : failingRequests(state, entry);
 }
 
 /** Splits the messages after `count` entries. */
 function splitAfter(messages: readonly ApplyMessage[], count: number): [ApplyMessage[], ApplyMessage[]] {
-  let at = 0;
-  let left = count;
-  for (; at < messages.length && messages[at]!.entries.length <= left; at += 1)
-    left -= messages[at]!.entries.length;
-  if (left === 0) return [messages.slice(0, at), messages.slice(at)];
-  const cut = messages[at]!;
-  const { index: next } = cut.entries[left]!;
+  let messageIndex = 0;
+  let entriesLeft = count;
+  for (; messageIndex < messages.length && messages[messageIndex]!.entries.length <= entriesLeft; messageIndex += 1)
+    entriesLeft -= messages[messageIndex]!.entries.length;
+  if (entriesLeft === 0) return [messages.slice(0, messageIndex), messages.slice(messageIndex)];
+  const splitMessage = messages[messageIndex]!;
+  const { index: firstTailIndex } = splitMessage.entries[entriesLeft]!;
   const head = {
-    ...cut,
-    entries: cut.entries.slice(0, left),
-    answered: cut.answered.filter(({ index }) => index < next),
+    ...splitMessage,
+    entries: splitMessage.entries.slice(0, entriesLeft),
+    answered: splitMessage.answered.filter(({ index }) => index < firstTailIndex),
   };
   const tail = {
-    ...cut,
-    entries: cut.entries.slice(left),
-    answered: cut.answered.filter(({ index }) => index >= next),
+    ...splitMessage,
+    entries: splitMessage.entries.slice(entriesLeft),
+    answered: splitMessage.answered.filter(({ index }) => index >= firstTailIndex),
   };
   return [
-    [...messages.slice(0, at), head],
-    [tail, ...messages.slice(at + 1)],
+    [...messages.slice(0, messageIndex), head],
+    [tail, ...messages.slice(messageIndex + 1)],
   ];
 }
 

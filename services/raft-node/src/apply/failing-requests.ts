@@ -17,7 +17,7 @@ const FAILING_MAX = 16;
  */
 export function failingRequests(state: AppliedState, entry: CommittedEntry): readonly number[] {
   const { length } = entry.commands;
-  const everything = Array.from({ length }, (_, at) => at);
+  const allPositions = Array.from({ length }, (_, position) => position);
   const voided = new Set<number>();
   while (voided.size < FAILING_MAX) {
     const failing = firstFailing(state, withVoided(entry, voided));
@@ -25,33 +25,33 @@ export function failingRequests(state: AppliedState, entry: CommittedEntry): rea
     if (voided.has(failing)) break; // it fails although it is void
     voided.add(failing);
   }
-  tryOut(state, withVoided(entry, new Set(everything)));
-  return everything;
+  dryRun(state, withVoided(entry, new Set(allPositions)));
+  return allPositions;
 }
 
 /** Returns the last position of the shortest prefix that fails. `undefined` if the whole entry can be applied. */
 function firstFailing(state: AppliedState, entry: CommittedEntry): number | undefined {
   const fails = (length: number): boolean => {
     try {
-      tryOut(state, { ...entry, commands: entry.commands.slice(0, length) });
+      dryRun(state, { ...entry, commands: entry.commands.slice(0, length) });
       return false;
     } catch (error) {
       if (!isRequestFault(error)) throw error;
       return true;
     }
   };
-  let sound = 0;
+  let passing = 0;
   let failing = entry.commands.length;
   if (!fails(failing)) return undefined;
-  while (failing - sound > 1) {
-    const middle = (sound + failing) >>> 1;
+  while (failing - passing > 1) {
+    const middle = (passing + failing) >>> 1;
     if (fails(middle)) failing = middle;
-    else sound = middle;
+    else passing = middle;
   }
   return failing - 1;
 }
 
-function tryOut(state: AppliedState, entry: CommittedEntry): void {
+function dryRun(state: AppliedState, entry: CommittedEntry): void {
   state.stateMachineOn(state.store).apply([entry], state.store.batch());
 }
 
@@ -63,25 +63,25 @@ export function describeRequests(
 ): FailingRequest[] {
   return positions.map((position) => {
     const command = commands[position]!;
-    const found = { keys: 0, values: 0, first: undefined as Uint8Array | undefined };
-    measure(command.request, found);
-    const keyPrefix = found.first === undefined ? "" : textOf(found.first.subarray(0, KEY_PREFIX_BYTES));
-    return { position, kind: command.kind, keyBytes: found.keys, valueBytes: found.values, keyPrefix };
+    const sizes = { keys: 0, values: 0, first: undefined as Uint8Array | undefined };
+    measure(command.request, sizes);
+    const keyPrefix = sizes.first === undefined ? "" : textOf(sizes.first.subarray(0, KEY_PREFIX_BYTES));
+    return { position, kind: command.kind, keyBytes: sizes.keys, valueBytes: sizes.values, keyPrefix };
   });
 }
 
-/** Requests of all kinds name their fields `key` and `value`, at any depth. */
+/** Adds up the bytes of the keys and values in a request. Requests of all kinds name these fields `key` and `value`, at any depth. */
 function measure(
   part: unknown,
-  found: { keys: number; values: number; first: Uint8Array | undefined },
+  sizes: { keys: number; values: number; first: Uint8Array | undefined },
 ): void {
   if (typeof part !== "object" || part === null || part instanceof Uint8Array) return;
   for (const [name, value] of Object.entries(part)) {
-    if (!(value instanceof Uint8Array)) measure(value, found);
-    else if (name === "value") found.values += value.length;
+    if (!(value instanceof Uint8Array)) measure(value, sizes);
+    else if (name === "value") sizes.values += value.length;
     else {
-      found.keys += value.length;
-      found.first ??= value;
+      sizes.keys += value.length;
+      sizes.first ??= value;
     }
   }
 }

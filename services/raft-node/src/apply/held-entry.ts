@@ -6,7 +6,8 @@ import {
   type MembershipChange,
 } from "@quorate/state-machine";
 
-const KEEPS_VOTERS: readonly MembershipChange["kind"][] = ["publish", "raise-version", "update"];
+/** The kinds of membership change that leave the set of voters unchanged. */
+const KINDS_THAT_KEEP_VOTERS: readonly MembershipChange["kind"][] = ["publish", "raise-version", "update"];
 
 /**
  * An entry that this member can't apply. The member reads the following entries, to find the decision on it.
@@ -17,9 +18,9 @@ const KEEPS_VOTERS: readonly MembershipChange["kind"][] = ["publish", "raise-ver
 export class HeldEntry {
   readonly #reports: ApplyReports;
   /** The number of decisions before this member's report. */
-  #roundsBefore: number | undefined;
+  #decisionsBeforeReport: number | undefined;
   #readUpTo: number;
-  #changes = 0;
+  #voterChanges = 0;
 
   constructor(
     /** This member's report, which must get into the log. */
@@ -30,21 +31,21 @@ export class HeldEntry {
     this.#readUpTo = report.index - 1;
   }
 
-  /** The last entry that was read, and the number of entries from this one up to it that change the voters. */
+  /** How far this member has read ahead: the index of the last entry read, and how many entries from the held one up to it change the voters. */
   get readAhead(): { readonly readUpTo: number; readonly changes: number } {
-    return { readUpTo: this.#readUpTo, changes: this.#changes };
+    return { readUpTo: this.#readUpTo, changes: this.#voterChanges };
   }
 
   /** Whether the report is in the log. */
   get isReported(): boolean {
-    return this.#roundsBefore !== undefined;
+    return this.#decisionsBeforeReport !== undefined;
   }
 
   /** The requests to leave out when the entry is tried again. `undefined` while there is no decision. */
   get decision(): ReadonlySet<number> | undefined {
-    if (this.#roundsBefore === undefined) return undefined;
-    const takesBack = this.report.failing.length === 0;
-    return takesBack || this.#reports.rounds > this.#roundsBefore ? this.#reports.voided : undefined;
+    if (this.#decisionsBeforeReport === undefined) return undefined;
+    const withdrawsReport = this.report.failing.length === 0;
+    return withdrawsReport || this.#reports.rounds > this.#decisionsBeforeReport ? this.#reports.voided : undefined;
   }
 
   /** Reads the next entry of the log. The first one is the held entry itself. */
@@ -52,17 +53,17 @@ export class HeldEntry {
     this.#readUpTo = index;
     for (const command of commands) {
       if (this.decision !== undefined) return;
-      if (command.kind === "membership" && !KEEPS_VOTERS.includes(command.request.change.kind))
-        this.#changes += 1;
+      if (command.kind === "membership" && !KINDS_THAT_KEEP_VOTERS.includes(command.request.change.kind))
+        this.#voterChanges += 1;
       if (command.kind === "apply-report" && command.request.index === this.report.index)
-        this.#take(command.request);
+        this.#addReport(command.request);
     }
   }
 
-  #take(report: ApplyReport): void {
+  #addReport(report: ApplyReport): void {
     const { memberId, attempt } = this.report;
     if (report.memberId === memberId && report.attempt === attempt)
-      this.#roundsBefore ??= this.#reports.rounds;
+      this.#decisionsBeforeReport ??= this.#reports.rounds;
     this.#reports.take(report);
   }
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { DamagedJsonError, readJsonFile, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
 
-/** The entry that this member has reported as one that it can't apply, and the number of its last report on it. */
+/** A durable record of the entry that this member has reported as one that it can't apply, with the attempt number of its last report. */
 export interface HoldMark {
   readonly index: number;
   readonly attempt: number;
@@ -12,14 +12,11 @@ export interface HoldMark {
   readonly mayHaveApplied: boolean;
 }
 
-/**
- * Stores the mark. A member that has reported an entry must not try it again before the log allows it, not even after a
- * restart or on another state. Because of the report the other members may have voided the entry.
- */
+/** Stores the hold marker. A member that has reported an entry must not try it again before the log allows it, not even after a restart or on another state. Because of the report the other members may have voided the entry. */
 export interface HoldMarks {
   read(): HoldMark | undefined;
-  /** The mark is durable when this returns. */
-  write(mark: HoldMark): void;
+  /** Writes the marker. It is durable when this returns. */
+  write(marker: HoldMark): void;
   clear(): void;
 }
 
@@ -29,7 +26,7 @@ const HOLD_JSON = {
   schema: z.object({ index: z.int(), attempt: z.int(), mayHaveApplied: z.boolean() }),
 };
 
-/** A file in the data directory, beside the databases. */
+/** Keeps the hold marker in a file of the data directory, beside the databases. */
 export class FileHoldMarks implements HoldMarks {
   readonly #path: string;
 
@@ -48,8 +45,8 @@ export class FileHoldMarks implements HoldMarks {
     }
   }
 
-  write(mark: HoldMark): void {
-    writeJsonFile(this.#path, HOLD_JSON, mark);
+  write(marker: HoldMark): void {
+    writeJsonFile(this.#path, HOLD_JSON, marker);
   }
 
   clear(): void {

@@ -22,7 +22,7 @@ export class KeyCounting {
     this.goOn();
   }
 
-  /** Must be called after changes of the store. */
+  /** Schedules a step if some keys are not counted yet. Must be called after changes of the store. */
   goOn(): void {
     if (this.#isScheduled || this.#isPaused || this.dependencies.state.stateMachine.isCounted) return;
     this.#isScheduled = true;

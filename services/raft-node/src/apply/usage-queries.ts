@@ -12,15 +12,16 @@ export interface UsageQuery {
   readonly answer: (result: Result) => void;
 }
 
-interface Running extends UsageQuery {
+interface RunningQuery extends UsageQuery {
+  /** The scan in progress, and the state machine that it reads. It starts again if a snapshot has replaced that one. */
   run?: { readonly on: unknown; readonly steps: Steps<PrefixSizes> };
 }
 
 const QUERIES_MAX = 16;
 
-/** Measures prefixes in small steps. The queries take turns, so that a long one doesn't hold up the others. */
+/** Measures the sizes of key prefixes in small steps. The queries take turns, so that a long one doesn't block the others. */
 export class UsageQueries {
-  readonly #queries: Running[] = [];
+  readonly #queries: RunningQuery[] = [];
 
   constructor(
     private readonly dependencies: {
@@ -58,20 +59,20 @@ export class UsageQueries {
     }
   }
 
-  #advance(query: Running, rowsMax: number): Usage | undefined {
+  #advance(query: RunningQuery, rowsMax: number): Usage | undefined {
     const { stateMachine } = this.dependencies.state;
     if (query.run?.on !== stateMachine)
       query.run = { on: stateMachine, steps: stateMachine.prefixSizes(query.prefix, query.from) };
     for (let rows = 0; rows < rowsMax;) {
       const step = query.run.steps.next();
-      if (step.done === true) return usageOf(step.value, stateMachine.position.revision);
+      if (step.done === true) return toUsage(step.value, stateMachine.position.revision);
       rows += step.value;
     }
     return undefined;
   }
 }
 
-function usageOf({ total, parts, next }: PrefixSizes, revision: number): Usage {
-  const entryOf = (part: PartSize): UsageEntry => ({ ...part, name: keyText(part.name) });
-  return { revision, total: entryOf(total), entries: parts.map(entryOf), next: next && keyText(next) };
+function toUsage({ total, parts, next }: PrefixSizes, revision: number): Usage {
+  const toEntry = (part: PartSize): UsageEntry => ({ ...part, name: keyText(part.name) });
+  return { revision, total: toEntry(total), entries: parts.map(toEntry), next: next && keyText(next) };
 }

@@ -4,18 +4,15 @@ import type { ApplierMessage, ApplyMessage } from "../messages/applier-messages"
 
 /** How long entries that nobody waits for may stay unapplied, in milliseconds. */
 export const APPLY_HOLD_MS = 20;
-/** Entries that arrive less than `gapMs` apart may stay unapplied for `holdMs`. */
-const BUSY = { gapMs: 10, holdMs: 80 };
+/** Under load, when entries arrive less than `gapMs` apart, they may stay unapplied for the longer `delayMs`. */
+const UNDER_LOAD = { gapMs: 10, delayMs: 80 };
 /** A batch of this size gains nothing by growing further. */
-const HELD_BYTES_MAX = 256 * 1024;
+const BUFFERED_BYTES_MAX = 256 * 1024;
 
 /**
- * Lets a follower apply in batches. One batch of many entries costs far less than a batch for each, and on a follower
- * nobody waits for them.
+ * Buffers committed entries, so that a follower applies them in batches. One batch of many entries costs far less than a batch for each, and on a follower nobody waits for them.
  *
- * Nothing is held while a watcher wants events, and the first entry after a pause isn't held either. Any other message
- * for the applier, such as a read, is sent after the held entries. So it sees the same state as without this class.
- * A read may also wait for entries that this member doesn't know as committed yet. Those aren't held when they come.
+ * Nothing is buffered while a watcher wants events, and neither is the first entry after a pause. Any other message for the applier, such as a read, is sent after the buffered entries, so it sees the same state as without this class. A read may also wait for entries that this member doesn't know as committed yet. Those aren't buffered when they come.
  */
 export class ApplyBatcher implements ActorRef<ApplierMessage> {
   #entries: Entry[] = [];
@@ -24,7 +21,7 @@ export class ApplyBatcher implements ActorRef<ApplierMessage> {
   #isWatched = false;
   /** The last entry that the applier must have applied before it can answer all requests so far. */
   #awaitedIndex = 0;
-  /** Runs while entries come one after the other. */
+  /** The flush timer. It runs as long as entries keep arriving. */
   #timer: Timer | undefined;
 
   constructor(
@@ -33,50 +30,47 @@ export class ApplyBatcher implements ActorRef<ApplierMessage> {
 
   tell(message: ApplierMessage): void {
     if (message.kind === "apply" && this.#canWait(message)) {
-      if (this.#timer !== undefined) return this.#hold(message);
+      if (this.#timer !== undefined) return this.#buffer(message);
       this.#startTimer(APPLY_HOLD_MS);
     }
     if (message.kind === "feed") this.#isWatched = message.mode === "full" || message.mode === "events";
     if ("minIndex" in message) this.#awaitedIndex = Math.max(this.#awaitedIndex, message.minIndex);
-    this.#release();
+    this.#flush();
     this.dependencies.applier.tell(message);
   }
 
-  /** Sends what is held, and ends the timer. */
+  /** Flushes the buffered entries, and cancels the timer. */
   stop(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    this.#release();
+    this.#flush();
   }
 
-  /**
-   * Only commands that no client waits for may be held. Other entries, such as a change of members, take effect in Raft only once they
-   * are applied.
-   */
+  /** Whether the entries may be buffered: only commands that no client waits for. Other entries, such as a membership change, take effect in Raft only once they are applied. */
   #canWait({ answered, entries }: ApplyMessage): boolean {
     const isAwaited = answered.length > 0 || this.#isWatched || entries[0]!.index <= this.#awaitedIndex;
     return !isAwaited && entries.every(({ type }) => type === "command");
   }
 
-  #hold({ entries, raftTerm }: ApplyMessage): void {
+  #buffer({ entries, raftTerm }: ApplyMessage): void {
     // After an entry that couldn't be applied, Raft hands over some entries again.
-    if (this.#entries.at(-1)?.index !== entries[0]!.index - 1) this.#release();
+    if (this.#entries.at(-1)?.index !== entries[0]!.index - 1) this.#flush();
     pushAll(this.#entries, entries);
     this.#raftTerm = raftTerm;
     for (const { data } of entries) this.#bytes += data.length;
-    if (this.#bytes >= HELD_BYTES_MAX) this.#release();
+    if (this.#bytes >= BUFFERED_BYTES_MAX) this.#flush();
   }
 
-  #startTimer(holdMs: number): void {
-    this.#timer = this.dependencies.clock.setTimer(holdMs, () => {
+  #startTimer(delayMs: number): void {
+    this.#timer = this.dependencies.clock.setTimer(delayMs, () => {
       this.#timer = undefined;
       const { length } = this.#entries;
-      if (length > 0) this.#startTimer(length * BUSY.gapMs > holdMs ? BUSY.holdMs : APPLY_HOLD_MS);
-      this.#release();
+      if (length > 0) this.#startTimer(length * UNDER_LOAD.gapMs > delayMs ? UNDER_LOAD.delayMs : APPLY_HOLD_MS);
+      this.#flush();
     });
   }
 
-  #release(): void {
+  #flush(): void {
     const entries = this.#entries;
     if (entries.length === 0) return;
     this.#entries = [];

@@ -8,67 +8,65 @@ export interface CommitNoticesOptions {
 }
 
 /**
- * Saves commit notices while writes are frequent. A notice is an append without entries, which Raft sends after each commit. Notices and
- * their responses would be half of all messages, although the next append tells a follower of the commit as well. So a notice waits if that
- * append is likely to come soon. After a rare write it leaves at once, and serializable reads at followers soon see the write.
+ * Sends fewer commit notices while writes are frequent. A notice is an append without entries, which Raft sends after each commit. Notices and their responses would be half of all messages, although the next append tells a follower of the commit as well. So a notice is delayed if that append is likely to come soon. After a rare write it is sent at once, and serializable reads at followers soon see the write.
  *
- * To Raft, a notice that waits looks like a late or lost message. Two kinds of notices never wait:
+ * To Raft, a delayed notice looks like a late or lost message. Two kinds of notices are never delayed:
  * - A notice before a message that may rely on the commit. For example, a leader that leaves the cluster names its successor.
- * - A notice about an entry that is no command. A client that has just changed the membership may ask any member for it.
+ * - A notice about an entry that is not a command. A client that has just changed the membership may ask any member for it.
  */
 export class CommitNotices {
-  readonly #waiting: HeldMessages;
+  readonly #delayed: HeldMessages;
   /** For each follower: the last entry that is not a command, and whose commit the follower does not know yet. */
-  readonly #urgent = new Map<MemberId, LogIndex>();
+  readonly #urgentIndexes = new Map<MemberId, LogIndex>();
   #entriesSentAt: Instant = -Infinity;
   /** The recent average of the time between two appends with entries. */
-  #gapMs: number;
+  #averageGapMs: number;
 
   constructor(
     private readonly options: CommitNoticesOptions,
     private readonly dependencies: { readonly clock: Clock; readonly peers: PeerSender },
   ) {
-    this.#gapMs = options.holdMs;
-    this.#waiting = new HeldMessages(options.holdMs, dependencies.clock, dependencies.peers);
+    this.#averageGapMs = options.holdMs;
+    this.#delayed = new HeldMessages(options.holdMs, dependencies.clock, dependencies.peers);
   }
 
   send(envelopes: readonly Envelope[]): void {
     const { clock, peers } = this.dependencies;
     if (envelopes.some(({ message }) => message.kind !== "append" && message.kind !== "heartbeat")) {
-      this.#waiting.release();
+      this.#delayed.release();
       return peers.send(envelopes);
     }
     if (envelopes.some(({ message }) => message.kind === "append" && message.entries.length > 0))
-      this.#noteEntries(clock.now());
+      this.#updateAverageGap(clock.now());
     const sent = envelopes.filter((envelope) => {
       const { to, message } = envelope;
       if (message.kind !== "append") return true;
       const canWait = this.#canWait(to, message);
-      if (canWait) this.#waiting.hold(envelope);
-      else this.#waiting.drop((notice) => notice.to === to);
+      if (canWait) this.#delayed.hold(envelope);
+      else this.#delayed.drop((notice) => notice.to === to);
       return !canWait;
     });
     if (sent.length > 0) peers.send(sent);
   }
 
   stop(): void {
-    this.#waiting.clear();
+    this.#delayed.clear();
   }
 
-  #noteEntries(now: Instant): void {
+  #updateAverageGap(now: Instant): void {
     // Notices wait only while the average gap is short. A gap counts only up to a limit, so one long pause ends the waiting, but about a
     // dozen frequent writes bring it back.
     const gapMs = Math.min(now - this.#entriesSentAt, 4 * this.options.holdMs);
-    this.#gapMs += (gapMs - this.#gapMs) / 8;
+    this.#averageGapMs += (gapMs - this.#averageGapMs) / 8;
     this.#entriesSentAt = now;
   }
 
   #canWait(to: MemberId, { entries, commit }: AppendMessage): boolean {
     const last = entries.findLast(({ type }) => type !== "command");
-    if (last !== undefined) this.#urgent.set(to, last.index);
+    if (last !== undefined) this.#urgentIndexes.set(to, last.index);
     if (entries.length > 0) return false;
-    if (commit < (this.#urgent.get(to) ?? Infinity)) return this.#gapMs < this.options.holdMs / 2;
-    this.#urgent.delete(to);
+    if (commit < (this.#urgentIndexes.get(to) ?? Infinity)) return this.#averageGapMs < this.options.holdMs / 2;
+    this.#urgentIndexes.delete(to);
     return false;
   }
 }

@@ -20,7 +20,7 @@ import type { Lineage } from "@quorate/lifecycle";
 import { votersOf } from "@quorate/quorum";
 import type { ClusterMember, Membership } from "@quorate/state-machine";
 import type { LogStart } from "@quorate/storage";
-import type { Logger, Tracer } from "@quorate/service";
+import type { Logger, Tracer } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import type { NodeMember, Subjects } from "@quorate/wire";
 import { listMembers } from "../answers/results";
@@ -49,7 +49,7 @@ export interface ConsensusOptions {
   readonly clusterVersionMax: number;
   /** Random per start, 32 bits. */
   readonly bootNonce: number;
-  /** What the member's record adds to the cluster id in its log. Default: no mark, and no ancestors. */
+  /** The lineage from the member's record, without the cluster id, which is in its log. Default: no nonce and no ancestors. */
   readonly lineage?: Omit<Lineage, "clusterId"> | undefined;
 }
 
@@ -94,21 +94,21 @@ export interface ConsensusDependencies
   readonly outdated: (why: string) => void;
 }
 
-/** Far above the limits of proposals, reads and windows together: only a bug reaches it. */
+/** The capacity of the Raft loop's mailbox. It is far above the limits of proposals, reads and windows together, so only a bug reaches it. */
 const MAILBOX_CAPACITY = 1_000_000;
-const TURN_MAX = 4096;
+const MESSAGES_PER_TURN_MAX = 4096;
 /** While writes are frequent, the last commit may stay unknown to followers for this many milliseconds. */
-const COMMIT_NOTICE_HOLD_MS = 20;
+const COMMIT_NOTICE_DELAY_MS = 20;
 /** How long a read waits for the quickest members before the leader asks the others as well, in milliseconds. */
-const HEARTBEAT_HOLD_MS = 10;
+const HEARTBEAT_DELAY_MS = 10;
 
 /** The Raft loop with its links to the other members. Messages to it go through the mailbox of the loop. */
 export class Consensus implements ActorRef<RaftMessage> {
   readonly peers: PeerLink;
   readonly leaderNotices: LeaderNotices;
-  /** For queries only: messages must go through {@link tell}. */
+  /** The Raft actor, for queries only. Messages must go through {@link tell}. */
   readonly loop: Pick<RaftActor, "view" | "lacks" | "readCounts" | "traceOf">;
-  /** Leaders that this member has seen since its start. */
+  /** How many leaders this member has seen since its start. */
   leaders = 0;
   #lastLeader: string | undefined;
   readonly #commitNotices: CommitNotices;
@@ -128,12 +128,12 @@ export class Consensus implements ActorRef<RaftMessage> {
     this.peers = this.#linkPeers();
     const heartbeatMs = tickMs * raft.heartbeatTicks;
     this.#heartbeats = new HeartbeatSaver(
-      { memberId: raft.memberId, holdMs: HEARTBEAT_HOLD_MS, heartbeatMs },
+      { memberId: raft.memberId, holdMs: HEARTBEAT_DELAY_MS, heartbeatMs },
       { clock, peers: this.peers },
     );
     this.#heartbeats.configured(initialConfiguration(dependencies));
     this.#commitNotices = new CommitNotices(
-      { holdMs: COMMIT_NOTICE_HOLD_MS },
+      { holdMs: COMMIT_NOTICE_DELAY_MS },
       { clock, peers: this.#heartbeats },
     );
     this.leaderNotices = new LeaderNotices(
@@ -163,7 +163,7 @@ export class Consensus implements ActorRef<RaftMessage> {
     const actor = this.#createRaftActor();
     this.loop = actor;
     this.#mailbox = new Mailbox(
-      { name: `raft ${hexId(raft.memberId)}`, capacity: MAILBOX_CAPACITY, turnMax: TURN_MAX },
+      { name: `raft ${hexId(raft.memberId)}`, capacity: MAILBOX_CAPACITY, turnMax: MESSAGES_PER_TURN_MAX },
       { actor, scheduler: dependencies.raftScheduler ?? scheduler },
     );
     this.#ticker = new Ticker(
@@ -258,7 +258,7 @@ export class Consensus implements ActorRef<RaftMessage> {
           this.#leaderLoss.heard(from, messages);
           this.#heartbeats.heard(from, messages);
         },
-        outdated: (by, version) => outdated(outdatedText(by, version, clusterVersionMax)),
+        outdated: (by, version) => outdated(describeOutdatedBuild(by, version, clusterVersionMax)),
         integrity,
       },
     );
@@ -272,7 +272,7 @@ export class Consensus implements ActorRef<RaftMessage> {
       {
         ...options,
         clusterId: start.identity.clusterId,
-        founders: foundersOf(start, options.members),
+        founders: listInitialMembers(start, options.members),
         // A leader whose disk can't sync is no better than a dead one. So it is replaced after the same time, an election timeout.
         diskStallTicks: options.raft.electionTimeoutTicks,
       },
@@ -302,9 +302,9 @@ export class Consensus implements ActorRef<RaftMessage> {
 
   #leadershipChanged(leadership: LeadershipChange): void {
     const { role, term, leader, established } = leadership;
-    const seen = leader === undefined ? this.#lastLeader : `${leader}@${term}`;
-    if (seen !== this.#lastLeader) this.leaders += 1;
-    this.#lastLeader = seen;
+    const leaderAndTerm = leader === undefined ? this.#lastLeader : `${leader}@${term}`;
+    if (leaderAndTerm !== this.#lastLeader) this.leaders += 1;
+    this.#lastLeader = leaderAndTerm;
     this.dependencies.logger.info("leadership", {
       role,
       term,
@@ -320,17 +320,17 @@ export class Consensus implements ActorRef<RaftMessage> {
   #membershipApplied(membership: Membership): void {
     this.#heartbeats.configured(membership.configuration);
     const { incoming, outgoing, learners } = membership.configuration;
-    const list = (ids: readonly MemberId[]): string => ids.map(hexId).join(" ");
+    const formatIds = (ids: readonly MemberId[]): string => ids.map(hexId).join(" ");
     this.dependencies.logger.info("membership", {
-      voters: list(incoming),
-      outgoing: list(outgoing),
-      learners: list(learners),
+      voters: formatIds(incoming),
+      outgoing: formatIds(outgoing),
+      learners: formatIds(learners),
     });
     this.dependencies.membershipApplied(membership);
   }
 }
 
-/** The configuration of the applied state. Before the cluster has committed one, that of the first start. */
+/** Returns the configuration of the applied state or, before the cluster has committed one, the bootstrap configuration. */
 export function initialConfiguration({
   membership,
   start,
@@ -341,16 +341,16 @@ export function initialConfiguration({
   return membership.founded ? membership.configuration : start.configuration;
 }
 
-function foundersOf({ configuration }: LogStart, members: readonly NodeMember[]): readonly ClusterMember[] {
+function listInitialMembers({ configuration }: LogStart, members: readonly NodeMember[]): readonly ClusterMember[] {
   return configuration.incoming.map((id) => {
     const { name = "", peerUrls = [] } = members.find((member) => member.id === id) ?? {};
     return { id, name, peerUrls, clientUrls: [] };
   });
 }
 
-function outdatedText(by: MemberId, version: number, clusterVersionMax: number): string {
+function describeOutdatedBuild(reporter: MemberId, version: number, clusterVersionMax: number): string {
   return (
-    `member ${hexId(by)} says that the cluster is at version ${version}, and this build applies entries up to version ` +
+    `member ${hexId(reporter)} says that the cluster is at version ${version}, and this build applies entries up to version ` +
     `${clusterVersionMax}. Start the newer build that the other members run`
   );
 }

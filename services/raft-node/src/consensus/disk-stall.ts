@@ -21,20 +21,24 @@ interface Write {
 export class DiskStall {
   /** Writes of entries that are not known to be synced, oldest first. */
   readonly #writes: Write[] = [];
-  #now = 0;
+  #currentTick = 0;
   #reportedAt = -Infinity;
 
   constructor(private readonly options: DiskStallOptions) {}
 
-  /** @param id Rises from write to write. */
+  /**
+   * Records that a write has started.
+   *
+   * @param id Rises from write to write.
+   */
   writing(id: number, lastIndex: LogIndex): void {
-    this.#writes.push({ id, lastIndex, begun: this.#now });
+    this.#writes.push({ id, lastIndex, begun: this.#currentTick });
   }
 
-  /** This write and all before it are synced. */
+  /** Records that this write and all before it are synced. */
   synced(id: number): void {
-    const waiting = this.#writes.findIndex((write) => write.id > id);
-    this.#writes.splice(0, waiting === -1 ? this.#writes.length : waiting);
+    const firstUnsynced = this.#writes.findIndex((write) => write.id > id);
+    this.#writes.splice(0, firstUnsynced === -1 ? this.#writes.length : firstUnsynced);
   }
 
   /**
@@ -44,12 +48,12 @@ export class DiskStall {
    *   that works. Returned once per `stallTicks`, so that one transfer ends before the next one is tried.
    */
   tick(): LogIndex | undefined {
-    this.#now += 1;
+    this.#currentTick += 1;
     const [oldest] = this.#writes;
     const { stallTicks } = this.options;
-    if (oldest === undefined || this.#now - oldest.begun < stallTicks) return undefined;
-    if (this.#now - this.#reportedAt < stallTicks) return undefined;
-    this.#reportedAt = this.#now;
+    if (oldest === undefined || this.#currentTick - oldest.begun < stallTicks) return undefined;
+    if (this.#currentTick - this.#reportedAt < stallTicks) return undefined;
+    this.#reportedAt = this.#currentTick;
     return oldest.lastIndex;
   }
 }

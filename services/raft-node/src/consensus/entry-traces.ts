@@ -1,21 +1,21 @@
+import type { EntryId, Message } from "@quorate/raft";
 import {
-  telemetryFailed,
   parseTraceContext,
+  telemetryFailed,
   type Span,
   type TraceContext,
   type Tracer,
-} from "@quorate/service";
-import type { EntryId, Message } from "@quorate/raft";
+} from "@quorate/telemetry";
 import type { Headers } from "@quorate/transport";
 
-/** On appends: `INDEX=TRACEPARENT` for each entry of a sampled request, with commas between. */
+/** The header on appends that carries `INDEX=TRACEPARENT` for each entry of a sampled request, separated by commas. */
 const TRACES_HEADER = "Quorate-Traces";
-/** Traced entries that a member remembers. A follower that lags further is missing in their traces. */
+/** How many traced entries a member remembers. A follower that lags further is missing in their traces. */
 const ENTRIES_MAX = 1024;
 const HEADER_ENTRIES_MAX = 32;
 
 /** The spans of an entry on a follower. */
-interface Followed {
+interface FollowerSpans {
   readonly whole: Span;
   sync?: { readonly persistId: number; readonly span: Span | undefined };
   apply?: Span | undefined;
@@ -24,7 +24,7 @@ interface Followed {
 /** Continues the traces of sampled writes on the followers. It exists only while tracing is on. */
 export class EntryTraces {
   readonly #proposed = new Map<number, { readonly term: number; readonly context: TraceContext }>();
-  readonly #followed = new Map<number, Followed>();
+  readonly #followerSpans = new Map<number, FollowerSpans>();
   #applied = 0;
 
   constructor(
@@ -62,44 +62,44 @@ export class EntryTraces {
       for (const pair of headers?.[TRACES_HEADER]?.split(",") ?? []) {
         const [indexText, context] = pair.split("=");
         const index = Number(indexText);
-        if (!(index > this.#applied) || this.#followed.has(index) || this.#followed.size >= ENTRIES_MAX)
+        if (!(index > this.#applied) || this.#followerSpans.has(index) || this.#followerSpans.size >= ENTRIES_MAX)
           continue;
-        const whole = this.tracer.startSpan(
+        const root = this.tracer.startSpan(
           "raft-node follow",
           parseTraceContext(context),
           () => ({ "raft.index": index, "raft.member": this.memberName }),
           { kind: "consumer" },
         );
-        if (whole !== undefined) this.#followed.set(index, { whole });
+        if (root !== undefined) this.#followerSpans.set(index, { whole: root });
       }
     } catch (error) {
       telemetryFailed("tracing", error);
     }
   }
 
-  /** The log writer has got the write `persistId`, with entries up to `last`. */
+  /** Starts the fsync spans when the log writer receives the write `persistId`, which has entries up to `last`. */
   syncBegins(persistId: number, last: number): void {
-    for (const [index, entry] of this.#followed)
+    for (const [index, entry] of this.#followerSpans)
       if (index <= last)
         entry.sync ??= { persistId, span: this.tracer.startSpan("fsync", entry.whole.context) };
   }
 
   synced(persistId: number): void {
-    for (const { sync } of this.#followed.values())
+    for (const { sync } of this.#followerSpans.values())
       if (sync !== undefined && sync.persistId <= persistId) sync.span?.end();
   }
 
   applyBegins(last: number): void {
-    for (const [index, entry] of this.#followed)
+    for (const [index, entry] of this.#followerSpans)
       if (index <= last) entry.apply ??= this.tracer.startSpan("apply", entry.whole.context);
   }
 
   applied(last: number): void {
     this.#applied = last;
-    for (const [index, { whole, sync, apply }] of this.#followed) {
+    for (const [index, { whole, sync, apply }] of this.#followerSpans) {
       if (index > last) continue;
       for (const span of [sync?.span, apply, whole]) span?.end();
-      this.#followed.delete(index);
+      this.#followerSpans.delete(index);
     }
   }
 }

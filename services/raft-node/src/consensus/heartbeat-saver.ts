@@ -12,17 +12,17 @@ export interface HeartbeatSaverOptions {
 }
 
 /** How quickly a member answers heartbeats. */
-class Speed {
+class PeerLatency {
   /** When it was sent the first heartbeat that it has not answered. */
   waitingSince: Instant | undefined;
   sentAt: Instant = -Infinity;
   answered = 0;
-  /** `undefined`: it has answered none yet. */
-  #usualMs: number | undefined;
+  /** The moving average of its response time. `undefined` until its first response. */
+  #averageMs: number | undefined;
 
-  /** How long a response takes, in milliseconds. It grows while there is none. */
+  /** Returns the expected response time in milliseconds. It grows while a heartbeat is unanswered. */
   expectedMs(now: Instant): number {
-    return Math.max(this.#usualMs ?? 0, this.waitingSince === undefined ? 0 : now - this.waitingSince);
+    return Math.max(this.#averageMs ?? 0, this.waitingSince === undefined ? 0 : now - this.waitingSince);
   }
 
   sent(now: Instant): void {
@@ -34,64 +34,60 @@ class Speed {
     this.answered = Math.max(this.answered, round);
     if (this.waitingSince === undefined) return;
     const tookMs = now - this.waitingSince;
-    this.#usualMs = this.#usualMs === undefined ? tookMs : this.#usualMs + (tookMs - this.#usualMs) / 8;
+    this.#averageMs = this.#averageMs === undefined ? tookMs : this.#averageMs + (tookMs - this.#averageMs) / 8;
     this.waitingSince = undefined;
   }
 }
 
-/**
- * Saves heartbeats while linearizable reads are frequent. Each such read needs a round of heartbeats, but only a majority must answer it.
- * So the round goes at once only to the quickest followers that make a majority with the leader. The other followers get it if those take
- * long, or if they have had no heartbeat for a while. To Raft, a heartbeat that was held or dropped looks like a late or lost message.
- */
+/** Sends fewer heartbeats while linearizable reads are frequent. Each such read needs a round of heartbeats, but only a majority must answer it. So the round goes at once only to the quickest followers that make a majority with the leader. The other followers get it if those take long, or if they have had no heartbeat for a while. To Raft, a heartbeat that was delayed or dropped looks like a late or lost message. */
 export class HeartbeatSaver {
-  readonly #speeds = new Map<MemberId, Speed>();
-  readonly #held: HeldMessages;
-  /** The other voters. Empty: everybody is asked. */
-  #others: readonly MemberId[] = [];
+  readonly #latencies = new Map<MemberId, PeerLatency>();
+  readonly #delayed: HeldMessages;
+  /** The other voters. If this is empty, no heartbeat is delayed. */
+  #otherVoters: readonly MemberId[] = [];
   /** How many of them make a majority with this member. */
-  #needed = 0;
+  #acksNeeded = 0;
 
   constructor(
     private readonly options: HeartbeatSaverOptions,
     private readonly dependencies: { readonly clock: Clock; readonly peers: PeerSender },
   ) {
     const { clock, peers } = dependencies;
-    this.#held = new HeldMessages(options.holdMs, clock, {
+    this.#delayed = new HeldMessages(options.holdMs, clock, {
       send: (due) => {
-        for (const { to } of due) this.#speedOf(to).sent(clock.now());
+        for (const { to } of due) this.#latencyOf(to).sent(clock.now());
         peers.send(due);
       },
     });
   }
 
-  /** In a joint configuration, and if this member has no vote, everybody is asked. */
+  /** Sets the configuration. In a joint configuration, and if this member is not a voter, no heartbeat is delayed. */
   configured({ incoming, outgoing }: Configuration): void {
     const { memberId } = this.options;
-    const counts = outgoing.length === 0 && incoming.includes(memberId);
-    this.#others = counts ? incoming.filter((id) => id !== memberId) : [];
-    this.#needed = majorityOf(incoming.length) - 1; // this member is the one more
+    const canThrottle = outgoing.length === 0 && incoming.includes(memberId);
+    this.#otherVoters = canThrottle ? incoming.filter((id) => id !== memberId) : [];
+    this.#acksNeeded = majorityOf(incoming.length) - 1; // the leader's own vote counts too
   }
 
   send(envelopes: readonly Envelope[]): void {
     const { clock, peers } = this.dependencies;
     const heartbeats = envelopes.filter(({ message }) => message.kind === "heartbeat");
-    if (heartbeats.length === 0 || this.#others.length === 0) return peers.send(envelopes);
+    if (heartbeats.length === 0 || this.#otherVoters.length === 0) return peers.send(envelopes);
     const now = clock.now();
     const quickest = this.#quickest(now);
     const sent = envelopes.filter((envelope) => {
       const { to, message } = envelope;
       if (message.kind !== "heartbeat") return true;
-      const speed = this.#speedOf(to);
-      const isDue = now - speed.sentAt >= this.options.heartbeatMs / 2;
-      // Beside another message to the same member, the heartbeat costs next to nothing.
+      const latency = this.#latencyOf(to);
+      const isDue = now - latency.sentAt >= this.options.heartbeatMs / 2;
+      // A heartbeat that travels with another message to the same member costs next to nothing.
       const isAlone = !envelopes.some((other) => other.to === to && other !== envelope);
       if (isAlone && !isDue && !quickest.includes(to)) {
-        this.#held.hold(envelope);
+        this.#delayed.hold(envelope);
         return false;
       }
-      this.#held.drop((held) => held.to === to);
-      speed.sent(now);
+      this.#delayed.drop((delayed) => delayed.to === to);
+      latency.sent(now);
       return true;
     });
     if (sent.length > 0) peers.send(sent);
@@ -101,26 +97,26 @@ export class HeartbeatSaver {
   heard(from: MemberId, messages: readonly Message[]): void {
     for (const message of messages) {
       if (message.kind !== "heartbeat-response") continue;
-      this.#speedOf(from).heard(message.round, this.dependencies.clock.now());
-      this.#held.drop(({ message: held }) => held.kind === "heartbeat" && this.#isAnswered(held.round));
+      this.#latencyOf(from).heard(message.round, this.dependencies.clock.now());
+      this.#delayed.drop(({ message: delayed }) => delayed.kind === "heartbeat" && this.#isAnswered(delayed.round));
     }
   }
 
-  /** Drops what is held: a member sends no heartbeats for a term that is over, or after its stop. */
+  /** Drops the delayed heartbeats: a member sends none for a term that is over, or after its stop. */
   clear(): void {
-    this.#held.clear();
+    this.#delayed.clear();
   }
 
   #quickest(now: Instant): readonly MemberId[] {
-    const expected = (member: MemberId): number => this.#speedOf(member).expectedMs(now);
-    return [...this.#others].sort((a, b) => expected(a) - expected(b)).slice(0, this.#needed);
+    const expected = (member: MemberId): number => this.#latencyOf(member).expectedMs(now);
+    return [...this.#otherVoters].sort((a, b) => expected(a) - expected(b)).slice(0, this.#acksNeeded);
   }
 
   #isAnswered(round: number): boolean {
-    return this.#others.filter((member) => this.#speedOf(member).answered >= round).length >= this.#needed;
+    return this.#otherVoters.filter((member) => this.#latencyOf(member).answered >= round).length >= this.#acksNeeded;
   }
 
-  #speedOf(member: MemberId): Speed {
-    return this.#speeds.getOrInsertComputed(member, () => new Speed());
+  #latencyOf(member: MemberId): PeerLatency {
+    return this.#latencies.getOrInsertComputed(member, () => new PeerLatency());
   }
 }

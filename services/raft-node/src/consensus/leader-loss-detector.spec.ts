@@ -1,6 +1,6 @@
 import { VirtualTime } from "@quorate/base";
 import type { LogIndex, MemberId, Message, Term } from "@quorate/raft";
-import { SILENT_LOGGER } from "@quorate/service";
+import { SILENT_LOGGER } from "@quorate/telemetry";
 import { LeaderLossDetector } from "./leader-loss-detector";
 import type { RaftMessage } from "../messages/raft-messages";
 

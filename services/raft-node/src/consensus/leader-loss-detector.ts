@@ -1,6 +1,6 @@
 import { type ActorRef, type Clock, hexId, type Timer } from "@quorate/base";
 import type { MemberId, Message, Term } from "@quorate/raft";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import type { LeadershipChange, RaftMessage } from "../messages/raft-messages";
 
 export interface LeaderLossDetectorOptions {
@@ -10,13 +10,13 @@ export interface LeaderLossDetectorOptions {
   readonly afterReconnectionMs: number;
 }
 
-interface Followed {
+interface CurrentLeader {
   readonly leader: MemberId;
   readonly term: Term;
 }
 
 /** A heartbeat counts as late after this many heartbeat intervals. */
-const LATE = 1.5;
+const LATE_HEARTBEAT_FACTOR = 1.5;
 /**
  * Voters campaign one after another. The first waits this long, so that the others have noticed the loss too. Each further voter waits
  * until the one before it should have won.
@@ -28,10 +28,7 @@ const NEXT_CAMPAIGN_MS = 40;
  * perhaps only one voter's log is long enough. After that the election timeout decides.
  */
 const CAMPAIGNS_MAX = 5;
-/**
- * After a start there is more time between campaigns: the members start one after another, and a leader must have time to make
- * itself heard.
- */
+/** The campaign timing after a start. It is slower, because the members start one after another, and a new leader's heartbeats need time to arrive. */
 const AFTER_START = { firstMs: 200, nextMs: 100, campaignsMax: 8 };
 
 /**
@@ -45,13 +42,13 @@ const AFTER_START = { firstMs: 200, nextMs: 100, campaignsMax: 8 };
  *   ends the campaign. A broken route between two brokers makes the leader look lost only to the members behind it.
  */
 export class LeaderLossDetector {
-  #followed: Followed | undefined;
-  #heardAt = 0;
-  #quietUntil = -Infinity;
-  #watch: Timer | undefined;
-  #campaign: Timer | undefined;
+  #currentLeader: CurrentLeader | undefined;
+  #lastHeartbeatAt = 0;
+  #noProbeBefore = -Infinity;
+  #checkTimer: Timer | undefined;
+  #campaignTimer: Timer | undefined;
   /** The term of the last leader that was lost. */
-  #lostIn: Term | undefined;
+  #lostLeaderTerm: Term | undefined;
 
   constructor(
     private readonly options: LeaderLossDetectorOptions,
@@ -61,7 +58,7 @@ export class LeaderLossDetector {
       readonly raft: ActorRef<RaftMessage>;
       readonly peers: {
         /** Asks the broker whether `to` has a subscription. `settled(true)`: the broker says that it has none. */
-        probe(to: MemberId, withinMs: number, settled: (nobody: boolean) => void): void;
+        probe(to: MemberId, withinMs: number, settled: (hasNoResponders: boolean) => void): void;
       };
       /** Called with each heartbeat of the leader. */
       readonly heartbeat: () => void;
@@ -71,89 +68,86 @@ export class LeaderLossDetector {
   ) {}
 
   changed({ role, term, leader }: Pick<LeadershipChange, "role" | "term" | "leader">): void {
-    this.#watch?.cancel();
-    this.#followed = role === "follower" && leader !== undefined ? { leader, term } : undefined;
-    this.#heardAt = this.dependencies.clock.now();
-    if (this.#followed !== undefined) this.#watchFor(this.#lateMs);
+    this.#checkTimer?.cancel();
+    this.#currentLeader = role === "follower" && leader !== undefined ? { leader, term } : undefined;
+    this.#lastHeartbeatAt = this.dependencies.clock.now();
+    if (this.#currentLeader !== undefined) this.#scheduleCheck(this.#lateMs);
     // In a later term another member is campaigning. A second campaign would only delay it.
-    if (leader !== undefined || term !== this.#lostIn) this.#campaign?.cancel();
+    if (leader !== undefined || term !== this.#lostLeaderTerm) this.#campaignTimer?.cancel();
   }
 
-  /**
-   * Called at the start of this member. If the whole cluster has started, nobody leads, and its voters need not wait until their
-   * election timeouts tell them. A campaign against a leader does no harm: see above.
-   */
+  /** Schedules early campaigns at the start of this member. If the whole cluster has just started there is no leader, and the voters need not wait for their election timeouts. A campaign against a live leader is harmless, because the other members refuse their votes. */
   started(term: Term): void {
     const { firstMs, nextMs, campaignsMax } = AFTER_START;
-    const { place, count } = this.#placeAmong(this.dependencies.voters());
-    if (place < 0) return;
-    this.#lostIn = term;
-    this.#campaignAfter(firstMs + place * nextMs, count * nextMs, term, campaignsMax);
+    const { place: rank, count } = this.#rankAmong(this.dependencies.voters());
+    if (rank < 0) return;
+    this.#lostLeaderTerm = term;
+    this.#campaignAfter(firstMs + rank * nextMs, count * nextMs, term, campaignsMax);
   }
 
-  /** Only heartbeats count, because they come at regular times. */
+  /** Records a heartbeat of the leader. Other messages don't count, because only heartbeats come at regular times. */
   heard(from: MemberId, messages: readonly Message[]): void {
-    if (from !== this.#followed?.leader || !messages.some(({ kind }) => kind === "heartbeat")) return;
-    this.#heardAt = this.dependencies.clock.now();
+    if (from !== this.#currentLeader?.leader || !messages.some(({ kind }) => kind === "heartbeat")) return;
+    this.#lastHeartbeatAt = this.dependencies.clock.now();
     this.dependencies.heartbeat();
   }
 
   reconnected(): void {
-    this.#quietUntil = this.dependencies.clock.now() + this.options.afterReconnectionMs;
+    this.#noProbeBefore = this.dependencies.clock.now() + this.options.afterReconnectionMs;
   }
 
   stop(): void {
-    this.#followed = undefined;
-    this.#watch?.cancel();
-    this.#campaign?.cancel();
+    this.#currentLeader = undefined;
+    this.#checkTimer?.cancel();
+    this.#campaignTimer?.cancel();
   }
 
   get #lateMs(): number {
-    return LATE * this.options.heartbeatMs;
+    return LATE_HEARTBEAT_FACTOR * this.options.heartbeatMs;
   }
 
-  #watchFor(ms: number): void {
-    this.#watch = this.dependencies.clock.setTimer(ms, () => this.#look());
+  #scheduleCheck(ms: number): void {
+    this.#checkTimer = this.dependencies.clock.setTimer(ms, () => this.#checkLeader());
   }
 
-  #look(): void {
-    const followed = this.#followed;
-    if (followed === undefined) return;
+  #checkLeader(): void {
+    const current = this.#currentLeader;
+    if (current === undefined) return;
     const now = this.dependencies.clock.now();
-    const dueAt = Math.max(this.#heardAt + this.#lateMs, this.#quietUntil);
-    if (now < dueAt) return this.#watchFor(dueAt - now);
-    this.dependencies.peers.probe(followed.leader, this.options.heartbeatMs, (nobody) => {
-      if (this.#followed !== followed) return;
-      if (nobody && this.#heardAt < now) this.#lost(followed);
+    const dueAt = Math.max(this.#lastHeartbeatAt + this.#lateMs, this.#noProbeBefore);
+    if (now < dueAt) return this.#scheduleCheck(dueAt - now);
+    this.dependencies.peers.probe(current.leader, this.options.heartbeatMs, (hasNoResponders) => {
+      if (this.#currentLeader !== current) return;
+      if (hasNoResponders && this.#lastHeartbeatAt < now) this.#onLeaderLost(current);
       // Keeps watching: if the leader comes back before an election, no leadership change is reported.
-      this.#watchFor(this.#lateMs);
+      this.#scheduleCheck(this.#lateMs);
     });
   }
 
-  #lost({ leader, term }: Followed): void {
+  #onLeaderLost({ leader, term }: CurrentLeader): void {
     const { raft, logger, voters } = this.dependencies;
     logger.info("the leader is gone: the broker knows of nobody who receives for it", {
       leader: hexId(leader),
       term,
     });
     raft.tell({ kind: "leader-lost", leader, term });
-    const { place, count } = this.#placeAmong(voters().filter((id) => id !== leader));
-    if (place < 0) return;
-    this.#lostIn = term;
-    this.#campaign?.cancel();
+    const { place: rank, count } = this.#rankAmong(voters().filter((id) => id !== leader));
+    if (rank < 0) return;
+    this.#lostLeaderTerm = term;
+    this.#campaignTimer?.cancel();
     const everyMs = count * NEXT_CAMPAIGN_MS;
-    this.#campaignAfter(FIRST_CAMPAIGN_MS + place * NEXT_CAMPAIGN_MS, everyMs, term, CAMPAIGNS_MAX);
+    this.#campaignAfter(FIRST_CAMPAIGN_MS + rank * NEXT_CAMPAIGN_MS, everyMs, term, CAMPAIGNS_MAX);
   }
 
-  /** The order in which members campaign, so that they don't take each other's votes. `place` is -1 for others. */
-  #placeAmong(voters: readonly MemberId[]): { readonly place: number; readonly count: number } {
+  /** Returns this member's rank in the order in which voters campaign, so that they don't split the vote. `rank` is -1 if it is not among `voters`. */
+  #rankAmong(voters: readonly MemberId[]): { readonly place: number; readonly count: number } {
     const inOrder = [...voters].sort((a, b) => (a < b ? -1 : 1));
     return { place: inOrder.indexOf(this.options.memberId), count: inOrder.length };
   }
 
   #campaignAfter(ms: number, everyMs: number, term: Term, times: number): void {
     if (times === 0) return;
-    this.#campaign = this.dependencies.clock.setTimer(ms, () => {
+    this.#campaignTimer = this.dependencies.clock.setTimer(ms, () => {
       this.dependencies.raft.tell({ kind: "campaign", term });
       this.#campaignAfter(everyMs, everyMs, term, times - 1);
     });

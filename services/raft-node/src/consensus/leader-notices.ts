@@ -34,10 +34,10 @@ export class LeaderNotices {
   /** Attributes from the notices of the members, or from the options. */
   readonly #members = new Map<bigint, NodeMember>();
   /** The applied membership. `undefined` before the cluster has committed one. */
-  #known: readonly NodeMember[] | undefined;
+  #appliedMembers: readonly NodeMember[] | undefined;
   #leadership: { readonly term: Term; readonly leader: MemberId | undefined };
   #subscription: Subscription | undefined;
-  #room: (() => Room) | undefined;
+  #freeSpace: (() => Room) | undefined;
   #isFullOfLeases = false;
 
   constructor(
@@ -51,12 +51,12 @@ export class LeaderNotices {
 
   /** Sorted by id, as in etcd. */
   members(): NodeMember[] {
-    return [...(this.#known ?? this.#initialMembers())];
+    return [...(this.#appliedMembers ?? this.#initialMembers())];
   }
 
   /** Sets the applied membership. From now on it alone decides who is a member. */
   membership(members: readonly NodeMember[]): void {
-    this.#known = members;
+    this.#appliedMembers = members;
     const ids = new Set<bigint>(members.map(({ id }) => id));
     for (const id of this.#members.keys()) if (!ids.has(id)) this.#members.delete(id);
   }
@@ -66,7 +66,7 @@ export class LeaderNotices {
     const { transport, subjects } = this.dependencies;
     this.#subscription = transport.subscribe(subjects.leader, ({ payload, reply }) => {
       if (payload.length === 0) this.#publish(reply ?? subjects.leader);
-      else this.#learn(payload);
+      else this.#receiveNotice(payload);
     });
     this.#publish(subjects.leader);
     // An empty message asks the other members for their notices.
@@ -82,9 +82,9 @@ export class LeaderNotices {
     this.#publish(this.dependencies.subjects.leader);
   }
 
-  /** A leader's notices also tell the room in the store. */
-  roomChanged(room: () => Room): void {
-    this.#room = room;
+  /** Sets the source of the store's free space, which a leader's notices include. */
+  roomChanged(freeSpace: () => Room): void {
+    this.#freeSpace = freeSpace;
     if (this.#leadership.leader === this.options.self.id) this.repeat();
   }
 
@@ -107,7 +107,7 @@ export class LeaderNotices {
       term,
       leader,
       member: this.options.self,
-      room: leader === this.options.self.id ? this.#room?.() : undefined,
+      room: leader === this.options.self.id ? this.#freeSpace?.() : undefined,
       isFullOfLeases: this.#isFullOfLeases,
       leaderLostAfterMs: this.dependencies.leaderLostAfterMs(),
     });
@@ -121,10 +121,10 @@ export class LeaderNotices {
   }
 
   #isMember(id: bigint): boolean {
-    return this.#known === undefined ? this.#members.has(id) : this.#known.some((member) => member.id === id);
+    return this.#appliedMembers === undefined ? this.#members.has(id) : this.#appliedMembers.some((member) => member.id === id);
   }
 
-  #learn(payload: Uint8Array): void {
+  #receiveNotice(payload: Uint8Array): void {
     // Any client may publish here, and a malformed notice only costs an entry in the list.
     const { member, lineage } = tryDecode(decodeLeaderNotice, payload) ?? {};
     if (lineage !== undefined && !isSameCluster(lineage, this.options.lineage)) return;

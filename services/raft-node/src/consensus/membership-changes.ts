@@ -28,10 +28,10 @@ export interface MembershipChangesOptions {
   readonly founders: readonly ClusterMember[];
 }
 
-/** The leader's own proposals need no response. */
-const NOBODY: Requester = { answer: () => undefined, span: undefined };
+/** The requester for the leader's own proposals, which need no response. */
+const NO_REQUESTER: Requester = { answer: () => undefined, span: undefined };
 
-const DONE = answerWith([{ ok: true, bytes: EMPTY_BYTES }]);
+const SUCCESS_RESPONSE = answerWith([{ ok: true, bytes: EMPTY_BYTES }]);
 
 /**
  * Passes changes of the membership and transfers of the leadership to Raft. Only a leader can do them. Other members
@@ -40,16 +40,16 @@ const DONE = answerWith([{ ok: true, bytes: EMPTY_BYTES }]);
 export class MembershipChanges {
   readonly #transfers = new Map<number, (outcome: TransferOutcome) => void>();
   #membership: Membership;
-  #nextTransfer = 1;
-  /** What {@link prepareIfDue} has proposed last, unless that has failed. */
-  #preparing: { readonly term: Term; readonly kind: MembershipChange["kind"] } | undefined;
+  #nextTransferId = 1;
+  /** The last change that {@link prepareIfDue} has proposed. `undefined` if that proposal has failed. */
+  #proposedPreparation: { readonly term: Term; readonly kind: MembershipChange["kind"] } | undefined;
 
   constructor(
     private readonly options: MembershipChangesOptions,
     private readonly dependencies: {
       readonly raft: Raft;
       readonly proposals: Proposals;
-      /** As of the applied state. */
+      /** The membership in the applied state at the start. */
       readonly membership: Membership;
       readonly revision: () => number;
       readonly wallClock: () => number;
@@ -63,22 +63,20 @@ export class MembershipChanges {
   }
 
   /**
-   * Writes the entries that a leader needs before it takes writes: the initial members of a new cluster, the jump of a restored or forced
-   * one, and the raise of an old cluster version. Members that join later read the initial members there, and apply all changes from there on.
+   * Proposes the entries that a leader needs before it takes writes: the initial members of a new cluster, the revision jump of a restored or forced one, and the raise of an old cluster version. Members that join later read the initial members there, and apply all changes from there on.
    *
-   * A second entry of any kind has no effect. The next turn repeats a proposal that has failed: Raft refuses it while another change is
-   * not applied yet, and an entry that no member can apply is voided.
+   * A second entry of any kind has no effect. The next turn repeats a proposal that has failed: Raft refuses it while another change is not applied yet, and an entry that no member can apply is voided.
    */
   prepareIfDue({ term, established }: { readonly term: Term; readonly established: boolean }): void {
     const change = established ? this.#dueChange() : undefined;
     if (change === undefined) return;
-    if (this.#preparing?.term === term && this.#preparing.kind === change.kind) return;
-    this.#preparing = { term, kind: change.kind };
+    if (this.#proposedPreparation?.term === term && this.#proposedPreparation.kind === change.kind) return;
+    this.#proposedPreparation = { term, kind: change.kind };
     this.#propose({ changeId: 0n, change }, term, {
-      ...NOBODY,
+      ...NO_REQUESTER,
       answer: (bytes) => {
         const answer = decodeNodeAnswer(bytes);
-        if (answer.kind === "refused" || answer.results.some(({ ok }) => !ok)) this.#preparing = undefined;
+        if (answer.kind === "refused" || answer.results.some(({ ok }) => !ok)) this.#proposedPreparation = undefined;
       },
     });
   }
@@ -95,7 +93,7 @@ export class MembershipChanges {
   /** Called on the leader, once every member can apply `version`. A second call does no harm. */
   raiseClusterVersion(version: number): void {
     const { term } = this.dependencies.raft.status();
-    this.#propose({ changeId: 0n, change: { kind: "raise-version", version } }, term, NOBODY);
+    this.#propose({ changeId: 0n, change: { kind: "raise-version", version } }, term, NO_REQUESTER);
   }
 
   take(
@@ -104,7 +102,7 @@ export class MembershipChanges {
     view: LeadershipView,
   ): void {
     if (order.kind === "move-leader") return this.#moveLeader(order.to, requester, view);
-    // `SiteOrders` and `WitnessChanges` answer these.
+    // Other handlers answer requests about sites and the witness.
     if (order.kind === "site" || order.kind === "witness")
       return requester.answer(refusal("malformed", view));
     const { change } = order.request;
@@ -124,12 +122,12 @@ export class MembershipChanges {
       if (isOldVersion(this.#membership.clusterVersion) || owesJump(this.#membership))
         return requester.answer(refusal("configuration-pending", view));
       // A member that lags behind repeats this request. One more entry each time could keep it behind for ever.
-      if (change.kind === "publish" && isPublished(change, this.#membership)) return requester.answer(DONE);
+      if (change.kind === "publish" && isPublished(change, this.#membership)) return requester.answer(SUCCESS_RESPONSE);
       const { members } = this.#membership;
       const started = members.filter(({ clientUrls }) => clientUrls.length > 0).map(({ id }) => id);
       const unnamed = members.filter(({ name }) => name === "").map(({ id }) => id);
-      const judgement = skipHealthCheck ? undefined : judgeReconfiguration(change, status, started, unnamed);
-      if (judgement !== undefined) return requester.answer(failure(judgement));
+      const refusalReason = skipHealthCheck ? undefined : judgeReconfiguration(change, status, started, unnamed);
+      if (refusalReason !== undefined) return requester.answer(encodeFailure(refusalReason));
     }
     this.#propose(order.request, status.term, requester);
   }
@@ -156,25 +154,25 @@ export class MembershipChanges {
     this.#transfer(to, (outcome) => {
       switch (outcome) {
         case "done":
-          return requester.answer(DONE);
+          return requester.answer(SUCCESS_RESPONSE);
         case "not-leader":
           return requester.answer(refusal("not-leader", view));
         case "not-established":
           return requester.answer(refusal("configuration-pending", view));
         case "not-a-voter":
-          return requester.answer(failure("bad-transferee"));
+          return requester.answer(encodeFailure("bad-transferee"));
         case "not-caught-up":
         case "transferring":
         case "timed-out":
         case "another-leader":
-          return requester.answer(failure("transfer-failed"));
+          return requester.answer(encodeFailure("transfer-failed"));
       }
     });
   }
 
   #transfer(to: MemberId, ended: (outcome: TransferOutcome) => void): void {
-    const id = this.#nextTransfer;
-    this.#nextTransfer += 1;
+    const id = this.#nextTransferId;
+    this.#nextTransferId += 1;
     this.#transfers.set(id, ended);
     this.dependencies.raft.step({ kind: "transfer-leadership", id, to });
   }
@@ -186,7 +184,7 @@ export class MembershipChanges {
   }
 }
 
-function failure(code: LeaderRefusal): Uint8Array {
+function encodeFailure(code: LeaderRefusal): Uint8Array {
   return answerWith([{ ok: false, failure: { code, detail: "" } }]);
 }
 

@@ -1,8 +1,8 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import { parseClusterName } from "@quorate/protocol";
 import type { Entry, LogIndex, MemberId, Message, Term } from "@quorate/raft";
-import { SILENT_LOGGER } from "@quorate/service";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
+import { SILENT_LOGGER } from "@quorate/telemetry";
 import { encodePeerEnvelope, Subjects, type IntegrityNote, type PeerEnvelope } from "@quorate/wire";
 import { PeerLink } from "./peer-link";
 import type { RaftMessage } from "../messages/raft-messages";

@@ -2,7 +2,7 @@ import { type ActorRef, hexId, messageOf } from "@quorate/base";
 import { isSameCluster } from "@quorate/lifecycle";
 import type { Envelope, MemberId, Message } from "@quorate/raft";
 import { isOldVersion, CLUSTER_VERSION_FIRST } from "@quorate/state-machine";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import type { InboundMessage, Subscription, Transport } from "@quorate/transport";
 import {
   decodePeerEnvelope,
@@ -17,7 +17,7 @@ import type { RaftMessage } from "../messages/raft-messages";
 
 export interface PeerLinkOptions {
   readonly clusterId: bigint;
-  /** See `ClusterIdentity`. */
+  /** The cluster's nonce, which tells apart clusters with the same id. See `ClusterIdentity`. */
   readonly mark?: number | undefined;
   readonly memberId: MemberId;
   readonly incarnation: number;
@@ -35,26 +35,24 @@ export interface PeerLinkDependencies {
   readonly raft: ActorRef<RaftMessage>;
   readonly logger: Logger;
   readonly traces?: EntryTraces | undefined;
-  /** `by` has applied the removal of this member. */
+  /** Called when the member `by` reports that it has applied the removal of this member. */
   readonly toldRemoved: (by: MemberId) => void;
-  /** The cluster of `by` is at a version that this member can't apply. */
+  /** Called when the member `by` reports a cluster version that this member can't apply. */
   readonly outdated: (by: MemberId, clusterVersion: number) => void;
-  /**
-   * The member `by` knows a later start of this member, or a different start with the same number. So this member's disk has gone back in
-   * time, and has forgotten the votes and entries of that start.
-   */
+  /** Called when the member `by` knows a later start of this member, or a different start with the same number. So this member's disk was rolled back, and has lost the votes and entries of that start. */
   readonly rolledBack?: ((by: MemberId) => void) | undefined;
   /** Called for each accepted envelope. */
   readonly heard: (from: MemberId, messages: readonly Message[]) => void;
-  /** Notes on the integrity of data travel with Raft's messages, but Raft does not see them. */
+  /** Exchanges integrity reports, such as effect hashes. They travel with Raft's messages, but Raft does not see them. */
   readonly integrity: {
-    /** Returns the note to send with a heartbeat response. */
+    /** Returns the report to send with a heartbeat response. */
     note(): IntegrityNote;
-    heard(from: MemberId, incarnation: number, note: IntegrityNote): void;
+    heard(from: MemberId, incarnation: number, report: IntegrityNote): void;
   };
 }
 
-interface SenderSeen {
+/** The newest known start of a sender. */
+interface KnownSender {
   /** The subject of its messages to this member. Cached, because every message is checked against it. */
   readonly subject: string;
   readonly incarnation: number;
@@ -62,10 +60,11 @@ interface SenderSeen {
   readonly clusterVersionMax: number;
 }
 
-/** What an envelope says about its receiver. */
-type Answer = Pick<PeerEnvelope, "receiverRemoved" | "knownStart">;
+/** What an envelope tells its receiver about the receiver itself: that it was removed, or which of its starts the sender knows. */
+type ReceiverStatus = Pick<PeerEnvelope, "receiverRemoved" | "knownStart">;
 
-const LEADER_SEARCH: readonly Message["kind"][] = ["pre-vote", "vote", "read-index"];
+/** The kinds of message that a member sends while it looks for a leader. */
+const LEADER_SEARCH_KINDS: readonly Message["kind"][] = ["pre-vote", "vote", "read-index"];
 
 /**
  * Sends Raft messages over the broker, one publish per peer and turn. A received envelope is accepted only if cluster,
@@ -76,7 +75,7 @@ export class PeerLink {
   readonly traffic = new PeerTraffic();
   /** The subjects of the messages to other members. */
   readonly #subjects = new Map<MemberId, string>();
-  readonly #senders = new Map<MemberId, SenderSeen>();
+  readonly #senders = new Map<MemberId, KnownSender>();
   #removed: ReadonlySet<MemberId> = new Set();
   #clusterVersion = CLUSTER_VERSION_FIRST;
   #subscription: Subscription | undefined;
@@ -132,10 +131,10 @@ export class PeerLink {
    *
    * @param settled `true`: it has none. `false`: it has one, or the broker did not answer within `withinMs`.
    */
-  probe(to: MemberId, withinMs: number, settled: (nobody: boolean) => void): void {
+  probe(to: MemberId, withinMs: number, settled: (hasNoResponders: boolean) => void): void {
     this.dependencies.transport.request(
       this.#subjectTo(to),
-      this.#envelope(to, []),
+      this.#encodeEnvelope(to, []),
       { timeoutMs: withinMs },
       ({ kind }) => settled(kind === "no-responders"),
     );
@@ -149,8 +148,8 @@ export class PeerLink {
     for (const [to, messages] of groupByReceiver(envelopes)) {
       for (const part of split(messages, this.options.publishBytesMax)) {
         // With each heartbeat response the leader learns the effect hash of a follower's state.
-        const hasNote = part.some(({ kind }) => kind === "heartbeat-response");
-        if (!this.#publish(to, part, hasNote ? this.dependencies.integrity.note() : undefined))
+        const hasHeartbeatResponse = part.some(({ kind }) => kind === "heartbeat-response");
+        if (!this.#publish(to, part, hasHeartbeatResponse ? this.dependencies.integrity.note() : undefined))
           this.dependencies.raft.tell({ kind: "unreachable", member: to });
       }
     }
@@ -158,14 +157,16 @@ export class PeerLink {
 
   #subjectTo(to: MemberId): string {
     let subject = this.#subjects.get(to);
-    if (subject === undefined)
-      this.#subjects.set(to, (subject = this.dependencies.subjects.raft(this.options.memberId, to)));
+    if (subject === undefined) {
+      subject = this.dependencies.subjects.raft(this.options.memberId, to);
+      this.#subjects.set(to, subject);
+    }
     return subject;
   }
 
-  #publish(to: MemberId, messages: readonly Message[], note?: IntegrityNote, answer?: Answer): boolean {
+  #publish(to: MemberId, messages: readonly Message[], integrity?: IntegrityNote, receiverStatus?: ReceiverStatus): boolean {
     const headers = this.dependencies.traces?.headersFor(messages);
-    const envelope = this.#envelope(to, messages, note, answer);
+    const envelope = this.#encodeEnvelope(to, messages, integrity, receiverStatus);
     const isSent = this.dependencies.transport.publish(this.#subjectTo(to), envelope, headers && { headers });
     const counts = this.traffic.of(to);
     if (isSent) counts.sentBytes += envelope.length;
@@ -176,12 +177,12 @@ export class PeerLink {
     return isSent;
   }
 
-  /** The transport copies the bytes at once. */
-  #envelope(
+  /** Encodes an envelope into a reused buffer. That is safe because the transport copies the bytes at once. */
+  #encodeEnvelope(
     to: MemberId,
     messages: readonly Message[],
     integrity?: IntegrityNote,
-    answer?: Answer,
+    receiverStatus?: ReceiverStatus,
   ): Uint8Array {
     const { clusterId, mark, memberId, incarnation, bootNonce, clusterVersionMax } = this.options;
     return lendPeerEnvelope({
@@ -194,8 +195,8 @@ export class PeerLink {
       messages,
       clusterVersion: this.#clusterVersion,
       clusterVersionMax,
-      receiverRemoved: answer?.receiverRemoved,
-      knownStart: answer?.knownStart,
+      receiverRemoved: receiverStatus?.receiverRemoved,
+      knownStart: receiverStatus?.knownStart,
       integrity,
     });
   }
@@ -207,7 +208,7 @@ export class PeerLink {
     } catch (error) {
       return this.#drop(inbound.subject, `undecodable: ${messageOf(error)}`);
     }
-    const why = this.#objection(envelope, inbound.subject);
+    const why = this.#findDropReason(envelope, inbound.subject);
     if (why !== undefined) return this.#drop(inbound.subject, why);
     this.traffic.of(envelope.from).receivedBytes += inbound.payload.length;
     const { from, incarnation, messages, integrity, clusterVersion = CLUSTER_VERSION_FIRST } = envelope;
@@ -215,12 +216,12 @@ export class PeerLink {
       return this.dependencies.outdated(from, clusterVersion);
     if (envelope.unreadable === true)
       return this.#drop(inbound.subject, "its format is unknown: the sender may run a newer build");
-    if (envelope.knownStart !== undefined) return this.#compareStart(envelope, envelope.knownStart);
+    if (envelope.knownStart !== undefined) return this.#checkForRollback(envelope, envelope.knownStart);
     if (envelope.receiverRemoved === true) return this.dependencies.toldRemoved(from);
     // A removed member that missed its removal looks for a leader. It must not disturb the cluster, and gets the reason why
     // it finds none. Its other messages may still be useful, such as the last appends of a leader that removed itself.
-    const asks = messages.length === 0 || messages.some(({ kind }) => LEADER_SEARCH.includes(kind));
-    if (asks && this.#removed.has(from)) {
+    const seeksLeader = messages.length === 0 || messages.some(({ kind }) => LEADER_SEARCH_KINDS.includes(kind));
+    if (seeksLeader && this.#removed.has(from)) {
       this.#publish(from, [], undefined, { receiverRemoved: true });
       return;
     }
@@ -230,39 +231,40 @@ export class PeerLink {
     this.dependencies.raft.tell({ kind: "peer", from, incarnation, messages });
   }
 
-  #objection(envelope: PeerEnvelope, subject: string): string | undefined {
+  /** Returns why the envelope must be dropped, or `undefined` if it is accepted. Also records a newer start of its sender. */
+  #findDropReason(envelope: PeerEnvelope, subject: string): string | undefined {
     const { clusterId, memberId } = this.options;
     if (envelope.clusterId !== clusterId) return `it belongs to cluster ${hexId(envelope.clusterId)}`;
     if (!isSameCluster(envelope, this.options)) return "it belongs to another cluster with the same id";
     if (envelope.to !== memberId) return `it is for member ${hexId(envelope.to)}`;
-    const seen = this.#senders.get(envelope.from);
-    if (subject !== (seen?.subject ?? this.dependencies.subjects.raft(envelope.from, memberId)))
+    const sender = this.#senders.get(envelope.from);
+    if (subject !== (sender?.subject ?? this.dependencies.subjects.raft(envelope.from, memberId)))
       return "its sender does not match its subject";
     const { clusterVersion = 0, clusterVersionMax = clusterVersion } = envelope;
-    // A member that is too corrupt to start tells no version.
+    // A member that is too corrupt to start reports no version.
     if (isOldVersion(clusterVersionMax) && envelope.integrity?.senderDamaged === undefined)
       return "the build of its sender is too old to work beside this one: stop that member, and start it with this build";
     const { incarnation, bootNonce } = envelope;
-    if (seen === undefined || incarnation > seen.incarnation) {
+    if (sender === undefined || incarnation > sender.incarnation) {
       this.#senders.set(envelope.from, { subject, incarnation, bootNonce, clusterVersionMax });
       return undefined;
     }
-    if (incarnation === seen.incarnation && bootNonce === seen.bootNonce) return undefined;
+    if (incarnation === sender.incarnation && bootNonce === sender.bootNonce) return undefined;
     // The envelope is not from the newest known start of its sender. It may just be late. But if that process still runs, it must learn why
     // its messages are dropped, so it is told which start this member knows.
-    const knownStart = { incarnation: seen.incarnation, bootNonce: seen.bootNonce };
+    const knownStart = { incarnation: sender.incarnation, bootNonce: sender.bootNonce };
     if (envelope.knownStart === undefined) this.#publish(envelope.from, [], undefined, { knownStart });
-    return incarnation < seen.incarnation
+    return incarnation < sender.incarnation
       ? "its sender has restarted since"
       : "two processes use the identity of its sender";
   }
 
-  #compareStart({ from, mark }: PeerEnvelope, known: NonNullable<PeerEnvelope["knownStart"]>): void {
+  #checkForRollback({ from, mark }: PeerEnvelope, known: NonNullable<PeerEnvelope["knownStart"]>): void {
     const { incarnation, bootNonce } = this.options;
-    const isOwn = known.incarnation === incarnation && known.bootNonce === bootNonce;
-    // Only a sender with this cluster's mark is believed. Another one may remember a member with the same id from before a restore.
-    const isSure = mark === (this.options.mark ?? mark);
-    if (known.incarnation >= incarnation && !isOwn && isSure) this.dependencies.rolledBack?.(from);
+    const isThisStart = known.incarnation === incarnation && known.bootNonce === bootNonce;
+    // Only a sender with this cluster's nonce is trusted. Another one may remember a member with the same id from before a restore.
+    const isTrusted = mark === (this.options.mark ?? mark);
+    if (known.incarnation >= incarnation && !isThisStart && isTrusted) this.dependencies.rolledBack?.(from);
   }
 
   #drop(subject: string, why: string): void {
@@ -284,11 +286,11 @@ function split(messages: readonly Message[], bytesMax: number): (readonly Messag
   const parts: (readonly Message[])[] = [];
   let start = 0;
   let bytes = 0;
-  for (let at = 0; at < messages.length; at += 1) {
-    const size = entryBytes(messages[at]!);
-    if (at > start && bytes + size > bytesMax) {
-      parts.push(messages.slice(start, at));
-      start = at;
+  for (let index = 0; index < messages.length; index += 1) {
+    const size = entryBytes(messages[index]!);
+    if (index > start && bytes + size > bytesMax) {
+      parts.push(messages.slice(start, index));
+      start = index;
       bytes = 0;
     }
     bytes += size;

@@ -1,11 +1,11 @@
 import type { EntryId, LogIndex, RefusalReason, Term } from "@quorate/raft";
-import type { TraceContext } from "@quorate/service";
+import type { TraceContext } from "@quorate/telemetry";
 import type { RequestSteps } from "../meters/request-span";
 import type { Answer, PendingAnswer } from "../messages/applier-messages";
 import type { Requester, LeadershipView } from "../messages/raft-messages";
 import { refusal } from "../messages/node-answers";
 
-interface Pending extends Requester {
+interface PendingProposal extends Requester {
   readonly term: Term;
 }
 
@@ -15,49 +15,46 @@ interface Pending extends Requester {
  * the proposal, which then certainly has no effect.
  */
 export class Proposals {
-  readonly #opened = new Map<number, Requester>();
-  /**
-   * By index, sorted by term. An index has several proposals if this member lost its entry and then led again. Until
-   * the index is committed, another member may still hold the older entry and get it committed (thesis §3.6.2). So its
-   * outcome stays open.
-   */
-  readonly #pending = new Map<LogIndex, Pending[]>();
+  /** Proposals that Raft has neither accepted nor refused yet, by id. */
+  readonly #submitted = new Map<number, Requester>();
+  /** Accepted proposals by index, sorted by term. An index has several proposals if this member lost its entry and then led again. Until the index is committed, another member may still have the older entry and get it committed (thesis §3.6.2). So its outcome stays open. */
+  readonly #pending = new Map<LogIndex, PendingProposal[]>();
   /** Measured proposals that are not synced on this member's disk yet. */
   #unsynced: { readonly index: LogIndex; readonly span: RequestSteps; persistId: number | undefined }[] = [];
   #nextId = 1;
 
   get size(): number {
-    return this.#opened.size + this.#pending.size;
+    return this.#submitted.size + this.#pending.size;
   }
 
   /** @returns The id for Raft's `propose` input. */
   open(requester: Requester): number {
     const id = this.#nextId;
     this.#nextId += 1;
-    this.#opened.set(id, requester);
+    this.#submitted.set(id, requester);
     return id;
   }
 
   accepted(id: number, index: LogIndex, term: Term): void {
-    const opened = this.#opened.get(id);
-    if (opened === undefined) return;
-    this.#opened.delete(id);
-    const rivals = this.#pending.get(index);
-    const pending: Pending = {
-      answer: opened.answer,
-      span: opened.span,
-      answerAs: opened.answerAs,
-      leavesUnread: opened.leavesUnread,
+    const requester = this.#submitted.get(id);
+    if (requester === undefined) return;
+    this.#submitted.delete(id);
+    const sameIndex = this.#pending.get(index);
+    const pending: PendingProposal = {
+      answer: requester.answer,
+      span: requester.span,
+      answerAs: requester.answerAs,
+      leavesUnread: requester.leavesUnread,
       term,
     };
-    if (rivals === undefined) this.#pending.set(index, [pending]);
-    else rivals.push(pending);
-    if (opened.span === undefined) return;
-    opened.span.appended(index);
-    this.#unsynced.push({ index, span: opened.span, persistId: undefined });
+    if (sameIndex === undefined) this.#pending.set(index, [pending]);
+    else sameIndex.push(pending);
+    if (requester.span === undefined) return;
+    requester.span.appended(index);
+    this.#unsynced.push({ index, span: requester.span, persistId: undefined });
   }
 
-  /** The log writer has got the write `persistId`, with entries up to `last`. */
+  /** Called when the log writer receives the write `persistId`, which has entries up to `last`. */
   syncBegins(persistId: number, last: LogIndex): void {
     for (const waiting of this.#unsynced) {
       if (waiting.persistId !== undefined || waiting.index > last) continue;
@@ -66,7 +63,7 @@ export class Proposals {
     }
   }
 
-  /** The write `persistId` and all before it are durable. */
+  /** Called when the write `persistId` and all before it are durable. */
   synced(persistId: number): void {
     if (this.#unsynced.length === 0) return;
     const isDone = (waiting: { readonly persistId: number | undefined }): boolean =>
@@ -76,25 +73,25 @@ export class Proposals {
   }
 
   refused(id: number, reason: RefusalReason, view: LeadershipView): void {
-    const opened = this.#opened.get(id);
-    if (opened === undefined) return;
-    this.#opened.delete(id);
-    opened.span?.end(`refused: ${reason}`);
-    opened.answer(refusalOf(reason, view));
+    const requester = this.#submitted.get(id);
+    if (requester === undefined) return;
+    this.#submitted.delete(id);
+    requester.span?.end(`refused: ${reason}`);
+    requester.answer(encodeRefusal(reason, view));
   }
 
   /** Returns the entries that this member must answer, of those that are about to be applied. */
   pendingAnswers(entries: readonly EntryId[]): PendingAnswer[] {
     const pendingAnswers: PendingAnswer[] = [];
     for (const entry of entries) {
-      const rivals = this.#pending.get(entry.index);
-      if (rivals === undefined) continue;
-      const winner = rivals.find((pending) => pending.term === entry.term);
-      for (const pending of rivals) if (pending !== winner) supersede(pending);
+      const sameIndex = this.#pending.get(entry.index);
+      if (sameIndex === undefined) continue;
+      const winner = sameIndex.find((pending) => pending.term === entry.term);
+      for (const pending of sameIndex) if (pending !== winner) supersede(pending);
       if (winner === undefined) this.#pending.delete(entry.index);
       else {
         winner.span?.committed();
-        if (rivals.length > 1) this.#pending.set(entry.index, [winner]);
+        if (sameIndex.length > 1) this.#pending.set(entry.index, [winner]);
         const { answerAs, leavesUnread } = winner;
         pendingAnswers.push({ index: entry.index, answerAs, leavesUnread });
       }
@@ -102,12 +99,12 @@ export class Proposals {
     return pendingAnswers;
   }
 
-  /** A snapshot includes these entries. Their outcome is not known here, so the senders get no response. */
+  /** Drops the proposals up to `index`, which a snapshot includes. Their outcome is not known here, so the senders get no response. */
   forgetUpTo(index: LogIndex): void {
-    for (const [pending, rivals] of this.#pending) {
-      if (pending > index) continue;
-      for (const { span } of rivals) span?.end("unknown: part of a snapshot");
-      this.#pending.delete(pending);
+    for (const [pendingIndex, sameIndex] of this.#pending) {
+      if (pendingIndex > index) continue;
+      for (const { span } of sameIndex) span?.end("unknown: part of a snapshot");
+      this.#pending.delete(pendingIndex);
     }
   }
 
@@ -131,13 +128,13 @@ export class Proposals {
   }
 }
 
-function supersede(pending: Pending): void {
+function supersede(pending: PendingProposal): void {
   pending.span?.end("superseded");
   pending.answer(refusal("superseded", { term: 0 as Term, leader: undefined }));
 }
 
 /** Translates the reasons of the Raft core for the gateway. */
-function refusalOf(reason: RefusalReason, view: LeadershipView): Uint8Array {
+function encodeRefusal(reason: RefusalReason, view: LeadershipView): Uint8Array {
   switch (reason) {
     case "transferring":
       // Another member is about to lead, and this one does not know whether it already does. So the gateway must ask the

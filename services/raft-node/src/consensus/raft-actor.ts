@@ -10,7 +10,7 @@ import type {
   Term,
 } from "@quorate/raft";
 import type { AppliedPosition, ClusterMember, Membership, StoreCondition } from "@quorate/state-machine";
-import type { TraceContext } from "@quorate/service";
+import type { TraceContext } from "@quorate/telemetry";
 import { DiskStall } from "./disk-stall";
 import type { EntryTraces } from "./entry-traces";
 import { MembershipChanges } from "./membership-changes";
@@ -24,7 +24,7 @@ import type { ProposedEntry } from "../space/quota-margin";
 import type { Answer, ApplierMessage, ApplierReport } from "../messages/applier-messages";
 import { refusal } from "../messages/node-answers";
 
-type Installed = Extract<ApplierReport, { kind: "snapshot-installed" }>;
+type SnapshotInstalledReport = Extract<ApplierReport, { kind: "snapshot-installed" }>;
 
 export interface RaftActorOptions {
   readonly clusterId: bigint;
@@ -44,19 +44,19 @@ export interface RaftActorDependencies {
     fetch(effect: Extract<RaftEffect, { kind: "fetch-snapshot" }>): void;
     discard(transfer: number): void;
   };
-  /** The response comes as the message `witness-answered`. */
-  readonly askWitness: (object: string, claim: readonly MemberId[] | undefined) => void;
-  /** A snapshot has replaced the state. */
+  /** Reads or claims the witness. The response comes as the message `witness-answered`. */
+  readonly askWitness: (witnessKey: string, claim: readonly MemberId[] | undefined) => void;
+  /** Called when a snapshot has replaced the state. */
   readonly stateReplaced: (position: AppliedPosition) => void;
-  /** The leader knows of entries that this member's log has lost. */
+  /** Called when the leader knows of entries that this member's log has lost. */
   readonly lossNoticed: (lost: EntryId) => void;
-  /** The log holds again all entries that it had lost. */
+  /** Called when the log again has all entries that it had lost. */
   readonly repaired: (last: EntryId) => void;
   readonly logWriter: ActorRef<LogWriterMessage>;
   readonly applier: ActorRef<ApplierMessage>;
-  /** Handles each message at once: when a leadership ends, it must know before anything else happens. */
+  /** Tracks lease expiry. It is called directly, without a mailbox: when a leadership ends, it must know before anything else happens. */
   readonly lessor: Pick<LeaseKeeper, "handle">;
-  /** Also called directly, because each proposal is checked. */
+  /** Enforces the space quota. It is called directly, because it checks each proposal. */
   readonly quota: Pick<SpaceAlarm, "leadershipChanged" | "conditionChanged" | "entryBefore" | "margin">;
   /** Called on every change, in order. */
   readonly leadershipChanged: (leadership: LeadershipChange) => void;
@@ -84,11 +84,11 @@ export class RaftActor implements Actor<RaftMessage> {
   readonly #membershipChanges: MembershipChanges;
   readonly #diskStall: DiskStall;
   /** The configuration to use until the state has one. */
-  readonly #founding: Configuration;
+  readonly #bootstrapConfiguration: Configuration;
   #position: AppliedPosition;
   #databaseBytes = 0;
   #condition: StoreCondition;
-  #handedToApply: number;
+  #lastIndexSentToApplier: number;
   #leadership: LeadershipView & { readonly established: boolean } = {
     term: 0 as Term,
     leader: undefined,
@@ -109,10 +109,10 @@ export class RaftActor implements Actor<RaftMessage> {
       proposals: this.#proposals,
     });
     this.#diskStall = new DiskStall({ stallTicks: options.diskStallTicks });
-    this.#founding = raft.status().configuration;
+    this.#bootstrapConfiguration = raft.status().configuration;
     this.#position = dependencies.position;
     this.#condition = dependencies.condition;
-    this.#handedToApply = dependencies.position.index;
+    this.#lastIndexSentToApplier = dependencies.position.index;
   }
 
   get readCounts(): ReadCounts {
@@ -147,7 +147,7 @@ export class RaftActor implements Actor<RaftMessage> {
         return raft.step(message);
       case "tick":
         raft.step(message);
-        return this.#leaveIfStalled();
+        return this.#transferIfDiskStalled();
       case "unreachable":
       case "leader-lost":
       case "campaign":
@@ -165,7 +165,7 @@ export class RaftActor implements Actor<RaftMessage> {
       case "snapshot-opened":
         return this.#snapshotOpened(message);
       case "snapshot-installed":
-        return this.#installed(message);
+        return this.#snapshotInstalled(message);
       case "peer":
         return this.#receivePeer(message);
       case "propose":
@@ -177,7 +177,7 @@ export class RaftActor implements Actor<RaftMessage> {
       case "store-compacted":
         return this.#conditionChanged(message.condition);
       case "confirm":
-        return this.#confirm(message.term, message.settled);
+        return this.#confirmLeadership(message.term, message.settled);
       case "membership":
         return this.#membershipChanges.take(message.order, message.requester, this.#leadership);
       case "raise-cluster-version":
@@ -191,7 +191,7 @@ export class RaftActor implements Actor<RaftMessage> {
           changes: message.changes,
         });
       case "apply-resumed":
-        this.#handedToApply = this.#position.index;
+        this.#lastIndexSentToApplier = this.#position.index;
         return raft.step(message);
       case "lease-list":
       case "lease-keys":
@@ -210,7 +210,7 @@ export class RaftActor implements Actor<RaftMessage> {
     for (const effect of this.dependencies.raft.takeEffects()) this.#perform(effect);
   }
 
-  #leaveIfStalled(): void {
+  #transferIfDiskStalled(): void {
     const stuckAt = this.#diskStall.tick();
     if (stuckAt === undefined) return;
     this.dependencies.diskStalled(stuckAt);
@@ -225,7 +225,7 @@ export class RaftActor implements Actor<RaftMessage> {
   #snapshotOpened(message: Extract<RaftMessage, { kind: "snapshot-opened" }>): void {
     const { to, transfer, position, membership } = message;
     const { index, term } = position;
-    const configuration = membership.founded ? membership.configuration : this.#founding;
+    const configuration = membership.founded ? membership.configuration : this.#bootstrapConfiguration;
     const at = { index: index as LogIndex, term: term as Term, configuration };
     this.dependencies.raft.step({ kind: "snapshot-opened", to, transfer, at });
   }
@@ -248,11 +248,11 @@ export class RaftActor implements Actor<RaftMessage> {
   }
 
   /** A snapshot replaced the state, so everything that caches applied state must read it again. */
-  #installed({ position, membership, condition }: Installed): void {
+  #snapshotInstalled({ position, membership, condition }: SnapshotInstalledReport): void {
     const { raft, lessor, stateReplaced } = this.dependencies;
     const index = position.index as LogIndex;
     this.#position = position;
-    this.#handedToApply = index;
+    this.#lastIndexSentToApplier = index;
     this.#proposals.forgetUpTo(index);
     raft.step({ kind: "snapshot-installed", index });
     this.#membershipApplied(membership);
@@ -269,16 +269,16 @@ export class RaftActor implements Actor<RaftMessage> {
 
   #propose(message: Extract<RaftMessage, { kind: "propose" }>): void {
     const { requester, expectedTerm, data, passesBacklog } = message;
-    if (passesBacklog !== true && this.#handedToApply - this.#position.index > this.options.applyBacklogMax) {
+    if (passesBacklog !== true && this.#lastIndexSentToApplier - this.#position.index > this.options.applyBacklogMax) {
       requester.span?.end("overloaded");
       return requester.answer(refusal("overloaded", this.#leadership));
     }
     const alarm = this.dependencies.quota.entryBefore(data, expectedTerm);
-    if (alarm !== undefined) this.#step(expectedTerm, alarm);
-    this.#step(expectedTerm, message);
+    if (alarm !== undefined) this.#submitProposal(expectedTerm, alarm);
+    this.#submitProposal(expectedTerm, message);
   }
 
-  #step(expectedTerm: Term, proposed: ProposedEntry): void {
+  #submitProposal(expectedTerm: Term, proposed: ProposedEntry): void {
     const { quota, raft } = this.dependencies;
     const { data, requester } = quota.margin.admit(proposed, {
       term: this.#leadership.term,
@@ -309,7 +309,7 @@ export class RaftActor implements Actor<RaftMessage> {
     raft.step({ kind: "read-index", id });
   }
 
-  #confirm(term: Term, settled: (index: LogIndex | undefined) => void): void {
+  #confirmLeadership(term: Term, settled: (index: LogIndex | undefined) => void): void {
     const { raft } = this.dependencies;
     const status = raft.status();
     // On a follower, `read-index` would ask the leader. That index does not prove that this member leads.
@@ -337,8 +337,8 @@ export class RaftActor implements Actor<RaftMessage> {
         return logWriter.tell({ kind: "read", from: effect.from, to: effect.to, bytesMax: effect.bytesMax });
       case "apply": {
         const { entries } = effect;
-        this.#handedToApply = entries[entries.length - 1]!.index;
-        traces?.applyBegins(this.#handedToApply);
+        this.#lastIndexSentToApplier = entries[entries.length - 1]!.index;
+        traces?.applyBegins(this.#lastIndexSentToApplier);
         lessor.handle({ kind: "committed", entries });
         const answered = this.#proposals.pendingAnswers(entries);
         return applier.tell({ kind: "apply", raftTerm: this.#leadership.term, entries, answered });

@@ -4,12 +4,14 @@ import type { Requester, LeadershipView } from "../messages/raft-messages";
 import type { ApplierMessage } from "../messages/applier-messages";
 import { refusal } from "../messages/node-answers";
 
-interface Waiting extends Requester {
+/** A read that waits for its read index. */
+interface UnconfirmedRead extends Requester {
   readonly request: Uint8Array;
   readonly since: number;
 }
 
-interface Reading extends Requester {
+/** A read that was sent to the applier. */
+interface DispatchedRead extends Requester {
   readonly request: Uint8Array;
   readonly raftTerm: Term;
   /** The state must include this entry. */
@@ -19,12 +21,9 @@ interface Reading extends Requester {
 /** A read that the applier already answers while the leader's heartbeat round is still under way. */
 interface EarlyRead {
   readonly id: number;
-  /**
-   * The id under which the applier was asked for the early answer. It differs from `id`, under which the applier may be asked again. Two
-   * threads may answer the early question, and the second of these responses must not pass for the new one.
-   */
+  /** The id of the early request to the applier. It differs from `id`, under which the read may be sent again. Two threads may answer the early request, and the second response must not be taken for that of the repeated read. */
   readonly question: number;
-  /** The early answer, and the applied index of the state from which it was read. */
+  /** The early response, and the applied index of the state from which it was read. */
   answer: { readonly bytes: Uint8Array; readonly index: number } | undefined;
 }
 
@@ -36,7 +35,7 @@ export interface ReadCounts {
   failed: number;
 }
 
-/** As in etcd. */
+/** A read that waits longer than this for its read index counts as slow, as in etcd. */
 const SLOW_MS = 500;
 
 /**
@@ -45,8 +44,8 @@ const SLOW_MS = 500;
  */
 export class Reads {
   readonly counts: ReadCounts = { slow: 0, failed: 0 };
-  readonly #confirming = new Map<number, Waiting>();
-  readonly #reading = new Map<number, Reading>();
+  readonly #unconfirmed = new Map<number, UnconfirmedRead>();
+  readonly #dispatched = new Map<number, DispatchedRead>();
   #early: EarlyRead | undefined;
   readonly #confirmations = new Map<number, (index: LogIndex | undefined) => void>();
   #nextId = 1;
@@ -56,17 +55,17 @@ export class Reads {
   ) {}
 
   get size(): number {
-    return this.#confirming.size + this.#reading.size + this.#confirmations.size;
+    return this.#unconfirmed.size + this.#dispatched.size + this.#confirmations.size;
   }
 
   /**
-   * Keeps `request`, which must not share memory with the receive buffer.
+   * Registers a linearizable read. It keeps `request`, which must not share memory with the receive buffer.
    *
    * @returns The id for Raft's `read-index` input.
    */
   open(request: Uint8Array, requester: Requester): number {
     const id = this.#takeId();
-    this.#confirming.set(id, {
+    this.#unconfirmed.set(id, {
       answer: requester.answer,
       span: requester.span,
       request,
@@ -76,18 +75,17 @@ export class Reads {
   }
 
   /**
-   * Lets the applier answer a read before its read index is known. If that answer turns out to be from a state before the read index, the
-   * applier is asked again.
+   * Lets the applier answer a read before its read index is known. If that response turns out to be from a state before the read index, the read is sent to the applier again.
    *
    * @param id The only read that waits.
    */
   answerEarly(id: number, raftTerm: Term): void {
-    const { request } = this.#confirming.get(id)!;
-    const question = this.#takeId();
-    this.#early = { id, question, answer: undefined };
+    const { request } = this.#unconfirmed.get(id)!;
+    const earlyRequestId = this.#takeId();
+    this.#early = { id, question: earlyRequestId, answer: undefined };
     this.dependencies.applier.tell({
       kind: "read",
-      id: question,
+      id: earlyRequestId,
       minIndex: 0 as LogIndex,
       raftTerm,
       request,
@@ -109,9 +107,9 @@ export class Reads {
     const slowSince = this.dependencies.clock.now() - SLOW_MS;
     for (const id of ids) {
       this.#settleConfirmation(id, index);
-      const waiting = this.#confirming.get(id);
+      const waiting = this.#unconfirmed.get(id);
       if (waiting === undefined) continue;
-      this.#confirming.delete(id);
+      this.#unconfirmed.delete(id);
       if (waiting.since < slowSince) this.counts.slow += 1;
       waiting.span?.committed();
       const reading = {
@@ -121,18 +119,18 @@ export class Reads {
         minIndex: index,
         raftTerm,
       };
-      this.#reading.set(id, reading);
+      this.#dispatched.set(id, reading);
       if (this.#early?.id === id) this.#settleEarly(this.#early);
-      else this.#ask(id, reading);
+      else this.#sendToApplier(id, reading);
     }
   }
 
   failed(ids: readonly number[], reason: "not-confirmed" | "overloaded", view: LeadershipView): void {
     for (const id of ids) {
       this.#settleConfirmation(id, undefined);
-      const waiting = this.#confirming.get(id);
+      const waiting = this.#unconfirmed.get(id);
       if (waiting === undefined) continue;
-      this.#confirming.delete(id);
+      this.#unconfirmed.delete(id);
       if (this.#early?.id === id) this.#early = undefined;
       if (reason === "not-confirmed") this.counts.failed += 1;
       waiting.span?.end(reason);
@@ -150,8 +148,8 @@ export class Reads {
       minIndex: 0 as LogIndex,
       raftTerm,
     };
-    this.#reading.set(id, reading);
-    this.#ask(id, reading);
+    this.#dispatched.set(id, reading);
+    this.#sendToApplier(id, reading);
   }
 
   /** @param index The last entry that the state of this response includes. */
@@ -160,20 +158,20 @@ export class Reads {
       this.#early.answer = { bytes, index };
       return this.#settleEarly(this.#early);
     }
-    const reading = this.#reading.get(id);
+    const reading = this.#dispatched.get(id);
     if (reading === undefined) return;
-    this.#reading.delete(id);
+    this.#dispatched.delete(id);
     reading.span?.end(undefined);
     reading.answer(bytes);
   }
 
-  /** Needs both the response and the read index. */
+  /** Completes an early read once both its response and its read index are there. If the response is too old, the read is sent again. */
   #settleEarly({ id, answer }: EarlyRead): void {
-    const reading = this.#reading.get(id);
+    const reading = this.#dispatched.get(id);
     if (reading === undefined || answer === undefined) return;
     this.#early = undefined;
     if (answer.index >= reading.minIndex) this.answered(id, answer.bytes, answer.index);
-    else this.#ask(id, reading);
+    else this.#sendToApplier(id, reading);
   }
 
   #settleConfirmation(id: number, index: LogIndex | undefined): void {
@@ -183,7 +181,7 @@ export class Reads {
     settled(index);
   }
 
-  #ask(id: number, { minIndex, raftTerm, request }: Reading): void {
+  #sendToApplier(id: number, { minIndex, raftTerm, request }: DispatchedRead): void {
     this.dependencies.applier.tell({ kind: "read", id, minIndex, raftTerm, request });
   }
 

@@ -10,8 +10,8 @@ import {
 import type { MembershipChange } from "@quorate/state-machine";
 import type { LeaderRefusal } from "@quorate/wire";
 
-/** A learner must hold this share of the leader's log to be promoted, as in etcd. */
-const LEARNER_READY_SHARE = 0.9;
+/** A learner must have this fraction of the leader's log to be promoted, as in etcd. */
+const LEARNER_READY_FRACTION = 0.9;
 
 /**
  * The strict reconfiguration check: whether the voters after `change` have a healthy majority. A member that was just added counts as down,
@@ -31,7 +31,7 @@ export function judgeReconfiguration(
   unnamed: readonly MemberId[] = [],
 ): LeaderRefusal | undefined {
   if (change.kind === "promote" && isLaggingLearner(change.id, status)) return "learner-not-ready";
-  const step = stepOf(change);
+  const step = toConfigurationChange(change);
   if (step === undefined) return undefined;
   const { configuration } = status;
   const result = changeConfiguration(configuration, step);
@@ -43,13 +43,13 @@ export function judgeReconfiguration(
   const { memberId, peers, witness } = status;
   const peerOf = (id: MemberId): PeerStatus | undefined => peers.find(({ member }) => member === id);
   // A leader that leaves sends no more entries. A member without the entry that adds it never campaigns, and the others may be unable to.
-  const leaves = !result.configuration.incoming.includes(memberId);
-  const matchNeeded = (id: MemberId): number => (leaves && unnamed.includes(id) ? status.commit : 1);
+  const isLeaderLeaving = !result.configuration.incoming.includes(memberId);
+  const matchNeeded = (id: MemberId): number => (isLeaderLeaving && unnamed.includes(id) ? status.commit : 1);
   const isStarted = (id: MemberId): boolean =>
     id === memberId || started.includes(id) || (peerOf(id)?.match ?? 0) >= matchNeeded(id);
   const isActive = (id: MemberId): boolean => id === memberId || isHealthy(peerOf(id));
   if (!isQuorum(result.configuration, isStarted, witness?.claims)) return "not-enough-started";
-  // The removal of a member that does not answer can only help, unless the others lose their witness by it.
+  // Removing an unresponsive member can only help, unless the others lose their witness by it.
   if (step.kind === "remove" && !isActive(step.member) && configuration.incomingObject === undefined)
     return undefined;
   return isQuorum(result.configuration, isActive, witness?.claims) ? undefined : "unhealthy-cluster";
@@ -58,7 +58,7 @@ export function judgeReconfiguration(
 function isLaggingLearner(id: MemberId, { configuration, peers, last }: RaftStatus): boolean {
   if (!configuration.learners.includes(id)) return false;
   const peer = peers.find(({ member }) => member === id);
-  return !isHealthy(peer) || (peer?.match ?? 0) < last.index * LEARNER_READY_SHARE;
+  return !isHealthy(peer) || (peer?.match ?? 0) < last.index * LEARNER_READY_FRACTION;
 }
 
 /** Whether a member answers and does not wait for a snapshot. Without the snapshot it acknowledges nothing, and can't lead. */
@@ -67,7 +67,7 @@ function isHealthy(peer: PeerStatus | undefined): boolean {
 }
 
 /** Returns the change of the configuration. `undefined` if only attributes of a member change. */
-function stepOf(change: MembershipChange): ConfigurationChange | undefined {
+function toConfigurationChange(change: MembershipChange): ConfigurationChange | undefined {
   switch (change.kind) {
     case "add":
       return { kind: ADDING[change.role], member: change.member.id };

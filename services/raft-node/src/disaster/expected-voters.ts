@@ -1,14 +1,11 @@
-/**
- * A recovery leaves a cluster of one voter, and that cluster would call itself healthy. So `quorate recover` notes how many voters there were,
- * and the recovered member reports the missing ones until they are back, or the operator has lowered the number.
- */
+/** A recovery leaves a cluster of one voter, and that cluster would call itself healthy. So `quorate recover` records how many voters there were, and the recovered member reports the missing ones until they are back, or the operator has lowered the number. */
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { everyBeat, hasErrorCode, type Clock, type Timer } from "@quorate/base";
 import { ID, parseStoredJson, readJsonFileIfWhole, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
 
-/** Files that begin with `recovery.` stay when a raft-node's data are quarantined. */
+/** The file with the expected number of voters. Files that begin with `recovery.` stay when a raft-node's data are quarantined. */
 const FILE = "recovery.voters.json";
 export const VOTERS_FORMAT = 1;
 const VOTERS_JSON = {
@@ -17,7 +14,11 @@ const VOTERS_JSON = {
 };
 const CHECK_MS = 1000;
 
-/** @param folder The `--data-dir`. @returns `undefined` unless the cluster with this id waits for voters. */
+/**
+ * Returns how many voters the cluster had before its recovery, or `undefined` unless the cluster with this id waits for voters.
+ *
+ * @param folder The `--data-dir`.
+ */
 export function readExpectedVoters(folder: string, clusterId: bigint | undefined): number | undefined {
   // eslint-disable-next-line quorate/no-blocking-calls -- at the start, or in a command
   const stored = readJsonFileIfWhole(join(folder, FILE), VOTERS_JSON);
@@ -29,7 +30,7 @@ export function writeExpectedVoters(folder: string, clusterIds: bigint[], voters
   writeJsonFile(join(folder, FILE), VOTERS_JSON, { clusterIds, voters });
 }
 
-/** Follows the file of a running member, and removes it once the voters are back. */
+/** Polls the expected-voters file of a running member, and removes it once the voters are back. */
 export class ExpectedVoters implements Disposable {
   #expected: number | undefined;
   readonly #timer: Timer | undefined;
@@ -61,7 +62,7 @@ export class ExpectedVoters implements Disposable {
     const path = join(this.options.folder, FILE);
     try {
       const stored = parseStoredJson(await readFile(path, "utf8"), VOTERS_JSON, path);
-      // The next recovery has been ordered.
+      // The file belongs to a later recovery.
       if (stored.clusterIds[0] !== this.options.clusterId) return;
       this.#expected = stored.voters;
       if (this.lacking !== undefined) return;

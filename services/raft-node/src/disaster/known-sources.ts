@@ -16,11 +16,11 @@ import { parseStoredJson, readJsonFile, storedJson } from "@quorate/storage";
 import * as z from "zod";
 
 export const SOURCES_FORMAT = 1;
-/** Agents that have no evidence of their backups replace no earlier report, so their number needs a limit. */
+/** The most backup targets that the file keeps. It needs a limit because an agent without a confirmed backup replaces no earlier report. */
 const TARGETS_MAX = 8;
-/** Each agent and each `backup now --target` adds one. Those that were not told for the longest time are forgotten. */
-const SEEN_MAX = 24;
-/** A new place is saved at once. A new revision comes each second, so it waits this long. */
+/** The most entries in `seen`. Each agent and each `backup now --target` adds one, and the least recently reported are dropped. */
+const SEEN_TARGETS_MAX = 24;
+/** The shortest time between saves if only the revision has changed, which it does each second. A new target is saved at once. */
 const SAVE_REVISION_MS = 5000;
 const TEXT = z.string().max(4096);
 
@@ -28,7 +28,7 @@ const KNOWN_BACKUPS = z.object({
   /** The agent's name. Agents on different machines may each have a directory of the same path. */
   agent: TEXT,
   target: TEXT,
-  /** The name under which they are stored. */
+  /** The cluster name under which the backups are stored. */
   cluster: TEXT,
   encryptionKeyFile: TEXT.optional(),
   s3Files: S3_FILES.optional(),
@@ -84,10 +84,10 @@ export function withReport(
 ): KnownBackups[] {
   const { active, targetAddress: target, encryptionKeyFile, s3Files, last, lagMs, unconfirmed } = report;
   const isConfirmed = last !== undefined && lagMs !== undefined && unconfirmed === undefined;
-  const own = known.find((one) => one.agent === active.name && one.target === target);
-  const revision = isConfirmed ? last.revision : Math.max(own?.revision ?? 0, last?.revision ?? 0);
-  const history = revision === last?.revision ? report.histories?.own : own?.history;
-  const others = known.filter((one) => one !== own && !(isConfirmed && (one.revision ?? 0) <= revision));
+  const previous = known.find((backups) => backups.agent === active.name && backups.target === target);
+  const revision = isConfirmed ? last.revision : Math.max(previous?.revision ?? 0, last?.revision ?? 0);
+  const history = revision === last?.revision ? report.histories?.own : previous?.history;
+  const others = known.filter((backups) => backups !== previous && !(isConfirmed && (backups.revision ?? 0) <= revision));
   const latest = {
     agent: active.name,
     target,
@@ -107,7 +107,7 @@ export class SourcesFile implements AsyncDisposable {
   #savedAt = -Infinity;
   #saving: Promise<void> | undefined;
 
-  /** @param witnessFiles Those with which this process opens a witness. */
+  /** @param witnessFiles The credential files with which this process opens a witness. */
   constructor(
     private readonly options: { readonly folder: string; readonly cluster: string },
     witnessFiles: S3Files | undefined,
@@ -118,7 +118,7 @@ export class SourcesFile implements AsyncDisposable {
     } catch {
       this.#saved = { backups: [] }; // the next report replaces the file
     }
-    // A copy that was made a cluster of another name has nothing to do with these backups.
+    // If the data were copied to form a cluster of another name, the old cluster's backups don't belong to it.
     const isOwn = ({ cluster }: Pick<KnownBackups, "cluster">): boolean => cluster === options.cluster;
     const backups = this.#saved.backups.filter(isOwn);
     const seen = this.#saved.seen?.filter(isOwn);
@@ -126,7 +126,11 @@ export class SourcesFile implements AsyncDisposable {
     this.#saveIfDue();
   }
 
-  /** @param json The status of the active backup agent. */
+  /**
+   * Records a report of the active backup agent.
+   *
+   * @param json The agent's status.
+   */
   heard(json: string): void {
     try {
       const backups = withReport(
@@ -141,7 +145,11 @@ export class SourcesFile implements AsyncDisposable {
     this.#saveIfDue();
   }
 
-  /** Returns the targets that have had backups, with the one that the query tells. @param query A `MemoryQuery` in JSON. */
+  /**
+   * Records the target that the query names, if any, and returns all targets that have had backups.
+   *
+   * @param query A `MemoryQuery` in JSON.
+   */
   targetsAfter(query: string): KnownTarget[] {
     const { remember } = parseMemoryQuery(query);
     if (remember !== undefined) {
@@ -149,14 +157,14 @@ export class SourcesFile implements AsyncDisposable {
         ({ target, agent, host }) =>
           target !== remember.target || agent !== remember.agent || host !== remember.host,
       );
-      const seen = [{ ...remember, cluster: this.options.cluster }, ...others].slice(0, SEEN_MAX);
+      const seen = [{ ...remember, cluster: this.options.cluster }, ...others].slice(0, SEEN_TARGETS_MAX);
       this.#sources = { ...this.#sources, seen };
       this.#saveIfDue();
     }
     const { backups, seen = [] } = this.#sources;
     const reported = backups.filter(
       ({ agent, target, revision }) =>
-        revision !== undefined && !seen.some((one) => one.agent === agent && one.target === target),
+        revision !== undefined && !seen.some((entry) => entry.agent === agent && entry.target === target),
     );
     return [...seen, ...reported.map(({ agent, target }) => ({ agent, target, fulls: [] }))];
   }
@@ -171,8 +179,8 @@ export class SourcesFile implements AsyncDisposable {
   #saveIfDue(): void {
     const sources = this.#sources;
     const now = this.clock.now();
-    const partOf = now - this.#savedAt < SAVE_REVISION_MS ? placesIn : (all: KnownSources): unknown => all;
-    if (this.#saving !== undefined || isDeepStrictEqual(partOf(sources), partOf(this.#saved))) return;
+    const comparedPart = now - this.#savedAt < SAVE_REVISION_MS ? withoutRevisions : (all: KnownSources): unknown => all;
+    if (this.#saving !== undefined || isDeepStrictEqual(comparedPart(sources), comparedPart(this.#saved))) return;
     this.#savedAt = now;
     this.#saving = replaceFileAsync(
       join(this.options.folder, SOURCES_FILE),
@@ -181,16 +189,16 @@ export class SourcesFile implements AsyncDisposable {
       () => {
         this.#saved = sources;
         this.#saving = undefined;
-        this.#saveIfDue(); // a command tells its target only once
+        this.#saveIfDue(); // a command reports its target only once
       },
       () => (this.#saving = undefined), // the disk is full, and the next report tries again
     );
   }
 }
 
-function placesIn(sources: KnownSources): unknown {
+function withoutRevisions(sources: KnownSources): unknown {
   return {
     ...sources,
-    backups: sources.backups.map((one) => ({ ...one, revision: one.revision !== undefined })),
+    backups: sources.backups.map((backups) => ({ ...backups, revision: backups.revision !== undefined })),
   };
 }

@@ -18,7 +18,7 @@ export class AppliedState {
   constructor(
     private readonly dependencies: {
       readonly storage: SnapshotStorage<StateColumn>;
-      /** The access of the reader thread to the database. */
+      /** The reader thread's shared access to the database. */
       readonly share?: { close(): void } | undefined;
     },
     private readonly options: StateMachineOptions = {},
@@ -42,7 +42,7 @@ export class AppliedState {
     this.#stateMachine = this.#load();
   }
 
-  /** A crash or an exception may have interrupted an entry that was written in steps. These are undone first. */
+  /** Creates the state machine. First it undoes the steps of an entry that a crash or an exception has interrupted. */
   #load(): StateMachine {
     const { store } = this;
     while (isUnfinished(store)) {

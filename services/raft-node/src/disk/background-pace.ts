@@ -1,18 +1,16 @@
 import type { Clock, Scheduler, Timer } from "@quorate/base";
 
-/** Each request keeps the member busy for so long. So from 50 requests a second on it is never idle. */
+/** How long each request makes the member count as busy. So from 50 requests a second on it is never idle. */
 const BUSY_MS = 20;
-/** The member is idle at the latest so long after its last request. That is longer than a follower holds entries back: see `ApplyBatcher`. */
+/** The member counts as idle at the latest this long after its last request. That is longer than a follower buffers entries: see `ApplyBatcher`. */
 const BUSY_MS_MAX = 200;
 /** While memory is full, all hashes, snapshots and backups together take one step in this time. The threads collect its garbage meanwhile. */
 const SHARED_STEP_MS = 10;
 
 /**
- * The rule for the applier's background work: hashes, scans, compaction, and the chunks of snapshots and backups.
+ * Paces the applier's background work: hashes, scans, compaction, and the chunks of snapshots and backups.
  *
- * Each job works in steps of a millisecond or two, so a client never waits long for the thread. While the member is busy, a job also
- * rests after each step, which leaves most of the CPU to the clients. While it is idle, the job goes on at once. So a few health checks
- * slow a job down only a little.
+ * Each job works in steps of a millisecond or two, so a client never waits long for the thread. While the member is busy, a job also pauses after each step, which leaves most of the CPU to the clients. While it is idle, the job goes on at once. So a few health checks slow a job down only a little.
  */
 export class BackgroundPace {
   #busyUntil = -Infinity;
@@ -38,7 +36,7 @@ export class BackgroundPace {
     return this.dependencies.clock.now() < this.#busyUntil ? this.options.stepPauseMs : 0;
   }
 
-  /** Returns the rest of a job that reads the whole state. While memory is full, each call takes the next free turn of all such jobs. */
+  /** Returns the pause before the next step of a job that reads the whole state. While memory is full, all such jobs share one schedule, and each call reserves its next free slot. */
   takeBulkRestMs(): number {
     const { clock, isMemoryFull } = this.dependencies;
     if (isMemoryFull?.() !== true) return this.restMs;
@@ -47,9 +45,9 @@ export class BackgroundPace {
     return this.#lastSharedStepAt - now;
   }
 
-  /** Runs the next step of a job, in a turn of its own. */
-  afterRest(step: () => void, restMs = this.restMs): Timer {
-    if (restMs > 0) return this.dependencies.clock.setTimer(restMs, step);
+  /** Runs the next step of a job after a pause, in an event loop turn of its own. */
+  afterRest(step: () => void, pauseMs = this.restMs): Timer {
+    if (pauseMs > 0) return this.dependencies.clock.setTimer(pauseMs, step);
     // A timer would take at least a millisecond, as long as the step itself.
     let isCancelled = false;
     this.dependencies.scheduler.post(() => isCancelled || step());

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 
-/** Returns a text that changes with each boot of the machine. `undefined`: only Linux has it. */
+/** Returns an id that changes with each boot of the machine, or `undefined` on systems other than Linux. */
 export function bootId(): string | undefined {
   try {
     // eslint-disable-next-line quorate/no-blocking-calls -- /proc is no disk

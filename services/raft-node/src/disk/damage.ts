@@ -23,7 +23,7 @@ export class DamagedStateError extends Error {
 
   constructor(
     message: string,
-    /** Whether no other member has this state. See FenceMark. */
+    /** Whether no other member has this state. The fence marker records this too. */
     readonly isOnlyCopy: boolean,
   ) {
     super(message);
@@ -33,7 +33,7 @@ export class DamagedStateError extends Error {
 /** The only member of a cluster has lost data. */
 export class OnlyCopyError extends StorageCorruptionError {}
 
-/** Errors that no request has caused. This member's disk, memory or build is at fault, and the process must end. */
+/** Codes of errors that no request has caused. This member's disk, memory or build is at fault, and the process must end. */
 const FATAL_CODES: readonly unknown[] = [
   "unsupported-version",
   "event-format",

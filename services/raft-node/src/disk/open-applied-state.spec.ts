@@ -1,4 +1,4 @@
-import { memoryBudget } from "@quorate/service";
+import { memoryBudget } from "@quorate/memory";
 import { stateMemoryOf } from "./open-applied-state";
 
 const MIB = 1024 * 1024;

@@ -1,3 +1,4 @@
+import type { MemoryBudget } from "@quorate/memory";
 import type { LogIndex } from "@quorate/raft";
 import {
   ROW_KEY_BYTES_MAX,
@@ -7,12 +8,11 @@ import {
   type StateMachineOptions,
 } from "@quorate/state-machine";
 import { RocksSnapshotStorage, type RocksSnapshotStorageOptions } from "@quorate/storage-rocksdb";
-import type { MemoryBudget } from "@quorate/service";
 import { AppliedState } from "./applied-state";
 
 const MIB = 1024 * 1024;
 
-/** The memory of the applied state. */
+/** The sizes of the applied state's memtables and caches. */
 export interface StateMemory {
   readonly store: Pick<
     RocksSnapshotStorageOptions<StateColumn>,
@@ -28,13 +28,13 @@ export interface StateMemory {
 export function stateMemoryOf(budget: MemoryBudget, quotaBytes: number): StateMemory {
   // RocksDB keeps the blocks of deleted tables until its cache is full. So its cache of large values fills however small the store is.
   // Unless the user has chosen a limit, it gets what the indexes of a full store need.
-  const event =
+  const eventCacheBytes =
     budget.limit.source === "machine" ? Math.max(Math.floor(quotaBytes / 256), 32 * MIB) : Infinity;
   return {
     store: {
       memtableBytes: Math.min(Math.max(quotaBytes / 128, 64 * MIB), budget.stateMemtableBytes),
       cacheBytes: budget.blockCacheBytes,
-      columnCacheBytesMax: { event },
+      columnCacheBytesMax: { event: eventCacheBytes },
     },
     rows: { cacheBytesMax: budget.keyValueCache.bytesMax },
   };

@@ -1,6 +1,4 @@
-// Nothing registers a work queue: it is only a pattern of keys, which programs in any language write. A search of the store for that
-// pattern would read every key again and again. But a member counts all keys after its start, and sees each new one. So it notes the names
-// of queues on that way.
+// Nothing registers a work queue: it is only a pattern of keys, which programs in any language write. A search of the store for that pattern would read every key again and again. But a member counts all keys after its start, and sees each new one. So it collects the names of queues while it counts.
 import {
   afterPrefix,
   binaryString,
@@ -17,87 +15,91 @@ import { PAUSE_SUFFIX } from "@quorate/queue";
 import type { StateMachine } from "@quorate/state-machine";
 
 const SLASH = 0x2f;
-/** The parts that hold a job's payload. An id follows, which begins with 16 digits. */
-const DEAD = utf8("/dead/");
-const PARTS = [utf8("/jobs/"), DEAD];
-const PAUSE = utf8(PAUSE_SUFFIX);
-const PART_BYTES = 6;
-const DIGITS = 16;
+/** The path segments of keys that hold a job's payload. A job id follows, which begins with 16 digits. */
+const DEAD_SEGMENT = utf8("/dead/");
+const JOB_SEGMENTS = [utf8("/jobs/"), DEAD_SEGMENT];
+const PAUSE_SUFFIX_BYTES = utf8(PAUSE_SUFFIX);
+const SEGMENT_BYTES = 6;
+const ID_DIGITS = 16;
 const NAME_BYTES_MAX = 256;
-/** A job that is tried again returns to the head of its queue, so the first job may not have waited longest. */
+/** How many jobs at the head of a queue are read to find the oldest. A retried job returns to the head, so the first job may not have waited longest. */
 const HEAD_JOBS = 16;
-/** Names are cheap, unlike counts and metrics. So a queue with dead jobs can wait here until others are cleaned up. */
+/** The most names of queues with dead jobs that are remembered. Names are cheap, unlike counts and metrics, so such a queue can wait in this set until others are cleaned up. */
 const NAMES_WITH_DEAD_MAX = 10_000;
-const NONE = 0 as Revision;
+const NO_REVISION = 0 as Revision;
 
 /** Knows the names of the work queues in the store, and counts their jobs. */
 export class QueueCensus {
-  /** As binary strings. */
+  /** The names of the queues, as binary strings. */
   readonly #names = new Set<string>();
   /** The queues that have had a dead job, which must raise the alert however many other queues there are. */
   readonly #namesWithDead = new Set<string>();
-  /** The prefix of the last job. A count passes many jobs of one queue. */
-  #lastPart: Uint8Array | undefined;
+  /** The prefix of the last job's key. A scan passes many jobs of one queue in a row, and these are skipped. */
+  #lastJobPrefix: Uint8Array | undefined;
 
   readonly sawKey = (key: Uint8Array): void => {
-    if (this.#lastPart !== undefined && hasAt(key, 0, this.#lastPart)) return;
-    const nameBytes = key.length - PAUSE.length;
-    if (nameBytes > 0 && nameBytes <= NAME_BYTES_MAX && hasAt(key, nameBytes, PAUSE)) {
+    if (this.#lastJobPrefix !== undefined && matchesAt(key, 0, this.#lastJobPrefix)) return;
+    const nameBytes = key.length - PAUSE_SUFFIX_BYTES.length;
+    if (nameBytes > 0 && nameBytes <= NAME_BYTES_MAX && matchesAt(key, nameBytes, PAUSE_SUFFIX_BYTES)) {
       if (this.#names.size < QUEUES_MAX) this.#names.add(binaryString(key.subarray(0, nameBytes)));
       return;
     }
-    const last = Math.min(NAME_BYTES_MAX, key.length - PART_BYTES - DIGITS);
-    for (let at = 1; at <= last; at += 1) {
-      if (key[at] !== SLASH || key[at + PART_BYTES - 1] !== SLASH || !isJobAt(key, at)) continue;
-      this.#lastPart = copyOf(key.subarray(0, at + PART_BYTES));
-      const name = binaryString(key.subarray(0, at));
+    const last = Math.min(NAME_BYTES_MAX, key.length - SEGMENT_BYTES - ID_DIGITS);
+    for (let offset = 1; offset <= last; offset += 1) {
+      if (key[offset] !== SLASH || key[offset + SEGMENT_BYTES - 1] !== SLASH || !isJobAt(key, offset)) continue;
+      this.#lastJobPrefix = copyOf(key.subarray(0, offset + SEGMENT_BYTES));
+      const name = binaryString(key.subarray(0, offset));
       if (this.#names.size < QUEUES_MAX) this.#names.add(name);
-      if (hasAt(key, at, DEAD) && this.#namesWithDead.size < NAMES_WITH_DEAD_MAX)
+      if (matchesAt(key, offset, DEAD_SEGMENT) && this.#namesWithDead.size < NAMES_WITH_DEAD_MAX)
         this.#namesWithDead.add(name);
       return;
     }
   };
 
-  /** An empty queue stays listed, so that its metrics don't come and go, until its place may be needed. */
+  /** Counts the jobs of each queue. An empty queue stays listed, so that its metrics don't come and go, until the list is half full. */
   count(store: Pick<StateMachine, "inspect">): CountedQueue[] {
     const isFull = this.#names.size >= QUEUES_MAX / 2;
-    return [...this.#names, ...this.#furtherWithDead(store)].sort().flatMap((name) => {
+    return [...this.#names, ...this.#overflowQueuesWithDeadJobs(store)].sort().flatMap((name) => {
       const queue = countQueue(name, store);
       const jobs = queue.waiting + queue.delayed + queue.running + queue.dead;
       if (!isFull || jobs > 0 || queue.isPaused === true) return queue;
       this.#names.delete(name);
-      this.#lastPart = undefined;
+      this.#lastJobPrefix = undefined;
       return [];
     });
   }
 
-  /** Returns queues with dead jobs that have no place among the others, at most as many again. */
-  #furtherWithDead(store: Pick<StateMachine, "inspect">): string[] {
-    const found: string[] = [];
+  /** Returns the queues with dead jobs that didn't fit into `#names`, at most `QUEUES_MAX` of them. */
+  #overflowQueuesWithDeadJobs(store: Pick<StateMachine, "inspect">): string[] {
+    const names: string[] = [];
     for (const name of this.#namesWithDead) {
-      if (found.length === QUEUES_MAX) break;
+      if (names.length === QUEUES_MAX) break;
       if (readPart(store, name, "dead").count === 0) {
         this.#namesWithDead.delete(name);
-        this.#lastPart = undefined;
-      } else if (!this.#names.has(name)) found.push(name);
+        this.#lastJobPrefix = undefined;
+      } else if (!this.#names.has(name)) names.push(name);
     }
-    return found;
+    return names;
   }
 }
 
-function hasAt(key: Uint8Array, at: number, part: Uint8Array): boolean {
-  for (let place = 0; place < part.length; place += 1) if (key[at + place] !== part[place]) return false;
+function matchesAt(key: Uint8Array, offset: number, part: Uint8Array): boolean {
+  for (let index = 0; index < part.length; index += 1) if (key[offset + index] !== part[index]) return false;
   return true;
 }
 
-function isJobAt(key: Uint8Array, at: number): boolean {
-  if (!PARTS.some((part) => hasAt(key, at, part))) return false;
+function isJobAt(key: Uint8Array, offset: number): boolean {
+  if (!JOB_SEGMENTS.some((part) => matchesAt(key, offset, part))) return false;
   return key
-    .subarray(at + PART_BYTES, at + PART_BYTES + DIGITS)
+    .subarray(offset + SEGMENT_BYTES, offset + SEGMENT_BYTES + ID_DIGITS)
     .every((byte) => byte >= 0x30 && byte <= 0x39);
 }
 
-/** @param limit 0 only counts. */
+/**
+ * Reads the keys under `name/part/`.
+ *
+ * @param limit 0 only counts.
+ */
 function readPart(
   store: Pick<StateMachine, "inspect">,
   name: string,
@@ -120,14 +122,14 @@ function readKeys(
     limit,
     countOnly: limit === 0,
     keysOnly: true,
-    revision: NONE,
+    revision: NO_REVISION,
     sortOrder: "none",
     sortTarget: "key",
     serializable: true,
-    minModRevision: NONE,
-    maxModRevision: NONE,
-    minCreateRevision: NONE,
-    maxCreateRevision: NONE,
+    minModRevision: NO_REVISION,
+    maxModRevision: NO_REVISION,
+    minCreateRevision: NO_REVISION,
+    maxCreateRevision: NO_REVISION,
   });
 }
 
@@ -138,11 +140,11 @@ function countQueue(name: string, store: Pick<StateMachine, "inspect">): Counted
   // A delayed job has a key in `taken`, too.
   const running = Math.max(0, read("taken").count - delayed.count);
   const waiting = Math.max(0, read("jobs").count - running - delayed.count);
-  // Without any worker, nobody makes the jobs of a dead one ready. They wait since about its last take.
+  // If no worker is left, nobody makes a dead worker's jobs ready again. They have waited since about that worker's last take.
   const abandoned = waiting > 0 && ready.length + running === 0 ? read("jobs", HEAD_JOBS).kvs : [];
   const takenAt = abandoned.length === 0 ? undefined : maxOf(abandoned.map(({ modRevision }) => modRevision));
-  const timeAt = `${name}/delayed/`.length;
-  const [due] = delayed.kvs.map(({ key }) => Number(textOf(key.subarray(timeAt, timeAt + DIGITS))));
+  const timeOffset = `${name}/delayed/`.length;
+  const [due] = delayed.kvs.map(({ key }) => Number(textOf(key.subarray(timeOffset, timeOffset + ID_DIGITS))));
   return {
     name: keyText(bytesOfBinaryString(name)),
     waiting,

@@ -24,10 +24,7 @@ export interface ScrubOptions {
 /** Limit of one step. It blocks its thread for a few milliseconds. */
 export const SCRUB_STEP_BYTES = 256 * 1024;
 export const SCRUB_STEP_ROWS = 500;
-/**
- * Estimate for rows of the usual size. With smaller rows a pass has more steps than planned, and takes longer than half
- * of the interval.
- */
+/** The estimated bytes of a step, for rows of the usual size. With smaller rows a pass has more steps than planned, and takes longer than half of the interval. */
 const STEP_BYTES_PLANNED = SCRUB_STEP_ROWS * 256;
 /** Leaves time for the main work of the thread, even if there is much to read. */
 const PAUSE_MIN_MS = 5;
@@ -72,17 +69,17 @@ export class Scrub {
     this.#startedAt = this.dependencies.clock.now();
     this.#rows = 0;
     this.#bytes = 0;
-    this.#later(this.#pauseMs);
+    this.#scheduleStep(this.#pauseMs);
   }
 
-  #turn(): void {
+  #step(): void {
     if (this.#isPaused) return this.#begin();
     this.#pass ??= this.dependencies.begin();
     const read = this.#pass.step();
     if (read === undefined) return this.#end();
     this.#rows += read.rows;
     this.#bytes += read.bytes;
-    this.#later(this.#pauseMs);
+    this.#scheduleStep(this.#pauseMs);
   }
 
   #end(): void {
@@ -99,13 +96,13 @@ export class Scrub {
     return Math.max(PAUSE_MIN_MS, this.options.intervalMs / 2 / steps);
   }
 
-  #later(delayMs: number): void {
-    this.dependencies.clock.setTimer(delayMs, () => this.#turn());
+  #scheduleStep(delayMs: number): void {
+    this.dependencies.clock.setTimer(delayMs, () => this.#step());
   }
 }
 
 /** Appended to a key, it gives the smallest key after that one. */
-const NEXT = new Uint8Array(1);
+const ZERO_BYTE = new Uint8Array(1);
 
 /**
  * Reads every row of the applied state. The engine checks the checksum of each block that it reads. No iterator stays
@@ -135,7 +132,7 @@ export class StatePass implements ScrubPass {
       }
       rows += 1;
       bytes += row.key.length + row.value.length;
-      this.#from = concatBytes([row.key, NEXT]);
+      this.#from = concatBytes([row.key, ZERO_BYTE]);
     }
     return { rows, bytes };
   }
@@ -154,17 +151,17 @@ export class LogPass implements ScrubPass {
     const { compacted, chain, last } = this.#storage.extent;
     const from = Math.max(compacted.index + 1, this.#next);
     if (from > last) return undefined;
-    // Read again, because the log may have been truncated and rewritten since the last step.
-    let before = from === compacted.index + 1 ? chain : this.#read(from - 1, from - 1)[0]!.chain;
+    // The previous chain hash is read again, because the log may have been truncated and rewritten since the last step.
+    let previousChain = from === compacted.index + 1 ? chain : this.#read(from - 1, from - 1)[0]!.chain;
     let bytes = 0;
     const entries = this.#read(from, Math.min(last, from + SCRUB_STEP_ROWS - 1));
     for (const entry of entries) {
-      if (crcChainHash(before, entry) !== entry.chain) {
+      if (crcChainHash(previousChain, entry) !== entry.chain) {
         throw new StorageCorruptionError(
           `log entry ${entry.index} does not continue the log: its chain hash does not match`,
         );
       }
-      before = entry.chain;
+      previousChain = entry.chain;
       bytes += entry.data.length;
     }
     this.#next = from + entries.length;

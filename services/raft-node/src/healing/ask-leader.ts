@@ -9,7 +9,7 @@ import {
   type Verdict,
 } from "@quorate/lifecycle";
 import { tryDecode } from "@quorate/protocol";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import { decodeLeaderNotice, type Subjects } from "@quorate/wire";
 import { askFounding } from "../messages/founding-subject";

@@ -1,6 +1,6 @@
 import { VirtualTime } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
-import { SILENT_LOGGER } from "@quorate/service";
+import { SILENT_LOGGER } from "@quorate/telemetry";
 import type { IntegrityNote } from "@quorate/wire";
 import type { ApplyFailureReport } from "../messages/applier-messages";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";

@@ -2,7 +2,7 @@ import { type ActorRef, type Clock, hexId } from "@quorate/base";
 import { votersOf } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import type { Alarm, ApplyReport } from "@quorate/state-machine";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import { encodeApplyReport, type IntegrityNote } from "@quorate/wire";
 import { ownProposal, type NodeView, type RaftMessage } from "../messages/raft-messages";
 import type { AnswerFailedReport, ApplyFailureReport } from "../messages/applier-messages";

@@ -1,7 +1,7 @@
 import { VirtualTime } from "@quorate/base";
 import type { MemberId, Role, Term } from "@quorate/raft";
 import type { Alarm, AppliedPosition } from "@quorate/state-machine";
-import { SILENT_LOGGER } from "@quorate/service";
+import { SILENT_LOGGER } from "@quorate/telemetry";
 import { decodeCommandBatch, type IntegrityNote } from "@quorate/wire";
 import type { AlarmClearing } from "../space/space-alarm";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";

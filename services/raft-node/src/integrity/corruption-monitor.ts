@@ -3,7 +3,7 @@ import { encodeAlarmRequest } from "@quorate/protocol";
 import { membersOf, isMajority } from "@quorate/quorum";
 import type { MemberId, RaftStatus, Term } from "@quorate/raft";
 import type { AlarmRequest, AppliedPosition } from "@quorate/state-machine";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import type { Damage, EffectDigest, IntegrityNote } from "@quorate/wire";
 import type { AlarmClearing } from "../space/space-alarm";
 import { ownProposal, type NodeView, type RaftMessage } from "../messages/raft-messages";

@@ -1,6 +1,6 @@
 import { hexId, type Clock } from "@quorate/base";
 import type { MemberId } from "@quorate/raft";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import {
   type Subjects,

@@ -25,7 +25,7 @@ import { type ActorRef, assertNever, type Clock, pushAll } from "@quorate/base";
 import { Lessor, LESSOR_DEFAULTS, type LeaseId, type LeaseRecord, type LeaseView } from "@quorate/lease";
 import type { Entry, LogIndex, MemberId, Term } from "@quorate/raft";
 import type { AppliedPosition, LeaseChange } from "@quorate/state-machine";
-import type { Tracer } from "@quorate/service";
+import type { Tracer } from "@quorate/telemetry";
 import {
   decodeNodeAnswer,
   encodeLeaseCheckpoint,

@@ -1,4 +1,4 @@
-import { SILENT_LOGGER } from "@quorate/service";
+import { SILENT_LOGGER } from "@quorate/telemetry";
 import { LeaseLimit } from "./lease-limit";
 
 describe("LeaseLimit", () => {

@@ -1,4 +1,4 @@
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 
 export interface LeaseLimitOptions {
   /** The leases that fit into the memory limit. More are allowed with a warning, because the process survives them. */

@@ -35,9 +35,9 @@ import {
   quarantineData,
 } from "@quorate/member-folder";
 import type { MemberId } from "@quorate/raft";
-import type { Logger } from "@quorate/service";
 import { CLUSTER_VERSION_MAX } from "@quorate/state-machine";
 import { StorageLockedError } from "@quorate/storage";
+import type { Logger } from "@quorate/telemetry";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { Subjects } from "@quorate/wire";
 import { askForPast, askLeaderAt, collectNotices, type PeerAccess } from "../healing/ask-leader";

@@ -1,4 +1,4 @@
-import { flushLogs } from "@quorate/service";
+import { flushLogs } from "@quorate/telemetry";
 
 /** As the process got it. Some variables, such as systemd's, are taken out later. */
 const ENVIRONMENT = { ...process.env };

@@ -1,7 +1,7 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import { ACTIVE_RECORD, type Flags } from "@quorate/lifecycle";
 import { parseClusterName } from "@quorate/protocol";
-import { SILENT_LOGGER } from "@quorate/service";
+import { SILENT_LOGGER } from "@quorate/telemetry";
 import { encodeLeaderNotice, Subjects, type LeaderNotice, type NodeStatus } from "@quorate/wire";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
 import { RivalClusterMonitor } from "./rival-cluster-monitor";

@@ -30,7 +30,7 @@ import {
   type Surroundings,
 } from "@quorate/lifecycle";
 import { hasVote } from "@quorate/quorum";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import type { NodeStatus } from "@quorate/wire";
 import { collectNotices, type PeerAccess } from "../healing/ask-leader";
 import { Founders } from "./founders";

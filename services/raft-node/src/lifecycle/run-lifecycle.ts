@@ -23,7 +23,7 @@ import {
   type Wait,
   type WaitDescription,
 } from "@quorate/lifecycle";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 
 /** The disk and the network of a starting member. `NodeHost` is the real one, and the simulation has another. */
 export interface LifecycleHost {

@@ -1,6 +1,6 @@
 import { messageOf, pause, type Clock } from "@quorate/base";
 import type { Verdict } from "@quorate/lifecycle";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import type { NodeMember, NodeStatus } from "@quorate/wire";
 import { podOf } from "./stateful-set";
 

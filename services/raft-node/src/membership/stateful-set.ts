@@ -4,7 +4,7 @@ import { get } from "node:https";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { pause, systemClock } from "@quorate/base";
-import type { Environment } from "@quorate/service";
+import type { Environment } from "@quorate/options";
 
 /** A member that stops waits this long for the API server, in milliseconds. */
 const ANSWER_MS = 5000;

@@ -1,5 +1,5 @@
 import type { LogIndex } from "@quorate/raft";
-import { traceContextOf, type Span, type TraceContext, type Tracer } from "@quorate/service";
+import { traceContextOf, type Span, type TraceContext, type Tracer } from "@quorate/telemetry";
 import type { Headers } from "@quorate/transport";
 
 /** The first step of a request. It ends when a proposal is committed, or when a quorum has confirmed a read. */

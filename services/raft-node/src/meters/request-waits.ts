@@ -1,6 +1,6 @@
 import { type Clock, Histogram, LATENCY_SECONDS } from "@quorate/base";
-import type { TraceContext } from "@quorate/service";
 import type { LogIndex } from "@quorate/raft";
+import type { TraceContext } from "@quorate/telemetry";
 import type { Headers } from "@quorate/transport";
 import { MEMBER_STEPS, waitHeaders, type MemberStep, type MemberWaits } from "@quorate/wire";
 import type { RequestSteps } from "./request-span";

@@ -1,7 +1,7 @@
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "@quorate/base";
-import type { HealthVerdict } from "@quorate/service";
+import type { HealthVerdict } from "@quorate/http-server";
 
 const PROBE_FILE = "disk-probe";
 /** Three election timeouts by default. A member with such a disk can't help to commit. */

@@ -6,7 +6,7 @@ import {
   type MachineFacts,
   type MemoryFacts,
 } from "@quorate/inspection";
-import { processMemory, residentBytes } from "@quorate/service";
+import { processMemory, residentBytes } from "@quorate/memory";
 import type { ThreadMeters } from "../meters/thread-meters";
 import type { NodeOptions } from "../options";
 

@@ -1,7 +1,7 @@
 import type { WitnessFacts } from "@quorate/inspection";
 import type { KeptWrites, OtherCluster } from "@quorate/lifecycle";
-import type { MetricRegistry, Sample } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
+import type { MetricRegistry, Sample } from "@quorate/telemetry";
 import type { PeerCounts } from "../meters/peer-traffic";
 import type { SiteOrders } from "../sites/site-orders";
 import type { DiskSpace } from "./disk-space";

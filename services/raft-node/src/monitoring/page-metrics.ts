@@ -1,5 +1,5 @@
 import { isLearnerRole } from "@quorate/quorum";
-import { MetricRegistry, registerMemberMetrics } from "@quorate/service";
+import { MetricRegistry, registerMemberMetrics } from "@quorate/telemetry";
 import type { NodeStatus } from "@quorate/wire";
 
 export interface MeasuredNode {

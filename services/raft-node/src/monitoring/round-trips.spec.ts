@@ -1,8 +1,8 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import { parseClusterName } from "@quorate/protocol";
-import { MetricRegistry } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
+import { MetricRegistry } from "@quorate/telemetry";
 import { Subjects } from "@quorate/wire";
 import { RoundTrips } from "./round-trips";
 

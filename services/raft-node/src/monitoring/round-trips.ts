@@ -1,6 +1,6 @@
 import { Histogram, minOf, ROUND_TRIP_SECONDS, type Clock, type Timer, everyBeat } from "@quorate/base";
-import type { MetricRegistry } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
+import type { MetricRegistry } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 

@@ -1,7 +1,7 @@
 import { seededPrng, utf8, VirtualTime, type Payload } from "@quorate/base";
 import { etcdserverpb, parseClusterName, withTraces } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
-import { NO_TRACER } from "@quorate/service";
+import { NO_TRACER } from "@quorate/telemetry";
 import { bytesKeptBy, useUpPool } from "@quorate/testing";
 import { ProcessExchange, requestPayload } from "@quorate/transport";
 import { sampleMachine } from "../../../../libs/inspection/testing/sample-machine";

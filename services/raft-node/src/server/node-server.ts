@@ -3,7 +3,7 @@ import { BATCH_COST, BatchLimit } from "@quorate/fair";
 import type { NoteContents } from "@quorate/inspection";
 import { tryDecode, wireId, withTraces } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
-import { contained, type Tracer } from "@quorate/service";
+import { contained, type Tracer } from "@quorate/telemetry";
 import {
   lastingPayload,
   publishPayload,

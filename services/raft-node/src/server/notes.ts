@@ -1,6 +1,6 @@
 import type { Clock } from "@quorate/base";
+import { contained } from "@quorate/telemetry";
 import type { AgedNote, Note } from "@quorate/wire";
-import { contained } from "@quorate/service";
 
 /** A note on demand serves all questions for this long, so that many readers cost no more than one. */
 const FRESH_MS = 1000;

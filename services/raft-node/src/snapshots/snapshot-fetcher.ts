@@ -1,7 +1,7 @@
 import { type ActorRef, type Clock, hexId, type Timer, BytePacer } from "@quorate/base";
 import type { MemberId, RaftEffect } from "@quorate/raft";
-import type { Logger } from "@quorate/service";
 import { ChunkFetcher, type ChunkOutcome } from "@quorate/state-source";
+import type { Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import { encodeSnapshotChunkRequest, type Subjects } from "@quorate/wire";
 import type { SnapshotMessage, SnapshotReport } from "../messages/snapshot-messages";

@@ -6,8 +6,8 @@ import {
   MemorySnapshotStorage,
   MemoryStatePlace,
 } from "../../../../libs/storage/testing/memory-snapshot-storage";
-import { SILENT_LOGGER } from "@quorate/service";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
+import { SILENT_LOGGER } from "@quorate/telemetry";
 import {
   decodeSnapshotChunk,
   encodeSnapshotChunk,

@@ -1,4 +1,4 @@
-import { parseDurationMs } from "@quorate/service";
+import { parseDurationMs } from "@quorate/options";
 import type { Revision } from "@quorate/mvcc";
 
 export type AutoCompactionMode = "periodic" | "revision" | "space";

@@ -2,7 +2,7 @@ import { VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { Role, Term } from "@quorate/raft";
 import type { Command } from "@quorate/state-machine";
-import { SILENT_LOGGER } from "@quorate/service";
+import { SILENT_LOGGER } from "@quorate/telemetry";
 import { decodeCommandBatch, encodeNodeAnswer, type NodeAnswer } from "@quorate/wire";
 import { compactionSchedule, type ScheduledCompaction } from "./auto-compaction";
 import { Ticker } from "../messages/ticker";

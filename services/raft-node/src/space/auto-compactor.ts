@@ -2,7 +2,7 @@ import type { ActorRef, Clock, Scheduler } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { etcdserverpb } from "@quorate/protocol";
 import type { Term } from "@quorate/raft";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import { decodeNodeAnswer } from "@quorate/wire";
 import { compactionSchedule, type ScheduledCompaction, type CompactionSchedule } from "./auto-compaction";
 import { ownProposal, type NodeView, type RaftMessage } from "../messages/raft-messages";

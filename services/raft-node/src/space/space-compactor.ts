@@ -17,7 +17,7 @@
  */
 import type { ActorRef, Clock } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import { isHistoryToBlame, reserveBytesOf, type Room } from "@quorate/wire";
 import type { NodeView, RaftMessage } from "../messages/raft-messages";
 import { proposeCompaction } from "./auto-compactor";

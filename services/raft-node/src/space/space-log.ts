@@ -1,8 +1,8 @@
 import { hexId } from "@quorate/base";
 import { spaceProblem, type SpaceFacts } from "@quorate/inspection";
 import { ALARM_NAMES } from "@quorate/protocol";
-import type { Logger } from "@quorate/service";
 import type { Alarm } from "@quorate/state-machine";
+import type { Logger } from "@quorate/telemetry";
 
 /** A warning is repeated after this time, or when the store passes one of these parts of the quota. */
 const REPEAT_MS = 3_600_000;

@@ -2,8 +2,8 @@ import { utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { etcdserverpb } from "@quorate/protocol";
 import type { Entry, Role, Term } from "@quorate/raft";
-import { SILENT_LOGGER } from "@quorate/service";
 import type { Alarm, AppliedPosition, StoreCondition } from "@quorate/state-machine";
+import { SILENT_LOGGER } from "@quorate/telemetry";
 import {
   decodeCommandBatch,
   decodeNodeAnswer,

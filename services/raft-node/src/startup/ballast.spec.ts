@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { VirtualTime } from "@quorate/base";
-import { createLogger } from "@quorate/service";
+import { createLogger } from "@quorate/telemetry";
 import { Ballast, BALLAST_FILE, giveUpBallast, makeRoomAtStart } from "./ballast";
 
 const MIB = 1024 * 1024;

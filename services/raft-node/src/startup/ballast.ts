@@ -3,7 +3,8 @@ import { existsSync, rmSync, statSync, truncateSync } from "node:fs";
 import { open, rm, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { pause, type Clock, type Timer } from "@quorate/base";
-import { fileSystemOf, type Logger } from "@quorate/service";
+import { fileSystemOf } from "@quorate/options";
+import type { Logger } from "@quorate/telemetry";
 
 /** The file's name in the data directory. */
 export const BALLAST_FILE = "ballast";

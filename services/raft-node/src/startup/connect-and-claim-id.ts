@@ -1,5 +1,5 @@
 import { pause } from "@quorate/base";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import type { ShortWay, Transport } from "@quorate/transport";
 import type { BrokerDeniedError } from "@quorate/transport-nats";
 import { Subjects, type NodeStatus } from "@quorate/wire";

@@ -1,6 +1,7 @@
 import { hexId } from "@quorate/base";
 import { membersOf } from "@quorate/quorum";
-import { connectService, type ServiceConnection, type Logger } from "@quorate/service";
+import { connectService, type ServiceConnection } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import type { ShortWay, Transport } from "@quorate/transport";
 import type { ConnectRetryOptions } from "@quorate/transport-nats";
 import type { LogStart } from "@quorate/storage";

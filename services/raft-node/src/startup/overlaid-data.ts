@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { LOG_DIRECTORY } from "@quorate/member-folder";
-import type { Logger } from "@quorate/service";
 import { repairOverlaidCopy } from "@quorate/storage-rocksdb";
+import type { Logger } from "@quorate/telemetry";
 
 /** Opening a database repairs it too, but in silence. An operator who has copied a backup back must learn which data the member has. */
 export function repairOverlaidData(dataDir: string, logger: Pick<Logger, "warn">): void {

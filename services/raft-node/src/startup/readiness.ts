@@ -1,5 +1,5 @@
+import { brokerCheck, instantCheck, type HealthCheck } from "@quorate/http-server";
 import { tryDecode } from "@quorate/protocol";
-import { brokerCheck, instantCheck, type HealthCheck } from "@quorate/service";
 import type { MemberId } from "@quorate/raft";
 import type { Transport } from "@quorate/transport";
 import { decodeNodeStatus, type NodeStatus, type Subjects } from "@quorate/wire";

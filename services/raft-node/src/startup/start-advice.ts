@@ -1,4 +1,3 @@
-import { hasVote } from "@quorate/quorum";
 import {
   brokerCountAdvice,
   fileSystemAdvice,
@@ -6,7 +5,8 @@ import {
   freeSpaceAdvice,
   voterCountAdvice,
   type Advice,
-} from "@quorate/service";
+} from "@quorate/options";
+import { hasVote } from "@quorate/quorum";
 import { independentBrokers, type BrokerTlsSettings } from "@quorate/transport-nats";
 import type { NodeStatus } from "@quorate/wire";
 import type { NodeOptions } from "../options";

@@ -1,6 +1,6 @@
 import { type ActorRef, systemClock, systemScheduler } from "@quorate/base";
+import type { CacheBudget } from "@quorate/memory";
 import type { LogIndex } from "@quorate/raft";
-import type { CacheBudget } from "@quorate/service";
 import { DatabaseShare } from "@quorate/storage-rocksdb";
 import { ApplierActor, type ApplierOptions } from "../apply/applier-actor";
 import { FileApplyCrashes } from "../apply/apply-crashes";

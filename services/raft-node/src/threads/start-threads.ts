@@ -1,11 +1,12 @@
 import { randomInt } from "node:crypto";
 import { join } from "node:path";
 import type { ResourceLimits } from "node:worker_threads";
+import { memoryBudget, type MemoryBudget } from "@quorate/memory";
 import type { AppliedPosition, Membership, StoreCondition } from "@quorate/state-machine";
 import { lendMemory } from "@quorate/base";
-import { type Logger, memoryBudget, type MemoryBudget } from "@quorate/service";
 import type { LogStart } from "@quorate/storage";
 import type { DatabaseShare } from "@quorate/storage-rocksdb";
+import type { Logger } from "@quorate/telemetry";
 import { REUSED_BYTES_MIN } from "../answers/answer-memory";
 import type { ReaderMessage, ReaderReport } from "../answers/reader-actor";
 import { BACKGROUND_WORK_DEFAULTS } from "../apply/background-work";

@@ -1,7 +1,8 @@
 import { parentPort, workerData, threadName } from "node:worker_threads";
 import { type Actor, type ActorRef, asError } from "@quorate/base";
-import { onTelemetryFailure, keepHeap, type HeapKeeper, type ThreadName } from "@quorate/service";
+import { keepHeap, type HeapKeeper, type ThreadName } from "@quorate/memory";
 import { countEngineCalls, noticeLookups, watchDatabaseFiles } from "@quorate/storage-rocksdb";
+import { onTelemetryFailure } from "@quorate/telemetry";
 import { type LaneCodec, LaneReceiver, LaneSender } from "./lane";
 import type { ThreadData } from "./thread-ref";
 import { ThreadPulse } from "./thread-watch";

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { onTelemetryFailure } from "@quorate/service";
+import { onTelemetryFailure } from "@quorate/telemetry";
 import { buildSync } from "esbuild";
 import type { LaneCodec } from "./lane";
 import { ThreadRef } from "./thread-ref";

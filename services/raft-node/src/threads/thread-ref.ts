@@ -1,6 +1,6 @@
 import { Worker, type ResourceLimits } from "node:worker_threads";
 import type { ActorRef } from "@quorate/base";
-import { telemetryFailed, type TelemetryPart } from "@quorate/service";
+import { telemetryFailed, type TelemetryPart } from "@quorate/telemetry";
 import { type LaneCodec, type LaneEnd, LaneReceiver, LaneSender, openLane } from "./lane";
 import { ThreadPulse } from "./thread-watch";
 

@@ -1,9 +1,9 @@
 import { seededPrng, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { parseClusterName } from "@quorate/protocol";
-import { NO_TRACER, SILENT_LOGGER } from "@quorate/service";
 import type { MemberId, Term } from "@quorate/raft";
 import { MemoryNetwork } from "../../../../libs/transport/testing/memory-network";
+import { NO_TRACER, SILENT_LOGGER } from "@quorate/telemetry";
 import {
   decodeFeedBatch,
   decodeHistoryResponse,

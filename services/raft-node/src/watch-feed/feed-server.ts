@@ -5,11 +5,11 @@ import type { MemberId } from "@quorate/raft";
 import {
   traceContextOf,
   traceHeaders,
+  type Logger,
   type Span,
   type TraceContext,
   type Tracer,
-  type Logger,
-} from "@quorate/service";
+} from "@quorate/telemetry";
 import type { Headers, InboundMessage, Subscription, Transport } from "@quorate/transport";
 import {
   decodePublisherElectionRequest,

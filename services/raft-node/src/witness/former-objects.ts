@@ -1,5 +1,5 @@
 import { backOffMs, messageOf, type Clock } from "@quorate/base";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import type { WitnessStores } from "@quorate/witness";
 
 /** The attempts last for about ten minutes. A store that the witness has left may be gone for good. */

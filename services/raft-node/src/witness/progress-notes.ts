@@ -2,7 +2,7 @@ import { messageOf, type Clock } from "@quorate/base";
 import type { ClusterIdentity } from "@quorate/lifecycle";
 import { objectsOf } from "@quorate/quorum";
 import type { EntryId, RaftStatus } from "@quorate/raft";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import { splitObjectAddress, writeNote, type WitnessStores } from "@quorate/witness";
 import { entryToNote, noteIntervalMs } from "./witness-rules";
 

@@ -1,8 +1,8 @@
 import { backOffMs, hexId, messageOf, utf8, type ActorRef, type Clock } from "@quorate/base";
 import { includesMajority } from "@quorate/quorum";
 import { isJoint, type MemberId, type RaftStatus } from "@quorate/raft";
-import type { Logger } from "@quorate/service";
 import type { Membership, MembershipChange } from "@quorate/state-machine";
+import type { Logger } from "@quorate/telemetry";
 import {
   addressProblem,
   objectAddress,

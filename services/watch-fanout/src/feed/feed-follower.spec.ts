@@ -1,7 +1,7 @@
 import { seededPrng, utf8, VirtualTime } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { parseClusterName } from "@quorate/protocol";
-import { SILENT_LOGGER } from "@quorate/service";
+import { SILENT_LOGGER } from "@quorate/telemetry";
 import { bytesKeptBy, useUpPool } from "@quorate/testing";
 import {
   decodeFeedRequest,

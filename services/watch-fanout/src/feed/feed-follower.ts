@@ -1,6 +1,6 @@
 import { ByteArena, type ActorRef, type Clock, hexId, type Timer, onBeat, invariant } from "@quorate/base";
 import { tryDecode } from "@quorate/protocol";
-import { traceContextOf, type Logger, type TraceContext } from "@quorate/service";
+import { traceContextOf, type Logger, type TraceContext } from "@quorate/telemetry";
 import {
   lastingPayload,
   type InboundMessage,

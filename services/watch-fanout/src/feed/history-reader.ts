@@ -1,7 +1,7 @@
 import type { ActorRef, Clock } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import type { AuthStamp } from "@quorate/protocol";
-import { traceHeaders, type TraceContext } from "@quorate/service";
+import { traceHeaders, type TraceContext } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import type { EventPosition, HistoryChunk, HistoryQuery } from "@quorate/watch";
 import type { HistoryResponse, Subjects } from "@quorate/wire";

@@ -1,7 +1,7 @@
 import { utf8 } from "@quorate/base";
+import { traceContextOf, type TraceContext } from "@quorate/telemetry";
 import type { InboundMessage, Transport } from "@quorate/transport";
 import { TOO_MANY_STREAMS, type Application } from "../watch-permissions";
-import { traceContextOf, type TraceContext } from "@quorate/service";
 import { refusalOf } from "./json-watch";
 import { eventStatus, type Publishing } from "./event-status";
 import { jsonEncodingOf, JsonRequestError, readJsonRequest, type JsonWatchRequest } from "./json-request";

@@ -1,7 +1,7 @@
 import { utf8 } from "@quorate/base";
 import type { Revision } from "@quorate/mvcc";
 import { mvccpb, parseClusterName } from "@quorate/protocol";
-import { SILENT_LOGGER } from "@quorate/service";
+import { SILENT_LOGGER } from "@quorate/telemetry";
 import { WatchHub, type WatchEvent } from "@quorate/watch";
 import { Subjects } from "@quorate/wire";
 import { EVENT_STREAM, EventPublisher } from "./event-publisher";

@@ -1,7 +1,7 @@
 import { assertNever } from "@quorate/base";
 import type { KeyRange, Revision } from "@quorate/mvcc";
 import { eventMessageOf } from "@quorate/protocol";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import type { Headers } from "@quorate/transport";
 import type { StreamId, WatchDelivery, WatcherNumber, WatchHub, WatchItem } from "@quorate/watch";
 import type { Subjects } from "@quorate/wire";

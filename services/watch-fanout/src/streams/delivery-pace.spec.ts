@@ -1,5 +1,5 @@
 import { VirtualTime } from "@quorate/base";
-import { NO_PRESSURE } from "@quorate/service";
+import { NO_PRESSURE } from "@quorate/memory";
 import { create, event, HubBench, one, stream } from "../../../../libs/watch/testing/hub-bench";
 import { DeliveryPace } from "./delivery-pace";
 

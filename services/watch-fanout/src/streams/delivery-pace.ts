@@ -1,5 +1,5 @@
 import type { Clock } from "@quorate/base";
-import type { MemoryPressure } from "@quorate/service";
+import type { MemoryPressure } from "@quorate/memory";
 import type { WatchDelivery, WatchHub } from "@quorate/watch";
 
 /** The pause after a whole turn near the memory limit. In it the sockets free memory, and clients that don't read are disconnected. */

@@ -7,9 +7,10 @@ import {
   type AuthState,
 } from "@quorate/auth";
 import { encodedPayload, textOf, utf8, VirtualTime } from "@quorate/base";
+import { ClientMemory, NO_PRESSURE } from "@quorate/memory";
 import type { Revision } from "@quorate/mvcc";
 import { decodeWatchDelivery, mvccpb, parseClusterName } from "@quorate/protocol";
-import { ClientMemory, createLogger, NO_PRESSURE, NO_TRACER } from "@quorate/service";
+import { createLogger, NO_TRACER } from "@quorate/telemetry";
 import { newTokenProvider } from "@quorate/tokens";
 import type { SourceId, StreamId, WatchCommand, WatcherNumber } from "@quorate/watch";
 import { Subjects, type FeedPosition } from "@quorate/wire";

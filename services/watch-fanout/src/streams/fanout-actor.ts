@@ -1,9 +1,10 @@
 import { type Actor, assertNever } from "@quorate/base";
 import { mostWatching, type NamedWatchers } from "@quorate/inspection";
+import type { MemoryPressure } from "@quorate/memory";
 import type { Revision } from "@quorate/mvcc";
 import type { WatchOrigin } from "@quorate/protocol";
+import type { TraceContext, Tracer } from "@quorate/telemetry";
 import type { TokenProvider } from "@quorate/tokens";
-import type { MemoryPressure, TraceContext, Tracer } from "@quorate/service";
 import {
   WatchHub,
   type HistoryQuery,

@@ -1,4 +1,4 @@
-import type { Span, TraceContext, Tracer } from "@quorate/service";
+import type { Span, TraceContext, Tracer } from "@quorate/telemetry";
 import type { StreamId } from "@quorate/watch";
 
 /**

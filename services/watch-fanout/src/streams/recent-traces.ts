@@ -1,7 +1,7 @@
 import { Deque } from "@quorate/base";
 import { revisionOfEvent, type RevisionTraces } from "@quorate/protocol";
+import { contained } from "@quorate/telemetry";
 import type { WatchItem } from "@quorate/watch";
-import { contained } from "@quorate/service";
 
 /** They take about 1.5 MB. A watcher that is further behind gets its events without traces. */
 export const TRACES_MAX = 10_000;

@@ -1,7 +1,8 @@
 import { encodedPayload, type Clock, type Payload } from "@quorate/base";
 import { NAMELESS, type NamedWatchers } from "@quorate/inspection";
+import type { ClientMemory } from "@quorate/memory";
 import type { KeyRange, Revision } from "@quorate/mvcc";
-import type { ClientMemory, Logger, TraceContext } from "@quorate/service";
+import type { Logger, TraceContext } from "@quorate/telemetry";
 import type { WatcherQuotas } from "@quorate/tokens";
 import type { Headers } from "@quorate/transport";
 import {

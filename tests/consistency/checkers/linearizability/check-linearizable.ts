@@ -18,7 +18,7 @@ import { VersionIdentities } from "./version-identities";
 /** The limits of the search. A history beyond them counts as not checked. */
 export interface SearchLimits {
   readonly clientsMax: number;
-  /** The maximum number of operations in one piece. The history is cut at idle moments. */
+  /** The maximum number of operations in one segment. The history is split into segments at idle moments. */
   readonly operationsMax: number;
   readonly timeMsMax: number;
   /**
@@ -52,7 +52,7 @@ export interface LinearizabilityFacts {
 }
 
 /**
- * Checks that one order of all operations explains every response and agrees with real time ("checker B"). Does not
+ * Checks that one order of all operations explains every response and agrees with real time. Does not
  * assume that revisions are this order. Ignores serializable reads.
  *
  * @param expiries Needed for each lease whose keys were read or written after its expiry.
@@ -68,8 +68,8 @@ export function checkLinearizable(
 ): LinearizabilityFacts {
   const relevant = relevantOperations(operations).filter((operation) => !isSerializable(operation));
   const identities = new VersionIdentities(relevant);
-  const ends = expiries.map(({ lease, notBefore }): Operation => ({
-    client: NOBODY,
+  const expiryOperations = expiries.map(({ lease, notBefore }): Operation => ({
+    client: EXPIRY_CLIENT,
     calledAt: notBefore,
     returnedAt: Infinity,
     request: { kind: "revoke", lease },
@@ -77,26 +77,26 @@ export function checkLinearizable(
   }));
   const granted = relevant.flatMap(({ request }) => (request.kind === "grant" ? [request.lease] : []));
   const model = new KeyValueModel(identities, new Set(granted));
-  const parts = partitions([...relevant.map((operation) => nameless(operation, identities)), ...ends]);
+  const parts = partitions([...relevant.map((operation) => maskUnreadValues(operation, identities)), ...expiryOperations]);
   const deadline = performance.now() + limits.timeMsMax;
   let steps = 0;
   let bytes = 0;
   for (const part of parts) {
-    checkJudgeable(part, identities, limits);
-    const onStep = (bytesKept: number): void => {
+    assertCheckable(part, identities, limits);
+    const onStep = (addedBytes: number): void => {
       steps += 1;
-      bytes += bytesKept;
+      bytes += addedBytes;
       if (steps > limits.stepsMax) throw new SearchLimitError(`${limits.stepsMax} steps`);
       if (bytes > limits.bytesMax) throw new SearchLimitError(`${limits.bytesMax} bytes of tried states`);
       // Reads the clock rarely, because a step takes only a microsecond.
       if ((steps & 1023) === 0 && performance.now() > deadline)
         throw new SearchLimitError(`${limits.timeMsMax} ms`);
     };
-    const entries = part.map((operation) => entryOf(operation, identities));
+    const entries = part.map((operation) => toSearchEntry(operation, identities));
     const search = new PiecewiseSearch(entries, EMPTY_STATE, model, { ...limits, onStep });
     try {
       const furthest = search.run();
-      if (furthest !== undefined) throw new HistoryViolation(report(part, furthest));
+      if (furthest !== undefined) throw new HistoryViolation(describeViolation(part, furthest));
     } catch (error) {
       if (!(error instanceof SearchLimitError)) throw error;
       throw new NotCheckedError(
@@ -109,13 +109,13 @@ export function checkLinearizable(
 }
 
 /** The client number of lease expiries. */
-const NOBODY = -1;
-const LAST_SHOWN = 8;
+const EXPIRY_CLIENT = -1;
+const OPERATIONS_SHOWN = 8;
 
-function entryOf(operation: Operation, identities: VersionIdentities): SearchEntry<Operation> {
+function toSearchEntry(operation: Operation, identities: VersionIdentities): SearchEntry<Operation> {
   const { calledAt, returnedAt, outcome, request } = operation;
   const isUnknown = outcome.kind === "unknown";
-  const seen = stepsOf(request).map((step) =>
+  const observedTimes = stepsOf(request).map((step) =>
     step.kind === "put" ? identities.observedAt(step.key, step.value) : Infinity,
   );
   return {
@@ -123,30 +123,27 @@ function entryOf(operation: Operation, identities: VersionIdentities): SearchEnt
     calledAt,
     returnedAt: isUnknown ? undefined : returnedAt,
     sameAs: isUnknown ? JSON.stringify(request) : "",
-    observedAt: Math.min(Infinity, ...seen),
+    observedAt: Math.min(Infinity, ...observedTimes),
   };
 }
 
-/**
- * Makes all unknown writes equal whose values nobody ever read. They still matter, because they may overwrite or
- * delete something. But the search need not distinguish them.
- */
-function nameless(operation: Operation, identities: VersionIdentities): Operation {
+/** Replaces the value of a write with an unknown outcome by a placeholder, if nobody ever read it. Such writes still matter, because they may overwrite or delete something. But the search need not tell them apart. */
+function maskUnreadValues(operation: Operation, identities: VersionIdentities): Operation {
   const { request, outcome } = operation;
   if (outcome.kind !== "unknown" || !mayChange(request)) return operation;
-  const unseen = <Step extends { readonly kind: string }>(step: Step): Step => {
+  const maskIfUnread = <Step extends { readonly kind: string }>(step: Step): Step => {
     const put = step as unknown as { readonly kind: string; readonly key: string; readonly value: string };
     if (put.kind !== "put" || identities.observedAt(put.key, put.value) !== Infinity) return step;
     return { ...step, value: "(never seen)" };
   };
   const renamed: StoreRequest =
     request.kind === "txn"
-      ? { ...request, success: request.success.map(unseen), failure: request.failure.map(unseen) }
-      : unseen(request);
+      ? { ...request, success: request.success.map(maskIfUnread), failure: request.failure.map(maskIfUnread) }
+      : maskIfUnread(request);
   return { ...operation, request: renamed };
 }
 
-function checkJudgeable(
+function assertCheckable(
   operations: readonly Operation[],
   identities: VersionIdentities,
   { clientsMax }: SearchLimits,
@@ -165,14 +162,14 @@ function checkJudgeable(
   }
 }
 
-function report(part: readonly Operation[], furthest: Furthest<Operation, KeyValueState>): string {
+function describeViolation(part: readonly Operation[], furthest: Furthest<Operation, KeyValueState>): string {
   const { order, state, blocked } = furthest;
   const stamp: Stamp = ({ key, value }) => ({ key, value, createRevision: 0, modRevision: 0, version: 0 });
   const expected = execute(state.contents, blocked.request, stamp).result;
   return [
     "no order of the operations explains all answers.",
     `The longest one found has ${order.length} of ${part.length} operations and ends with`,
-    ...order.slice(-LAST_SHOWN).map((operation) => `  ${operationText(operation)}`),
+    ...order.slice(-OPERATIONS_SHOWN).map((operation) => `  ${operationText(operation)}`),
     `which leaves ${contentsText(state.contents.values())}. Nothing that can come next allows`,
     `  ${operationText(blocked)}`,
     `which would be answered there: ${resultText(expected)}`,

@@ -18,10 +18,7 @@ export interface SearchEntry<Operation> {
   readonly calledAt: number;
   /** `undefined` if the outcome is unknown. */
   readonly returnedAt: number | undefined;
-  /**
-   * Only for unknown outcomes: operations with the same text have the same effect, so only the first of them must be
-   * tried.
-   */
+  /** A key for the operation's effect, only for unknown outcomes. Operations with the same key have the same effect, so only the first of them must be tried. */
   readonly sameAs: string;
   /**
    * Only for unknown outcomes: the time when a client first saw the written value; Infinity if none did. Operations
@@ -30,10 +27,7 @@ export interface SearchEntry<Operation> {
   readonly observedAt: number;
 }
 
-/**
- * The result of searching one piece, from which the next one can start. All operations with a response are in order,
- * and some unknown ones.
- */
+/** The result of searching one segment, from which the search of the next one starts. All operations with a response have been ordered. `remaining` has those with an unknown outcome that were not used. */
 export interface SearchEnd<Operation, State> {
   readonly state: State;
   readonly remaining: readonly SearchEntry<Operation>[];
@@ -84,7 +78,7 @@ interface UnknownGroup<Operation> {
   used: number;
 }
 
-/** A decision that can be undone. */
+/** A decision of the search, which backtracking can undo. */
 type Frame<Operation, State> =
   | { readonly kind: "answered"; readonly node: CallNode<Operation>; readonly state: State }
   | {
@@ -108,11 +102,11 @@ export class HistorySearch<Operation, State> {
   readonly #end: EndNode<Operation>;
   readonly #groups: readonly UnknownGroup<Operation>[];
   readonly #visited: VisitedStates<State>;
-  readonly #taken: Uint32Array;
+  readonly #linearized: Uint32Array;
   readonly #stack: Frame<Operation, State>[] = [];
-  #takenHash = 0;
+  #linearizedHash = 0;
   #state: State;
-  #missing: number;
+  #pendingCount: number;
   #started = false;
   /** The longest order so far. */
   deepest: SearchDepth<Operation, State> | undefined;
@@ -125,15 +119,15 @@ export class HistorySearch<Operation, State> {
     start: SearchEnd<Operation, State>,
     entries: readonly SearchEntry<Operation>[],
     private readonly model: SearchModel<Operation, State>,
-    private readonly onStep: (bytesKept: number) => void,
+    private readonly onStep: (addedBytes: number) => void,
   ) {
     this.#state = start.state;
-    const { end, groups } = timeline([...start.remaining, ...entries]);
+    const { end, groups } = buildTimeline([...start.remaining, ...entries]);
     this.#end = end;
     this.#groups = groups;
-    this.#missing = entries.filter(({ returnedAt }) => returnedAt !== undefined).length;
+    this.#pendingCount = entries.filter(({ returnedAt }) => returnedAt !== undefined).length;
     const count = start.remaining.length + entries.length;
-    this.#taken = new Uint32Array(Math.ceil(count / 32));
+    this.#linearized = new Uint32Array(Math.ceil(count / 32));
     this.#visited = new VisitedStates(model);
   }
 
@@ -142,18 +136,18 @@ export class HistorySearch<Operation, State> {
    * `undefined` if there are no more.
    */
   next(): SearchEnd<Operation, State> | undefined {
-    let resumed = this.#started ? this.#takeBack() : { node: this.#end.next, group: 0 };
-    if (!this.#started && this.#missing === 0) {
+    let resumed = this.#started ? this.#backtrack() : { node: this.#end.next, group: 0 };
+    if (!this.#started && this.#pendingCount === 0) {
       this.#started = true;
-      return this.#reached();
+      return this.#currentEnd();
     }
     this.#started = true;
     while (resumed !== undefined) {
       if (!this.#advance(resumed.node, resumed.group)) {
-        resumed = this.#takeBack();
+        resumed = this.#backtrack();
         continue;
       }
-      if (this.#missing === 0) return this.#reached();
+      if (this.#pendingCount === 0) return this.#currentEnd();
       resumed = { node: this.#end.next, group: 0 };
     }
     return undefined;
@@ -168,7 +162,7 @@ export class HistorySearch<Operation, State> {
     );
   }
 
-  #reached(): SearchEnd<Operation, State> {
+  #currentEnd(): SearchEnd<Operation, State> {
     const remaining = this.#groups.flatMap(({ members, used }) =>
       members.slice(used).map(({ entry }) => entry),
     );
@@ -183,8 +177,8 @@ export class HistorySearch<Operation, State> {
       if (state === undefined || !this.#isNew(node.at, state)) continue;
       this.#stack.push({ kind: "answered", node, state: this.#state });
       lift(node);
-      this.#take(node.at, state);
-      this.#missing -= 1;
+      this.#linearize(node.at, state);
+      this.#pendingCount -= 1;
       return true;
     }
     if (node.kind === "end") return false;
@@ -198,22 +192,22 @@ export class HistorySearch<Operation, State> {
         continue;
       this.#stack.push({ kind: "unknown", group, node, state: this.#state });
       this.#groups[group]!.used += 1;
-      this.#take(first.at, state);
+      this.#linearize(first.at, state);
       return true;
     }
-    this.#noteDepth(node.entry.operation);
+    this.#recordDepth(node.entry.operation);
     return false;
   }
 
   /** Undoes the last decision. @returns Where to continue the search; `undefined` if there was no decision. */
-  #takeBack(): { readonly node: Node<Operation>; readonly group: number } | undefined {
+  #backtrack(): { readonly node: Node<Operation>; readonly group: number } | undefined {
     const frame = this.#stack.pop();
     if (frame === undefined) return undefined;
     this.#state = frame.state;
     if (frame.kind === "answered") {
       unlift(frame.node);
       this.#flip(frame.node.at);
-      this.#missing += 1;
+      this.#pendingCount += 1;
       return { node: frame.node.next, group: 0 };
     }
     const group = this.#groups[frame.group]!;
@@ -222,25 +216,25 @@ export class HistorySearch<Operation, State> {
     return { node: frame.node, group: frame.group + 1 };
   }
 
-  #take(at: number, state: State): void {
-    this.#flip(at);
+  #linearize(entryIndex: number, state: State): void {
+    this.#flip(entryIndex);
     this.#state = state;
   }
 
-  #isNew(at: number, state: State): boolean {
-    this.#flip(at);
-    const isNew = this.#visited.add(this.#taken, this.#takenHash, state);
-    this.#flip(at);
-    this.onStep(isNew ? this.#taken.byteLength + BYTES_PER_STATE : 0);
+  #isNew(entryIndex: number, state: State): boolean {
+    this.#flip(entryIndex);
+    const isNew = this.#visited.add(this.#linearized, this.#linearizedHash, state);
+    this.#flip(entryIndex);
+    this.onStep(isNew ? this.#linearized.byteLength + BYTES_PER_STATE : 0);
     return isNew;
   }
 
-  #flip(at: number): void {
-    this.#taken[at >>> 5]! ^= 1 << (at & 31);
-    this.#takenHash ^= scattered(at);
+  #flip(entryIndex: number): void {
+    this.#linearized[entryIndex >>> 5]! ^= 1 << (entryIndex & 31);
+    this.#linearizedHash ^= zobristKey(entryIndex);
   }
 
-  #noteDepth(blocked: Operation): void {
+  #recordDepth(blocked: Operation): void {
     if (this.deepest !== undefined && this.deepest.order.length >= this.#stack.length) return;
     this.deepest = { order: this.order, state: this.#state, blocked };
   }
@@ -259,33 +253,33 @@ export class HistorySearch<Operation, State> {
 /** The approximate memory of a stored state without its bits. */
 const BYTES_PER_STATE = 300;
 
-function timeline<Operation>(entries: readonly SearchEntry<Operation>[]): {
+function buildTimeline<Operation>(entries: readonly SearchEntry<Operation>[]): {
   readonly end: EndNode<Operation>;
   readonly groups: readonly UnknownGroup<Operation>[];
 } {
-  const moments = entries.flatMap((entry, at) => [
-    { entry, at, time: entry.calledAt, isCall: true },
-    ...(entry.returnedAt === undefined ? [] : [{ entry, at, time: entry.returnedAt, isCall: false }]),
+  const moments = entries.flatMap((entry, entryIndex) => [
+    { entry, at: entryIndex, time: entry.calledAt, isCall: true },
+    ...(entry.returnedAt === undefined ? [] : [{ entry, at: entryIndex, time: entry.returnedAt, isCall: false }]),
   ]);
   // At the same time, calls come before returns, because such operations may overlap.
   moments.sort((a, b) => a.time - b.time || Number(b.isCall) - Number(a.isCall));
-  const placeOf = new Map<number, number>();
-  moments.forEach(({ at, isCall }, place) => {
-    if (!isCall) placeOf.set(at, place);
+  const returnPositions = new Map<number, number>();
+  moments.forEach(({ at, isCall }, position) => {
+    if (!isCall) returnPositions.set(at, position);
   });
   const end = { kind: "end" } as EndNode<Operation>;
   end.previous = end.next = end;
   const returns = new Map<number, ReturnNode<Operation>>();
   const groups = new Map<string, UnknownGroup<Operation>["members"][number][]>();
-  moments.forEach(({ entry, at, isCall }, place) => {
+  moments.forEach(({ entry, at, isCall }, position) => {
     if (entry.returnedAt === undefined) {
       const group = groups.get(entry.sameAs) ?? [];
-      group.push({ entry, at, place });
+      group.push({ entry, at, place: position });
       groups.set(entry.sameAs, group);
     } else if (isCall) {
-      const partner = { kind: "return", entry, place: placeOf.get(at)! } as ReturnNode<Operation>;
+      const partner = { kind: "return", entry, place: returnPositions.get(at)! } as ReturnNode<Operation>;
       returns.set(at, partner);
-      append(end, { kind: "call", entry, at, place, partner } as CallNode<Operation>);
+      append(end, { kind: "call", entry, at, place: position, partner } as CallNode<Operation>);
     } else {
       append(end, returns.get(at)!);
     }
@@ -294,7 +288,7 @@ function timeline<Operation>(entries: readonly SearchEntry<Operation>[]): {
   return { end, groups: sorted.map((members) => ({ members, used: 0 })) };
 }
 
-/** Values that nobody saw are ordered by their calls. The limit avoids subtracting infinities. */
+/** The time when the value of a group's first operation was first read. Groups that nobody read keep the order of their calls. The upper limit avoids subtracting infinities. */
 function firstSeen([first]: UnknownGroup<unknown>["members"]): number {
   return Math.min(first!.entry.observedAt, Number.MAX_SAFE_INTEGER);
 }
@@ -323,12 +317,9 @@ function unlift<Operation>(node: CallNode<Operation>): void {
   node.next.previous = node;
 }
 
-/**
- * Returns a word in which every bit depends on `at`. With such words, exclusive or can add and remove members of a
- * hashed set (Zobrist hashing).
- */
-function scattered(at: number): number {
-  let word = Math.imul(at + 1, 0x9e3779b1);
+/** Returns a 32-bit hash of an entry's index. XOR with it adds the entry to the hash of a set, or removes it (Zobrist hashing). */
+function zobristKey(entryIndex: number): number {
+  let word = Math.imul(entryIndex + 1, 0x9e3779b1);
   word = Math.imul(word ^ (word >>> 15), 0x85ebca6b);
   word = Math.imul(word ^ (word >>> 13), 0xc2b2ae35);
   return word ^ (word >>> 16);

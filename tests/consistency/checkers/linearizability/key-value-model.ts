@@ -38,9 +38,9 @@ export class KeyValueModel implements SearchModel<Operation, KeyValueState> {
     this.#stamp = ({ key, value, lease }) => ({
       key,
       value,
-      createRevision: ELSEWHERE,
-      modRevision: identities.revisionOf(key, value) ?? ELSEWHERE,
-      version: ELSEWHERE,
+      createRevision: UNKNOWN_REVISION,
+      modRevision: identities.revisionOf(key, value) ?? UNKNOWN_REVISION,
+      version: UNKNOWN_REVISION,
       ...(lease === undefined ? {} : { lease }),
     });
   }
@@ -50,10 +50,10 @@ export class KeyValueModel implements SearchModel<Operation, KeyValueState> {
     const { result, effects } = execute(state.contents, request, this.#stamp);
     if (isOk(operation) && !sameResult(result, operation.outcome.result, sameValue)) return undefined;
     const attached = effects.map(({ lease }) => lease).filter((lease) => lease !== undefined);
-    // The store would have refused it. With an unknown outcome, it changes nothing.
+    // A store refuses a put with a lease that has ended. So the put can't have succeeded, and with an unknown outcome it changes nothing.
     if (attached.some((lease) => this.granted.has(lease) && !state.leases.has(lease)))
       return isOk(operation) ? undefined : state;
-    const next = effects.length === 0 ? state : this.#changed(state, effects);
+    const next = effects.length === 0 ? state : this.#applyEffects(state, effects);
     if (request.kind === "grant")
       return withLeases(next, new Set([...state.leases, request.lease]), request.lease);
     if (request.kind === "revoke" && state.leases.has(request.lease)) {
@@ -79,7 +79,7 @@ export class KeyValueModel implements SearchModel<Operation, KeyValueState> {
     return hash;
   }
 
-  #changed(state: KeyValueState, effects: readonly Effect[]): KeyValueState {
+  #applyEffects(state: KeyValueState, effects: readonly Effect[]): KeyValueState {
     const contents = new Map<string, Version>(state.contents);
     let { hash } = state;
     for (const effect of effects) {
@@ -98,12 +98,12 @@ export class KeyValueModel implements SearchModel<Operation, KeyValueState> {
   }
 }
 
-/** Equals no revision or version that is ever compared. */
-const ELSEWHERE = -1;
+/** A placeholder that equals no revision or version that is ever compared. */
+const UNKNOWN_REVISION = -1;
 
-function withLeases(state: KeyValueState, leases: ReadonlySet<string>, changed: string): KeyValueState {
+function withLeases(state: KeyValueState, leases: ReadonlySet<string>, changedLease: string): KeyValueState {
   if (leases.size === state.leases.size) return state;
-  return { ...state, leases, hash: state.hash ^ hashOfText(changed) };
+  return { ...state, leases, hash: state.hash ^ hashOfText(changedLease) };
 }
 
 function hashOf({ key, value, lease }: Version): number {
@@ -113,6 +113,6 @@ function hashOf({ key, value, lease }: Version): number {
 /** FNV-1a. */
 function hashOfText(text: string): number {
   let hash = 0x811c9dc5;
-  for (let at = 0; at < text.length; at += 1) hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);
+  for (let index = 0; index < text.length; index += 1) hash = Math.imul(hash ^ text.charCodeAt(index), 0x01000193);
   return hash;
 }

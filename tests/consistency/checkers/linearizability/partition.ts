@@ -6,21 +6,21 @@ import { spanContains, stepsOf, type KeySpan, type Operation } from "../history"
  */
 export function partitions(operations: readonly Operation[]): readonly (readonly Operation[])[] {
   const keys = new Set(operations.flatMap(({ request }) => spansOf(request).map(({ key }) => key)));
-  const groups = new Groups();
-  const nameOf = new Map<Operation, string>();
+  const groups = new UnionFind();
+  const firstNames = new Map<Operation, string>();
   for (const operation of operations) {
-    const names = namesOf(operation, keys);
-    nameOf.set(operation, names[0]!);
+    const names = touchedObjects(operation, keys);
+    firstNames.set(operation, names[0]!);
     for (const name of names) groups.join(names[0]!, name);
   }
-  return [...Map.groupBy(operations, (operation) => groups.of(nameOf.get(operation)!)).values()];
+  return [...Map.groupBy(operations, (operation) => groups.of(firstNames.get(operation)!)).values()];
 }
 
 function spansOf(request: Operation["request"]): readonly KeySpan[] {
   return request.kind === "txn" ? [...request.compare, ...stepsOf(request)] : stepsOf(request);
 }
 
-function namesOf({ request }: Operation, keys: ReadonlySet<string>): string[] {
+function touchedObjects({ request }: Operation, keys: ReadonlySet<string>): string[] {
   if (request.kind === "grant" || request.kind === "revoke") return [`lease ${request.lease}`];
   const names = spansOf(request).flatMap((span) => [
     `key ${span.key}`,
@@ -33,7 +33,7 @@ function namesOf({ request }: Operation, keys: ReadonlySet<string>): string[] {
 }
 
 /** Groups names that are connected directly or through others (union-find). */
-class Groups {
+class UnionFind {
   readonly #parents = new Map<string, string>();
 
   of(name: string): string {
@@ -41,10 +41,10 @@ class Groups {
     for (let parent = this.#parents.get(root); parent !== undefined; parent = this.#parents.get(root))
       root = parent;
     // Path compression.
-    for (let at = name; at !== root;) {
-      const parent = this.#parents.get(at)!;
-      this.#parents.set(at, root);
-      at = parent;
+    for (let node = name; node !== root;) {
+      const parent = this.#parents.get(node)!;
+      this.#parents.set(node, root);
+      node = parent;
     }
     return root;
   }

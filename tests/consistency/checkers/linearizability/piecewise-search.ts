@@ -11,29 +11,24 @@ export class SearchLimitError extends Error {
   override readonly name = "SearchLimitError";
 }
 
-/** The longest order that was found, over all pieces. */
+/** The longest order that was found, over all segments. */
 export type Furthest<Operation, State> = SearchDepth<Operation, State>;
 
 export interface PiecewiseOptions {
   readonly operationsMax: number;
-  /** See `HistorySearch`. */
-  readonly onStep: (bytesKept: number) => void;
+  /** Called for each step of the search, as in `HistorySearch`. It throws to stop the search. */
+  readonly onStep: (addedBytes: number) => void;
 }
 
-/** The minimum size of a piece, because each piece needs a search of its own. */
+/** The minimum size of a segment, because each segment needs a search of its own. */
 const OPERATIONS_MIN = 64;
 
-/**
- * Cuts the history at idle moments, when no operation with a response was in progress. There, all later operations
- * follow all earlier ones in every possible order. The pieces are searched one after another. If a piece has no
- * solution, the search goes back to the one before. Unused writes with an unknown outcome are passed on to the next
- * piece.
- */
+/** Searches a long history in segments. It splits the history at idle moments, when no operation with a response was in progress. There, all later operations follow all earlier ones in every possible order. The segments are searched one after another. If one has no solution, the search backtracks into the one before. Unused writes with an unknown outcome are passed on to the next segment. */
 export class PiecewiseSearch<Operation, State> {
-  readonly #pieces: readonly (readonly SearchEntry<Operation>[])[];
+  readonly #segments: readonly (readonly SearchEntry<Operation>[])[];
   readonly #stack: HistorySearch<Operation, State>[] = [];
-  /** The states in which each piece was already started. */
-  readonly #begun: SearchEnd<Operation, State>[][];
+  /** For each segment, the start states that were already tried. */
+  readonly #triedStarts: SearchEnd<Operation, State>[][];
   #furthest: Furthest<Operation, State> | undefined;
 
   constructor(
@@ -42,66 +37,66 @@ export class PiecewiseSearch<Operation, State> {
     private readonly model: SearchModel<Operation, State>,
     private readonly options: PiecewiseOptions,
   ) {
-    this.#pieces = cut(entries);
-    this.#begun = this.#pieces.map(() => []);
+    this.#segments = splitAtIdleMoments(entries);
+    this.#triedStarts = this.#segments.map(() => []);
   }
 
   /**
    * @returns `undefined` if there is an order. Otherwise the longest one that was found.
-   * @throws {SearchLimitError} A piece has too many operations.
+   * @throws {SearchLimitError} A segment has too many operations.
    */
   run(): Furthest<Operation, State> | undefined {
-    const longest = Math.max(0, ...this.#pieces.map(({ length }) => length));
+    const longest = Math.max(0, ...this.#segments.map(({ length }) => length));
     if (longest > this.options.operationsMax)
       throw new SearchLimitError(`${longest} operations without a moment at which none was under way`);
-    if (this.#pieces.length === 0) return undefined;
+    if (this.#segments.length === 0) return undefined;
     this.#begin(0, { state: this.initial, remaining: [] });
     for (let search = this.#stack.at(-1); search !== undefined; search = this.#stack.at(-1)) {
       const end = search.next();
-      const piece = this.#stack.length - 1;
+      const segment = this.#stack.length - 1;
       if (end === undefined) {
-        this.#noteDepth(piece, search);
+        this.#recordDepth(segment, search);
         this.#stack.pop();
-      } else if (piece === this.#pieces.length - 1) return undefined;
-      else if (!this.#wasBegun(piece + 1, end)) this.#begin(piece + 1, end);
+      } else if (segment === this.#segments.length - 1) return undefined;
+      else if (!this.#wasTried(segment + 1, end)) this.#begin(segment + 1, end);
     }
     return this.#furthest;
   }
 
-  #begin(piece: number, start: SearchEnd<Operation, State>): void {
-    this.#begun[piece]!.push(start);
-    this.#stack.push(new HistorySearch(start, this.#pieces[piece]!, this.model, this.options.onStep));
+  #begin(segment: number, start: SearchEnd<Operation, State>): void {
+    this.#triedStarts[segment]!.push(start);
+    this.#stack.push(new HistorySearch(start, this.#segments[segment]!, this.model, this.options.onStep));
   }
 
-  #wasBegun(piece: number, { state, remaining }: SearchEnd<Operation, State>): boolean {
-    return this.#begun[piece]!.some(
+  #wasTried(segment: number, { state, remaining }: SearchEnd<Operation, State>): boolean {
+    return this.#triedStarts[segment]!.some(
       (start) =>
         start.remaining.length === remaining.length &&
-        start.remaining.every((entry, at) => entry === remaining[at]) &&
+        start.remaining.every((entry, index) => entry === remaining[index]) &&
         this.model.equal(start.state, state),
     );
   }
 
-  #noteDepth(piece: number, { deepest }: HistorySearch<Operation, State>): void {
+  #recordDepth(segment: number, { deepest }: HistorySearch<Operation, State>): void {
     if (deepest === undefined) return;
-    const order = [...this.#stack.slice(0, piece).flatMap((search) => search.order), ...deepest.order];
+    const order = [...this.#stack.slice(0, segment).flatMap((search) => search.order), ...deepest.order];
     if (order.length <= (this.#furthest?.order.length ?? -1)) return;
     this.#furthest = { ...deepest, order };
   }
 }
 
-function cut<Operation>(entries: readonly SearchEntry<Operation>[]): SearchEntry<Operation>[][] {
-  const pieces: SearchEntry<Operation>[][] = [];
-  let piece: SearchEntry<Operation>[] = [];
+function splitAtIdleMoments<Operation>(entries: readonly SearchEntry<Operation>[]): SearchEntry<Operation>[][] {
+  const segments: SearchEntry<Operation>[][] = [];
+  let segment: SearchEntry<Operation>[] = [];
   let busyUntil = -Infinity;
   for (const entry of entries.toSorted((a, b) => a.calledAt - b.calledAt)) {
-    if (entry.calledAt > busyUntil && piece.length >= OPERATIONS_MIN) {
-      pieces.push(piece);
-      piece = [];
+    if (entry.calledAt > busyUntil && segment.length >= OPERATIONS_MIN) {
+      segments.push(segment);
+      segment = [];
     }
-    piece.push(entry);
+    segment.push(entry);
     busyUntil = Math.max(busyUntil, entry.returnedAt ?? -Infinity);
   }
-  if (piece.length > 0) pieces.push(piece);
-  return pieces;
+  if (segment.length > 0) segments.push(segment);
+  return segments;
 }

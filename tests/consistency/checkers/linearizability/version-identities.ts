@@ -7,7 +7,7 @@ import { violated } from "../violation";
  */
 export class VersionIdentities {
   readonly #revisions = new Map<string, number>();
-  readonly #known = new Set<string>();
+  readonly #knownRevisions = new Set<string>();
   /** The time when a read of a version, or a comparison with it, first returned. */
   readonly #observedAt = new Map<string, number>();
 
@@ -30,36 +30,36 @@ export class VersionIdentities {
     }
   }
 
-  /** `undefined` if no response contains it. */
+  /** Returns the mod revision of a value, or `undefined` if no response contains it. */
   revisionOf(key: string, value: string): number | undefined {
-    return this.#revisions.get(nameOf(key, value));
+    return this.#revisions.get(versionKey(key, value));
   }
 
-  /** Infinity if no client ever saw it. */
+  /** Returns the time when a client first saw a value, or Infinity if none did. */
   observedAt(key: string, value: string): number {
-    return this.#observedAt.get(nameOf(key, value)) ?? Infinity;
+    return this.#observedAt.get(versionKey(key, value)) ?? Infinity;
   }
 
   /** True if a response contains a version of `key` with this revision. */
   knows(key: string, revision: number): boolean {
-    return this.#known.has(nameOf(key, revision));
+    return this.#knownRevisions.has(versionKey(key, revision));
   }
 
   #identify(key: string, value: string, revision: number, operation: Operation): void {
-    const name = nameOf(key, value);
-    const known = this.#revisions.get(name);
-    if (known !== undefined && known !== revision)
-      violated("one version has two revisions", { key, value, known, revision, operation });
+    const name = versionKey(key, value);
+    const knownRevision = this.#revisions.get(name);
+    if (knownRevision !== undefined && knownRevision !== revision)
+      violated("one version has two revisions", { key, value, known: knownRevision, revision, operation });
     this.#revisions.set(name, revision);
-    this.#known.add(nameOf(key, revision));
+    this.#knownRevisions.add(versionKey(key, revision));
   }
 
-  #observe(key: string, value: string, at: number): void {
-    const name = nameOf(key, value);
-    this.#observedAt.set(name, Math.min(at, this.#observedAt.get(name) ?? Infinity));
+  #observe(key: string, value: string, time: number): void {
+    const name = versionKey(key, value);
+    this.#observedAt.set(name, Math.min(time, this.#observedAt.get(name) ?? Infinity));
   }
 }
 
-function nameOf(key: string, value: string | number): string {
+function versionKey(key: string, value: string | number): string {
   return JSON.stringify([key, value]);
 }

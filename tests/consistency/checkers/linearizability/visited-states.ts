@@ -10,18 +10,18 @@ export class VisitedStates<State> {
    */
   add(taken: Uint32Array, takenHash: number, state: State): boolean {
     const hash = (takenHash ^ Math.imul(this.model.hash(state), 0x01000193)) | 0;
-    const found = this.#byHash.get(hash);
-    if (found === undefined) {
+    const bucket = this.#byHash.get(hash);
+    if (bucket === undefined) {
       this.#byHash.set(hash, [{ taken: taken.slice(), state }]);
       return true;
     }
-    const isKnown = found.some((one) => sameWords(one.taken, taken) && this.model.equal(one.state, state));
-    if (!isKnown) found.push({ taken: taken.slice(), state });
+    const isKnown = bucket.some((entry) => sameWords(entry.taken, taken) && this.model.equal(entry.state, state));
+    if (!isKnown) bucket.push({ taken: taken.slice(), state });
     return !isKnown;
   }
 }
 
 function sameWords(a: Uint32Array, b: Uint32Array): boolean {
-  for (let at = 0; at < a.length; at += 1) if (a[at] !== b[at]) return false;
+  for (let index = 0; index < a.length; index += 1) if (a[index] !== b[index]) return false;
   return true;
 }

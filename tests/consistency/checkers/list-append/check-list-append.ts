@@ -13,7 +13,7 @@ export interface ListAppendFacts {
 }
 
 /**
- * Checks transactions that append to lists in several keys ("checker C", after Elle). Mod revisions order the versions
+ * Checks transactions that append to lists in several keys (as Jepsen's Elle does). Mod revisions order the versions
  * of each key. Dependencies between transactions result from their reads and appends, and from real time. If they form
  * a cycle, no serial order is possible.
  *
@@ -29,7 +29,7 @@ export function checkListAppend(operations: readonly Operation[]): ListAppendFac
   }
   const graph = dependencyGraph(transactions, orders);
   const cycle = findCycle(graph);
-  if (cycle !== undefined) throw new HistoryViolation(report(cycle));
+  if (cycle !== undefined) throw new HistoryViolation(describeCycle(cycle));
   return {
     transactions: graph.size,
     elements: [...orders.values()].reduce((sum, { elements }) => sum + elements.length, 0),
@@ -39,7 +39,7 @@ export function checkListAppend(operations: readonly Operation[]): ListAppendFac
 
 const SHOWN_MAX = 10;
 
-function report({ of, dependencies }: Cycle): string {
+function describeCycle({ of, dependencies }: Cycle): string {
   const steps = dependencies.flatMap(({ from, kind, because }) => [
     `  ${from.name}: ${operationText(from.operation)}`,
     `    --${kind}--> ${because}`,

@@ -1,7 +1,7 @@
 import type { Dependency, DependencyGraph, DependencyKind } from "./dependency-graph";
 import type { ListTransaction } from "./list-transactions";
 
-/** A class of cycles, ordered from the worst on. Each is searched without and with real-time dependencies. */
+/** A class of dependency cycles, such as G0 or G2. The list of classes begins with the worst. Each is searched without and with real-time dependencies. */
 export interface CycleClass {
   readonly name: string;
   readonly meaning: string;
@@ -20,11 +20,11 @@ const WITHOUT_REAL_TIME: readonly CycleClass[] = [
 
 export const CYCLE_CLASSES: readonly CycleClass[] = [
   ...WITHOUT_REAL_TIME,
-  ...WITHOUT_REAL_TIME.map((one) => ({
-    ...one,
-    name: `${one.name}-realtime`,
-    meaning: `${one.meaning}, by the clock`,
-    kinds: [...one.kinds, "real time"] as const,
+  ...WITHOUT_REAL_TIME.map((cycleClass) => ({
+    ...cycleClass,
+    name: `${cycleClass.name}-realtime`,
+    meaning: `${cycleClass.meaning}, by the clock`,
+    kinds: [...cycleClass.kinds, "real time"] as const,
   })),
 ];
 
@@ -38,53 +38,53 @@ export interface Cycle {
 
 /** Returns the worst cycle of a graph, as short as possible. O(nodes + dependencies) if there is none. */
 export function findCycle(graph: DependencyGraph): Cycle | undefined {
-  // One search settles the usual case, in place of one for each class.
+  // Usually there is no cycle. One search shows that, instead of one for each class.
   if (components(graph, ALL_KINDS).every(({ size }) => size === 1)) return undefined;
-  for (const of of CYCLE_CLASSES) {
+  for (const cycleClass of CYCLE_CLASSES) {
     const dependencies =
-      of.oneOf === undefined ? shortest(graph, of.kinds) : shortestWithOne(graph, of.kinds, of.oneOf);
-    if (dependencies !== undefined) return { of, dependencies };
+      cycleClass.oneOf === undefined ? shortestCycle(graph, cycleClass.kinds) : shortestCycleWithOne(graph, cycleClass.kinds, cycleClass.oneOf);
+    if (dependencies !== undefined) return { of: cycleClass, dependencies };
   }
   return undefined;
 }
 
-function shortest(
+function shortestCycle(
   graph: DependencyGraph,
   kinds: readonly DependencyKind[],
 ): readonly Dependency[] | undefined {
   for (const component of components(graph, kinds)) {
     if (component.size === 1) continue;
-    const cycles = [...component].flatMap((one) => {
-      const way = wayBetween(graph, kinds, one, one, component);
-      return way === undefined ? [] : [way];
+    const cycles = [...component].flatMap((transaction) => {
+      const path = shortestPath(graph, kinds, transaction, transaction, component);
+      return path === undefined ? [] : [path];
     });
     return cycles.reduce((a, b) => (b.length < a.length ? b : a));
   }
   return undefined;
 }
 
-function shortestWithOne(
+function shortestCycleWithOne(
   graph: DependencyGraph,
   kinds: readonly DependencyKind[],
-  one: DependencyKind,
+  requiredKind: DependencyKind,
 ): readonly Dependency[] | undefined {
-  let found: readonly Dependency[] | undefined;
-  for (const component of components(graph, [...kinds, one])) {
+  let best: readonly Dependency[] | undefined;
+  for (const component of components(graph, [...kinds, requiredKind])) {
     if (component.size === 1) continue;
     for (const transaction of component) {
       for (const dependency of graph.get(transaction)!) {
-        if (dependency.kind !== one || !component.has(dependency.to)) continue;
-        const way = wayBetween(graph, kinds, dependency.to, transaction, component);
-        if (way !== undefined && (found === undefined || way.length + 1 < found.length))
-          found = [dependency, ...way];
+        if (dependency.kind !== requiredKind || !component.has(dependency.to)) continue;
+        const path = shortestPath(graph, kinds, dependency.to, transaction, component);
+        if (path !== undefined && (best === undefined || path.length + 1 < best.length))
+          best = [dependency, ...path];
       }
     }
   }
-  return found;
+  return best;
 }
 
 /** The shortest path with at least one dependency that stays within `within`. */
-function wayBetween(
+function shortestPath(
   graph: DependencyGraph,
   kinds: readonly DependencyKind[],
   from: ListTransaction,
@@ -92,10 +92,10 @@ function wayBetween(
   within: ReadonlySet<ListTransaction>,
 ): Dependency[] | undefined {
   const reachedBy = new Map<ListTransaction, Dependency>();
-  let wave: ListTransaction[] = [from];
-  while (wave.length > 0 && !reachedBy.has(to)) {
+  let frontier: ListTransaction[] = [from];
+  while (frontier.length > 0 && !reachedBy.has(to)) {
     const next: ListTransaction[] = [];
-    for (const transaction of wave) {
+    for (const transaction of frontier) {
       for (const dependency of graph.get(transaction)!) {
         if (!kinds.includes(dependency.kind) || !within.has(dependency.to) || reachedBy.has(dependency.to))
           continue;
@@ -103,16 +103,16 @@ function wayBetween(
         next.push(dependency.to);
       }
     }
-    wave = next;
+    frontier = next;
   }
-  const way: Dependency[] = [];
+  const path: Dependency[] = [];
   for (
     let step = reachedBy.get(to);
     step !== undefined;
     step = step.from === from ? undefined : reachedBy.get(step.from)
   )
-    way.unshift(step);
-  return way.length === 0 ? undefined : way;
+    path.unshift(step);
+  return path.length === 0 ? undefined : path;
 }
 
 /** Strongly connected components (Tarjan), without recursion, because histories are long. */
@@ -121,13 +121,13 @@ function components(graph: DependencyGraph, kinds: readonly DependencyKind[]): S
   const low = new Map<ListTransaction, number>();
   const open: ListTransaction[] = [];
   const isOpen = new Set<ListTransaction>();
-  const found: Set<ListTransaction>[] = [];
-  const enter = (one: ListTransaction): { one: ListTransaction; at: number } => {
-    index.set(one, index.size);
-    low.set(one, index.get(one)!);
-    open.push(one);
-    isOpen.add(one);
-    return { one, at: 0 };
+  const result: Set<ListTransaction>[] = [];
+  const enter = (node: ListTransaction): { one: ListTransaction; at: number } => {
+    index.set(node, index.size);
+    low.set(node, index.get(node)!);
+    open.push(node);
+    isOpen.add(node);
+    return { one: node, at: 0 };
   };
   for (const root of graph.keys()) {
     if (index.has(root)) continue;
@@ -148,8 +148,8 @@ function components(graph: DependencyGraph, kinds: readonly DependencyKind[]): S
       if (low.get(one) !== index.get(one)) continue;
       const component = new Set(open.splice(open.lastIndexOf(one)));
       for (const member of component) isOpen.delete(member);
-      found.push(component);
+      result.push(component);
     }
   }
-  return found;
+  return result;
 }

@@ -33,38 +33,38 @@ export class ClusterApi {
     const { requestTimeoutMs } = this.options;
     const { homeMember } = this.directory;
     const deadline = this.clock.now() + Math.min(context.timeoutMs, requestTimeoutMs);
-    // Many clients don't require a quorum. Then the leader comes first, because it knows every change that it has answered.
+    // Many clients don't ask for a linearizable list. Then the leader is tried first, because it knows every change that it has acknowledged.
     const others = (linearizable ? this.directory.voters : this.directory.leaderFirst).filter(
       (member) => member !== homeMember,
     );
     const candidates = homeMember === undefined ? others : [homeMember, ...others];
-    this.#askInTurn({ candidates, at: 0, deadline, linearizable }, done);
+    this.#queryNextCandidate({ candidates, at: 0, deadline, linearizable }, done);
     return undefined;
   };
 
-  #askInTurn(search: MemberSearch, done: (outcome: CallOutcome) => void): void {
-    const leftMs = search.deadline - this.clock.now();
+  #queryNextCandidate(search: MemberSearch, done: (outcome: CallOutcome) => void): void {
+    const remainingMs = search.deadline - this.clock.now();
     const member = search.candidates[search.at % Math.max(1, search.candidates.length)];
-    if (leftMs <= 0 || member === undefined) return fail(done, "timeout");
-    const timeoutMs = Math.max(1, Math.min(leftMs, NODE_ANSWER_MS));
+    if (remainingMs <= 0 || member === undefined) return fail(done, "timeout");
+    const timeoutMs = Math.max(1, Math.min(remainingMs, NODE_ANSWER_MS));
     // Pause before the next round, so that immediate refusals don't cause a busy loop.
     const next = { ...search, at: search.at + 1 };
-    const pauseMs = next.at % search.candidates.length === 0 ? Math.min(200, leftMs) : 0;
-    const askNext = (): void => void this.clock.setTimer(pauseMs, () => this.#askInTurn(next, done));
-    const askStatus = (): void =>
+    const pauseMs = next.at % search.candidates.length === 0 ? Math.min(200, remainingMs) : 0;
+    const tryNext = (): void => void this.clock.setTimer(pauseMs, () => this.#queryNextCandidate(next, done));
+    const queryStatus = (): void =>
       this.queries.status(member, timeoutMs, (status) => {
         // A member that has just started doesn't know the members yet.
-        if (status === undefined || status.members.length === 0) askNext();
+        if (status === undefined || status.members.length === 0) tryNext();
         else done({ kind: "ok", bytes: this.#encodeMemberList(status) });
       });
     // The node first applies everything that was acknowledged, then returns its list.
-    if (!search.linearizable) askStatus();
-    else this.queries.confirm(member, timeoutMs, (confirmed) => (confirmed ? askStatus() : askNext()));
+    if (!search.linearizable) queryStatus();
+    else this.queries.confirm(member, timeoutMs, (confirmed) => (confirmed ? queryStatus() : tryNext()));
   }
 
   #encodeMemberList(status: NodeStatus): Uint8Array {
     const members = memberMessages(status.members, this.directory.homeMember, this.options);
-    return etcdserverpb.MemberListResponse.encode({ header: headerOf(status), members }).finish();
+    return etcdserverpb.MemberListResponse.encode({ header: toResponseHeader(status), members }).finish();
   }
 }
 
@@ -75,8 +75,8 @@ interface MemberSearch {
   readonly linearizable: boolean;
 }
 
-/** Has no revision, as in etcd's responses that aren't about keys. */
-function headerOf({ clusterId, memberId, term }: NodeStatus): etcdserverpb.ResponseHeader.$Properties {
+/** Returns a response header without a revision, as in etcd's responses that aren't about keys. */
+function toResponseHeader({ clusterId, memberId, term }: NodeStatus): etcdserverpb.ResponseHeader.$Properties {
   return { clusterId: wireId(clusterId), memberId: wireId(memberId), raftTerm: term };
 }
 
@@ -89,11 +89,11 @@ export interface MemberView {
 export function memberMessages(
   members: readonly NodeMember[],
   homeMember: MemberId | undefined,
-  view: MemberView,
+  options: MemberView,
 ): etcdserverpb.Member.$Properties[] {
   return [...members]
     .sort((a, b) => (a.id < b.id ? -1 : 1))
-    .map((member) => memberMessage(member, homeMember, view));
+    .map((member) => memberMessage(member, homeMember, options));
 }
 
 function memberMessage(

@@ -21,16 +21,13 @@ import { memberMessages, type MemberView } from "./cluster-api";
 export interface MembershipApiOptions extends MemberView {
   /** The most learners that a cluster may have. */
   readonly maxLearners: number;
-  /**
-   * False: members can be added and removed although no majority would answer afterwards, as in etcd. A learner must always have caught up
-   * before it is promoted.
-   */
+  /** If false, members can be added and removed even if the cluster would lose quorum, as in etcd. A learner must always have caught up before it is promoted. */
   readonly strictReconfigCheck: boolean;
   /** The longest a call may take, in milliseconds. */
   readonly requestTimeoutMs: number;
 }
 
-/** The fields that all answers to changes have. */
+/** The fields that all responses to membership changes have. */
 interface ChangeAnswer {
   readonly header: etcdserverpb.ResponseHeader.$Properties;
   readonly members: etcdserverpb.Member.$Properties[];
@@ -44,7 +41,7 @@ export class MembershipApi {
     private readonly orders: LeaderRequests,
     private readonly directory: Pick<MemberDirectory, "homeMember">,
     private readonly clock: Clock,
-    /** 64 random bits at each call, never all of them 0. */
+    /** Returns 64 random bits, never all of them 0. */
     private readonly drawId: () => bigint,
   ) {}
 
@@ -71,7 +68,7 @@ export class MembershipApi {
   readonly memberRemove: ApiMethod = (bytes, context, done) =>
     this.calls.checked(context, done, () => {
       const { ID } = decodeMessage("MemberRemoveRequest", etcdserverpb.MemberRemoveRequest, bytes);
-      return this.#change({ kind: "remove", id: idOf(ID) }, context, done, (answer) =>
+      return this.#change({ kind: "remove", id: toMemberId(ID) }, context, done, (answer) =>
         etcdserverpb.MemberRemoveResponse.encode(answer).finish(),
       );
     });
@@ -81,7 +78,7 @@ export class MembershipApi {
     this.calls.checked(context, done, () => {
       const { ID, peerURLs } = decodeMessage("MemberUpdateRequest", etcdserverpb.MemberUpdateRequest, bytes);
       return this.#change(
-        { kind: "update", id: idOf(ID), peerUrls: [...peerURLs] },
+        { kind: "update", id: toMemberId(ID), peerUrls: [...peerURLs] },
         context,
         done,
         (answer) => etcdserverpb.MemberUpdateResponse.encode(answer).finish(),
@@ -91,7 +88,7 @@ export class MembershipApi {
   readonly memberPromote: ApiMethod = (bytes, context, done) =>
     this.calls.checked(context, done, () => {
       const { ID } = decodeMessage("MemberPromoteRequest", etcdserverpb.MemberPromoteRequest, bytes);
-      return this.#change({ kind: "promote", id: idOf(ID) }, context, done, (answer) =>
+      return this.#change({ kind: "promote", id: toMemberId(ID) }, context, done, (answer) =>
         etcdserverpb.MemberPromoteResponse.encode(answer).finish(),
       );
     });
@@ -99,26 +96,26 @@ export class MembershipApi {
   /** As in etcd, a gateway that represents a member refuses the call unless that member leads. */
   readonly moveLeader: ApiMethod = (bytes, context, done) => {
     const { homeMember } = this.directory;
-    const terms = this.#terms(context);
-    const strict = homeMember === undefined ? terms : { ...terms, onlyAt: homeMember };
-    return this.#moveLeader(bytes, strict, context, done);
+    const limits = this.#requestLimits(context);
+    const homeOnlyLimits = homeMember === undefined ? limits : { ...limits, onlyAt: homeMember };
+    return this.#moveLeader(bytes, homeOnlyLimits, context, done);
   };
 
   /** Works on every gateway, for callers that can't choose one. */
   readonly moveLeaderFromAnywhere: ApiMethod = (bytes, context, done) =>
-    this.#moveLeader(bytes, this.#terms(context), context, done);
+    this.#moveLeader(bytes, this.#requestLimits(context), context, done);
 
   #moveLeader(
     bytes: Uint8Array,
-    terms: RequestLimits,
+    limits: RequestLimits,
     context: CallContext,
     done: AnswerCallback,
   ): Abandonable | undefined {
     return this.calls.checked(context, done, () => {
       const { targetID } = decodeMessage("MoveLeaderRequest", etcdserverpb.MoveLeaderRequest, bytes);
       this.orders.send(
-        { order: { kind: "move-leader", to: idOf(targetID) }, skipHealthCheck: false },
-        terms,
+        { order: { kind: "move-leader", to: toMemberId(targetID) }, skipHealthCheck: false },
+        limits,
         (outcome) => {
           if (outcome.kind === "failed") return done(outcome);
           done({ kind: "ok", bytes: etcdserverpb.MoveLeaderResponse.encode({}).finish() });
@@ -138,10 +135,10 @@ export class MembershipApi {
       !this.options.strictReconfigCheck && (change.kind === "add" || change.kind === "remove");
     this.orders.send(
       { order: { kind: "change", request }, skipHealthCheck },
-      this.#terms(context),
+      this.#requestLimits(context),
       (outcome) => {
         if (outcome.kind === "failed") return done(outcome);
-        const answer = this.#answer(outcome.bytes, outcome.by);
+        const answer = this.#toChangeResponse(outcome.bytes, outcome.by);
         // The change took effect, but the response can't be read.
         if (answer === undefined) return done({ kind: "failed", failure: unknownOutcome("timeout") });
         done({ kind: "ok", bytes: encode(answer) });
@@ -149,22 +146,22 @@ export class MembershipApi {
     );
   }
 
-  #answer(bytes: Uint8Array, by: MemberId): ChangeAnswer | undefined {
+  #toChangeResponse(bytes: Uint8Array, responder: MemberId): ChangeAnswer | undefined {
     const result = tryDecode(decodeMembershipResult, bytes);
     if (result === undefined) return undefined;
     const { clusterId, raftTerm, members } = result;
-    const memberId = this.directory.homeMember ?? by;
+    const memberId = this.directory.homeMember ?? responder;
     // No revision, as in etcd's responses that aren't about keys.
     const header = { clusterId: wireId(clusterId), memberId: wireId(memberId), raftTerm };
     return { header, members: memberMessages(members, this.directory.homeMember, this.options) };
   }
 
-  #terms({ timeoutMs }: CallContext): RequestLimits {
+  #requestLimits({ timeoutMs }: CallContext): RequestLimits {
     return { deadline: this.clock.now() + Math.min(timeoutMs, this.options.requestTimeoutMs) };
   }
 }
 
-function idOf(id: WireInt64): MemberId {
+function toMemberId(id: WireInt64): MemberId {
   return unsignedId(id) as MemberId;
 }
 

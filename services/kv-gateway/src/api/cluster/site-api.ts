@@ -11,7 +11,7 @@ import type { ApiCalls } from "../api-calls";
 
 const { SiteRequest, SiteResponse } = quorate.api.v1;
 
-/** Passes a switch to the leader, and a failover to a member that is left. */
+/** Forwards a site switchover to the leader, and a site failover to a surviving member. */
 export class SiteApi {
   constructor(
     private readonly options: { readonly requestTimeoutMs: number },
@@ -24,62 +24,63 @@ export class SiteApi {
     this.calls.checked(context, done, () => {
       const deadline = this.clock.now() + Math.min(context.timeoutMs, this.options.requestTimeoutMs);
       this.routing.leaderRequests.send(
-        { order: orderOf(bytes, false), skipHealthCheck: false },
+        { order: parseSiteRequest(bytes, false), skipHealthCheck: false },
         { deadline },
-        (outcome) => done(outcome.kind === "failed" ? outcome : outcomeOf(outcome.bytes)),
+        (outcome) => done(outcome.kind === "failed" ? outcome : toSiteOutcome(outcome.bytes)),
       );
     });
 
   readonly failover: ApiMethod = (bytes, context, done) =>
     this.calls.checked(context, done, () => {
-      const order = orderOf(bytes, true);
-      const unserved = {
+      const siteRequest = parseSiteRequest(bytes, true);
+      const noMemberFailure = {
         kind: "failed",
         failure: definite(
           "site-refused",
           "no member with whole data answers. Run `quorate recover` on the machine of a member that has its data",
         ),
       } as const;
-      this.#findMember((member) => {
-        if (member === undefined) return done(unserved);
-        this.routing.queries.failover(member, order, this.options.requestTimeoutMs, (answer) => {
-          if (answer === undefined) return done(UNANSWERED);
+      this.#findMostUpToDate((member) => {
+        if (member === undefined) return done(noMemberFailure);
+        this.routing.queries.failover(member, siteRequest, this.options.requestTimeoutMs, (answer) => {
+          if (answer === undefined) return done(TIMED_OUT);
           const [result] = answer !== "absent" && answer.kind === "results" ? answer.results : [];
-          done(result?.ok === true ? outcomeOf(result.bytes) : unserved);
+          done(result?.ok === true ? toSiteOutcome(result.bytes) : noMemberFailure);
         });
       });
     });
 
-  /** Takes the member that has applied most. One that lags may not know the members that have the newest writes. */
-  #findMember(found: (member: MemberId | undefined) => void): void {
+  /** Finds the member with the highest applied index. One that lags may not know the members that have the newest writes. */
+  #findMostUpToDate(done: (member: MemberId | undefined) => void): void {
     const { directory, queries } = this.routing;
     const members = directory.heardOf;
-    let awaited = members.length;
-    let fullest: NodeStatus | undefined;
-    if (awaited === 0) return found(undefined);
+    let pendingCount = members.length;
+    let mostUpToDate: NodeStatus | undefined;
+    if (pendingCount === 0) return done(undefined);
     for (const member of members)
       queries.status(member, NODE_ANSWER_MS, (status) => {
-        if (status !== undefined && (fullest === undefined || isFuller(status, fullest))) fullest = status;
-        if ((awaited -= 1) === 0) found(fullest?.memberId);
+        if (status !== undefined && (mostUpToDate === undefined || isMoreUpToDate(status, mostUpToDate))) mostUpToDate = status;
+        pendingCount -= 1;
+        if (pendingCount === 0) done(mostUpToDate?.memberId);
       });
   }
 }
 
-const UNANSWERED: CallOutcome = { kind: "failed", failure: unknownOutcome("timeout") };
+const TIMED_OUT: CallOutcome = { kind: "failed", failure: unknownOutcome("timeout") };
 
-/** A member in repair mode comes last. It answers only if it has followed a failover whose source is lost. */
-function isFuller(one: NodeStatus, other: NodeStatus): boolean {
-  return (Number(other.repairing) - Number(one.repairing) || one.appliedIndex - other.appliedIndex) > 0;
+/** Compares two members by applied index. A member in repair mode comes last: it responds only if it has followed a failover whose source is lost. */
+function isMoreUpToDate(status: NodeStatus, other: NodeStatus): boolean {
+  return (Number(other.repairing) - Number(status.repairing) || status.appliedIndex - other.appliedIndex) > 0;
 }
 
-function orderOf(bytes: Uint8Array, isFailover: boolean): SiteOrder {
+function parseSiteRequest(bytes: Uint8Array, isFailover: boolean): SiteOrder {
   const { site, dryRun, source } = decodeMessage("SiteRequest", SiteRequest, bytes);
   return { kind: "site", isFailover, site, dryRun, source };
 }
 
-function outcomeOf(bytes: Uint8Array): CallOutcome {
+function toSiteOutcome(bytes: Uint8Array): CallOutcome {
   const result = tryDecode(decodeSiteResult, bytes);
-  if (result === undefined) return UNANSWERED;
+  if (result === undefined) return TIMED_OUT;
   if ("refusal" in result) return { kind: "failed", failure: definite("site-refused", result.refusal) };
   const { voters, notes, clusterId } = result;
   return {

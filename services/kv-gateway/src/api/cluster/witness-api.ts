@@ -8,8 +8,8 @@ import type { ApiCalls } from "../api-calls";
 
 const { SetWitnessRequest } = quorate.api.v1;
 
-/** Longer than the leader's test of a store may take. The usual timeout of requests would be too short for a far store. */
-const ORDER_MS = 90_000;
+/** The timeout for a change of the witness. It is longer than the leader's test of the witness store may take. The usual request timeout would be too short for a distant store. */
+const WITNESS_CHANGE_TIMEOUT_MS = 90_000;
 
 /** Passes changes of the witness to the leader. */
 export class WitnessApi {
@@ -24,14 +24,14 @@ export class WitnessApi {
       const { address } = decodeMessage("SetWitnessRequest", SetWitnessRequest, bytes);
       // To the leader, an empty address means a removal.
       if (address === "") return done(refused("the address of the witness is missing"));
-      this.#order(address, context.timeoutMs, done);
+      this.#sendToLeader(address, context.timeoutMs, done);
     });
 
   readonly remove: ApiMethod = (_bytes, context, done) =>
-    this.calls.checked(context, done, () => this.#order("", context.timeoutMs, done));
+    this.calls.checked(context, done, () => this.#sendToLeader("", context.timeoutMs, done));
 
-  #order(address: string, timeoutMs: number, done: (outcome: CallOutcome) => void): void {
-    const deadline = this.clock.now() + Math.min(timeoutMs, ORDER_MS);
+  #sendToLeader(address: string, timeoutMs: number, done: (outcome: CallOutcome) => void): void {
+    const deadline = this.clock.now() + Math.min(timeoutMs, WITNESS_CHANGE_TIMEOUT_MS);
     this.leaderRequests.send(
       { order: { kind: "witness", address }, skipHealthCheck: false },
       { deadline },
@@ -45,6 +45,6 @@ export class WitnessApi {
   }
 }
 
-function refused(why: string): CallOutcome {
-  return { kind: "failed", failure: definite("witness-refused", why) };
+function refused(reason: string): CallOutcome {
+  return { kind: "failed", failure: definite("witness-refused", reason) };
 }

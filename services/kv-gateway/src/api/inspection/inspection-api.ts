@@ -48,19 +48,19 @@ export interface InspectionApiDependencies {
   readonly maintenance: Pick<MaintenanceApi, "ask">;
   readonly users: Pick<AuthView, "access">;
   readonly quotas: Pick<QuotaSampler, "fullest">;
-  readonly probeWatches: (verdict: (fault: string | undefined) => void) => void;
+  readonly probeWatches: (done: (fault: string | undefined) => void) => void;
   readonly login: Pick<Login, "of">;
   readonly clock: Clock;
   readonly wallClock: () => number;
 }
 
 const { EventsRequest, OverviewRequest, RevisionTimesRequest, UsageRequest, Report } = quorate.api.v1;
-/** A member that takes longer counts as down. The page asks twice a second, and so shows a loss within two seconds. */
-const ANSWER_MS = 1000;
-const QUEUES_MS = 5000;
+/** A member that takes longer to respond counts as down. The web UI polls twice a second, and so shows a failure within two seconds. */
+const MEMBER_TIMEOUT_MS = 1000;
+const QUEUE_COUNT_TIMEOUT_MS = 5000;
 const QUEUE_FAILURES_MAX = 12;
 /** The lowest key. As the end of a range it means no end. */
-const ZERO = Uint8Array.of(0);
+const ZERO_KEY = Uint8Array.of(0);
 
 /** The Inspection service. */
 export class InspectionApi {
@@ -71,35 +71,35 @@ export class InspectionApi {
   readonly #lastSeen = new LastSeenServices();
   /** The last known members, so that they keep their names while none answers. */
   #members: readonly NodeMember[] = [];
-  /** Callers that come while the members are asked share the response. */
-  #running: Promise<Overview> | undefined;
+  /** The overview that is being collected. Callers that arrive meanwhile share it. */
+  #pendingOverview: Promise<Overview> | undefined;
 
-  /** The transport forgets its broker with the connection, which is when an overview must name it. */
+  /** The last known broker. The transport forgets its broker when the connection is lost, which is when an overview must name it. */
   #broker: BrokerFacts | undefined;
 
   constructor(private readonly dependencies: InspectionApiDependencies) {
     this.#broker = dependencies.transport.broker?.();
   }
 
-  /** Works without a majority, when it is needed most. The last known users and roles count then. */
+  /** Returns the cluster overview. It works without a quorum, when it is needed most. The last known users and roles apply then. */
   readonly overview: ApiMethod = (request, { caller }, done) => {
     if (!isReadable(OverviewRequest, request, done)) return undefined;
     const { access } = this.dependencies.users;
     const isRoot = access !== undefined && access.refusalOfRoot(caller) === undefined;
-    this.#running ??= this.#survey().finally(() => (this.#running = undefined));
-    this.#running.then(
-      ({ details, ...basics }) => done(outcomeOf(isRoot && details ? { ...basics, details } : basics)),
-      (error: unknown) => done(outcomeOf(unreadable(error))),
+    this.#pendingOverview ??= this.#collectOverview().finally(() => (this.#pendingOverview = undefined));
+    this.#pendingOverview.then(
+      ({ details, ...basics }) => done(toJsonOutcome(isRoot && details ? { ...basics, details } : basics)),
+      (error: unknown) => done(toJsonOutcome(unreadableResponseFailure(error))),
     );
     return undefined;
   };
 
-  /** Works without a majority, like the overview, and hides the same from users without the role root. */
+  /** Returns the cluster's events. Like the overview, it works without a quorum, and hides details from users without the role root. */
   readonly events: ApiMethod = (request, { caller }, done) => {
     if (!isReadable(EventsRequest, request, done)) return undefined;
     const { users, wallClock } = this.dependencies;
     const isRoot = users.access !== undefined && users.access.refusalOfRoot(caller) === undefined;
-    this.#askTimeline({ since: decodeEventsRequest(request) }, done, (statuses) => ({
+    this.#respondFromTimelines({ since: decodeEventsRequest(request) }, done, (statuses) => ({
       time: wallClock(),
       events: eventsIn(statuses, isRoot),
     }));
@@ -111,25 +111,25 @@ export class InspectionApi {
     const revisions = decodeRevisionTimesRequest(request);
     if (revisions.length > TIMED_REVISIONS_MAX)
       done(
-        outcomeOf(
+        toJsonOutcome(
           definite("too-many-revisions", `quorate: ask for ${TIMED_REVISIONS_MAX} revisions at most`),
         ),
       );
-    else this.#askTimeline({ revisions }, done, (statuses) => ({ times: timesIn(statuses) }));
+    else this.#respondFromTimelines({ revisions }, done, (statuses) => ({ times: timesIn(statuses) }));
     return undefined;
   };
 
-  /** Needs the permission to read every key of the prefix. */
+  /** Returns the space usage of a prefix. The caller needs the permission to read every key of the prefix. */
   readonly usage: ApiMethod = (bytes, context, done) => {
     if (!isReadable(UsageRequest, bytes, done)) return undefined;
     const request = decodeUsageRequest(bytes);
     const { prefix } = request;
-    const range = { key: prefix.length === 0 ? ZERO : prefix, rangeEnd: afterPrefix(prefix) ?? ZERO };
+    const range = { key: prefix.length === 0 ? ZERO_KEY : prefix, rangeEnd: afterPrefix(prefix) ?? ZERO_KEY };
     this.dependencies.login.of(context, "current", (loggedIn) => {
-      if ("code" in loggedIn) return done(outcomeOf(loggedIn));
+      if ("code" in loggedIn) return done(toJsonOutcome(loggedIn));
       const refusal = loggedIn.access.refusalOfRead(loggedIn.caller, range);
-      if (refusal !== undefined) return done(outcomeOf(definite(refusal.code)));
-      this.measure(request, context.timeoutMs, (result) => done(outcomeOf(result)));
+      if (refusal !== undefined) return done(toJsonOutcome(definite(refusal.code)));
+      this.measure(request, context.timeoutMs, (result) => done(toJsonOutcome(result)));
     });
     return undefined;
   };
@@ -144,67 +144,67 @@ export class InspectionApi {
     const query = { kind: "usage", bytes: UsageRequest.encode(request).finish() } as const;
     maintenance.ask(query, { timeoutMs, requireLeader: false }, (outcome) => {
       if (outcome.kind === "failed") return done(outcome.failure);
-      let grown: Usage;
+      let usageWithGrowth: Usage;
       try {
         const usage = JSON.parse(textOf(outcome.bytes)) as Usage;
-        grown = this.#growth.withGrowth(usage, clock.now());
+        usageWithGrowth = this.#growth.withGrowth(usage, clock.now());
         if (request.from.length === 0) this.#growth.note(usage, clock.now());
       } catch (error) {
-        return done(unreadable(error));
+        return done(unreadableResponseFailure(error));
       }
-      done(grown);
+      done(usageWithGrowth);
     });
   }
 
-  /** Asks a member for the jobs of the work queues. The last figures outlast a short failure, which would reset the timers of alerts. */
+  /** Queries a member for the job counts of the work queues. The last counts are kept through a short failure, because a gap would reset the timers of alerts. */
   async countQueues(): Promise<void> {
     const { maintenance, wallClock } = this.dependencies;
     const outcome = await new Promise<CallOutcome>((resolve) =>
-      maintenance.ask({ kind: "queues" }, { timeoutMs: QUEUES_MS, requireLeader: false }, (answer) =>
+      maintenance.ask({ kind: "queues" }, { timeoutMs: QUEUE_COUNT_TIMEOUT_MS, requireLeader: false }, (answer) =>
         resolve(answer.kind === "ok" ? { ...answer, bytes: copyOf(answer.bytes) } : answer),
       ),
     );
     this.#queueFailures = outcome.kind === "ok" ? 0 : this.#queueFailures + 1;
     if (outcome.kind !== "ok" && this.#queueFailures <= QUEUE_FAILURES_MAX) return;
-    const counted = outcome.kind === "ok" ? (JSON.parse(textOf(outcome.bytes)) as CountedQueue[]) : [];
-    const revisions = counted.flatMap(({ readyRevision }) => readyRevision ?? []);
-    const times = revisions.length === 0 ? [] : timesIn(await this.#timelines({ revisions }));
-    this.queues = counted.map((queue) => withAge(queue, times, wallClock()));
+    const queues = outcome.kind === "ok" ? (JSON.parse(textOf(outcome.bytes)) as CountedQueue[]) : [];
+    const revisions = queues.flatMap(({ readyRevision }) => readyRevision ?? []);
+    const times = revisions.length === 0 ? [] : timesIn(await this.#queryTimelines({ revisions }));
+    this.queues = queues.map((queue) => withAge(queue, times, wallClock()));
   }
 
-  #askTimeline(
+  #respondFromTimelines(
     query: TimelineQuery,
     done: (outcome: CallOutcome) => void,
     report: (statuses: readonly StatusWithTimeline[]) => Timeline | RevisionTimes,
   ): void {
-    void this.#timelines(query)
+    void this.#queryTimelines(query)
       // An empty timeline would say that nothing has happened.
       .then((statuses) => (statuses.length === 0 ? definite("timeout") : report(statuses)))
-      .catch(unreadable)
-      .then((result) => done(outcomeOf(result)));
+      .catch(unreadableResponseFailure)
+      .then((result) => done(toJsonOutcome(result)));
   }
 
-  async #timelines(query: TimelineQuery): Promise<StatusWithTimeline[]> {
+  async #queryTimelines(query: TimelineQuery): Promise<StatusWithTimeline[]> {
     const { directory, queries } = this.dependencies;
-    const ask = (member: MemberId): Promise<StatusWithTimeline | undefined> =>
-      new Promise((resolve) => queries.timeline(member, query, ANSWER_MS, resolve));
-    return (await Promise.all([...directory.all].map(ask))).filter((status) => status !== undefined);
+    const queryMember = (member: MemberId): Promise<StatusWithTimeline | undefined> =>
+      new Promise((resolve) => queries.timeline(member, query, MEMBER_TIMEOUT_MS, resolve));
+    return (await Promise.all([...directory.all].map(queryMember))).filter((status) => status !== undefined);
   }
 
-  async #survey(): Promise<Overview> {
+  async #collectOverview(): Promise<Overview> {
     const { directory, wallClock, quotas, transport } = this.dependencies;
-    const probed = new Promise<string | undefined>(this.dependencies.probeWatches);
-    const known = new Set([...directory.all, ...this.#members.map(({ id }) => id)]);
-    const statuses = await this.#ask([...known]);
+    const watchProbe = new Promise<string | undefined>(this.dependencies.probeWatches);
+    const knownIds = new Set([...directory.all, ...this.#members.map(({ id }) => id)]);
+    const statuses = await this.#queryStatuses([...knownIds]);
     this.#members = newestOf(statuses)?.members ?? this.#members;
-    const ofNew = await this.#ask(this.#members.map(({ id }) => id).filter((id) => !known.has(id)));
-    const overview = overviewOf(this.#members, [...statuses, ...ofNew], wallClock());
+    const newMemberStatuses = await this.#queryStatuses(this.#members.map(({ id }) => id).filter((id) => !knownIds.has(id)));
+    const overview = overviewOf(this.#members, [...statuses, ...newMemberStatuses], wallClock());
     // Without any member no fan-out can work, and that is not its fault.
-    const watchFault = statuses.length === 0 ? undefined : await probed;
+    const watchFault = statuses.length === 0 ? undefined : await watchProbe;
     const members = this.#lastSeen.members(overview.members, overview.time);
-    const notes = [...statuses, ...ofNew].flatMap((status) => status.notes);
-    const services = this.#lastSeen.services(notes, members, overview.time);
-    const activity = this.#lastSeen.activity(notes, overview.time);
+    const reports = [...statuses, ...newMemberStatuses].flatMap((status) => status.notes);
+    const services = this.#lastSeen.services(reports, members, overview.time);
+    const activity = this.#lastSeen.activity(reports, overview.time);
     const queues = this.queues.length === 0 ? undefined : this.queues;
     const isWithoutBroker = transport.status !== "connected" || undefined;
     this.#broker = transport.broker?.() ?? this.#broker;
@@ -223,18 +223,18 @@ export class InspectionApi {
     };
   }
 
-  async #ask(members: readonly MemberId[]): Promise<StatusWithNotes[]> {
-    const ask = (member: MemberId): Promise<StatusWithNotes | undefined> =>
-      new Promise((resolve) => this.dependencies.queries.notes(member, ANSWER_MS, resolve));
-    return (await Promise.all(members.map(ask))).filter((status) => status !== undefined);
+  async #queryStatuses(members: readonly MemberId[]): Promise<StatusWithNotes[]> {
+    const queryMember = (member: MemberId): Promise<StatusWithNotes | undefined> =>
+      new Promise((resolve) => this.dependencies.queries.notes(member, MEMBER_TIMEOUT_MS, resolve));
+    return (await Promise.all(members.map(queryMember))).filter((status) => status !== undefined);
   }
 }
 
-function outcomeOf(result: Overview | Usage | Timeline | RevisionTimes | RequestFailure): CallOutcome {
+function toJsonOutcome(result: Overview | Usage | Timeline | RevisionTimes | RequestFailure): CallOutcome {
   if ("code" in result) return { kind: "failed", failure: result };
   return { kind: "ok", bytes: Report.encode({ json: JSON.stringify(result) }).finish() };
 }
 
-function unreadable(error: unknown): RequestFailure {
+function unreadableResponseFailure(error: unknown): RequestFailure {
   return definite("internal", `cannot read a member's answer: ${messageOf(error)}`);
 }

@@ -15,21 +15,22 @@ import type { AgedNote } from "@quorate/wire";
 import { contentsOf } from "./note-contents";
 import { isSameProcess, SeparateServices, type Presence } from "./separate-services";
 
-/** In the order of the list. An idle gateway reports every ten seconds, and so does its broker through it. */
-const SILENT_AFTER_MS: Readonly<Record<ServiceOverview["kind"], number>> = {
+/** After how long without a report each kind of service counts as unresponsive. The order of the keys is that of the service list. An idle gateway reports every ten seconds, and so does its broker through it. */
+const UNRESPONSIVE_AFTER_MS: Readonly<Record<ServiceOverview["kind"], number>> = {
   gateway: 13_000,
   "fan-out": 5000,
   broker: 13_000,
   "backup agent": 5000,
 };
-/** A service that doesn't report its presence may have been stopped on purpose, so it leaves the list in the end. */
+/** An unresponsive service without presence reports leaves the list after this time, because it may have been stopped on purpose. */
 const FORGET_MS = 10 * 60_000;
 const REMEMBERED_MAX = 256;
 const ENDED_REPORTS_MAX = 16;
-/** A member may have been up and down again between two overviews that are further apart. */
-const GAP_MS = 60_000;
+/** If two overviews are further apart than this, a member may have been up and down again between them. */
+const OVERVIEW_GAP_MS_MAX = 60_000;
 
-interface Heard {
+/** A service, and when it was last seen. */
+interface SeenService {
   readonly service: ServiceOverview;
   readonly at: number;
   readonly process?: ProcessFacts | undefined;
@@ -39,26 +40,26 @@ interface Heard {
 
 /** Remembers the members and services of earlier overviews. So one that fails stays in the list, with the time when it was last seen. */
 export class LastSeenServices {
-  #services = new Map<string, Heard>();
-  #silentSince = new Map<string, number>();
+  #services = new Map<string, SeenService>();
+  #unresponsiveSince = new Map<string, number>();
   #reports = new Map<string, { readonly activity: Activity; readonly at: number }>();
-  #lastAt = -Infinity;
+  #lastOverviewAt = -Infinity;
 
-  /** Adds `silentSince` to each silent member for which the leader has told no time. */
+  /** Adds `silentSince` to each unresponsive member for which the leader has reported no time. */
   members(members: readonly MemberOverview[], time: number): MemberOverview[] {
-    const before = time - this.#lastAt <= GAP_MS ? this.#silentSince : undefined;
-    const silent = members.filter(({ state }) => state === undefined);
-    this.#silentSince = new Map(silent.map(({ id }) => [id, before?.get(id) ?? time]));
-    this.#lastAt = time;
+    const previous = time - this.#lastOverviewAt <= OVERVIEW_GAP_MS_MAX ? this.#unresponsiveSince : undefined;
+    const unresponsive = members.filter(({ state }) => state === undefined);
+    this.#unresponsiveSince = new Map(unresponsive.map(({ id }) => [id, previous?.get(id) ?? time]));
+    this.#lastOverviewAt = time;
     return members.map((member) => ({
       ...member,
-      silentSince: member.silentSince ?? this.#silentSince.get(member.id),
+      silentSince: member.silentSince ?? this.#unresponsiveSince.get(member.id),
     }));
   }
 
-  /** Adds up the activity of the gateways, also of those that have ended. Else a failure would erase the charts that explain it. */
-  activity(notes: readonly AgedNote[], time: number): Activity {
-    const current = contentsOf("gateway", notes);
+  /** Adds up the activity of the gateways, including those that have exited. Otherwise a failure would erase the charts that explain it. */
+  activity(statusReports: readonly AgedNote[], time: number): Activity {
+    const current = contentsOf("gateway", statusReports);
     const reports = new Map(
       current.map(
         ({ name, process, activity, ageSeconds }) =>
@@ -79,39 +80,39 @@ export class LastSeenServices {
     return mergeActivity([...current, ...aged]);
   }
 
-  /** Returns the services that the notes tell of, and those that have lately fallen silent. */
-  services(notes: readonly AgedNote[], members: readonly MemberOverview[], time: number): ServiceOverview[] {
-    const separate = new SeparateServices(notes);
-    const noted = heardIn(separate.currentNotes, separate.running, time);
-    const lacksPresence = (each: Heard): boolean =>
-      !separate.all.some((presence) => describes(presence, each));
-    const latest = noted.filter((each) => !noted.some((other) => isSuccessor(other, each)));
-    const heard = latest.filter(lacksPresence);
-    // A member keeps the notes of its own services, so they end together.
+  /** Returns the services that appear in the status reports, and those that have recently become unresponsive. */
+  services(reports: readonly AgedNote[], members: readonly MemberOverview[], time: number): ServiceOverview[] {
+    const separate = new SeparateServices(reports);
+    const reported = listReportedServices(separate.currentNotes, separate.running, time);
+    const lacksPresence = (seen: SeenService): boolean =>
+      !separate.all.some((presence) => describes(presence, seen));
+    const latest = reported.filter((each) => !reported.some((other) => isSuccessor(other, each)));
+    const withoutPresence = latest.filter(lacksPresence);
+    // A member stores the status reports of its own services, so they disappear together with it.
     const down = new Set(members.filter(({ state }) => state === undefined).map(({ name }) => name));
-    const current = new Set(latest.map(({ service }) => nameOf(service)));
+    const current = new Set(latest.map(({ service }) => serviceKey(service)));
     const missing = [...this.#services.values()]
       .filter(lacksPresence)
-      .filter(({ service, at }) => time - at < FORGET_MS && !current.has(nameOf(service)));
-    const all = [...heard, ...missing.slice(0, REMEMBERED_MAX)];
-    this.#services = new Map(all.map((each) => [nameOf(each.service), each]));
-    const kinds = Object.keys(SILENT_AFTER_MS);
-    const others = all.map((each) => {
-      const { service, at } = each;
-      // Only an idle gateway leaves its note unchanged for seconds.
-      const hasStopped = missing.includes(each) || (service.kind !== "gateway" && time - at > 1000);
-      const isSilent = time - at > SILENT_AFTER_MS[service.kind] || (down.has(service.name) && hasStopped);
-      // Only the services that use a broker tell of it. So nothing shows whether a broker without them is down.
-      if (isSilent && service.kind === "broker" && !(each.isOfMember && down.has(service.name)))
+      .filter(({ service, at }) => time - at < FORGET_MS && !current.has(serviceKey(service)));
+    const all = [...withoutPresence, ...missing.slice(0, REMEMBERED_MAX)];
+    this.#services = new Map(all.map((each) => [serviceKey(each.service), each]));
+    const kinds = Object.keys(UNRESPONSIVE_AFTER_MS);
+    const others = all.map((seen) => {
+      const { service, at } = seen;
+      // Only an idle gateway leaves its status report unchanged for seconds.
+      const hasStopped = missing.includes(seen) || (service.kind !== "gateway" && time - at > 1000);
+      const isUnresponsive = time - at > UNRESPONSIVE_AFTER_MS[service.kind] || (down.has(service.name) && hasStopped);
+      // A broker is reported only by the services that use it. So nothing shows whether an unused broker is down.
+      if (isUnresponsive && service.kind === "broker" && !(seen.isOfMember && down.has(service.name)))
         return { ...service, work: "used by no service" };
-      return isSilent ? { ...service, work: "", silentSince: at } : service;
+      return isUnresponsive ? { ...service, work: "", silentSince: at } : service;
     });
     const running = separate.running.map((presence) => ({
-      ...rowOf(presence),
-      work: noted.find((each) => describes(presence, each))?.service.work ?? "",
+      ...toServiceOverview(presence),
+      work: reported.find((each) => describes(presence, each))?.service.work ?? "",
     }));
     const dead = separate.dead.map((presence) => ({
-      ...rowOf(presence),
+      ...toServiceOverview(presence),
       silentSince: time - presence.ageMs,
     }));
     return [...others, ...running, ...dead].sort(
@@ -120,12 +121,12 @@ export class LastSeenServices {
   }
 }
 
-/** Returns a broker's name for people. The broker of a member has the member's name, with an ending. */
+/** Returns a broker's display name. The broker of a member has the member's name plus a suffix, which is removed. */
 export function shownBrokerName(name: string): string {
   return name.replace(/-private$/, "");
 }
 
-function rowOf({
+function toServiceOverview({
   kind,
   name,
   clientUrls = [],
@@ -134,7 +135,7 @@ function rowOf({
   return {
     kind,
     name,
-    address: onHost(clientUrls, host) || host,
+    address: formatUrlsWithHost(clientUrls, host) || host,
     version,
     startedAt,
     work: "",
@@ -142,8 +143,8 @@ function rowOf({
   };
 }
 
-/** The active agent tells only the names of the others, not their processes. */
-function describes(presence: Presence, { service, process }: Heard): boolean {
+/** Whether a presence report is about this service. The process may be unknown: the active backup agent reports only the names of the others. */
+function describes(presence: Presence, { service, process }: SeenService): boolean {
   return (
     presence.kind === service.kind &&
     presence.name === service.name &&
@@ -151,15 +152,16 @@ function describes(presence: Presence, { service, process }: Heard): boolean {
   );
 }
 
-function heardIn(notes: readonly AgedNote[], running: readonly Presence[], time: number): Heard[] {
-  const gateways = contentsOf("gateway", notes);
-  const fanouts = contentsOf("fanout", notes);
-  const agents = contentsOf("backups", notes).slice(0, 1);
-  const nodes = notes.flatMap((note) => contentsOf("machine", [note]));
-  const heard = (
+/** Lists the gateways, fan-outs, brokers and backup agents that appear in the status reports. */
+function listReportedServices(reports: readonly AgedNote[], running: readonly Presence[], time: number): SeenService[] {
+  const gateways = contentsOf("gateway", reports);
+  const fanouts = contentsOf("fanout", reports);
+  const agents = contentsOf("backups", reports).slice(0, 1);
+  const nodes = reports.flatMap((report) => contentsOf("machine", [report]));
+  const toSeenService = (
     { ageSeconds, process }: { readonly ageSeconds: number; readonly process?: ProcessFacts | undefined },
     service: ServiceOverview,
-  ): Heard => ({
+  ): SeenService => ({
     service: { address: process?.host, version: process?.version, startedAt: process?.startedAt, ...service },
     at: time - 1000 * ageSeconds,
     process,
@@ -167,30 +169,30 @@ function heardIn(notes: readonly AgedNote[], running: readonly Presence[], time:
   const others = [...gateways, ...fanouts, ...agents].filter(
     ({ process }) => !running.some((each) => isSameProcess(each.process, process)),
   );
-  const connected = [...nodes, ...running, ...others]
+  const brokerConnections = [...nodes, ...running, ...others]
     .flatMap(({ process, ageSeconds }) => (process.broker ? [{ ...process.broker, ageSeconds }] : []))
     .sort((a, b) => a.ageSeconds - b.ageSeconds);
   return [
-    ...gateways.map((note) =>
-      heard(note, {
+    ...gateways.map((report) =>
+      toSeenService(report, {
         kind: "gateway",
-        name: note.name,
-        ...(note.clientUrls.length && { address: onHost(note.clientUrls, note.process.host) }),
-        work: counted(note.watchers, "gRPC or HTTP watcher"),
+        name: report.name,
+        ...(report.clientUrls.length && { address: formatUrlsWithHost(report.clientUrls, report.process.host) }),
+        work: formatCount(report.watchers, "gRPC or HTTP watcher"),
       }),
     ),
-    ...fanouts.map((note) =>
-      heard(note, {
+    ...fanouts.map((report) =>
+      toSeenService(report, {
         kind: "fan-out",
-        name: note.name,
-        work: `${counted(note.streams, "stream")}, ${counted(watcherCountOf(note.natsWatchers), "NATS watcher")}`,
+        name: report.name,
+        work: `${formatCount(report.streams, "stream")}, ${formatCount(watcherCountOf(report.natsWatchers), "NATS watcher")}`,
       }),
     ),
-    ...[...Map.groupBy(connected, ({ name }) => name).values()].map((same) => {
-      const { name, version, ageSeconds } = same[0]!;
-      const address = applicationAddressOf(same[0]!, gateways);
-      const users = same.filter((each) => 1000 * each.ageSeconds <= SILENT_AFTER_MS.broker).length;
-      const work = `used by ${counted(users, "service")}`;
+    ...[...Map.groupBy(brokerConnections, ({ name }) => name).values()].map((connections) => {
+      const { name, version, ageSeconds } = connections[0]!;
+      const address = applicationAddressOf(connections[0]!, gateways);
+      const users = connections.filter((each) => 1000 * each.ageSeconds <= UNRESPONSIVE_AFTER_MS.broker).length;
+      const work = `used by ${formatCount(users, "service")}`;
       const service = {
         kind: "broker",
         name: shownBrokerName(name),
@@ -198,21 +200,21 @@ function heardIn(notes: readonly AgedNote[], running: readonly Presence[], time:
         version,
         work,
       } as const;
-      const isOfMember =
+      const isEmbeddedBroker =
         name !== service.name || gateways.some((each) => each.name === name && each.ownBrokerUrls);
-      return { ...heard({ ageSeconds }, service), isOfMember };
+      return { ...toSeenService({ ageSeconds }, service), isOfMember: isEmbeddedBroker };
     }),
     ...agents.flatMap(({ active, standby = [], ageSeconds, process }) => [
       ...(active
         ? [
-            heard(
+            toSeenService(
               { ageSeconds, process },
               { kind: "backup agent", name: active.name, work: "makes the backups" },
             ),
           ]
         : []),
       ...standby.map(({ name, startedAt }) =>
-        heard({ ageSeconds }, { kind: "backup agent", name, startedAt, work: "stands by" }),
+        toSeenService({ ageSeconds }, { kind: "backup agent", name, startedAt, work: "stands by" }),
       ),
     ]),
   ];
@@ -224,29 +226,29 @@ function applicationAddressOf(
   gateways: readonly NoteContents["gateway"][],
 ): string | undefined {
   const owner = gateways.find(({ process, ownBrokerUrls }) => ownBrokerUrls && process.broker?.name === name);
-  if (owner?.ownBrokerUrls) return onHost(owner.ownBrokerUrls, owner.process.host) || undefined;
+  if (owner?.ownBrokerUrls) return formatUrlsWithHost(owner.ownBrokerUrls, owner.process.host) || undefined;
   const mayBeInternal = name.endsWith(PRIVATE_BROKER_SUFFIX) && address.startsWith("127.0.0.1:");
   return mayBeInternal ? undefined : address;
 }
 
-/** A process that has started again has a new id, and its old note is kept for a while. */
-function isSuccessor(next: Heard, old: Heard): boolean {
-  const isLate = next.at - old.at > SILENT_AFTER_MS[old.service.kind];
+/** Whether `next` is a restart of `old`. A restarted process has a new id, and its old status report is kept for a while. */
+function isSuccessor(next: SeenService, old: SeenService): boolean {
+  const isLate = next.at - old.at > UNRESPONSIVE_AFTER_MS[old.service.kind];
   return (
-    nameOf(next.service) === nameOf(old.service) && (isLate || (next.service.startedAt ?? 0) > old.at + 1000)
+    serviceKey(next.service) === serviceKey(old.service) && (isLate || (next.service.startedAt ?? 0) > old.at + 1000)
   );
 }
 
-/** The processes of a broker may know it by different addresses. */
-function nameOf({ kind, name, address }: ServiceOverview): string {
+/** Returns a key that identifies a service. That of a broker has no address, because its users may know it by different addresses. */
+function serviceKey({ kind, name, address }: ServiceOverview): string {
   return [kind, name, kind === "gateway" || kind === "fan-out" ? address : ""].join();
 }
 
-function counted(count: number, thing: string): string {
-  return `${numberText(count)} ${thing}${count === 1 ? "" : "s"}`;
+function formatCount(count: number, noun: string): string {
+  return `${numberText(count)} ${noun}${count === 1 ? "" : "s"}`;
 }
 
-/** An address that stands for all of a host says nothing without the host. */
-function onHost(urls: readonly string[], host: string): string {
+/** Joins URLs, and replaces wildcard addresses such as 0.0.0.0 with the host name, without which they say nothing. */
+function formatUrlsWithHost(urls: readonly string[], host: string): string {
   return urls.join(", ").replaceAll(/(?<=\/\/)(0\.0\.0\.0|\[::\])/g, () => host);
 }

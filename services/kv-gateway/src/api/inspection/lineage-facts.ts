@@ -2,6 +2,7 @@ import { hexId } from "@quorate/base";
 import type { LineageFacts } from "@quorate/inspection";
 import type { LeaderNotice } from "@quorate/wire";
 
+/** Summarizes a lineage for the overview: its identity, and the cluster that it was restored or recovered from. */
 export function lineageFactsOf(lineage: LeaderNotice["lineage"]): LineageFacts | undefined {
   if (lineage === undefined) return undefined;
   const { mark, origin, restoredIndex, ancestors } = lineage;

@@ -7,29 +7,33 @@ import { SeparateServices } from "./separate-services";
 import { serviceCountsOf } from "./service-counts";
 import { contentsOf, natsWatchersIn } from "./note-contents";
 
-type NotedDetails = Pick<OverviewDetails, "gateways" | "natsWatchers" | "growingPrefix" | "backups">;
+type ReportedDetails = Pick<OverviewDetails, "gateways" | "natsWatchers" | "growingPrefix" | "backups">;
 
-/** Returns the status of the member that knows most. */
+/** Returns the status of the member with the highest applied index. */
 export function newestOf(statuses: readonly StatusWithNotes[]): StatusWithNotes | undefined {
   return statuses.toSorted((a, b) => b.appliedIndex - a.appliedIndex)[0];
 }
 
-/** Puts the responses of the members together. @param members All members, also those that haven't answered. */
+/**
+ * Builds the overview from the members' statuses.
+ *
+ * @param members All members, also those that haven't responded.
+ */
 export function overviewOf(
   members: readonly NodeMember[],
   statuses: readonly StatusWithNotes[],
   time: number,
 ): Omit<Overview, "cluster" | "details"> & {
-  readonly details: NotedDetails & Pick<OverviewDetails, "credentials" | "reportedBackups">;
+  readonly details: ReportedDetails & Pick<OverviewDetails, "credentials" | "reportedBackups">;
 } {
   const committed = maxOf([0, ...statuses.map(({ commitIndex }) => commitIndex)]);
   // A deposed leader may not know of its successor yet.
   const [leader] = statuses.filter((each) => each.leader === each.memberId).sort((a, b) => b.term - a.term);
   const spares = contentsOf("machine", newestOf(statuses)?.notes ?? [])[0]?.spares ?? [];
   const { absences = {}, silentMs = {}, standbys = {} } = contentsOf("machine", leader?.notes ?? [])[0] ?? {};
-  const listed = members.map(({ id, name, clientUrls, peerUrls, role, isStandby }) => {
+  const memberOverviews = members.map(({ id, name, clientUrls, peerUrls, role, isStandby }) => {
     const status = statuses.find(({ memberId }) => memberId === id);
-    const unheardMs = status ? undefined : silentMs[hexId(id)];
+    const unresponsiveMs = status ? undefined : silentMs[hexId(id)];
     // A member that answers knows its site best.
     const [site] = (status ? [status] : statuses).flatMap(
       ({ notes }) => contentsOf("machine", notes)[0]?.sites[hexId(id)] ?? [],
@@ -46,32 +50,32 @@ export function overviewOf(
       ...(site !== undefined && { site }),
       ...(name === "" && { isUnstarted: true }),
       absence: absences[hexId(id)],
-      state: status && stateOf(status, committed),
-      silentSince: unheardMs === undefined ? undefined : time - unheardMs,
+      state: status && toMemberState(status, committed),
+      silentSince: unresponsiveMs === undefined ? undefined : time - unresponsiveMs,
     } as const;
   });
   const alarms = newestOf(statuses)?.alarms ?? [];
   const separate = new SeparateServices(statuses.flatMap(({ notes }) => notes));
-  const ofMembers = statuses.flatMap(({ memberId, notes }) => {
-    const owner = listed.find(({ id }) => id === hexId(memberId))?.name;
+  const memberCredentials = statuses.flatMap(({ memberId, notes }) => {
+    const owner = memberOverviews.find(({ id }) => id === hexId(memberId))?.name;
     const { credentials = [] } = contentsOf("machine", notes)[0] ?? {};
     return owner === undefined ? [] : credentials.map((credential) => ({ ...credential, owner }));
   });
   return {
     time,
-    members: listed.sort(byName),
+    members: memberOverviews.sort(byName),
     alarms: alarms.map(({ type, memberId }) => ({ type: ALARM_NAMES[type], memberId: hexId(memberId) })),
     healing: leader?.healing,
     serviceCounts: serviceCountsOf(separate),
     details: {
-      ...detailsOf(separate.currentNotes),
-      credentials: [...ofMembers, ...separate.credentials(time)],
+      ...toReportedDetails(separate.currentNotes),
+      credentials: [...memberCredentials, ...separate.credentials(time)],
       reportedBackups: separate.backups,
     },
   };
 }
 
-function stateOf(status: StatusWithNotes, committed: number): MemberState {
+function toMemberState(status: StatusWithNotes, committed: number): MemberState {
   const { version, clusterVersion, revision, quotaBytes, notes } = status;
   return {
     version,
@@ -80,7 +84,7 @@ function stateOf(status: StatusWithNotes, committed: number): MemberState {
     lagEntries: Math.max(0, committed - status.appliedIndex),
     usedBytes: status.storedBytes,
     quotaBytes,
-    fault: faultOf(status),
+    fault: describeFault(status),
     machine: contentsOf("machine", notes).map(
       ({
         growingPrefix: _onlyForRoot,
@@ -91,9 +95,9 @@ function stateOf(status: StatusWithNotes, committed: number): MemberState {
         sites: _asSite,
         silentMs: _asSilentSince,
         process,
-        ...facts
+        ...machine
       }) => ({
-        ...facts,
+        ...machine,
         // The brokers are listed for root alone.
         process: { ...process, broker: undefined },
       }),
@@ -101,18 +105,18 @@ function stateOf(status: StatusWithNotes, committed: number): MemberState {
   };
 }
 
-function faultOf({ repairing, heldIndex }: StatusWithNotes): string | undefined {
+function describeFault({ repairing, heldIndex }: StatusWithNotes): string | undefined {
   if (repairing) return "its log is being repaired";
   return heldIndex > 0 ? `it can't apply entry ${heldIndex}` : undefined;
 }
 
-function detailsOf(notes: readonly AgedNote[]): NotedDetails {
-  const gateways = contentsOf("gateway", notes);
+function toReportedDetails(reports: readonly AgedNote[]): ReportedDetails {
+  const gateways = contentsOf("gateway", reports);
   return {
-    gateways: gateways.map(({ activity: _, process: _listedInServices, ...facts }) => facts).sort(byName),
-    natsWatchers: natsWatchersIn(notes),
-    growingPrefix: contentsOf("machine", notes).find((each) => each.growingPrefix)?.growingPrefix,
-    backups: contentsOf("backups", notes)[0],
+    gateways: gateways.map(({ activity: _, process: _listedInServices, ...gateway }) => gateway).sort(byName),
+    natsWatchers: natsWatchersIn(reports),
+    growingPrefix: contentsOf("machine", reports).find((each) => each.growingPrefix)?.growingPrefix,
+    backups: contentsOf("backups", reports)[0],
   };
 }
 

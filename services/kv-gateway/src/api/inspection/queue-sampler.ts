@@ -1,9 +1,9 @@
 import { onBeat, type Clock, type Timer } from "@quorate/base";
 import type { CountedQueue, QueueFacts, RevisionTime } from "@quorate/inspection";
 
-const EVERY_MS = 5000;
+const INTERVAL_MS = 5000;
 
-/** Counts the jobs of the work queues again and again, for overviews and metrics. */
+/** Counts the jobs of the work queues periodically, for overviews and metrics. */
 export class QueueSampler {
   #timer: Timer | undefined;
   #isClosed = false;
@@ -12,7 +12,7 @@ export class QueueSampler {
     private readonly api: { countQueues(): Promise<void> },
     private readonly clock: Clock,
   ) {
-    this.#pause();
+    this.#scheduleNext();
   }
 
   close(): void {
@@ -20,17 +20,17 @@ export class QueueSampler {
     this.#timer?.cancel();
   }
 
-  readonly #pause = (): void => {
+  readonly #scheduleNext = (): void => {
     if (this.#isClosed) return;
     this.#timer = onBeat(
       this.clock,
-      EVERY_MS,
-      () => void this.api.countQueues().then(this.#pause, this.#pause),
+      INTERVAL_MS,
+      () => void this.api.countQueues().then(this.#scheduleNext, this.#scheduleNext),
     );
   };
 }
 
-/** A delayed job waits from its time on, also if no worker is there to make it ready. */
+/** Adds the age of a queue's oldest waiting job. A delayed job waits from its due time on, even if no worker is there to make it ready. */
 export function withAge(
   { readyRevision, dueTime = Infinity, ...jobs }: CountedQueue,
   times: readonly RevisionTime[],

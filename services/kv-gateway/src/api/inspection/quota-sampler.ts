@@ -2,32 +2,32 @@ import { SYSTEM } from "@quorate/auth";
 import { copyOf, EMPTY_BYTES, pushAll, type Clock, type Timer, onBeat } from "@quorate/base";
 import { fullestFirst, gaugesOf, keyText, type QuotaGauge } from "@quorate/inspection";
 import { decodeMessage, quorate, saturatingNumber, tryDecode } from "@quorate/protocol";
+import { contained } from "@quorate/telemetry";
 import { quotaDefinitionOf } from "@quorate/wire";
-import { contained } from "@quorate/service";
 import type { ApiMethod } from "../../call/api-method";
 import type { QuotaGuard } from "../../middleware/limits/quota-guard";
 import { NAMES_MAX } from "../../middleware/metrics/named-totals";
 
 const { QuotaListRequest, QuotaListResponse } = quorate.api.v1;
 
-/** The pause after a sample, for each page of quotas. So many quotas cost the members no more than a few. */
+/** The pause after a sample, for each page of quotas that it read. This keeps the load on the members the same, however many quotas exist. */
 const PAGE_PAUSE_MS = 1000;
-/** Without quotas and without news of one, only one pause in so many ends with a sample. */
+/** While there are no quotas and no change of quotas is seen, a sample is taken only once in this many pauses. */
 const IDLE_PAUSES = 30;
-const CONTEXT = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM, mayLag: true } as const;
+const SAMPLER_CONTEXT = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM, mayLag: true } as const;
 
-/** Reads the use of all quotas again and again, for overviews and metrics. */
+/** Reads the usage of all quotas periodically, for overviews and metrics. */
 export class QuotaSampler {
-  /** The fullest limits of the last sample. */
+  /** The limits with the highest utilization in the last sample. */
   fullest: readonly QuotaGauge[] = [];
-  /** The greatest part of a limit that is used, for each kind of limit. */
+  /** The highest utilization, as a fraction, for each kind of limit. */
   fullestParts: ReadonlyMap<string, number> = new Map();
   #idlePauses = 0;
   #changes = 0;
   #timer: Timer | undefined;
   #isClosed = false;
 
-  /** @param list Answers QuotaList. */
+  /** @param list The method that serves QuotaList. */
   constructor(
     private readonly list: ApiMethod,
     private readonly guard: Pick<QuotaGuard, "rates" | "watchers" | "changes">,
@@ -53,14 +53,14 @@ export class QuotaSampler {
     });
   }
 
-  /** After a failure the last sample stays. */
+  /** Reads the quotas page by page. After a failure, the last sample is kept. */
   #read(from: Uint8Array, gauges: QuotaGauge[], pages: number): void {
     this.#idlePauses = 0;
-    this.list(QuotaListRequest.encode({ from, serializable: true }).finish(), CONTEXT, (outcome) => {
+    this.list(QuotaListRequest.encode({ from, serializable: true }).finish(), SAMPLER_CONTEXT, (outcome) => {
       if (this.#isClosed) return;
       const page = outcome.kind === "ok" ? tryDecode(decodePage, outcome.bytes) : undefined;
       if (page === undefined) return this.#pause(pages);
-      pushAll(gauges, contained("metrics", () => this.#gaugesOf(page.quotas)) ?? []);
+      pushAll(gauges, contained("metrics", () => this.#toGauges(page.quotas)) ?? []);
       if (page.next.length > 0) return this.#read(copyOf(page.next), gauges, pages + 1);
       const sorted = fullestFirst(gauges);
       this.fullest = sorted.slice(0, NAMES_MAX);
@@ -72,11 +72,11 @@ export class QuotaSampler {
     });
   }
 
-  #gaugesOf(quotas: readonly quorate.api.v1.Quota.$Properties[]): QuotaGauge[] {
+  #toGauges(quotas: readonly quorate.api.v1.Quota.$Properties[]): QuotaGauge[] {
     const { rates, watchers } = this.guard;
     const watchersByUser = watchers.isOn ? watchers.used() : undefined;
-    return quotas.flatMap(({ use, ...told }) => {
-      const quota = quotaDefinitionOf(told);
+    return quotas.flatMap(({ use, ...definition }) => {
+      const quota = quotaDefinitionOf(definition);
       const { prefix, user, limits } = quota;
       return gaugesOf(
         user === "" ? { kind: "prefix", name: keyText(prefix) } : { kind: "user", name: user },

@@ -1,5 +1,4 @@
-// No list says which gateways, fan-outs and agents a cluster should have. So the members remember each process that has reported its
-// presence, and this file decides which of the silent ones an operator still misses. All times are ages, so no clocks are compared.
+// No list says which gateways, fan-outs and agents a cluster should have. So the members remember each process that has reported its presence, and this file decides which of the unresponsive ones an operator should still be warned about. All times are ages, so no clocks are compared.
 import {
   PRESENCE_MS,
   type BackupRecency,
@@ -12,44 +11,44 @@ import { contentsOf, newestNotes } from "./note-contents";
 
 export type Presence = NoteContents["presence"] & { readonly ageMs: number; readonly ageSeconds: number };
 
-const SILENT_AFTER_MS = 3.5 * PRESENCE_MS;
-/** A new process with another name may be a replacement, as in a Deployment, or an addition. So the dead one is reported for a while. */
+const UNRESPONSIVE_AFTER_MS = 3.5 * PRESENCE_MS;
+/** How long a dead process is still reported after one with another name has started. The new one may be its replacement, as in a Deployment, or an addition. */
 const REPLACED_MS = 10 * 60_000;
 /** Unrelated processes share these names. */
 const DEFAULT_NAMES = ["kv-gateway", "watch-fanout", "backup-agent"];
-const KIND_OF_NOTE = { gateway: "gateway", fanout: "fan-out", backups: "backup agent" } as const;
+const SERVICE_KIND_BY_REPORT = { gateway: "gateway", fanout: "fan-out", backups: "backup agent" } as const;
 
 /** The separate services that the members know of. */
 export class SeparateServices {
   readonly all: readonly Presence[];
   readonly running: readonly Presence[];
-  /** Those that have fallen silent without an orderly stop, and are still missed. */
+  /** The services that stopped reporting without a graceful shutdown, and haven't been replaced. */
   readonly dead: readonly Presence[];
 
   constructor(private readonly notes: readonly AgedNote[]) {
-    // The last two notes of a service may have the same age, so the age alone can't tell that it has stopped.
+    // The last two status reports of a service may have the same age, so the age alone can't show that it has stopped.
     const stopped = new Set(
-      notes.filter((note) => contentsOf("presence", [note])[0]?.hasStopped).map(({ sender }) => sender),
+      notes.filter((report) => contentsOf("presence", [report])[0]?.hasStopped).map(({ sender }) => sender),
     );
-    this.all = newestNotes("presence", notes).map((note) => ({
-      ...contentsOf("presence", [note])[0]!,
-      ageMs: note.ageMs,
-      hasStopped: stopped.has(note.sender),
+    this.all = newestNotes("presence", notes).map((report) => ({
+      ...contentsOf("presence", [report])[0]!,
+      ageMs: report.ageMs,
+      hasStopped: stopped.has(report.sender),
     }));
     this.running = this.all.filter(isRunning);
-    this.dead = missedOf(this.all);
+    this.dead = findUnreplaced(this.all);
   }
 
-  /** Leaves out the last notes of ended services. The members keep them for a while, but they don't describe the present. */
+  /** The status reports without those of services that have exited. The members keep these for a while, but they are stale. */
   get currentNotes(): AgedNote[] {
-    return this.notes.filter((note) => {
-      if (!Object.hasOwn(KIND_OF_NOTE, note.kind)) return true;
-      const kind = note.kind as keyof typeof KIND_OF_NOTE;
-      const { process } = contentsOf(kind, [note])[0]!;
-      const own = this.all.find(
-        (each) => each.kind === KIND_OF_NOTE[kind] && isSameProcess(each.process, process),
+    return this.notes.filter((report) => {
+      if (!Object.hasOwn(SERVICE_KIND_BY_REPORT, report.kind)) return true;
+      const kind = report.kind as keyof typeof SERVICE_KIND_BY_REPORT;
+      const { process } = contentsOf(kind, [report])[0]!;
+      const presence = this.all.find(
+        (each) => each.kind === SERVICE_KIND_BY_REPORT[kind] && isSameProcess(each.process, process),
       );
-      return own === undefined || isRunning(own);
+      return presence === undefined || isRunning(presence);
     });
   }
 
@@ -57,53 +56,53 @@ export class SeparateServices {
   get backups(): BackupRecency | undefined {
     const reports = this.all.flatMap(({ backups }) => backups ?? []);
     if (reports.length === 0) return undefined;
-    const made = reports.flatMap(({ last }) => last ?? []);
+    const lastBackups = reports.flatMap(({ last }) => last ?? []);
     const verified = reports.flatMap(({ lastVerification }) => lastVerification ?? []);
     return {
-      last: made.sort((a, b) => b.createdAt - a.createdAt)[0],
+      last: lastBackups.sort((a, b) => b.createdAt - a.createdAt)[0],
       lastVerification: verified.sort((a, b) => b.at - a.at)[0],
     };
   }
 
-  /** A dead service counts only with a credential that had expired when it fell silent, because that is the likely cause. */
+  /** Returns the credentials of the services. That of a dead service is included only if it had expired when the service stopped reporting, because that is the likely cause. */
   credentials(time: number): OwnedCredential[] {
     return [...this.running, ...this.dead].flatMap((each) =>
       each.credentials
-        .filter(({ expiresAt }) => isRunning(each) || expiresAt <= time - each.ageMs + SILENT_AFTER_MS)
+        .filter(({ expiresAt }) => isRunning(each) || expiresAt <= time - each.ageMs + UNRESPONSIVE_AFTER_MS)
         .map((credential) => ({ ...credential, owner: `${each.kind} ${each.name}` })),
     );
   }
 }
 
-export function isSameProcess(one: ProcessFacts, other: ProcessFacts | undefined): boolean {
-  return one.host === other?.host && one.startedAt === other.startedAt && one.pid === other.pid;
+export function isSameProcess(process: ProcessFacts, other: ProcessFacts | undefined): boolean {
+  return process.host === other?.host && process.startedAt === other.startedAt && process.pid === other.pid;
 }
 
 function isRunning({ hasStopped, ageMs }: Presence): boolean {
-  return !hasStopped && ageMs <= SILENT_AFTER_MS;
+  return !hasStopped && ageMs <= UNRESPONSIVE_AFTER_MS;
 }
 
-/** Each start makes up for one earlier end. The likeliest pairs come first, so that the restart of one service doesn't hide the death of another. */
-function missedOf(all: readonly Presence[]): Presence[] {
+/** Returns the dead services that haven't been replaced. Each start replaces one earlier exit. The likeliest pairs are matched first, so that the restart of one service doesn't hide the death of another. */
+function findUnreplaced(all: readonly Presence[]): Presence[] {
   const startAge = ({ ageMs, uptimeMs }: Presence): number => ageMs + uptimeMs;
-  // `all` has the latest end first.
+  // `all` is sorted so that the most recent exit comes first.
   const ended = new Set(all.filter((each) => !isRunning(each)));
   const starts = new Set(all.toSorted((a, b) => startAge(b) - startAge(a)));
-  const pair = (fits: (old: Presence, next: Presence) => boolean): Presence[] =>
+  const matchReplacements = (fits: (old: Presence, next: Presence) => boolean): Presence[] =>
     [...ended].filter((old) => {
       const next = [...starts].find(
         (each) => each.kind === old.kind && startAge(each) < old.ageMs && fits(old, each),
       );
       return next !== undefined && starts.delete(next) && ended.delete(old);
     });
-  pair(
+  matchReplacements(
     (old, next) =>
       old.name === next.name &&
       old.process.host === next.process.host &&
       old.clientUrls?.join() === next.clientUrls?.join(),
   );
-  pair((old, next) => old.name === next.name && !DEFAULT_NAMES.includes(old.name));
-  const replaced = pair(() => true);
+  matchReplacements((old, next) => old.name === next.name && !DEFAULT_NAMES.includes(old.name));
+  const replaced = matchReplacements(() => true);
   return [...ended, ...replaced.filter(({ ageMs }) => ageMs < REPLACED_MS)].filter(
     ({ hasStopped }) => !hasStopped,
   );

@@ -1,5 +1,4 @@
-// Counts the services on which the cluster's fault tolerance rests. The list of services waits for 5 to 13 seconds before it calls one silent,
-// because a false alarm is costly. Here a false promise is the costly error, so a service stops counting as soon as one report is overdue.
+// Counts the services on which the cluster's fault tolerance rests. The list of services waits for 5 to 13 seconds before it calls one unresponsive, because a false alarm is costly. Here a false promise is the costly error, so a service stops counting as soon as one report is overdue.
 import { DEVELOPMENT_BROKER, PRESENCE_MS, type ProcessFacts, type ServiceCounts } from "@quorate/inspection";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 import { contentsOf, newestNotes } from "./note-contents";
@@ -7,15 +6,15 @@ import { isSameProcess, type SeparateServices } from "./separate-services";
 
 const OVERDUE_MS = 1.5 * PRESENCE_MS;
 
-/** Counts the services that the members' notes prove to be alive. */
-export function serviceCountsOf({ running, all, currentNotes }: SeparateServices): ServiceCounts {
+/** Counts the services that the members' status reports prove to be alive. */
+export function serviceCountsOf({ running, all, currentNotes: currentReports }: SeparateServices): ServiceCounts {
   const present = running.filter(({ ageMs }) => ageMs <= OVERDUE_MS);
-  // Each member that has answered has made this note for its response.
-  const members = currentNotes.flatMap((note) => contentsOf("machine", [note])[0]?.process ?? []);
-  /** The services of members leave no presence note, and that of a separate one may not have arrived yet. */
+  // A member creates its machine report when it responds, so each of these members is alive.
+  const members = currentReports.flatMap((report) => contentsOf("machine", [report])[0]?.process ?? []);
+  /** Returns the live processes without a presence report. A member's own services send none, and that of a separate service may not have arrived yet. */
   const withoutPresence = (kind: "gateway" | "fanout"): ProcessFacts[] =>
-    newestNotes(kind, currentNotes)
-      .map((note) => ({ ageMs: note.ageMs, process: contentsOf(kind, [note])[0]!.process }))
+    newestNotes(kind, currentReports)
+      .map((report) => ({ ageMs: report.ageMs, process: contentsOf(kind, [report])[0]!.process }))
       .filter(({ process }) => !all.some((each) => isSameProcess(each.process, process)))
       .filter(
         ({ ageMs, process }) => ageMs <= OVERDUE_MS || members.some((each) => isSameProcess(each, process)),
@@ -27,7 +26,7 @@ export function serviceCountsOf({ running, all, currentNotes }: SeparateServices
   const brokers = new Set(processes.flatMap((process) => process.broker?.name ?? []));
   const isDevelopment = brokers.size === 1 && brokers.has(DEVELOPMENT_BROKER + PRIVATE_BROKER_SUFFIX);
   return {
-    // The gateway that counts is alive, even if no member has its note yet.
+    // This gateway is alive, even if no member has its status report yet.
     gateways: Math.max(1, gateways.length + present.filter(({ kind }) => kind === "gateway").length),
     fanouts: fanouts.length + present.filter(({ kind }) => kind === "fan-out").length,
     brokers: brokers.size,

@@ -9,18 +9,18 @@ import type { StatusWithTimeline } from "@quorate/wire";
 
 /** Puts the events of all members together, so that it doesn't matter which of them has seen one. */
 export function eventsIn(statuses: readonly StatusWithTimeline[], isRoot: boolean): ClusterEvent[] {
-  return eventsOf(mergedRecords(answersOf(statuses).flatMap(({ events = [] }) => events)), { isRoot });
+  return eventsOf(mergedRecords(parseTimelines(statuses).flatMap(({ events = [] }) => events)), { isRoot });
 }
 
 /** Returns the narrowest time that a member knows for each revision, by rising revision. */
 export function timesIn(statuses: readonly StatusWithTimeline[]): RevisionTime[] {
   const widthOf = ({ earliest, latest }: RevisionTime): number => latest - earliest;
-  return answersOf(statuses)
+  return parseTimelines(statuses)
     .flatMap(({ times = [] }) => times)
     .sort((a, b) => a.revision - b.revision || widthOf(a) - widthOf(b) || a.earliest - b.earliest)
-    .filter(({ revision }, at, all) => all[at - 1]?.revision !== revision);
+    .filter(({ revision }, index, all) => all[index - 1]?.revision !== revision);
 }
 
-function answersOf(statuses: readonly StatusWithTimeline[]): TimelineAnswer[] {
+function parseTimelines(statuses: readonly StatusWithTimeline[]): TimelineAnswer[] {
   return statuses.map(({ timeline = "{}" }) => JSON.parse(timeline) as TimelineAnswer);
 }

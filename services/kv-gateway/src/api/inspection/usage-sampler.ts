@@ -4,9 +4,9 @@ import type { InspectionApi } from "./inspection-api";
 import { NAMES_MAX } from "../../middleware/metrics/named-totals";
 import { PREFIX_BYTES_MAX } from "../../routing/key-prefixes";
 
-const EVERY_MS = 60_000;
+const INTERVAL_MS = 60_000;
 /** The wait after a failure, and while the store is empty. */
-const SOON_MS = 5000;
+const RETRY_MS = 5000;
 const ENTRIES_MAX = 30;
 
 /** Measures the largest prefixes once a minute. The metrics show the result, and growth is known when somebody asks. */
@@ -33,7 +33,7 @@ export class UsageSampler {
     const depthMax = this.prefixDepth;
     const options = { depthMax, entriesMax: ENTRIES_MAX, order: "size" } as const;
     // Without a response the metrics have no sizes, which is better than old ones.
-    const rows = await usageTree("", options, (prefix) => this.#ask(prefix)).catch(() => []);
+    const rows = await usageTree("", options, (prefix) => this.#measure(prefix)).catch(() => []);
     this.rows = rows
       .filter(
         ({ isPrefix, depth, name }) =>
@@ -42,12 +42,12 @@ export class UsageSampler {
       .sort((a, b) => b.bytes - a.bytes)
       .slice(0, NAMES_MAX);
     if (this.#isClosed) return;
-    this.#timer = this.clock.setTimer(rows.length > 1 ? EVERY_MS : SOON_MS, () => void this.#sample());
+    this.#timer = this.clock.setTimer(rows.length > 1 ? INTERVAL_MS : RETRY_MS, () => void this.#sample());
   }
 
-  #ask(prefix: string): Promise<Usage> {
+  #measure(prefix: string): Promise<Usage> {
     return new Promise((resolve, reject) =>
-      this.api.measure({ prefix: keyOfText(prefix), from: EMPTY_BYTES }, EVERY_MS, (result) =>
+      this.api.measure({ prefix: keyOfText(prefix), from: EMPTY_BYTES }, INTERVAL_MS, (result) =>
         "code" in result ? reject(result) : resolve(result),
       ),
     );

@@ -1,33 +1,33 @@
 import { JoinedBytes, lendMemory, returnMemory } from "@quorate/base";
 
-/** The slices of a large range, until the last one has come. */
+/** Collects the slices of a large range response until the last one has arrived. */
 export interface CollectedAnswer {
-  /** Takes over encoded key-values, and returns their memory when it is done with them. */
+  /** Takes ownership of encoded key-values, and releases their memory when it is done with them. */
   add(kvs: Uint8Array): void;
   /** Frees what was added. More may be added afterwards. */
   drop(): void;
-  /** Completes the response with its other fields. Its receiver returns the memory. */
+  /** Completes the response with its other fields. The receiver of the result must release its memory. */
   finish(head: Uint8Array, tail: Uint8Array): { readonly bytes: Uint8Array; readonly pieces?: JoinedBytes };
 }
 
-/** For a caller that writes pieces to its socket. The slices stay in the memory in which they have arrived. */
+/** Collects a response as a list of chunks, for a caller that writes them to its socket one by one. The slices aren't copied. */
 export class AnswerInPieces implements CollectedAnswer {
-  readonly #pieces: Uint8Array[] = [];
+  readonly #chunks: Uint8Array[] = [];
 
   add(kvs: Uint8Array): void {
-    this.#pieces.push(kvs);
+    this.#chunks.push(kvs);
   }
 
   drop(): void {
-    for (const piece of this.#pieces.splice(0)) returnMemory(piece);
+    for (const chunk of this.#chunks.splice(0)) returnMemory(chunk);
   }
 
   finish(head: Uint8Array, tail: Uint8Array): ReturnType<CollectedAnswer["finish"]> {
-    return { bytes: head, pieces: new JoinedBytes([...this.#pieces.splice(0), tail]) };
+    return { bytes: head, pieces: new JoinedBytes([...this.#chunks.splice(0), tail]) };
   }
 }
 
-/** For a caller that needs one array. */
+/** Collects a response in one buffer, for a caller that needs a single array. */
 export class JoinedAnswer implements CollectedAnswer {
   /** Grows in place, so slices are copied once and only written bytes take memory. */
   readonly #buffer: ArrayBuffer;

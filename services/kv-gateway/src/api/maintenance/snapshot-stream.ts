@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
 import { type Clock, messageOf, pause } from "@quorate/base";
+import { processMemory } from "@quorate/memory";
 import { StateChunks, StateLostError } from "@quorate/state-source";
 import type { Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
 import { EtcdSnapshot, SpoolFile } from "@quorate/etcd-data";
 import { etcdserverpb } from "@quorate/protocol";
-import { processMemory } from "@quorate/service";
 import type { LeaderTracker } from "../../routing/leader-tracker";
 import type { MemberId } from "../../routing/leader-view";
 import type { NodeQueries } from "../../routing/node-queries";

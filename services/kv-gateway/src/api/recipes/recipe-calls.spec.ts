@@ -1,6 +1,6 @@
 import { VirtualTime } from "@quorate/base";
 import { v3lockpb } from "@quorate/protocol";
-import { NO_TRACER } from "@quorate/service";
+import { NO_TRACER } from "@quorate/telemetry";
 import { AnswerBudget } from "../answer-budget";
 import { LargeAnswerDelivery } from "../large-answer-delivery";
 import { ApiCalls } from "../api-calls";

@@ -1,7 +1,7 @@
 import { WatchConnection } from "@quorate/client/internal";
 import type { Clock, Prng, Scheduler } from "@quorate/base";
+import type { ClientMemory } from "@quorate/memory";
 import { shareOfSender, type Share } from "@quorate/protocol";
-import type { ClientMemory } from "@quorate/service";
 import type { WatcherQuotas } from "@quorate/tokens";
 import { InstanceChoice, type Transport } from "@quorate/transport";
 import type { StreamId } from "@quorate/watch";

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "@quorate/base";
 import type { WatchConnection } from "@quorate/client/internal";
-import type { HealthVerdict } from "@quorate/service";
+import type { HealthVerdict } from "@quorate/http-server";
 
 export const NO_FANOUT = "no fan-out serves watches";
 

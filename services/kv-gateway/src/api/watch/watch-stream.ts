@@ -1,7 +1,8 @@
 import { assertNever, Deque, type Clock, type Timer, messageOf } from "@quorate/base";
 import type { WatchConnection } from "@quorate/client/internal";
+import type { ClientMemory } from "@quorate/memory";
 import { isEmptyRange, type KeyRange, type Revision } from "@quorate/mvcc";
-import { traceHeaders, type ClientMemory } from "@quorate/service";
+import { traceHeaders } from "@quorate/telemetry";
 import type { WatcherQuotas } from "@quorate/tokens";
 import {
   hubBytesOf,

@@ -1,7 +1,7 @@
 import { connect, createServer, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { once } from "node:events";
-import { ListenError } from "@quorate/service";
+import { ListenError } from "@quorate/http-server";
 import { testPort } from "../../../testing/test-port";
 import { type ClientPort, type ClientPortOptions, sniffProtocol } from "./client-port";
 

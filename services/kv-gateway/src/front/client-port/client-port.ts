@@ -1,6 +1,7 @@
 import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
 import { startTimer } from "@quorate/base";
-import { listenOn, type Logger } from "@quorate/service";
+import { listenOn } from "@quorate/http-server";
+import type { Logger } from "@quorate/telemetry";
 import { TlsTermination, type TlsOptions } from "@quorate/tls";
 import { PREFACE, refuseConnection } from "@quorate/grpc";
 import type { ConnectionLimits } from "../../middleware/limits/connection-limits";

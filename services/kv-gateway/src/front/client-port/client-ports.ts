@@ -1,18 +1,20 @@
 import type { Socket } from "node:net";
 import {
+  answerText,
   HttpAccess,
   type AccessOptions,
   type ConnectionHandler,
-  answerText,
+  type HttpHandler,
+} from "@quorate/http-server";
+import {
   isEncryptedUrl,
   tlsOptionsOf,
   tlsWarnings,
   withPort,
   type AutoTlsSettings,
-  type HttpHandler,
-  type Logger,
   type TlsSettings,
-} from "@quorate/service";
+} from "@quorate/options";
+import type { Logger } from "@quorate/telemetry";
 import type { TlsOptions } from "@quorate/tls";
 import { type GrpcServerDependencies, type GrpcServerOptions, GrpcServer } from "../grpc/server";
 import type { HttpApi } from "../http/http-api";

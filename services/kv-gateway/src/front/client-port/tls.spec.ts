@@ -4,14 +4,14 @@ import { readFileSync } from "node:fs";
 import { connect as connectPlain } from "node:net";
 import { connect, getCiphers, type ConnectionOptions, type TLSSocket } from "node:tls";
 import {
-  TlsFilesError,
   checkTlsSettings,
-  tlsOptionsOf,
   TLS_SETTINGS,
+  tlsOptionsOf,
   tlsWarnings,
   type TlsSettings,
-} from "@quorate/service";
+} from "@quorate/options";
 import { testCertificate, testKey } from "@quorate/testing";
+import { TlsFilesError } from "@quorate/tls";
 import { testPort } from "../../../testing/test-port";
 import type { ClientPort } from "./client-port";
 

@@ -12,16 +12,16 @@ import {
   timeoutMsOf,
   firstValue,
 } from "@quorate/grpc";
-import { hostOf, shareOfSender, type Sender, operationNamed } from "@quorate/protocol";
-import { tokenOf } from "@quorate/tokens";
 import {
-  type IncompleteRequest,
-  type IncompleteRequests,
   FIRST_BYTES,
   RETRY_MS,
+  type IncompleteRequest,
+  type IncompleteRequests,
   type LargeRequest,
   type LargeRequests,
-} from "@quorate/service";
+} from "@quorate/memory";
+import { hostOf, shareOfSender, type Sender, operationNamed } from "@quorate/protocol";
+import { tokenOf } from "@quorate/tokens";
 import {
   definite,
   type RequestFailure,

@@ -1,12 +1,13 @@
 import { connect, type ClientHttp2Session } from "node:http2";
 import { VirtualTime } from "@quorate/base";
-import { MetricRegistry, IncompleteRequests } from "@quorate/service";
+import { IncompleteRequests } from "@quorate/memory";
 import type { ClientPort } from "../client-port/client-port";
 import { CallMeters } from "../../middleware/metrics/call-meters";
 import { testPort } from "../../../testing/test-port";
 import { refuseRequest } from "../../../testing/grpc-server";
 import { GrpcServer } from "./server";
 import { framed } from "@quorate/grpc";
+import { MetricRegistry } from "@quorate/telemetry";
 
 const PATH = "/etcdserverpb.KV/Put";
 const TIMEOUT_MS = 1000;

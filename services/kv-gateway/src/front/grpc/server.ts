@@ -1,6 +1,7 @@
 import type { TLSSocket } from "node:tls";
 import type { IncomingHttpHeaders } from "node:http2";
 import type { Duplex } from "node:stream";
+import { FIRST_BYTES, HEADERS_MS, type IncompleteRequests, type LargeRequests } from "@quorate/memory";
 import { commonNameOf } from "@quorate/tls";
 import { ChunkPool, startTimer, type Clock } from "@quorate/base";
 import {
@@ -14,7 +15,6 @@ import {
   trailersOf,
   isGrpc,
 } from "@quorate/grpc";
-import { HEADERS_MS, type IncompleteRequests, FIRST_BYTES, type LargeRequests } from "@quorate/service";
 import { addressOf, type ClientOrigin, type RemoteEnd } from "../../call/client-origin";
 import type { ApiMethods } from "../../operations/methods";
 import {

@@ -1,6 +1,6 @@
 import type { OutgoingHttpHeaders } from "node:http";
 import { utf8 } from "@quorate/base";
-import { answerJson, type HttpResponse } from "@quorate/service";
+import { answerJson, type HttpResponse } from "@quorate/http-server";
 import type { GrpcStatus } from "@quorate/grpc";
 
 /** The HTTP status for each gRPC code, by its number (grpc-gateway: runtime/errors.go). */

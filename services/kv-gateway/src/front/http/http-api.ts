@@ -1,18 +1,15 @@
 import {
-  type HttpHandler,
-  type HealthCheck,
+  answer,
+  answerJson,
   healthPage,
-  type MetricRegistry,
   pageHandler,
   probePages,
+  type HealthCheck,
+  type HttpHandler,
   type StopNotice,
-  answer,
-  METRICS_CONTENT_TYPE,
-  type MetricSource,
-  answerJson,
-  type LargeRequests,
-  type IncompleteRequests,
-} from "@quorate/service";
+} from "@quorate/http-server";
+import type { IncompleteRequests, LargeRequests } from "@quorate/memory";
+import { METRICS_CONTENT_TYPE, type MetricRegistry, type MetricSource } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 import { utf8 } from "@quorate/base";
 import { ALARM_NAMES } from "@quorate/protocol";

@@ -1,4 +1,4 @@
-import { tlsOptionsOf } from "@quorate/service";
+import { tlsOptionsOf } from "@quorate/options";
 import { once } from "node:events";
 import { setImmediate as turn } from "node:timers/promises";
 import { testCertificate, testKey } from "@quorate/testing";

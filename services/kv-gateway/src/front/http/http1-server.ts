@@ -2,7 +2,8 @@ import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { startTimer } from "@quorate/base";
-import { type ConnectionHandler, createHttp1Server, HEADERS_MS } from "@quorate/service";
+import { createHttp1Server, type ConnectionHandler } from "@quorate/http-server";
+import { HEADERS_MS } from "@quorate/memory";
 import type { ClientLimit, LimitListener } from "../../middleware/limits/limit-counters";
 
 export interface Http1ServerOptions {

@@ -1,5 +1,5 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
-import { type ConnectionHandler, type HttpRequest, type HttpResponse } from "@quorate/service";
+import type { ConnectionHandler, HttpRequest, HttpResponse } from "@quorate/http-server";
 import { ErrorCode, type Http2Stream } from "@quorate/grpc";
 import type { OtherRequest } from "../grpc/server";
 

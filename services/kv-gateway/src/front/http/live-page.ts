@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { utf8 } from "@quorate/base";
-import { answer, pathOf, type HttpHandler, type HttpRequest } from "@quorate/service";
+import { answer, pathOf, type HttpHandler, type HttpRequest } from "@quorate/http-server";
 import type { PageCode } from "./page-code";
 
 const DECODER_PATH = "/web-ui-decoder.js";

@@ -1,6 +1,7 @@
 import { PassThrough } from "node:stream";
 import { VirtualTime } from "@quorate/base";
-import { IncompleteRequests, type HttpRequest } from "@quorate/service";
+import type { HttpRequest } from "@quorate/http-server";
+import { IncompleteRequests } from "@quorate/memory";
 import { readBody } from "./request";
 
 /** Reads a body of four bytes, of which `sent` comes with the headers. Its end never comes. @returns What is known after the time limit. */

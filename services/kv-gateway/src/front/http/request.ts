@@ -1,14 +1,13 @@
 import { compactLast } from "@quorate/base";
-import { tokenOf } from "@quorate/tokens";
+import type { HttpRequest, HttpResponse } from "@quorate/http-server";
 import {
-  type HttpRequest,
-  type HttpResponse,
-  type IncompleteRequests,
-  type IncompleteRequest,
   FIRST_BYTES,
+  type IncompleteRequest,
+  type IncompleteRequests,
   type LargeRequest,
   type LargeRequests,
-} from "@quorate/service";
+} from "@quorate/memory";
+import { tokenOf } from "@quorate/tokens";
 import { invalidTimeoutText, timeoutMsOf, firstValue } from "@quorate/grpc";
 import { hostOf, shareOfSender } from "@quorate/protocol";
 import type { FailureListener } from "../../call/request-failure";

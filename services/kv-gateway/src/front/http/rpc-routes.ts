@@ -1,4 +1,4 @@
-import { type HttpHandler, pageHandler, pathOf, type HttpResponse } from "@quorate/service";
+import { pageHandler, pathOf, type HttpHandler, type HttpResponse } from "@quorate/http-server";
 import { GrpcCode } from "@quorate/grpc";
 import { declaredRpcs, type DeclaredRpc, operationNamed } from "@quorate/protocol";
 import { definite } from "../../call/request-failure";

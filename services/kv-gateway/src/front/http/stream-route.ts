@@ -1,12 +1,7 @@
 import { STATUS_CODES } from "node:http";
 import { Deque, type Instant, messageOf, utf8 } from "@quorate/base";
-import type {
-  HttpHandler,
-  HttpRequest,
-  HttpResponse,
-  IncompleteRequest,
-  IncompleteRequests,
-} from "@quorate/service";
+import type { HttpHandler, HttpRequest, HttpResponse } from "@quorate/http-server";
+import type { IncompleteRequest, IncompleteRequests } from "@quorate/memory";
 import { type SharedMessages, GrpcCode, type GrpcStatus } from "@quorate/grpc";
 import {
   hostOf,

@@ -1,7 +1,7 @@
 import { Client, credentials } from "@grpc/grpc-js";
 import { utf8, VirtualTime } from "@quorate/base";
+import { LargeRequests } from "@quorate/memory";
 import { etcdserverpb } from "@quorate/protocol";
-import { LargeRequests } from "@quorate/service";
 import { postText } from "../../../testing/http-client";
 import { largeDeletion, responseAt } from "../../../testing/scripted-node";
 import { LONG_LIMITS, TestHttpApi } from "../../../testing/test-http-api";

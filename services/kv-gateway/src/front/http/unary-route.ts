@@ -1,6 +1,7 @@
 import { failureHeaders } from "@quorate/grpc";
+import { answerJson, type HttpHandler, type HttpResponse } from "@quorate/http-server";
+import { RETRY_MS } from "@quorate/memory";
 import { rpcSchemaOf, operationNamed } from "@quorate/protocol";
-import { answerJson, type HttpHandler, type HttpResponse, RETRY_MS } from "@quorate/service";
 import { type ApiMethod, limited, fail } from "../../call/api-method";
 import { jsonMethod } from "../../call/json-method";
 import type { JsonText } from "../../call/json-text";

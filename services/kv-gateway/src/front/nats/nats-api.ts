@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, piecesOf, returnMemory } from "@quorate/base";
+import { QUORATE_VERSION } from "@quorate/telemetry";
 import {
   headerOf,
   NotConnectedError,
@@ -23,7 +24,6 @@ import {
   writeStampOf,
   type ApiService,
 } from "@quorate/protocol";
-import { QUORATE_VERSION } from "@quorate/service";
 import { tokenOf } from "@quorate/tokens";
 import { PACED_BYTES_MIN, type ApiMethod, type CallContext } from "../../call/api-method";
 import {

@@ -2,7 +2,7 @@ import { close, fstat, fstatSync, open, openSync, readSync, write, writeSync } f
 import { rename, rm, stat } from "node:fs/promises";
 import { promisify } from "node:util";
 import type { Clock, Timer } from "@quorate/base";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 
 export interface AuditFileOptions {
   /** The file that is written. Earlier ones are called `path.1`, `path.2` and so on, the newest first. */

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ListenError, listenOn } from "@quorate/service";
+import { ListenError, listenOn } from "@quorate/http-server";
 
 /** A longer path can't be one of a unix socket on all systems. */
 const SOCKET_PATH_BYTES_MAX = 100;

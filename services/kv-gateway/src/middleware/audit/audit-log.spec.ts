@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { utf8, VirtualTime } from "@quorate/base";
-import { onTelemetryFailure } from "@quorate/service";
+import { onTelemetryFailure } from "@quorate/telemetry";
 import type { AuditEntry } from "./audit-entry";
 import { BACKLOG_BYTES_MAX } from "./audit-file";
 import { AuditLog } from "./audit-log";

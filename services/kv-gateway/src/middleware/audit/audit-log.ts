@@ -1,5 +1,5 @@
 import type { Clock } from "@quorate/base";
-import { contained, telemetryFailed, type Logger } from "@quorate/service";
+import { contained, telemetryFailed, type Logger } from "@quorate/telemetry";
 import type { AuditedKey, AuditEntry, OwnOperation } from "./audit-entry";
 import { AuditFile, type AuditFileOptions } from "./audit-file";
 import { slicesBySize } from "./slices";

@@ -1,7 +1,7 @@
 import { textOf, utf8 } from "@quorate/base";
+import { contained } from "@quorate/telemetry";
 import type { InboundMessage, Subscription, Transport } from "@quorate/transport";
 import type { Subjects } from "@quorate/wire";
-import { contained } from "@quorate/service";
 import type { AuditQuery } from "./audit-query";
 import type { AuditSearches } from "./audit-searches";
 import { slicesBySize } from "./slices";

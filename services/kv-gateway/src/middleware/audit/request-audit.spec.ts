@@ -10,7 +10,7 @@ import {
   batchOperation,
   OPERATIONS,
 } from "@quorate/protocol";
-import { onTelemetryFailure } from "@quorate/service";
+import { onTelemetryFailure } from "@quorate/telemetry";
 import type { ApiMethod, CallContext } from "../../call/api-method";
 import { definite, unknownOutcome } from "../../call/request-failure";
 import { ENDED, type StreamSink } from "../../call/stream-method";

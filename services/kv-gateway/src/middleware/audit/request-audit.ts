@@ -1,6 +1,6 @@
-import { contained, telemetryFailed, traceIdsOf } from "@quorate/service";
 import type { KeyRange } from "@quorate/mvcc";
 import { DecodeError, headerRevisionOf, type AuditKind } from "@quorate/protocol";
+import { contained, telemetryFailed, traceIdsOf } from "@quorate/telemetry";
 import type { Abandonable, ApiMethod, CallContext, CallObserver } from "../../call/api-method";
 import { definite, type FailureCode, type RequestFailure } from "../../call/request-failure";
 import { ENDED, type StreamCall, type StreamMethod, type StreamSink } from "../../call/stream-method";

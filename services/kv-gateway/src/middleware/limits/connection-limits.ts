@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
 import { systemClock, type Clock, type Instant } from "@quorate/base";
-import { openFilesMax, PROCESS_FILES } from "@quorate/service";
+import { openFilesMax, PROCESS_FILES } from "@quorate/telemetry";
 import type { LimitListener } from "./limit-counters";
 
 export interface ConnectionLimitsOptions {

@@ -1,4 +1,4 @@
-import type { MetricRegistry } from "@quorate/service";
+import type { MetricRegistry } from "@quorate/telemetry";
 
 /** The limits that one client can reach, by their names in metrics. docs/reference/limits.md lists them. */
 const LIMITS = [

@@ -1,4 +1,4 @@
-import { ClientMemory } from "@quorate/service";
+import { ClientMemory } from "@quorate/memory";
 import { FakeStreams } from "../../../testing/fake-stream";
 import { withinMemory } from "./open-streams";
 

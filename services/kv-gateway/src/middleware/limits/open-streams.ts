@@ -1,4 +1,4 @@
-import type { ClientMemory } from "@quorate/service";
+import type { ClientMemory } from "@quorate/memory";
 import { definite } from "../../call/request-failure";
 import { shareOf } from "../../call/shares";
 import { ENDED, type StreamMethod } from "../../call/stream-method";

@@ -1,6 +1,6 @@
 import { EventEmitter } from "node:events";
 import { VirtualTime } from "@quorate/base";
-import { LargeRequests } from "@quorate/service";
+import { LargeRequests } from "@quorate/memory";
 import { StreamPacer } from "./stream-pacer";
 import { SlowReaders } from "./slow-readers";
 import { ENDED, type StreamSink } from "../../call/stream-method";

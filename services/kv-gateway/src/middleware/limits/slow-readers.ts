@@ -1,5 +1,5 @@
 import { onBeat, type Clock, type Timer } from "@quorate/base";
-import type { MemoryPressure } from "@quorate/service";
+import type { MemoryPressure } from "@quorate/memory";
 import type { LimitListener } from "./limit-counters";
 
 export interface ReaderConnection {

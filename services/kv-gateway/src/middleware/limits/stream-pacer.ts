@@ -1,4 +1,4 @@
-import type { MemoryPressure } from "@quorate/service";
+import type { MemoryPressure } from "@quorate/memory";
 import type { Clock, Timer } from "@quorate/base";
 import { FairQueue, type Ticket } from "@quorate/fair";
 import { operationNamed } from "@quorate/protocol";

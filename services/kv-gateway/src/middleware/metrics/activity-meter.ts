@@ -20,8 +20,8 @@ import {
   type SlowRequest,
 } from "@quorate/inspection";
 import { hostOf } from "@quorate/protocol";
+import { telemetryFailed } from "@quorate/telemetry";
 import { memberWaitsOf } from "@quorate/wire";
-import { telemetryFailed } from "@quorate/service";
 import type { CallContext } from "../../call/api-method";
 import type { RequestFailure } from "../../call/request-failure";
 import type { CallListener, CallOutcome, RoutedCall } from "../../call/routed-call";

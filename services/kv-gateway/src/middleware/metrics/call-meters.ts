@@ -1,14 +1,7 @@
-import {
-  telemetryFailed,
-  type Labels,
-  LATENCY_SECONDS,
-  type Counter,
-  type Histogram,
-  type MetricRegistry,
-} from "@quorate/service";
-import type { Clock, Instant } from "@quorate/base";
+import { LATENCY_SECONDS, type Clock, type Histogram, type Instant } from "@quorate/base";
 import { GrpcCode, GO_CODE_NAMES } from "@quorate/grpc";
 import { rpcSchemaOf, type RpcSchema } from "@quorate/protocol";
+import { telemetryFailed, type Counter, type Labels, type MetricRegistry } from "@quorate/telemetry";
 import type { ApiMethod } from "../../call/api-method";
 import { statusOf } from "../../call/request-failure";
 import { MessageMeter, type MessageCounters } from "./message-meter";

@@ -1,7 +1,7 @@
-import { Counter } from "@quorate/service";
 import type { StreamSink } from "../../call/stream-method";
 import { AnswerParts } from "../../call/answer-parts";
 import { SharedMessages } from "@quorate/grpc";
+import { Counter } from "@quorate/telemetry";
 import { countedMethod, countedStream, MessageMeter } from "./message-meter";
 
 const CONTEXT = { timeoutMs: Infinity, requireLeader: false };

@@ -1,4 +1,4 @@
-import type { Counter } from "@quorate/service";
+import type { Counter } from "@quorate/telemetry";
 import type { ApiMethod } from "../../call/api-method";
 import type { StreamMethod } from "../../call/stream-method";
 

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, Histogram, VirtualTime } from "@quorate/base";
-import { MetricRegistry, onTelemetryFailure } from "@quorate/service";
+import { MetricRegistry, onTelemetryFailure } from "@quorate/telemetry";
 import { definite } from "../../call/request-failure";
 import { RoutedCall, type CallOutcome } from "../../call/routed-call";
 import { ActivityMeter } from "./activity-meter";

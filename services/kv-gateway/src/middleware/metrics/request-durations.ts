@@ -1,5 +1,5 @@
 import { DISK_SECONDS, Histogram } from "@quorate/base";
-import type { MetricRegistry } from "@quorate/service";
+import type { MetricRegistry } from "@quorate/telemetry";
 
 /** etcd's types of requests, by the name of their method. Whether a Txn only reads is known after routing, so `ActivityMeter` times those. */
 const TYPES = new Map([

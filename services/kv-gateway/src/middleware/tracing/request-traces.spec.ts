@@ -1,6 +1,6 @@
 import { utf8, VirtualTime } from "@quorate/base";
 import { encodeBatchRequest, etcdserverpb, v3lockpb } from "@quorate/protocol";
-import { isSampled, NO_TRACER, type Span, type TraceContext, type Tracer } from "@quorate/service";
+import { isSampled, NO_TRACER, type Span, type TraceContext, type Tracer } from "@quorate/telemetry";
 import { testGateway } from "../../../testing/test-gateway";
 import { NO_LOGIN, testMethods } from "../../../testing/test-methods";
 import { fail, type ApiMethod, type CallContext } from "../../call/api-method";

@@ -2,7 +2,7 @@
 // whether the call's context has a `trace`. So neither the steps of an unsampled request nor the gateway's own calls begin a trace.
 import type { KeyRange } from "@quorate/mvcc";
 import { batchOperation, decodeBatchRequest, spanNameOf, tryDecode } from "@quorate/protocol";
-import { parseTraceContext, type Tracer } from "@quorate/service";
+import { parseTraceContext, type Tracer } from "@quorate/telemetry";
 import type { ApiMethod, CallContext, CallTrace } from "../../call/api-method";
 import type { StreamMethod, StreamSink } from "../../call/stream-method";
 import type { RequestFailure } from "../../call/request-failure";

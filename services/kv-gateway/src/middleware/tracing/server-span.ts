@@ -1,6 +1,6 @@
 import { GrpcCode } from "@quorate/grpc";
 import { headerRevisionOf, operationNamed, tryDecode } from "@quorate/protocol";
-import { contained, type Span, type TraceContext } from "@quorate/service";
+import { contained, type Span, type TraceContext } from "@quorate/telemetry";
 import type { CallContext, CallTrace, WatchableRanges } from "../../call/api-method";
 import type { ClientOrigin } from "../../call/client-origin";
 import { grpcStatusOf, statusOf, type FailureCode, type RequestFailure } from "../../call/request-failure";

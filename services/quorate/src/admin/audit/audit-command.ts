@@ -51,7 +51,7 @@ export function auditCommand(): Command {
         throw usageError(
           "Client addresses don't serve audit logs. Give --nats-url, or --file on a member's machine.",
         );
-      const query = queryOf(flags, Date.now());
+      const query = toQuery(flags, Date.now());
       const { entries, grants, warnings } = await withSource(flags, (source) => findEntries(query, source));
       const isJson = flags.json === true || flags.writeOut === "json";
       const lines = entries.map((entry) => (isJson ? JSON.stringify(entry) : entryLine(entry, grants)));
@@ -61,18 +61,22 @@ export function auditCommand(): Command {
     });
 }
 
-async function withSource<T>(flags: Flags, work: (source: AuditSource) => Promise<T>): Promise<T> {
-  if (flags.file !== undefined) return await work(fileSource(flags.file.map((path) => resolve(path))));
-  // Here, --user is no login: the broker knows its administrator by a secret.
+async function withSource<T>(flags: Flags, action: (source: AuditSource) => Promise<T>): Promise<T> {
+  if (flags.file !== undefined) return await action(fileSource(flags.file.map((path) => resolve(path))));
+  // In this command, --user filters the entries and isn't a login. The broker authenticates the administrator by a secret.
   const { user: _user, key: _key, ...connectionFlags } = flags;
   await using connection = await BrokerConnection.open(connectionFlags);
   const { transport, subjects, denied } = connection;
   const source = gatewaySource({ transport, subjects, newInbox: () => connection.newInbox() });
-  return await denied.orResultOf(work(source));
+  return await denied.orResultOf(action(source));
 }
 
-/** @throws {CommandError} */
-function queryOf({ key, prefix, user, operation, denied, since, limit }: Flags, now: number): AuditQuery {
+/**
+ * Builds the query from the command's flags.
+ *
+ * @throws {CommandError} A flag is invalid.
+ */
+function toQuery({ key, prefix, user, operation, denied, since, limit }: Flags, now: number): AuditQuery {
   return {
     ...(key !== undefined && { key: keyText(key) }),
     ...(prefix !== undefined && { prefix: keyText(prefix) }),

@@ -1,7 +1,8 @@
 import type { AuditedKey, AuditEntry } from "@quorate/kv-gateway";
 
-/** Keys of an entry that a line shows. `--json` shows all. */
+/** How many keys of an entry its line shows. `--json` shows all. */
 const KEYS_SHOWN_MAX = 5;
+/** The range end that means "all keys from the start on": a zero byte, as the audit log escapes it. */
 const NO_END = "%00";
 
 const ACTIONS: Readonly<Record<AuditedKey["do"], string>> = {
@@ -14,7 +15,7 @@ const ACTIONS: Readonly<Record<AuditedKey["do"], string>> = {
   revoke: "revoked",
 };
 
-/** Writes an entry as a line for people: when, where, who, what, and how it ended. */
+/** Formats an entry as one readable line: time, gateway, caller, operation and outcome. */
 export function entryLine(entry: AuditEntry, grants: ReadonlyMap<string, AuditEntry>): string {
   const { time, gateway, operation, within, revision, outcome, error, trace } = entry;
   const name = within === undefined ? operation : `${operation} (${within})`;
@@ -23,7 +24,7 @@ export function entryLine(entry: AuditEntry, grants: ReadonlyMap<string, AuditEn
     gateway,
     callerText(entry, grants),
     name,
-    ...whatText(entry),
+    ...detailTexts(entry),
     ...(outcome === "ok" ? [] : [`${outcome.toUpperCase()}: ${error ?? ""}`]),
     ...(revision === undefined ? [] : [`revision ${revision}`]),
     ...(trace === undefined ? [] : [`trace ${trace}`]),
@@ -31,35 +32,36 @@ export function entryLine(entry: AuditEntry, grants: ReadonlyMap<string, AuditEn
   return parts.filter((part) => part !== "").join("  ");
 }
 
-/** A lease that expired has no caller. Whoever granted it is to be asked. */
+/** Describes the caller of an entry. An expired lease has no caller, so the client that granted it is named instead. */
 function callerText(entry: AuditEntry, grants: ReadonlyMap<string, AuditEntry>): string {
   if (entry.operation === "LeaseExpired") {
     const grant = grants.get(entry.lease ?? "");
-    return grant === undefined ? "nobody renewed the lease" : `nobody renewed the lease of ${whoText(grant)}`;
+    return grant === undefined ? "nobody renewed the lease" : `nobody renewed the lease of ${identityText(grant)}`;
   }
-  return whoText(entry);
+  return identityText(entry);
 }
 
-function whoText({ user, service, address }: AuditEntry): string {
-  const named = service === undefined ? address : `${address} (service ${service})`;
-  return [user, named].filter((part) => part !== undefined).join(" at ");
+function identityText({ user, service, address }: AuditEntry): string {
+  const origin = service === undefined ? address : `${address} (service ${service})`;
+  return [user, origin].filter((part) => part !== undefined).join(" at ");
 }
 
-function whatText({ keys = [], lease, details = {} }: AuditEntry): string[] {
+function detailTexts({ keys = [], lease, details = {} }: AuditEntry): string[] {
   const shown = keys.slice(0, KEYS_SHOWN_MAX).map(keyLine);
-  const more = keys.length - shown.length;
+  const omittedCount = keys.length - shown.length;
   return [
     ...(lease === undefined ? [] : [`lease ${lease}`]),
     ...Object.entries(details).map(([name, text]) => `${name} ${text}`),
-    [...shown, ...(more > 0 ? [`and ${more} more`] : [])].join(", "),
+    [...shown, ...(omittedCount > 0 ? [`and ${omittedCount} more`] : [])].join(", "),
   ];
 }
 
 function keyLine({ do: action, key, end, keyBytes, lease, deleted }: AuditedKey): string {
-  const cut = keyBytes === undefined ? "" : `… (${keyBytes} bytes)`;
-  const range = end === undefined ? "" : end === NO_END ? " and all after it" : ` up to ${end}`;
+  const truncation = keyBytes === undefined ? "" : `… (${keyBytes} bytes)`;
+  const endText = end === NO_END ? " and all after it" : ` up to ${end}`;
+  const range = end === undefined ? "" : endText;
   const count = deleted === undefined || end === undefined ? "" : ` (${deleted} keys)`;
-  const nothing = deleted === 0 && end === undefined ? " (there was none)" : "";
+  const notFound = deleted === 0 && end === undefined ? " (there was none)" : "";
   const attached = lease === undefined ? "" : ` with lease ${lease}`;
-  return `${ACTIONS[action]} ${key}${cut}${range}${count}${nothing}${attached}`;
+  return `${ACTIONS[action]} ${key}${truncation}${range}${count}${notFound}${attached}`;
 }

@@ -3,45 +3,45 @@ import type { AuditSource } from "./sources";
 import { deletingEnds, leasesIn } from "./lease-ends";
 
 export interface AuditAnswer {
-  /** Oldest first. */
+  /** The matching entries, oldest first. */
   readonly entries: readonly AuditEntry[];
-  /** The grants of the leases in them, by the lease. */
+  /** The LeaseGrant entries among them, by lease id. */
   readonly grants: ReadonlyMap<string, AuditEntry>;
   readonly warnings: readonly string[];
 }
 
-/** Entries that are looked at to find out which lease a key had. */
+/** The maximum number of entries that are read to find out which lease a key had. */
 const HISTORY_MAX = 100_000;
 
-/** Finds the entries that a query asks for. For keys, these include the ends of leases that deleted them. */
+/** Finds the entries that match a query. A query for keys also finds the lease expiries and revocations that deleted them. */
 export async function findEntries(query: AuditQuery, source: AuditSource): Promise<AuditAnswer> {
   const { key, prefix } = query;
   if (key === undefined && prefix === undefined) {
     const { entries, warnings } = await source(query);
-    return answerOf(entries, query, warnings);
+    return toResult(entries, query, warnings);
   }
-  // The other conditions count afterwards: the lease of a key may come from another user, or from long ago.
+  // The other filters are applied afterwards, because a key's lease may have been attached by another user, or long ago.
   const range = { ...(key !== undefined && { key }), ...(prefix !== undefined && { prefix }) };
-  const ofKeys = await source({ ...range, limit: HISTORY_MAX });
-  const leases = leasesIn(ofKeys.entries);
-  const ofLeases = leases.length === 0 ? undefined : await source({ leases, limit: HISTORY_MAX });
-  const ends = deletingEnds(ofKeys.entries, ofLeases?.entries ?? []);
-  const entries = [...ofKeys.entries, ...ends].filter(entryMatcher(query));
-  const ended = new Set(
+  const keyResult = await source({ ...range, limit: HISTORY_MAX });
+  const leases = leasesIn(keyResult.entries);
+  const leaseResult = leases.length === 0 ? undefined : await source({ leases, limit: HISTORY_MAX });
+  const ends = deletingEnds(keyResult.entries, leaseResult?.entries ?? []);
+  const entries = [...keyResult.entries, ...ends].filter(entryMatcher(query));
+  const expiredLeases = new Set(
     entries.flatMap(({ operation, lease }) => (operation === "LeaseExpired" ? (lease ?? []) : [])),
   );
-  const grants = (ofLeases?.entries ?? []).filter(
-    ({ operation, lease }) => operation === "LeaseGrant" && ended.has(lease ?? ""),
+  const grants = (leaseResult?.entries ?? []).filter(
+    ({ operation, lease }) => operation === "LeaseGrant" && expiredLeases.has(lease ?? ""),
   );
-  return answerOf([...entries, ...grants], query, [...ofKeys.warnings, ...(ofLeases?.warnings ?? [])]);
+  return toResult([...entries, ...grants], query, [...keyResult.warnings, ...(leaseResult?.warnings ?? [])]);
 }
 
-function answerOf(
-  found: readonly AuditEntry[],
+function toResult(
+  entries: readonly AuditEntry[],
   { limit }: AuditQuery,
   warnings: readonly string[],
 ): AuditAnswer {
-  const sorted = [...found].sort((a, b) => (a.time < b.time ? -1 : a.time > b.time ? 1 : a.n - b.n));
+  const sorted = [...entries].sort((a, b) => (a.time < b.time ? -1 : a.time > b.time ? 1 : a.n - b.n));
   const grants = new Map(
     sorted.flatMap((entry) =>
       entry.operation === "LeaseGrant" && entry.lease !== undefined ? [[entry.lease, entry] as const] : [],

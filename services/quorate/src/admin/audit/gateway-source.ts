@@ -13,32 +13,34 @@ export interface GatewaySourceDependencies {
   readonly clock?: Clock;
 }
 
-/** How long gateways have to say that they search, in milliseconds. They say so at once. */
-const ANNOUNCE_MS = 1000;
+/** How long gateways have to announce that they are searching. They do so as soon as they get the query. */
+const ANNOUNCE_TIMEOUT_MS = 1000;
 /** How long a gateway may search, in milliseconds. */
-const SEARCH_MS = 60_000;
+const SEARCH_TIMEOUT_MS = 60_000;
 
 /** Searches the audit logs of all gateways that are reached through the broker. */
 export function gatewaySource(dependencies: GatewaySourceDependencies): AuditSource {
   return (query) => new GatewaySearch(query, dependencies).result;
 }
 
-interface Answerer {
+/** A gateway that has announced that it is searching its audit log. */
+interface Responder {
   readonly gateway: string;
   readonly member: string | undefined;
   lines: number;
   isOver: boolean;
 }
 
+/** One scatter-gather search: publishes the query, and collects entries until all gateways are done or have timed out. */
 class GatewaySearch {
-  readonly #answerers = new Map<string, Answerer>();
-  /** All members that a gateway knows. */
+  readonly #responders = new Map<string, Responder>();
+  /** All members that any responding gateway knows of. */
   readonly #members = new Set<string>();
   readonly #entries: AuditEntry[] = [];
   readonly #warnings: string[] = [];
   readonly #result = Promise.withResolvers<FoundEntries>();
   readonly #clock: Clock;
-  #isAnnounced = false;
+  #areRespondersKnown = false;
   #timer: Timer;
 
   constructor(query: AuditQuery, dependencies: GatewaySourceDependencies) {
@@ -49,9 +51,9 @@ class GatewaySearch {
       this.#receive(JSON.parse(textOf(payload)) as AuditMessage),
     );
     transport.publish(subjects.auditSearch, utf8(JSON.stringify(query)), { reply: inbox });
-    this.#timer = clock.setTimer(ANNOUNCE_MS, () => this.#allAnnounced());
-    const over = (): void => subscription.unsubscribe();
-    this.#result.promise.then(over, over);
+    this.#timer = clock.setTimer(ANNOUNCE_TIMEOUT_MS, () => this.#endAnnouncePhase());
+    const unsubscribe = (): void => subscription.unsubscribe();
+    this.#result.promise.then(unsubscribe, unsubscribe);
   }
 
   get result(): Promise<FoundEntries> {
@@ -62,63 +64,63 @@ class GatewaySearch {
     const { from } = message;
     if (message.kind === "searching") {
       const { gateway, member, members } = message;
-      this.#answerers.set(from, { gateway, member, lines: 0, isOver: false });
-      for (const one of members) this.#members.add(one);
-      if (!this.#isAnnounced && this.#silentMembers.length === 0) this.#allAnnounced();
+      this.#responders.set(from, { gateway, member, lines: 0, isOver: false });
+      for (const name of members) this.#members.add(name);
+      if (!this.#areRespondersKnown && this.#unresponsiveMembers.length === 0) this.#endAnnouncePhase();
       return;
     }
-    const answerer = this.#answerers.get(from);
-    if (answerer === undefined) return;
-    const { gateway } = answerer;
+    const responder = this.#responders.get(from);
+    if (responder === undefined) return;
+    const { gateway } = responder;
     switch (message.kind) {
       case "lines":
-        answerer.lines += message.lines.length;
+        responder.lines += message.lines.length;
         return pushAll(
           this.#entries,
           message.lines.flatMap((line) => entryOf(line) ?? []),
         );
       case "done":
-        if (answerer.lines < message.sent) this.#warnings.push(`entries of ${gateway} were lost on the way`);
+        if (responder.lines < message.sent) this.#warnings.push(`entries of ${gateway} were lost on the way`);
         if (message.isCut) this.#warnings.push(`${gateway} has older entries that fit, too`);
         break;
       case "failed":
         this.#warnings.push(`${gateway} can't search its audit log: ${message.reason}`);
         break;
     }
-    answerer.isOver = true;
+    responder.isOver = true;
     this.#endIfComplete();
   }
 
-  /** Members whose gateway has not answered. Gateways that belong to no member say nothing of them. */
-  get #silentMembers(): readonly string[] {
-    const answerers = [...this.#answerers.values()];
-    const heard = new Set(answerers.map(({ member }) => member));
-    return heard.has(undefined) ? [] : [...this.#members].filter((member) => !heard.has(member));
+  /** The members whose gateway has not responded. It is empty if a gateway without a member has responded, because then the responses don't show which members are missing. */
+  get #unresponsiveMembers(): readonly string[] {
+    const responders = [...this.#responders.values()];
+    const respondingMembers = new Set(responders.map(({ member }) => member));
+    return respondingMembers.has(undefined) ? [] : [...this.#members].filter((member) => !respondingMembers.has(member));
   }
 
-  #allAnnounced(): void {
+  #endAnnouncePhase(): void {
     this.#timer.cancel();
-    this.#isAnnounced = true;
-    if (this.#answerers.size === 0) {
-      const why = "No gateway with an audit log answers. Members write one with --audit-log FILE.";
-      return this.#result.reject(new CommandError(why));
+    this.#areRespondersKnown = true;
+    if (this.#responders.size === 0) {
+      const reason = "No gateway with an audit log answers. Members write one with --audit-log FILE.";
+      return this.#result.reject(new CommandError(reason));
     }
-    for (const member of this.#silentMembers)
+    for (const member of this.#unresponsiveMembers)
       this.#warnings.push(`member ${member} did not answer: it is down, or writes no audit log`);
-    this.#timer = this.#clock.setTimer(SEARCH_MS, () => this.#tooLate());
+    this.#timer = this.#clock.setTimer(SEARCH_TIMEOUT_MS, () => this.#onSearchTimeout());
     this.#endIfComplete();
   }
 
   #endIfComplete(): void {
-    if (!this.#isAnnounced || [...this.#answerers.values()].some(({ isOver }) => !isOver)) return;
+    if (!this.#areRespondersKnown || [...this.#responders.values()].some(({ isOver }) => !isOver)) return;
     this.#timer.cancel();
     this.#result.resolve({ entries: this.#entries, warnings: this.#warnings });
   }
 
-  #tooLate(): void {
-    for (const answerer of this.#answerers.values()) {
-      if (!answerer.isOver) this.#warnings.push(`${answerer.gateway} did not finish its search`);
-      answerer.isOver = true;
+  #onSearchTimeout(): void {
+    for (const responder of this.#responders.values()) {
+      if (!responder.isOver) this.#warnings.push(`${responder.gateway} did not finish its search`);
+      responder.isOver = true;
     }
     this.#endIfComplete();
   }

@@ -2,7 +2,7 @@ import { binaryString } from "@quorate/base";
 import { keyOfText } from "@quorate/inspection";
 import { isSelected, type AuditedKey, type AuditEntry } from "@quorate/kv-gateway";
 
-const ENDS: ReadonlySet<string> = new Set(["LeaseRevoke", "LeaseExpired"]);
+const LEASE_END_OPERATIONS: ReadonlySet<string> = new Set(["LeaseRevoke", "LeaseExpired"]);
 
 /** Returns the leases that the entries attach keys to. */
 export function leasesIn(entries: readonly AuditEntry[]): readonly string[] {
@@ -11,27 +11,26 @@ export function leasesIn(entries: readonly AuditEntry[]): readonly string[] {
 }
 
 /**
- * Finds out which keys were deleted by the end of their lease. The entry of such an end names only the lease, so the keys are those that
- * the entries before it have attached and not changed since.
+ * Finds out which keys were deleted when their lease expired or was revoked. The audit entry for that names only the lease, so this replays the earlier entries to learn which keys were attached to it.
  *
  * @param entries All entries of the keys.
- * @param leaseEntries The beginnings and ends of their leases.
- * @returns The ends that deleted keys, with these keys.
+ * @param leaseEntries The grants, revocations and expiries of their leases.
+ * @returns The revocations and expiries that deleted keys, each with these keys.
  */
 export function deletingEnds(
   entries: readonly AuditEntry[],
   leaseEntries: readonly AuditEntry[],
 ): readonly AuditEntry[] {
-  const ends = firstOfEach(leaseEntries.filter(({ operation }) => ENDS.has(operation)));
+  const ends = deduplicate(leaseEntries.filter(({ operation }) => LEASE_END_OPERATIONS.has(operation)));
   const attachments = new Attachments(
     entries.flatMap(({ keys = [] }) => keys.flatMap(({ key, lease }) => (lease === undefined ? [] : key))),
   );
-  // The clocks of gateways differ, but the revision is one for all.
+  // Sort by revision, not by time: the clocks of gateways differ, but revisions are global.
   const changes = [...entries, ...ends]
     .filter(({ outcome, revision }) => outcome === "ok" && revision !== undefined)
     .sort((a, b) => a.revision! - b.revision!);
   return changes.flatMap((entry) => {
-    if (!ENDS.has(entry.operation)) {
+    if (!LEASE_END_OPERATIONS.has(entry.operation)) {
       for (const key of entry.keys ?? []) attachments.change(key);
       return [];
     }
@@ -40,21 +39,21 @@ export function deletingEnds(
   });
 }
 
-/** Which keys each lease has. */
+/** Tracks which keys are attached to which lease while audit entries are replayed. */
 class Attachments {
-  readonly #leaseOf = new Map<string, string>();
-  readonly #keysOf = new Map<string, Set<string>>();
-  /** In the order of their bytes, so that the deletion of a range looks only at its own keys. */
-  readonly #ordered: readonly { readonly key: string; readonly start: string }[];
-  /** 1 at the position of each key that is attached now. Inserting into a sorted list would move all later keys each time. */
+  readonly #leaseByKey = new Map<string, string>();
+  readonly #keysByLease = new Map<string, Set<string>>();
+  /** All keys in byte order, so that a range deletion visits only the keys in its range. */
+  readonly #sortedKeys: readonly { readonly key: string; readonly start: string }[];
+  /** One flag for each of `#sortedKeys`: 1 if the key is attached now. A sorted list of only the attached keys would have to move all later keys on each insert. */
   readonly #attached: Buffer;
 
-  /** @param keys All that will be attached. */
+  /** @param keys All keys that will ever be attached. */
   constructor(keys: readonly string[]) {
-    this.#ordered = Array.from(new Set(keys), (key) => ({ key, start: binaryString(keyOfText(key)) })).sort(
+    this.#sortedKeys = Array.from(new Set(keys), (key) => ({ key, start: binaryString(keyOfText(key)) })).sort(
       (a, b) => (a.start < b.start ? -1 : 1),
     );
-    this.#attached = Buffer.alloc(this.#ordered.length);
+    this.#attached = Buffer.alloc(this.#sortedKeys.length);
   }
 
   change(audited: AuditedKey): void {
@@ -66,31 +65,31 @@ class Attachments {
     if (action !== "delete" || deleted === 0) return;
     if (end === undefined) return this.#detach(key);
     const attached = this.#attached;
-    for (let at = attached.indexOf(1, this.#positionOf(key)); at >= 0; at = attached.indexOf(1, at + 1)) {
-      const { key: known, start } = this.#ordered[at]!;
+    for (let index = attached.indexOf(1, this.#positionOf(key)); index >= 0; index = attached.indexOf(1, index + 1)) {
+      const { key: attachedKey, start } = this.#sortedKeys[index]!;
       if (!isSelected(audited, { start, end: `${start}\0` })) break;
-      this.#detach(known);
+      this.#detach(attachedKey);
     }
   }
 
   /** Detaches all keys of the lease, and returns them. */
   end(lease: string): readonly string[] {
-    const keys = [...(this.#keysOf.get(lease) ?? [])];
+    const keys = [...(this.#keysByLease.get(lease) ?? [])];
     for (const key of keys) this.#detach(key);
     return keys;
   }
 
   #attach(key: string, lease: string): void {
-    this.#leaseOf.set(key, lease);
-    this.#keysOf.getOrInsertComputed(lease, () => new Set()).add(key);
+    this.#leaseByKey.set(key, lease);
+    this.#keysByLease.getOrInsertComputed(lease, () => new Set()).add(key);
     this.#attached[this.#positionOf(key)] = 1;
   }
 
   #detach(key: string): void {
-    const lease = this.#leaseOf.get(key);
+    const lease = this.#leaseByKey.get(key);
     if (lease === undefined) return;
-    this.#leaseOf.delete(key);
-    this.#keysOf.get(lease)?.delete(key);
+    this.#leaseByKey.delete(key);
+    this.#keysByLease.get(lease)?.delete(key);
     this.#attached[this.#positionOf(key)] = 0;
   }
 
@@ -98,22 +97,22 @@ class Attachments {
   #positionOf(key: string): number {
     const start = binaryString(keyOfText(key));
     let low = 0;
-    for (let high = this.#ordered.length; low < high;) {
+    for (let high = this.#sortedKeys.length; low < high;) {
       const middle = (low + high) >>> 1;
-      if (this.#ordered[middle]!.start < start) low = middle + 1;
+      if (this.#sortedKeys[middle]!.start < start) low = middle + 1;
       else high = middle;
     }
     return low;
   }
 }
 
-/** All gateways record the expiry of a lease. The first one is kept. */
-function firstOfEach(ends: readonly AuditEntry[]): readonly AuditEntry[] {
+/** Removes duplicates, and keeps the earliest entry. Every gateway records the expiry of a lease. */
+function deduplicate(ends: readonly AuditEntry[]): readonly AuditEntry[] {
   const first = new Map<string, AuditEntry>();
   for (const end of ends) {
     const id = `${end.operation} ${end.lease} ${end.revision}`;
-    const known = first.get(id);
-    if (known === undefined || end.time < known.time) first.set(id, end);
+    const earlier = first.get(id);
+    if (earlier === undefined || end.time < earlier.time) first.set(id, end);
   }
   return [...first.values()];
 }

@@ -2,16 +2,20 @@ import { type AuditEntry, type AuditQuery, entryOf, searchAuditLog } from "@quor
 import { pushAll } from "@quorate/base";
 
 export interface FoundEntries {
-  /** In no order. Gateways may have recorded the same end of a lease. */
+  /** The matching entries, unsorted. Several gateways may have recorded the same lease expiry. */
   readonly entries: readonly AuditEntry[];
-  /** What the reader must know of the result, such as a member that didn't answer. One sentence each. */
+  /** Reasons why the result may be incomplete, such as a member that didn't respond. One sentence each. */
   readonly warnings: readonly string[];
 }
 
 /** Searches one or more audit logs. */
 export type AuditSource = (query: AuditQuery) => Promise<FoundEntries>;
 
-/** Searches audit logs on this machine. @param paths The current file of each; those before it are found beside it. */
+/**
+ * Searches audit logs on this machine.
+ *
+ * @param paths The current file of each log. Its rotated files are found beside it.
+ */
 export function fileSource(paths: readonly string[]): AuditSource {
   return async (query) => {
     const entries: AuditEntry[] = [];

@@ -1,9 +1,10 @@
 import { parseAgentOptions, startAgent } from "@quorate/backup-agent";
-import { runStateless, type Environment } from "@quorate/service";
+import type { Environment } from "@quorate/options";
+import { runStateless } from "@quorate/service";
 import { Command } from "commander";
 import { clusterAddressOf } from "../../connection/cluster-resolver";
 
-const OF_MEMBER = "QUORATE_LISTEN_METRICS_URLS";
+const MEMBER_METRICS_VARIABLE = "QUORATE_LISTEN_METRICS_URLS";
 
 /** `quorate backup agent`: runs a backup agent in this process, which parses its own options. */
 export function agentCommand(): Command {
@@ -15,20 +16,20 @@ export function agentCommand(): Command {
     .option("--data-dir <dir>", "data directory of the member whose cluster is backed up")
     .argument("[flags...]")
     .action(async (argv: readonly string[], { dataDir }: { readonly dataDir?: string }) => {
-      const isAlone = argv.some((word) => /^--(?:nats-url|cluster|help|version)(?:=|$)/.test(word));
+      const needsNoDiscovery = argv.some((arg) => /^--(?:nats-url|cluster|help|version)(?:=|$)/.test(arg));
       const { QUORATE_NATS_URL, QUORATE_CLUSTER } = process.env;
-      const isNamed = dataDir === undefined && (isAlone || QUORATE_NATS_URL || QUORATE_CLUSTER);
-      const found = isNamed ? {} : await clusterHere(dataDir);
+      const skipsDiscovery = dataDir === undefined && (needsNoDiscovery || QUORATE_NATS_URL || QUORATE_CLUSTER);
+      const localClusterEnv = skipsDiscovery ? {} : await localClusterVariables(dataDir);
       // This command often runs in a member's environment, and must not take the member's metrics port.
       const parse = (_argv: unknown, env: Environment): ReturnType<typeof parseAgentOptions> =>
-        parseAgentOptions(argv, { ...found, ...env, [OF_MEMBER]: undefined });
-      parse.variables = parseAgentOptions.variables.filter((name) => name !== OF_MEMBER);
+        parseAgentOptions(argv, { ...localClusterEnv, ...env, [MEMBER_METRICS_VARIABLE]: undefined });
+      parse.variables = parseAgentOptions.variables.filter((name) => name !== MEMBER_METRICS_VARIABLE);
       runStateless("quorate-backup-agent", parse, startAgent);
     });
 }
 
-/** Returns the variables by which the agent reaches the cluster on this machine, with the secret that its member has for agents. */
-async function clusterHere(dataDir: string | undefined): Promise<Record<string, string>> {
+/** Returns the environment variables with which the agent reaches the cluster on this machine, including the member's secret for backup agents. */
+async function localClusterVariables(dataDir: string | undefined): Promise<Record<string, string>> {
   const { servers, cluster, flags } = await clusterAddressOf(
     dataDir === undefined ? {} : { dataDir },
     "backup",

@@ -15,7 +15,7 @@ import { pruneCommand } from "./prune-command";
 import { explained, storeCommand, withRepository, type StoreFlags } from "./target-access";
 import { verify, type VerifyFlags } from "./verify-backups";
 
-/** `quorate backup …`. */
+/** Builds `quorate backup` with its subcommands. */
 export function backupCommand(): Command {
   return new Command("backup")
     .description("make, list, verify, prune and restore backups of a cluster")
@@ -38,18 +38,18 @@ function listCommand(): Command {
           ...knowledge,
           contents: await repository.list(() => false),
         }));
-        const lacking = lackingIn(contents, remembered);
-        if (lacking !== undefined) process.stderr.write(textLine(`${lacking.why}.`));
+        const missingBackups = lackingIn(contents, remembered);
+        if (missingBackups !== undefined) process.stderr.write(textLine(`${missingBackups.why}.`));
         const { histories, problems } = contents;
         for (const { error } of problems) process.stderr.write(textLine(error.message));
-        for (const note of histories.flatMap(({ made }) => jumpNotes(made)))
-          process.stderr.write(textLine(note));
+        for (const warning of histories.flatMap(({ made }) => jumpNotes(made)))
+          process.stderr.write(textLine(warning));
         process.stdout.write(renderBackups(contents, Date.now(), isJson));
         if (histories.length > 1 && !isJson) process.stderr.write(`${historyTable(histories)}\n`);
-        // A backup whose data are only closed to this user, or archived, may well be whole.
+        // A backup whose data this user may not read, or whose data are archived, may still be intact. That is no reason to fail.
         const isListed = (id: string): boolean => contents.manifests.some((manifest) => manifest.id === id);
         if (
-          lacking !== undefined ||
+          missingBackups !== undefined ||
           problems.some(({ id, error }) => error.code !== "backup-unreadable" || !isListed(id))
         )
           process.exitCode = 1;

@@ -16,9 +16,9 @@ export function renderBackups(
   isJson: boolean,
 ): Uint8Array {
   const { histories } = contents;
-  const spoiled = spoiledIn(contents);
+  const unusableIds = spoiledIn(contents);
   const rows = histories.flatMap(({ id, made }) => made.map((manifest) => ({ manifest, history: id })));
-  const links = linksOf(rows.map(({ manifest }) => manifest).filter(({ id }) => !spoiled.has(id)));
+  const links = linksOf(rows.map(({ manifest }) => manifest).filter(({ id }) => !unusableIds.has(id)));
   if (isJson)
     return jsonLine(
       rows.map(({ manifest, history }) => ({ ...backupJson(manifest, links.get(manifest.id)), history })),
@@ -56,7 +56,7 @@ export function renderStatus(status: AgentStatus, now: number, isJson: boolean):
   if (isJson) return jsonLine(JSON.parse(JSON.stringify(status)) as JsonObject);
   const { active, standby, target, running, late, lastSuccessAt, lastFailure, last, next, lagMs } = status;
   const { unconfirmed, lastVerification: verified, histories, unusable } = status;
-  const when = (time: number | undefined): string =>
+  const formatTime = (time: number | undefined): string =>
     time === undefined ? "never" : `${secondText(time)} (${ageText(now - time)})`;
   return table(
     ["FIELD", "VALUE"],
@@ -75,7 +75,7 @@ export function renderStatus(status: AgentStatus, now: number, isJson: boolean):
             ],
           ]),
       ...(unconfirmed === undefined ? [] : [["unconfirmed", unconfirmed]]),
-      ["last success", when(lastSuccessAt)],
+      ["last success", formatTime(lastSuccessAt)],
       ["last backup", last === undefined ? "none" : summaryText(last)],
       [
         "last failure",
@@ -83,15 +83,15 @@ export function renderStatus(status: AgentStatus, now: number, isJson: boolean):
       ],
       ...(verified === undefined
         ? []
-        : [["last verification", `${when(verified.at)}, ${verified.hasPassed ? "passed" : "failed"}`]]),
+        : [["last verification", `${formatTime(verified.at)}, ${verified.hasPassed ? "passed" : "failed"}`]]),
       ...(histories === undefined ? [] : [["history", histories.own]]),
       ...(histories?.foreign.length ? [["other clusters in the target", histories.foreign.join(", ")]] : []),
       ...(unusable === undefined
         ? []
         : [["unusable backups", `${unusable.count}, the newest is ${unusable.newest}`]]),
-      ["next full", when(next.full)],
-      ["next incremental", status.continuous ? "continuous" : when(next.incremental)],
-      ["next verification", when(next.verify)],
+      ["next full", formatTime(next.full)],
+      ["next incremental", status.continuous ? "continuous" : formatTime(next.incremental)],
+      ["next verification", formatTime(next.verify)],
     ],
   );
 }
@@ -120,15 +120,13 @@ function backupJson(manifest: Manifest, link: BackupLink<Manifest> | undefined):
 }
 
 function ageText(ms: number): string {
-  const size = Math.abs(ms);
-  const future = ms < 0;
-  const text =
-    size < MINUTE_MS
-      ? `${Math.round(size / 1000)} s`
-      : size < HOUR_MS
-        ? `${Math.round(size / MINUTE_MS)} min`
-        : size < 2 * DAY_MS
-          ? `${Math.round(size / HOUR_MS)} h`
-          : `${Math.round(size / DAY_MS)} d`;
-  return future ? `in ${text}` : `${text} ago`;
+  const text = roundedDuration(Math.abs(ms));
+  return ms < 0 ? `in ${text}` : `${text} ago`;
+}
+
+function roundedDuration(ms: number): string {
+  if (ms < MINUTE_MS) return `${Math.round(ms / 1000)} s`;
+  if (ms < HOUR_MS) return `${Math.round(ms / MINUTE_MS)} min`;
+  if (ms < 2 * DAY_MS) return `${Math.round(ms / HOUR_MS)} h`;
+  return `${Math.round(ms / DAY_MS)} d`;
 }

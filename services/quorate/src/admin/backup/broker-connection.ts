@@ -15,14 +15,15 @@ import { withFoundLogin } from "../../connection/connection";
 import { DeniedRequest } from "../../connection/denied-request";
 import { brokerError } from "../../connection/unreachable-broker";
 
-/** Longest wait for the next notice of a running backup, in milliseconds. The hash of a large state takes minutes. */
-const SILENCE_MS = 330_000;
+/** The longest wait for the next progress message of a running backup. Hashing a large store takes minutes. */
+const PROGRESS_TIMEOUT_MS = 330_000;
 
+/** The backup that `quorate backup now` requests. */
 export interface WantedBackup {
   readonly full: boolean;
   /** The backup is made even if the target has lost the earlier ones. */
   readonly beginAnew?: true | undefined;
-  /** May be `Infinity`. Default: the rate of scheduled backups. */
+  /** The rate limit for reading from the member. May be `Infinity`. Default: the rate of scheduled backups. */
   readonly bytesPerSecond: number | undefined;
 }
 
@@ -31,21 +32,26 @@ export class NoAgentError extends CommandError {}
 
 /** A connection to the broker of a cluster with permissions for backups, or those of an administrator. */
 export class BrokerConnection implements AsyncDisposable {
-  #inboxes = 0;
+  #inboxCount = 0;
 
   private constructor(
     readonly transport: Transport,
     readonly cluster: string,
-    /** Ends work that the broker doesn't allow this user. */
+    /** Fails a pending request as soon as the broker reports that this user lacks the permission for it. */
     readonly denied: DeniedRequest,
     readonly subjects: Subjects,
     private readonly inbox: string,
     private readonly timeoutMs: number,
   ) {}
 
-  /** @param role "admin" to ask the agent; "backup" to read the state of members. @throws {CommandError} The broker can't be reached. */
-  static async open(given: ConnectionFlags, role: BrokerRole = "admin"): Promise<BrokerConnection> {
-    const address = await clusterAddressOf(given, role === "backup" ? "backup" : "admin");
+  /**
+   * Connects to a broker of the cluster that the flags select.
+   *
+   * @param role "admin" to send requests to the agent; "backup" to read the state of members.
+   * @throws {CommandError} The broker can't be reached.
+   */
+  static async open(connectionFlags: ConnectionFlags, role: BrokerRole = "admin"): Promise<BrokerConnection> {
+    const address = await clusterAddressOf(connectionFlags, role === "backup" ? "backup" : "admin");
     const denied = new DeniedRequest();
     try {
       return await withFoundLogin(address, async ({ servers, cluster, timeoutMs, flags }) => {
@@ -54,7 +60,7 @@ export class BrokerConnection implements AsyncDisposable {
         const { inboxPrefix, acceptsReply } = brokerUserOptions(name, { roles: [role], user: login });
         const transport = await connectWithRetry(
           { ...access, inboxPrefix, acceptsReply, name: "quorate-cli" },
-          { waitMs: 0, logger: { warn: (_message, facts) => noticeDenied(denied, facts) } },
+          { waitMs: 0, logger: { warn: (_message, fields) => reportIfDenied(denied, fields) } },
           { clock: systemClock },
         );
         const inbox = `${inboxPrefix}.${randomBytes(8).toString("hex")}.r.0`;
@@ -76,12 +82,12 @@ export class BrokerConnection implements AsyncDisposable {
     const answer = new Promise<AgentStatus>((resolve, reject) => {
       this.transport.request(this.subjects.api("backup", "status"), EMPTY_BYTES, { timeoutMs }, (result) => {
         if (result.kind === "answer") return resolve(JSON.parse(textOf(result.payload)) as AgentStatus);
-        const why =
+        const reason =
           result.kind === "no-responders" ? "no backup agent is active" : "the agent does not answer";
         const alternative = storeFlag === undefined ? "" : `, or name the store with ${storeFlag}`;
         reject(
           new NoAgentError(
-            `Cannot ask about the backups of "${this.cluster}": ${why}. Start one with \`${commandName()} backup agent --target DIRECTORY\`${alternative}.`,
+            `Cannot ask about the backups of "${this.cluster}": ${reason}. Start one with \`${commandName()} backup agent --target DIRECTORY\`${alternative}.`,
           ),
         );
       });
@@ -89,7 +95,11 @@ export class BrokerConnection implements AsyncDisposable {
     return await this.denied.orResultOf(answer);
   }
 
-  /** Lets the active agent make a backup. @returns The result. @throws {CommandError} The agent refuses or stops answering. */
+  /**
+   * Asks the active agent to make a backup, and returns the result.
+   *
+   * @throws {CommandError} The agent refuses or stops responding.
+   */
   async backUp(
     { full, beginAnew, bytesPerSecond }: WantedBackup,
     progress: (notice: BackupNotice) => void,
@@ -106,14 +116,14 @@ export class BrokerConnection implements AsyncDisposable {
             `The agent sent no further notice about the backup. \`${commandName()} backup status\` shows its result.`,
           ),
         );
-      let silence = systemClock.setTimer(SILENCE_MS, giveUp);
+      let progressTimer = systemClock.setTimer(PROGRESS_TIMEOUT_MS, giveUp);
       const receive = ({ payload, headers }: InboundMessage): void => {
-        silence.cancel();
+        progressTimer.cancel();
         const refusal = headers?.["Nats-Service-Error"];
         if (refusal !== undefined) return reject(new CommandError(`The agent refuses: ${refusal}.`));
         const notice = JSON.parse(textOf(payload)) as BackupNotice;
         if (notice.kind !== "progress") return resolve(notice);
-        silence = systemClock.setTimer(SILENCE_MS, giveUp);
+        progressTimer = systemClock.setTimer(PROGRESS_TIMEOUT_MS, giveUp);
         progress(notice);
       };
       this.transport.subscribe(this.inbox, receive);
@@ -126,8 +136,8 @@ export class BrokerConnection implements AsyncDisposable {
 
   /** Returns a subject of this connection for the responses to one request. */
   newInbox(): string {
-    this.#inboxes += 1;
-    return `${this.inbox.slice(0, -1)}${this.#inboxes}`;
+    this.#inboxCount += 1;
+    return `${this.inbox.slice(0, -1)}${this.#inboxCount}`;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -135,8 +145,8 @@ export class BrokerConnection implements AsyncDisposable {
   }
 }
 
-/** Other notices, such as a connection that was lost and found again, are nothing for the user. */
-function noticeDenied(denied: DeniedRequest, facts: Readonly<Record<string, unknown>> | undefined): void {
-  const notice = facts?.["notice"] as TransportNotice | undefined;
+/** Passes on the broker's permission errors. Other transport notices, such as a reconnect, don't concern the user. */
+function reportIfDenied(denied: DeniedRequest, logFields: Readonly<Record<string, unknown>> | undefined): void {
+  const notice = logFields?.["notice"] as TransportNotice | undefined;
   if (notice?.kind === "permission-denied") denied.notice(notice.subject);
 }

@@ -9,24 +9,24 @@ import { printWarning } from "../../output/print-warning";
 import { CommandError } from "../../terminal/command-error";
 import { BrokerConnection } from "./broker-connection";
 
+/** The backup target of a cluster, with what is needed to open it. */
 export interface FoundTarget extends BackupAccess {
   readonly cluster: string;
-  /** Missing if no agent has answered. */
+  /** The status of the active agent. Missing if no agent has responded. */
   readonly status?: AgentStatus;
 }
 
 /**
- * Returns the backups of the cluster that the flags choose: those of its active agent, or else those in the settings of `quorate init`.
- * The caller will open their files, so on a member's machine root becomes the member's user.
+ * Finds the backup target of the cluster that the flags select: that of its active agent, or else the one in the settings of `quorate init`. The caller will open the target's files, so on a member's machine root switches to the member's user.
  *
- * @throws {CommandError} Neither is there.
+ * @throws {CommandError} There is neither an agent nor such a setting.
  */
 export async function findTarget(flags: ConnectionFlags & { readonly from?: string }): Promise<FoundTarget> {
-  const owner = flags.from === undefined ? await memberUserOf(flags) : undefined;
+  const owner = flags.from === undefined ? await findMemberUser(flags) : undefined;
   if (owner !== undefined) await becomeServiceUser(owner, flags);
   const installed = installationOf(flags);
   try {
-    return await askAgent(flags);
+    return await queryAgentTarget(flags);
   } catch (error) {
     if (!(error instanceof CommandError) || error.exitCode === 2 || installed?.backups === undefined)
       throw error;
@@ -37,12 +37,12 @@ export async function findTarget(flags: ConnectionFlags & { readonly from?: stri
   }
 }
 
-/** Returns the user of that cluster's member on this machine, if root runs this. It doesn't matter with whose secret root logs in. */
-async function memberUserOf(flags: ConnectionFlags): Promise<Owner | undefined> {
+/** Returns the OS user that runs the cluster's member on this machine, if this command runs as root. It doesn't matter with whose secret root logs in. */
+async function findMemberUser(flags: ConnectionFlags): Promise<Owner | undefined> {
   if (process.getuid?.() !== 0) return undefined;
   const installed = installationOf(flags);
   if (installed !== undefined && "owner" in installed) return installed.owner;
-  const address = await clusterAddressOf(flags).catch(() => undefined); // asking the agent reports it
+  const address = await clusterAddressOf(flags).catch(() => undefined); // the request to the agent will report the error
   const path = address?.flags.brokerCredentials;
   if (path !== undefined && /(?:^|\/)broker\/(?:admin|backup)\.nkey$/.test(path)) return ownerOf(path);
   const member = readableMember();
@@ -50,30 +50,31 @@ async function memberUserOf(flags: ConnectionFlags): Promise<Owner | undefined> 
   return member?.cluster === cluster ? member?.owner : undefined;
 }
 
-/** Returns the backups of the active agent, or `undefined` if none answers. */
+/** Returns the backup target of the active agent, or `undefined` if no agent responds. */
 export async function runningTarget(flags: ConnectionFlags): Promise<FoundTarget | undefined> {
   try {
-    return await askAgent(flags);
+    return await queryAgentTarget(flags);
   } catch (error) {
     if (error instanceof CommandError) return undefined;
     throw error;
   }
 }
 
-async function askAgent(flags: ConnectionFlags): Promise<FoundTarget> {
+async function queryAgentTarget(flags: ConnectionFlags): Promise<FoundTarget> {
   await using connection = await BrokerConnection.open(flags);
   const status = await connection.status("--from");
   return { ...accessOfAgent(status, installationOf(flags)?.backups), cluster: connection.cluster, status };
 }
 
-/** The agent names the files on its own machine. Where they aren't on this one, the installed copies take their place. */
+/** Returns how to open the agent's target from this machine. The agent reports paths on its own machine. If such a file doesn't exist here, the installed copy is used instead. */
 export function accessOfAgent(status: AgentStatus, installed: BackupAccess | undefined): BackupAccess {
   const { encryptionKeyFile: keyFile, s3Files, last } = status;
-  const isHere = (path: string | undefined): boolean => path !== undefined && existsSync(path);
-  const isPlain = keyFile === undefined && last?.encrypted === false;
+  const existsLocally = (path: string | undefined): boolean => path !== undefined && existsSync(path);
+  const isUnencrypted = keyFile === undefined && last?.encrypted === false;
+  const fallbackKeyFile = isUnencrypted ? undefined : installed?.encryptionKeyFile;
   return {
     target: status.targetAddress,
-    encryptionKeyFile: isHere(keyFile) ? keyFile : isPlain ? undefined : installed?.encryptionKeyFile,
-    s3Files: isHere(s3Files?.credentialsFile) ? s3Files : (installed?.s3Files ?? s3Files),
+    encryptionKeyFile: existsLocally(keyFile) ? keyFile : fallbackKeyFile,
+    s3Files: existsLocally(s3Files?.credentialsFile) ? s3Files : (installed?.s3Files ?? s3Files),
   };
 }

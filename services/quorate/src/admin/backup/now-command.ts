@@ -1,7 +1,7 @@
 import { BackupKey, locateBlobStore } from "@quorate/backup";
 import { makeBackup, type BackupNotice } from "@quorate/backup-agent";
 import { sizeText } from "@quorate/inspection";
-import { SILENT_LOGGER } from "@quorate/service";
+import { SILENT_LOGGER } from "@quorate/telemetry";
 import type { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { wantsJson, jsonLine, textLine, type JsonObject } from "../../output/output-format";
@@ -16,10 +16,10 @@ import { BrokerConnection, type WantedBackup } from "./broker-connection";
 import { explained } from "./target-access";
 import { useS3Settings } from "../../connection/s3-settings";
 
-/** Time for a backup that was stopped to remove its data, in milliseconds. */
-const STOP_MS = 3000;
+/** How long an interrupted backup gets to remove its data. */
+const CLEANUP_TIMEOUT_MS = 3000;
 
-/** `quorate backup now`. */
+/** Builds `quorate backup now`, which makes a backup through the agent or in this process. */
 export function nowCommand(): Command {
   interface Flags extends OutputFlags {
     readonly full?: boolean;
@@ -61,10 +61,10 @@ export function nowCommand(): Command {
         );
         const bar = new ProgressBar(process.stderr);
         const progress = (step: BackupNotice): void => showProgress(bar, step);
-        const making =
+        const pendingBackup =
           target === undefined
             ? backUpByAgent(connection, { full, beginAnew, bytesPerSecond }, progress)
-            : backUpHere(
+            : backUpInProcess(
                 connection,
                 {
                   target,
@@ -76,7 +76,7 @@ export function nowCommand(): Command {
                 },
                 progress,
               );
-        const notice = await making.finally(() => bar.end());
+        const notice = await pendingBackup.finally(() => bar.end());
         if (notice.kind === "failed") throw new CommandError(`The backup failed: ${notice.reason}.`);
         if ("hasLeader" in notice) {
           const stored =
@@ -99,20 +99,20 @@ export function nowCommand(): Command {
 
 async function backUpByAgent(
   connection: BrokerConnection,
-  wanted: WantedBackup,
+  request: WantedBackup,
   progress: (notice: BackupNotice) => void,
 ): Promise<BackupNotice> {
-  const leave = (): void => {
+  const onInterrupt = (): void => {
     printWarning(
       "The agent finishes a backup that it was asked for, and other backups wait for it. To stop it, restart the agent",
     );
     process.kill(process.pid, "SIGINT");
   };
-  process.once("SIGINT", leave);
-  return await connection.backUp(wanted, progress).finally(() => process.off("SIGINT", leave));
+  process.once("SIGINT", onInterrupt);
+  return await connection.backUp(request, progress).finally(() => process.off("SIGINT", onInterrupt));
 }
 
-async function backUpHere(
+async function backUpInProcess(
   { transport, cluster, denied }: BrokerConnection,
   {
     target,
@@ -136,12 +136,12 @@ async function backUpHere(
   const abort = new AbortController();
   const stop = (): void => {
     abort.abort();
-    // A store that hangs may not hold up the end. What is left is no backup, and is swept later.
-    setTimeout(() => void store[Symbol.asyncDispose](), STOP_MS).unref();
+    // A hanging blob store must not delay the exit. Leftover blobs don't form a backup, and are swept later.
+    setTimeout(() => void store[Symbol.asyncDispose](), CLEANUP_TIMEOUT_MS).unref();
   };
   process.once("SIGINT", stop);
   process.once("SIGTERM", stop);
-  const making = makeBackup(
+  const pendingBackup = makeBackup(
     {
       cluster,
       key,
@@ -155,15 +155,16 @@ async function backUpHere(
     abort.signal,
     (step) => progress({ kind: "progress", ...step }),
   );
-  return await denied.orResultOf(making).catch(async (error: unknown) => {
+  return await denied.orResultOf(pendingBackup).catch(async (error: unknown) => {
     abort.abort();
-    await making.catch(() => undefined);
+    await pendingBackup.catch(() => undefined);
     throw error;
   });
 }
 
 function showProgress(bar: ProgressBar, notice: BackupNotice): void {
   if (notice.kind !== "progress") return;
-  const done = notice.phase === "wait" ? "waiting" : notice.phase === "write" ? "written" : "read back";
+  const activeLabel = notice.phase === "write" ? "written" : "read back";
+  const done = notice.phase === "wait" ? "waiting" : activeLabel;
   bar.show(`${sizeText(notice.bytes)} ${done}`, notice.share ?? 0);
 }

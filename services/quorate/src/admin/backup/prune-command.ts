@@ -23,7 +23,7 @@ import { historyTable } from "../restore/history-table";
 import { explained, storeCommand, withRepository, type StoreFlags } from "./target-access";
 import { ProgressLine } from "../../terminal/progress-line";
 
-type Contents = Awaited<ReturnType<BackupRepository["list"]>>;
+type TargetContents = Awaited<ReturnType<BackupRepository["list"]>>;
 
 interface PruneFlags extends StoreFlags, Partial<Record<`keep${Capitalize<keyof RetentionPolicy>}`, string>> {
   readonly removeHistory?: readonly string[];
@@ -55,7 +55,7 @@ export function pruneCommand(): Command {
     .option("--yes", "remove the backups without asking")
     .action((flags: PruneFlags) =>
       explained(() => {
-        const policy = policyOf(flags);
+        const policy = parseRetentionPolicy(flags);
         if (policy === undefined && flags.history !== undefined)
           throw usageError("--history needs a --keep-* option. To remove a history, give --remove-history.");
         return withRepository(flags, (repository) => prune(repository, policy, flags));
@@ -75,7 +75,7 @@ async function prune(
   if (histories.length === 0)
     throw new CommandError(`There are no backups${problems.length > 0 ? " that can be read" : ""}.`);
   process.stderr.write(`${historyTable(histories)}\n`);
-  const planned = planOf(contents, policy, flags);
+  const planned = planRemoval(contents, policy, flags);
   const ids = planned.map(({ id }) => id);
   process.stdout.write(isJson ? jsonLine({ remove: ids }) : planText(contents, planned));
   for (const { id, isReplaced } of histories)
@@ -85,8 +85,8 @@ async function prune(
       );
   if (planned.length === 0 || flags.dryRun === true) return;
   if (flags.yes !== true) await confirm("Remove these backups for good? [y/N] ");
-  // While the question was open, an agent may have built on one of them, or one that stays may have got lost.
-  const stillPlanned = planOf(await repository.list(() => false), policy, flags).filter(({ id }) =>
+  // While the prompt was open, an agent may have built on one of these backups, or a backup that is to stay may have been lost. So plan again.
+  const stillPlanned = planRemoval(await repository.list(() => false), policy, flags).filter(({ id }) =>
     ids.includes(id),
   );
   const progress = new ProgressLine(process.stderr, "backups");
@@ -97,37 +97,41 @@ async function prune(
   progress.end();
   // An earlier call may have been interrupted between the blobs of a backup.
   await repository.sweep(Date.now()).catch((error: unknown) => printWarning(messageOf(error)));
-  process.stderr.write(textLine(`Removed ${amountText(stillPlanned)}.`));
+  process.stderr.write(textLine(`Removed ${countAndSizeText(stillPlanned)}.`));
 }
 
-/** Returns the backups to remove, in the opposite order of their removal. @throws {CommandError} */
-function planOf(contents: Contents, policy: RetentionPolicy | undefined, flags: PruneFlags): Manifest[] {
+/**
+ * Returns the backups to remove, in the reverse order of their removal.
+ *
+ * @throws {CommandError} The flags select nothing, or no restorable backup would be left.
+ */
+function planRemoval(contents: TargetContents, policy: RetentionPolicy | undefined, flags: PruneFlags): Manifest[] {
   const { histories, covered } = contents;
-  const discarded = (flags.removeHistory ?? []).map((id) => named(histories, id));
+  const discarded = (flags.removeHistory ?? []).map((id) => requireHistory(histories, id));
   if (policy === undefined && discarded.length === 0)
     throw usageError("Say what to remove: --remove-history with a history above, or a --keep-* option.");
   const staying = histories.filter((history) => !discarded.includes(history));
-  const spoiled = spoiledIn(contents);
-  if (!staying.some(({ backups }) => linksOf(backups.filter(({ id }) => !spoiled.has(id))).size > 0))
+  const unusableIds = spoiledIn(contents);
+  if (!staying.some(({ backups }) => linksOf(backups.filter(({ id }) => !unusableIds.has(id))).size > 0))
     throw new CommandError("No backup that can be restored would be left, so nothing is removed.");
   const removed = new Set(planDiscard(contents, discarded));
   if (policy !== undefined)
-    for (const backup of planExpiry(contents, thinned(staying, flags), policy, Date.now()))
+    for (const backup of planExpiry(contents, historyToThin(staying, flags), policy, Date.now()))
       removed.add(backup);
-  // Merged pieces that were left behind would come back as backups of their own.
+  // Segments that were merged must be removed too. Left behind, they would reappear as backups of their own.
   const streams = new Set([...removed].map(({ stream }) => stream?.id));
   return [...removed, ...covered.filter(({ stream }) => streams.has(stream?.id))];
 }
 
 /** The history to which `--keep-*` applies. */
-function thinned(staying: readonly History<Manifest>[], { history }: PruneFlags): History<Manifest> {
-  if (history !== undefined) return named(staying, history);
+function historyToThin(staying: readonly History<Manifest>[], { history }: PruneFlags): History<Manifest> {
+  if (history !== undefined) return requireHistory(staying, history);
   const [only, ...others] = staying.filter(({ isReplaced }) => !isReplaced);
   if (only !== undefined && others.length === 0) return only;
   throw usageError("--keep-* applies to one history. Choose one of those above with --history.");
 }
 
-function named(histories: readonly History<Manifest>[], id: string): History<Manifest> {
+function requireHistory(histories: readonly History<Manifest>[], id: string): History<Manifest> {
   try {
     return findHistory(histories, id);
   } catch (error) {
@@ -137,8 +141,8 @@ function named(histories: readonly History<Manifest>[], id: string): History<Man
   }
 }
 
-/** `undefined` without any `--keep-*`. The options that are left out have the agent's defaults. */
-function policyOf(flags: PruneFlags): RetentionPolicy | undefined {
+/** Returns the retention policy from the `--keep-*` flags, or `undefined` if there are none. Omitted flags have the agent's defaults. */
+function parseRetentionPolicy(flags: PruneFlags): RetentionPolicy | undefined {
   const {
     keepLast: last,
     keepHourly: hourly,
@@ -146,29 +150,29 @@ function policyOf(flags: PruneFlags): RetentionPolicy | undefined {
     keepWeekly: weekly,
     keepMonthly: monthly,
   } = flags;
-  const given = Object.entries({ last, hourly, daily, weekly, monthly }).flatMap(([name, text]) => {
+  const overrides = Object.entries({ last, hourly, daily, weekly, monthly }).flatMap(([name, text]) => {
     if (text === undefined) return [];
     if (!/^\d{1,9}$/.test(text)) throw usageError(`--keep-${name} needs a whole number, not "${text}"`);
     return [[name, Number(text)] as const];
   });
-  return given.length === 0 ? undefined : { ...RETENTION_DEFAULT, ...Object.fromEntries(given) };
+  return overrides.length === 0 ? undefined : { ...RETENTION_DEFAULT, ...Object.fromEntries(overrides) };
 }
 
-function planText({ histories }: Contents, planned: readonly Manifest[]): string {
+function planText({ histories }: TargetContents, planned: readonly Manifest[]): string {
   if (planned.length === 0)
     return "Nothing is to be removed: each backup is kept, or another one needs it. If the target is full, it needs more space.\n";
   const removed = new Set(planned);
   const lines = histories.flatMap(({ id, made }) => {
-    const gone = made.filter((backup) => removed.has(backup));
-    if (gone.length === 0) return [];
-    const span = `${secondText(gone[0]!.createdAt)} to ${secondText(gone.at(-1)!.createdAt)}`;
-    const head = `Of the history ${id}, remove ${amountText(gone)} from ${span}, and keep ${made.length - gone.length}:`;
-    return [head, ...gone.map((backup) => `  ${backup.id}`)];
+    const toRemove = made.filter((backup) => removed.has(backup));
+    if (toRemove.length === 0) return [];
+    const span = `${secondText(toRemove[0]!.createdAt)} to ${secondText(toRemove.at(-1)!.createdAt)}`;
+    const head = `Of the history ${id}, remove ${countAndSizeText(toRemove)} from ${span}, and keep ${made.length - toRemove.length}:`;
+    return [head, ...toRemove.map((backup) => `  ${backup.id}`)];
   });
   return `${lines.join("\n")}\n`;
 }
 
-function amountText(backups: readonly Manifest[]): string {
+function countAndSizeText(backups: readonly Manifest[]): string {
   const bytes = backups.reduce((sum, { data }) => sum + data.bytes, 0);
   return `${backups.length} ${backups.length === 1 ? "backup" : "backups"} (${sizeText(bytes)})`;
 }

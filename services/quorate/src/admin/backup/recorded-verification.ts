@@ -7,10 +7,10 @@ import { BrokerConnection } from "./broker-connection";
 import type { StoreFlags } from "./target-access";
 import { UnusableBackupsError } from "./verify-backups";
 
-/** A closed port is refused within one round trip. */
-const REFUSAL_MS = 300;
+/** How long to wait for a refused connection. A closed port refuses within one round trip. */
+const PORT_PROBE_TIMEOUT_MS = 300;
 
-/** Waits for a verification, and tells its outcome to the cluster, where the web UI and `quorate events` show it. */
+/** Waits for a verification, and reports its outcome to the cluster, where the web UI and `quorate events` show it. */
 export async function recorded(
   flags: StoreFlags,
   repository: BackupRepository,
@@ -35,7 +35,7 @@ export async function recorded(
   if (flags.from !== undefined && !choosesCluster(flags)) return void (await verification);
   // Backups are often verified while no cluster runs, and the command's result must not depend on one.
   await verification.then(
-    // The package `nats` never closes its socket to a broker that hangs. An exit code ends the process all the same.
+    // The `nats` package never closes its socket to a broker that hangs. Setting an exit code makes the process exit anyway.
     (verified) => record(true, [verified]).catch(() => void (process.exitCode = 0)),
     async (error: unknown) => {
       await recordFailure(error).catch(() => undefined);
@@ -44,10 +44,10 @@ export async function recorded(
   );
 }
 
-/** Returns true if no broker's port is open. A connection would keep trying for two seconds. */
+/** Returns true if no broker's port is open. This is faster than a NATS connection, which would retry for two seconds. */
 async function isClusterStopped(flags: StoreFlags): Promise<boolean> {
   const { servers } = await clusterAddressOf(flags, "backup");
-  const options = { timeoutMs: REFUSAL_MS, signal: new AbortController().signal };
-  const greetings = await Promise.allSettled(servers.split(",").map((each) => readGreeting(each, options)));
-  return greetings.every((each) => each.status === "rejected" && hasErrorCode(each.reason, ["ECONNREFUSED"]));
+  const options = { timeoutMs: PORT_PROBE_TIMEOUT_MS, signal: new AbortController().signal };
+  const probes = await Promise.allSettled(servers.split(",").map((url) => readGreeting(url, options)));
+  return probes.every((probe) => probe.status === "rejected" && hasErrorCode(probe.reason, ["ECONNREFUSED"]));
 }

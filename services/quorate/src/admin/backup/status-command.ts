@@ -6,7 +6,7 @@ import { renderStatus } from "./backup-output";
 import { BrokerConnection } from "./broker-connection";
 import { explained } from "./target-access";
 
-/** `quorate backup status`. */
+/** Builds `quorate backup status`. */
 export function statusCommand(): Command {
   return clusterCommand("status")
     .description("show the active backup agent, and the last and next backups")

@@ -35,61 +35,62 @@ export function storeCommand(name: string): Command {
     );
 }
 
-/** What the cluster knows of a target. */
+/** What the cluster knows about its backup target: which backups should be there, and which history is its own. */
 export interface TargetKnowledge {
   readonly remembered: readonly RememberedBackup[];
   /** The history of the running cluster, if its agent has answered. */
   readonly history: string | undefined;
 }
 
+/** Opens the backup repository that the flags select, runs `action` with it, and closes it. */
 export async function withRepository<T>(
   flags: StoreFlags,
-  work: (repository: BackupRepository, knowledge: TargetKnowledge) => Promise<T>,
+  action: (repository: BackupRepository, knowledge: TargetKnowledge) => Promise<T>,
 ): Promise<T> {
-  const found = flags.from === undefined ? await targetOf(flags) : undefined;
-  const { from = found!.target, encryptionKeyFile = found?.encryptionKeyFile } = flags;
+  const target = flags.from === undefined ? await findTargetOrSuggestFrom(flags) : undefined;
+  const { from = target!.target, encryptionKeyFile = target?.encryptionKeyFile } = flags;
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
-  using _settings = await useS3Settings(from, found?.s3Files);
-  if (found !== undefined && isAbsolute(from) && !existsSync(from))
+  using _settings = await useS3Settings(from, target?.s3Files);
+  if (target !== undefined && isAbsolute(from) && !existsSync(from))
     throw new CommandError(
       `The backups are in ${from} on the agent's machine, and this machine has no such directory. Mount the share, run the command there, or give --from.`,
     );
   await using store = await openBlobStore(from, { warn: printWarning });
-  const cluster = found?.cluster ?? (await clusterOf(store, flags));
+  const cluster = target?.cluster ?? (await resolveClusterName(store, flags));
   const repository = new BackupRepository({ cluster, key }, { store });
-  // With --from, only a cluster that the flags or admin/env.sh name is asked. A broker on this machine may be another one's.
-  const isNamed = flags.dataDir !== undefined || installationOf(flags) !== undefined;
-  const running = found ?? (isNamed ? await runningTarget(flags) : undefined);
-  const remembered = await rememberedIn({ target: from, s3Files: found?.s3Files }, flags.dataDir, running);
-  const own = ofCluster(remembered, cluster);
-  // Only a running agent tells `createdAt`. The history that a stopped member remembers may have been replaced since.
-  const ofAgent = own.find(({ createdAt }) => createdAt !== undefined);
-  const history = found?.status?.histories?.own ?? ofAgent?.history;
-  return await work(repository, { remembered: own, history });
+  // With --from, a cluster is queried only if the flags or admin/env.sh name it. A broker on this machine may belong to another cluster.
+  const isClusterNamed = flags.dataDir !== undefined || installationOf(flags) !== undefined;
+  const running = target ?? (isClusterNamed ? await runningTarget(flags) : undefined);
+  const remembered = await rememberedIn({ target: from, s3Files: target?.s3Files }, flags.dataDir, running);
+  const ownBackups = ofCluster(remembered, cluster);
+  // Only a running agent reports `createdAt`. The history that a stopped member remembers may have been replaced since.
+  const reportedByAgent = ownBackups.find(({ createdAt }) => createdAt !== undefined);
+  const history = target?.status?.histories?.own ?? reportedByAgent?.history;
+  return await action(repository, { remembered: ownBackups, history });
 }
 
 /**
- * Returns the cluster whose backups are meant. On the worst day no cluster runs that could tell its name, but the store can.
+ * Returns the name of the cluster whose backups are meant. After a disaster no cluster is running that could report its name, so it is read from the blob store.
  *
- * @throws {CommandError} There are only backups of others, or of several.
+ * @throws {CommandError} The store has only backups of other clusters, or has several and none is chosen.
  */
-async function clusterOf(store: BlobStore, flags: StoreFlags): Promise<string> {
+async function resolveClusterName(store: BlobStore, flags: StoreFlags): Promise<string> {
   if (flags.dataDir !== undefined) return (await clusterAddressOf(flags)).cluster;
-  const wanted = flags.cluster ?? process.env["QUORATE_CLUSTER"];
-  const found = await clustersIn(store, printWarning);
-  const [only = "none"] = found;
-  if (found.length === 0 || (wanted ? found.includes(wanted) : found.length === 1)) return wanted || only;
-  const names = found.map((name) => `"${name}"`).join(", ");
-  throw wanted
+  const requested = flags.cluster ?? process.env["QUORATE_CLUSTER"];
+  const clusters = await clustersIn(store, printWarning);
+  const [only = "none"] = clusters;
+  if (clusters.length === 0 || (requested ? clusters.includes(requested) : clusters.length === 1)) return requested || only;
+  const names = clusters.map((name) => `"${name}"`).join(", ");
+  throw requested
     ? new CommandError(
-        `There are no backups of the cluster "${wanted}" in ${store.place}, only of ${names}. Give another --cluster.`,
+        `There are no backups of the cluster "${requested}" in ${store.place}, only of ${names}. Give another --cluster.`,
       )
     : usageError(
         `There are backups of several clusters in ${store.place}: ${names}. Choose one with --cluster.`,
       );
 }
 
-function targetOf(flags: OutputFlags): ReturnType<typeof findTarget> {
+function findTargetOrSuggestFrom(flags: OutputFlags): ReturnType<typeof findTarget> {
   return findTarget(flags).catch((cause: unknown) => {
     if (!(cause instanceof CommandError) || cause.exitCode === 2 || cause instanceof NoAgentError)
       throw cause;
@@ -99,7 +100,7 @@ function targetOf(flags: OutputFlags): ReturnType<typeof findTarget> {
 }
 
 /** Codes of errors that are shown without a stack. */
-const EXPECTED: readonly unknown[] = [
+const EXPECTED_ERROR_CODES: readonly unknown[] = [
   "backup-damaged",
   "backup-encryption-needed",
   "backup-format",
@@ -115,13 +116,15 @@ const EXPECTED: readonly unknown[] = [
   "restore",
 ];
 
+/** Returns true for a backup error whose message is enough for the user, so that no stack trace is shown. */
 export function isExpected(error: unknown): error is Error {
-  return error instanceof Error && "code" in error && EXPECTED.includes(error.code);
+  return error instanceof Error && "code" in error && EXPECTED_ERROR_CODES.includes(error.code);
 }
 
-export async function explained(work: () => Promise<void>): Promise<void> {
+/** Runs `action`, and turns expected backup errors into a `CommandError`. */
+export async function explained(action: () => Promise<void>): Promise<void> {
   try {
-    await work();
+    await action();
   } catch (thrown) {
     const error = asError(thrown);
     if (isExpected(error)) throw new CommandError(`${error.message}.`, 1, { cause: error });

@@ -28,7 +28,12 @@ export interface VerifyFlags {
   readonly scratchDirectory?: string;
 }
 
-/** Restores the newest state, or that of backup `id`, into a temporary directory. @returns The last backup that it needed. @throws {CommandError} That fails, or a backup is corrupt. */
+/**
+ * Restores the newest state, or that of backup `id`, into a temporary directory.
+ *
+ * @returns The last backup that the restore needed.
+ * @throws {CommandError} The restore fails, or a backup is corrupt.
+ */
 export async function verify(
   repository: BackupRepository,
   knowledge: TargetKnowledge,
@@ -39,36 +44,40 @@ export async function verify(
     scratchDirectory = tmpdir(),
   }: VerifyFlags,
 ): Promise<Manifest> {
-  if (all) await readAll(repository);
+  if (all) await verifyAllChecksums(repository);
   const choice = {
     remembered: knowledge.remembered,
     ...(history !== undefined && { history }),
     ...(id !== undefined && { backup: id }),
   };
-  const words = process.argv.slice(2).filter((word) => word !== "--all" && word !== id);
-  const found = await findPoint(repository, choice, ({ point }) => repeatedCommand(words, [], [point.id]));
+  const args = process.argv.slice(2).filter((arg) => arg !== "--all" && arg !== id);
+  const restorePoint = await findPoint(repository, choice, ({ point }) => repeatedCommand(args, [], [point.id]));
   expectBulkData();
-  const { point } = await found.read(async (plan, state): Promise<RestorePlan> => {
+  const { point } = await restorePoint.read(async (plan, state): Promise<RestorePlan> => {
     using rows = new RowProgress(plan.point);
     await scratchHash({ ...state, scratchDirectory, progress: rows.progress });
     return plan;
   });
-  for (const backup of all ? [] : point.chain) process.stdout.write(wholeLine(backup));
+  for (const backup of all ? [] : point.chain) process.stdout.write(intactLine(backup));
   process.stdout.write(textLine(`Revision ${point.revision} can be restored.`));
-  // Backups of a former key are whole, and are meant to stay.
-  const corrupt = found.problems().filter(({ error }) => error.code !== "backup-key");
-  if (id === undefined && corrupt.length > 0) throw unusable(corrupt.length);
+  // Backups that are encrypted with a former key are intact, and are meant to stay.
+  const corrupt = restorePoint.problems().filter(({ error }) => error.code !== "backup-key");
+  if (id === undefined && corrupt.length > 0) throw unusableBackupsError(corrupt.length);
   return point.chain.at(-1)!;
 }
 
-/** Checks each backup against its checksums. @throws {CommandError} One can't be used. */
-async function readAll(repository: BackupRepository): Promise<void> {
+/**
+ * Checks each backup against its checksums.
+ *
+ * @throws {CommandError} A backup can't be used.
+ */
+async function verifyAllChecksums(repository: BackupRepository): Promise<void> {
   const { manifests: listed, problems } = await repository.list(() => false);
-  // A continuous backup writes its first pieces while its full backup still runs.
-  const based = new Set(listed.flatMap(({ kind, stream }) => (kind === "full" && stream ? stream.id : [])));
-  const manifests = listed.filter(({ stream }) => stream === undefined || based.has(stream.id));
-  // Reading finds the faults of the others.
-  const faults = problems.filter((problem) => !listed.some((one) => one.id === problem.id));
+  // A continuous backup writes its first segments while its full backup is still running. Those are skipped.
+  const streamsWithFullBackup = new Set(listed.flatMap(({ kind, stream }) => (kind === "full" && stream ? stream.id : [])));
+  const manifests = listed.filter(({ stream }) => stream === undefined || streamsWithFullBackup.has(stream.id));
+  // Problems of listed backups are left out here, because reading them below finds these again.
+  const faults = problems.filter((problem) => !listed.some((manifest) => manifest.id === problem.id));
   for (const { error } of faults) process.stderr.write(textLine(error.message));
   const links = linksOf(manifests);
   const bad = new Set<Manifest>();
@@ -86,28 +95,28 @@ async function readAll(repository: BackupRepository): Promise<void> {
       if (link === undefined) chainOf(manifests, manifest.id); // throws an error that names the missing backup
       await repository.verify(manifest, progress).finally(() => bar.clear());
       earlierBytes += manifest.data.bytes;
-      const before = link?.before?.backup;
-      if (before !== undefined && bad.has(before)) {
+      const parent = link?.before?.backup;
+      if (parent !== undefined && bad.has(parent)) {
         bad.add(manifest);
         process.stderr.write(
-          textLine(`Backup ${manifest.id} can't be restored, because it needs ${before.id}`),
+          textLine(`Backup ${manifest.id} can't be restored, because it needs ${parent.id}`),
         );
-      } else process.stdout.write(wholeLine(manifest));
+      } else process.stdout.write(intactLine(manifest));
     } catch (error) {
-      // The agent has read it and checked the merged backup.
+      // The agent has merged this backup into another one, and has checked both while doing so.
       if (error instanceof BackupRemovedError) continue;
       if (!isExpected(error)) throw error;
       bad.add(manifest);
       process.stderr.write(textLine(error.message));
     }
   }
-  if (faults.length + bad.size > 0) throw unusable(faults.length + bad.size);
+  if (faults.length + bad.size > 0) throw unusableBackupsError(faults.length + bad.size);
 }
 
-function wholeLine({ id, data }: Manifest): Uint8Array {
+function intactLine({ id, data }: Manifest): Uint8Array {
   return textLine(`${id} is whole, ${sizeText(data.bytes)}`);
 }
 
-function unusable(count: number): CommandError {
+function unusableBackupsError(count: number): CommandError {
   return new UnusableBackupsError(`${count} of the backups can't be used.`);
 }

@@ -21,7 +21,7 @@ export interface AccountFlags {
 export interface WrittenFile {
   readonly name: string;
   readonly text: string;
-  /** What the operator does with it. */
+  /** The instruction that tells the operator what to do with the file. */
   readonly use: string;
   readonly isSecret?: boolean;
 }
@@ -29,7 +29,11 @@ export interface WrittenFile {
 const ACCOUNT = /^[A-Za-z0-9_-]{1,64}$/;
 const PUBLIC_KEY = /^U[A-Z2-7]{55}$/;
 
-/** Returns the accounts of `--importers`. @throws {CommandError} The flags are invalid. */
+/**
+ * Returns the accounts that `--importers` names.
+ *
+ * @throws {CommandError} The flags are invalid.
+ */
 export function importingAccounts({ account, importers, anyClient }: AccountFlags): ImportingAccount[] {
   if (account === undefined) {
     if (importers === undefined) return [];
@@ -38,20 +42,24 @@ export function importingAccounts({ account, importers, anyClient }: AccountFlag
   if (!ACCOUNT.test(account))
     throw usageError(`--account "${account}" is not 1 to 64 letters, digits, _ and -.`);
   if (anyClient === true) throw usageError("--any-client is for brokers without accounts.");
-  const users = (importers?.split(",") ?? []).map((given) => {
-    const [, name = "", user = ""] = /^([^=]*)=([^\s:]{1,64})$/.exec(given) ?? [];
-    if (!ACCOUNT.test(name)) throw usageError(`--importers "${given}" is not ACCOUNT=USER.`);
+  const users = (importers?.split(",") ?? []).map((entry) => {
+    const [, name = "", user = ""] = /^([^=]*)=([^\s:]{1,64})$/.exec(entry) ?? [];
+    if (!ACCOUNT.test(name)) throw usageError(`--importers "${entry}" is not ACCOUNT=USER.`);
     if (name === account)
       throw usageError(`--importers: ${name} is the cluster's own account. Its applications are --clients.`);
     return { name, login: PUBLIC_KEY.test(user) ? loginOf(user) : loginOfUser(user) };
   });
-  return [...Map.groupBy(users, ({ name }) => name)].map(([name, all]) => ({
+  return [...Map.groupBy(users, ({ name }) => name)].map(([name, accountUsers]) => ({
     name,
-    logins: all.map(({ login }) => login),
+    logins: accountUsers.map(({ login }) => login),
   }));
 }
 
-/** Returns a file for each account's block, or one list where `nsc` keeps the accounts. @throws {CommandError} Only some users are of `nsc`. */
+/**
+ * Returns one file for the configuration block of each account. If `nsc` manages the accounts, returns one list of streams instead.
+ *
+ * @throws {CommandError} Only some of the users are managed by `nsc`.
+ */
 export function accountFiles(
   own: { readonly cluster: ClusterName; readonly name: string; readonly logins: readonly BrokerLogin[] },
   others: readonly ImportingAccount[],
@@ -64,14 +72,14 @@ export function accountFiles(
     throw usageError(
       `Other users are of nsc, so ${unsigned.map(({ name }) => `${name}.creds`).join(", ")} must be in credentials/, too.`,
     );
-  const fileOf = (name: string, account: string, users: string): WrittenFile => ({
+  const accountFile = (name: string, account: string, users: string): WrittenFile => ({
     name,
     text: `# Part of the account ${account}, for the cluster ${own.cluster}. Written by \`quorate broker-config\`: to change it, run that again.\n${users}${streamsText(account, streams)}`,
     use: `include it in the account ${account} of every broker, then reload (nats-server --signal reload)`,
   });
   return [
-    fileOf("permissions.conf", own.name, accountUsersText(own.cluster, own.logins)),
-    ...others.map(({ name }) => fileOf(`account-${name}.conf`, name, "")),
+    accountFile("permissions.conf", own.name, accountUsersText(own.cluster, own.logins)),
+    ...others.map(({ name }) => accountFile(`account-${name}.conf`, name, "")),
   ];
 }
 

@@ -53,18 +53,18 @@ interface Flags extends Partial<Record<UserKind["flag"], string>>, AccountFlags 
   readonly events?: string;
   readonly operatorMode?: boolean;
   readonly ownOperator?: boolean;
-  /** Only for `quorate init`: members with `--nats-clients` admit the administrators too. */
+  /** Set only by `quorate init`: members with `--nats-clients` also accept the administrators. */
   readonly admitsAdmins?: boolean;
 }
 
 interface User extends PlannedLogin {
   /** The path of its credentials. */
   readonly secret: string;
-  /** The token of its inboxes. */
+  /** The subject token in the names of this user's inboxes. */
   readonly inbox: string;
 }
 
-/** Everybody who gets access to the cluster. */
+/** All users and accounts that get access to the cluster. */
 interface Access {
   readonly cluster: ClusterName;
   readonly users: readonly User[];
@@ -72,13 +72,13 @@ interface Access {
   readonly anonymousHears: readonly Uint8Array[] | undefined;
 }
 
-/** Who signs the users' JWTs in operator mode. */
+/** The NATS operator that signs the users' JWTs in operator mode: one that `nsc` manages, or one that this command creates. */
 interface Operator {
   readonly kind: "nsc" | "own";
   readonly account: string;
 }
 
-/** The kind of users that a flag names. */
+/** A kind of broker user, with the flag that lists such users. */
 interface UserKind {
   readonly flag: "nodes" | "members" | "gateways" | "fanouts" | "clients" | "admins" | "backups";
   readonly roles: readonly BrokerRole[];
@@ -137,8 +137,8 @@ export function brokerConfigCommand(): Command {
     .option(
       "--events <list>",
       "who hears which changes: NAME=PREFIX,... with a client, admin or account. Users who are not named hear no changes. Later runs keep the list, until you give --events all",
-      (given: string, earlier: string | undefined) =>
-        given === "all" || earlier === "all" ? given : repeatedList(given, earlier),
+      (value: string, earlier: string | undefined) =>
+        value === "all" || earlier === "all" ? value : repeatedList(value, earlier),
     )
     .action((flags: Flags) => {
       process.stdout.write(writeBrokerConfig(flags, (line) => void process.stderr.write(`${line}\n`)));
@@ -146,102 +146,102 @@ export function brokerConfigCommand(): Command {
 }
 
 /**
- * Writes the files.
+ * Writes the broker configuration and the users' secrets.
  *
- * @param warn Hears what is kept of the last run, and who may do more than before.
+ * @param warn Receives warnings: what is kept from the last run, and whose permissions have grown.
  * @returns The text to print.
  * @throws {CommandError} A flag is invalid, or a file can't be used.
  */
 export function writeBrokerConfig(flags: Flags, warn: (line: string) => void): string {
   const cluster = clusterNameOf(flags.cluster);
-  const out = resolve(flags.out);
-  const folder = join(out, "credentials");
+  const outDir = resolve(flags.out);
+  const folder = join(outDir, "credentials");
   const planned = plannedLogins(flags);
   const accounts = importingAccounts(flags);
-  const operator = operatorOf(flags, out);
+  const operator = chooseOperator(flags, outDir);
   const applications = planned.filter(isApplication);
-  const before = writtenRights(out, flags.account);
-  const kept = flags.events === undefined ? keptPrefixes(before, folder, applications) : undefined;
+  const oldRights = writtenRights(outDir, flags.account);
+  const previousPrefixes = flags.events === undefined ? prefixesOfLastRun(oldRights, folder, applications) : undefined;
   const names = [...applications.map(givenName), ...accounts.map(({ name }) => name)];
-  const heardBy = kept ?? heardPrefixes(flags.events === "all" ? undefined : flags.events, names);
-  const hears = (name: string): Uint8Array[] | undefined => heardBy(name)?.map(eventPrefixBytes);
-  // Without the last run's files, only the directory shows that users may have secrets elsewhere. `nsc` keeps its users' keys.
+  const eventPrefixesOf = previousPrefixes ?? parseEventsFlag(flags.events === "all" ? undefined : flags.events, names);
+  const eventPrefixBytesOf = (name: string): Uint8Array[] | undefined => eventPrefixesOf(name)?.map(eventPrefixBytes);
+  // If the last run's files are missing, an existing credentials directory is the only sign that users may have secrets elsewhere. `nsc` keeps its users' keys itself.
   const mayHaveSecret = (name: string): boolean =>
-    operator?.kind !== "nsc" && (before?.has(name) ?? existsSync(folder));
-  const secretOf = (name: string): string =>
+    operator?.kind !== "nsc" && (oldRights?.has(name) ?? existsSync(folder));
+  const secretPath = (name: string): string =>
     operator === undefined ? secretPathOf(folder, name) : join(folder, `${name}.creds`);
-  const moved = planned
+  const usersWithMissingSecret = planned
     .map(({ name }) => name)
-    .filter((name) => mayHaveSecret(name) && !existsSync(secretOf(name)));
+    .filter((name) => mayHaveSecret(name) && !existsSync(secretPath(name)));
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const users = planned.map((login): User => ({
     ...login,
     ...(operator === undefined ? keptOrNewSecret(folder, login.name) : plannedCreds(folder, login.name)),
-    ...(isApplication(login) && { hears: hears(givenName(login)) }),
+    ...(isApplication(login) && { hears: eventPrefixBytesOf(givenName(login)) }),
   }));
   const tokens = [...users.map(({ inbox }) => inbox), ...accounts.flatMap((account) => account.logins)];
-  const shared = tokens.find((token, at) => tokens.indexOf(token) < at);
-  if (shared !== undefined)
-    throw usageError(`The user ${shared} is given twice. Each needs an inbox of its own.`);
-  for (const login of applications) noteHeardPrefixes(folder, login.name, heardBy(givenName(login)));
+  const duplicate = tokens.find((token, index) => tokens.indexOf(token) < index);
+  if (duplicate !== undefined)
+    throw usageError(`The user ${duplicate} is given twice. Each needs an inbox of its own.`);
+  for (const login of applications) noteHeardPrefixes(folder, login.name, eventPrefixesOf(givenName(login)));
   const access: Access = {
     cluster,
     users,
-    accounts: accounts.map((account) => ({ ...account, hears: hears(account.name) })),
-    anonymousHears: hears(""),
+    accounts: accounts.map((account) => ({ ...account, hears: eventPrefixBytesOf(account.name) })),
+    anonymousHears: eventPrefixBytesOf(""),
   };
   const files =
-    operator === undefined ? configurationFiles(access, flags) : operatorFiles(access, operator, out, warn);
+    operator === undefined ? configurationFiles(access, flags) : operatorFiles(access, operator, outDir, warn);
   for (const { name, text, isSecret } of files) {
-    const path = join(out, name);
+    const path = join(outDir, name);
     if (isSecret === true) rmSync(path, { force: true }); // an existing file would keep its mode
     writeFileSync(path, text, isSecret === true ? { mode: 0o600 } : {});
   }
-  if (kept !== undefined)
+  if (previousPrefixes !== undefined)
     warn("Kept --events of the last run. --events all lets everybody hear all changes.");
-  const after = writtenRights(out, flags.account)!;
-  const changed = before === undefined ? [] : replacedSecrets(before, after).map(({ who }) => who);
-  for (const who of new Set([...moved, ...changed]))
+  const newRights = writtenRights(outDir, flags.account)!;
+  const changed = oldRights === undefined ? [] : replacedSecrets(oldRights, newRights).map(({ who: principal }) => principal);
+  for (const user of new Set([...usersWithMissingSecret, ...changed]))
     warn(
-      `New secret for ${who}. Copy ${secretOf(who)} to its process before you reload the brokers, because the old one stops working then.`,
+      `New secret for ${user}. Copy ${secretPath(user)} to its process before you reload the brokers, because the old one stops working then.`,
     );
-  if (before !== undefined) {
-    for (const line of widenings(before, after)) warn(line);
-    for (const who of operator?.kind === "nsc" ? narrowedUsers(before, after) : [])
+  if (oldRights !== undefined) {
+    for (const line of widenings(oldRights, newRights)) warn(line);
+    for (const user of operator?.kind === "nsc" ? narrowedUsers(oldRights, newRights) : [])
       warn(
-        `The old JWT of ${who} keeps its permissions. Before you run nsc-users.sh, revoke it: nsc delete user --account ${flags.account} --name ${cluster}-${who} --revoke && nsc push --account ${flags.account}`,
+        `The old JWT of ${user} keeps its permissions. Before you run nsc-users.sh, revoke it: nsc delete user --account ${flags.account} --name ${cluster}-${user} --revoke && nsc push --account ${flags.account}`,
       );
-    for (const who of removals(before, after)) {
-      warn(`No longer admitted: ${who}.`);
-      // With a removed account's old imports, a broker refuses the reload, and everybody keeps their access.
-      const imports = join(out, `${who}.conf`);
-      if (who.startsWith("account-") && existsSync(imports)) writeFileSync(imports, streamsText(who, []));
+    for (const principal of removals(oldRights, newRights)) {
+      warn(`No longer admitted: ${principal}.`);
+      // If a removed account's file still had its imports, a broker would refuse the reload, and everybody would keep their access.
+      const imports = join(outDir, `${principal}.conf`);
+      if (principal.startsWith("account-") && existsSync(imports)) writeFileSync(imports, streamsText(principal, []));
     }
   }
   const userNames = planned.map(({ name }) => name);
-  for (const path of listApplications(folder, userNames, [...(before?.keys() ?? [])], flags.admitsAdmins))
+  for (const path of listApplications(folder, userNames, [...(oldRights?.keys() ?? [])], flags.admitsAdmins))
     warn(`${path} is now listed as removed. Copy all of credentials/ to each member with --nats-clients.`);
-  const inbox = (token: string): string =>
+  const inboxHint = (token: string): string =>
     `other NATS clients need the inbox prefix ${new Subjects(cluster).inbox(token)}`;
   return [
-    ...files.map(({ name, use }) => `${join(out, name)}: ${use}`),
+    ...files.map(({ name, use }) => `${join(outDir, name)}: ${use}`),
     ...users.map(
       (login) =>
-        `${login.secret}: --broker-credentials of ${login.name}${isApplication(login) ? `; ${inbox(login.inbox)}` : ""}`,
+        `${login.secret}: --broker-credentials of ${login.name}${isApplication(login) ? `; ${inboxHint(login.inbox)}` : ""}`,
     ),
     ...accounts.flatMap(({ name, logins }) =>
-      logins.map((token) => `${token} of ${name} keeps its secret; ${inbox(token)}`),
+      logins.map((token) => `${token} of ${name} keeps its secret; ${inboxHint(token)}`),
     ),
     "",
   ].join("\n");
 }
 
-/** An own operator also counts without its flag. Otherwise a later run would seem to remove a user, and leave its JWT valid. */
-function operatorOf(
+/** Returns the NATS operator, or `undefined` outside operator mode. An operator that an earlier run created is used even without `--own-operator`. Otherwise a later run would seem to remove a user, but leave its JWT valid. */
+function chooseOperator(
   { operatorMode, ownOperator, account, importers }: Flags,
-  out: string,
+  outDir: string,
 ): Operator | undefined {
-  const isOwn = ownOperator === true || hasOwnOperator(out);
+  const isOwn = ownOperator === true || hasOwnOperator(outDir);
   if (!isOwn && operatorMode !== true) return undefined;
   if (account === undefined) throw usageError("Operator mode needs --account, the account of the cluster.");
   if (isOwn && importers !== undefined)
@@ -256,7 +256,7 @@ function configurationFiles(
   { cluster, users, accounts, anonymousHears }: Access,
   flags: Flags,
 ): WrittenFile[] {
-  const logins = users.map((user): BrokerLogin => ({ ...user, ...identityOf(user.secret) }));
+  const logins = users.map((user): BrokerLogin => ({ ...user, ...readOrCreateIdentity(user.secret) }));
   const files =
     flags.account === undefined
       ? [
@@ -276,15 +276,15 @@ function configurationFiles(
   return files.map((file) => ({ ...file, isSecret: hasPasswords && file.name === "permissions.conf" }));
 }
 
-/** The users' file comes last, because the next run compares its permissions with those in the newest file. */
+/** Returns the files for brokers in operator mode. The users' file comes last, because the next run compares its permissions with those in the newest file. */
 function operatorFiles(
   { cluster, users, accounts }: Access,
   { kind, account }: Operator,
-  out: string,
+  outDir: string,
   warn: (line: string) => void,
 ): WrittenFile[] {
   const permissions = jwtUsers(cluster, users);
-  if (kind === "own") return [signUsers(out, account, permissions, warn), usersFile(permissions)];
+  if (kind === "own") return [signUsers(outDir, account, permissions, warn), usersFile(permissions)];
   const servers = users.filter(servesApplications).map(({ inbox }) => inbox);
   return [
     nscScript(cluster, account, permissions),
@@ -295,17 +295,17 @@ function operatorFiles(
 
 function keptOrNewSecret(folder: string, name: string): Pick<User, "secret" | "inbox"> {
   const secret = secretPathOf(folder, name);
-  return { secret, inbox: inboxTokenOf(identityOf(secret)) };
+  return { secret, inbox: inboxTokenOf(readOrCreateIdentity(secret)) };
 }
 
-/** A new user has no key yet, so its inbox has its name. An existing user keeps its inbox, on which a process may be listening. */
+/** Returns the `.creds` path and inbox token of a user. A new user has no key yet, so its inbox is named after the user. An existing user keeps its inbox, on which a process may be listening. */
 function plannedCreds(folder: string, name: string): Pick<User, "secret" | "inbox"> {
   const secret = join(folder, `${name}.creds`);
-  return { secret, inbox: existsSync(secret) ? inboxTokenOf(identityOf(secret)) : name.replaceAll(".", "_") };
+  return { secret, inbox: existsSync(secret) ? inboxTokenOf(readOrCreateIdentity(secret)) : name.replaceAll(".", "_") };
 }
 
-/** Writes a new secret if there is none. */
-function identityOf(path: string): BrokerIdentity {
+/** Returns the identity in a secret file. Writes a new secret if the file doesn't exist. */
+function readOrCreateIdentity(path: string): BrokerIdentity {
   try {
     return existsSync(path) ? identityIn(path) : { publicKey: writeNewCredentials(path) };
   } catch (cause) {
@@ -318,36 +318,40 @@ function isApplication({ roles }: PlannedLogin): boolean {
   return roles.every((role) => role === "client" || role === "admin");
 }
 
-/** The name without its kind. */
+/** Returns a user's name as it was given in the flag: `app` for `client-app`. */
 function givenName({ name }: PlannedLogin): string {
   return name.slice(name.indexOf("-") + 1);
 }
 
-/** Returns the prefixes that the last run let a name hear, and none for a new name. `undefined`: that run had no `--events`. */
-function keptPrefixes(
+/** Returns a function that gives the event prefixes which the last run allowed to a name, and none for a new name. Returns `undefined` if that run had no `--events`. */
+function prefixesOfLastRun(
   before: Rights | undefined,
   folder: string,
   applications: readonly PlannedLogin[],
 ): ((name: string) => string[] | undefined) | undefined {
-  const heard = heardIn(before);
-  // The notes stay with the secrets, also if permissions.conf was moved to the brokers.
+  const prefixesByName = heardIn(before);
+  // The prefixes are also recorded beside the secrets, so they are found even if permissions.conf was moved to the brokers.
   for (const login of applications) {
-    const noted = notedPrefixes(folder, login.name);
-    if (noted !== undefined) heard.set(givenName(login), noted);
+    const recorded = notedPrefixes(folder, login.name);
+    if (recorded !== undefined) prefixesByName.set(givenName(login), recorded);
   }
-  if ([...heard.values()].every((prefixes) => prefixes === undefined)) return undefined;
-  return (name) => (heard.has(name) ? heard.get(name) : []);
+  if ([...prefixesByName.values()].every((prefixes) => prefixes === undefined)) return undefined;
+  return (name) => (prefixesByName.has(name) ? prefixesByName.get(name) : []);
 }
 
-/** @returns The prefixes that a name may hear. None lies below another, because an account would get such a change twice. */
-function heardPrefixes(
+/**
+ * Parses `--events`.
+ *
+ * @returns A function that gives the key prefixes whose events a name may receive. No prefix lies below another, because an account would get such an event twice.
+ */
+function parseEventsFlag(
   list: string | undefined,
   names: readonly string[],
 ): (name: string) => string[] | undefined {
-  const pairs = list?.split(",").map((given) => {
-    const [, name = "", prefix = ""] = /^([^=]*)=(.*)$/s.exec(given) ?? [];
+  const pairs = list?.split(",").map((entry) => {
+    const [, name = "", prefix = ""] = /^([^=]*)=(.*)$/s.exec(entry) ?? [];
     if (!isEventPrefix(prefix))
-      throw usageError(`--events "${given}" is not NAME=PREFIX with ${EVENT_PREFIX_FORM}.`);
+      throw usageError(`--events "${entry}" is not NAME=PREFIX with ${EVENT_PREFIX_FORM}.`);
     if (!names.includes(name))
       throw usageError(`--events: ${name} is none of --clients and --admins, and no account of --importers.`);
     return { name, prefix, bytes: eventPrefixBytes(prefix) };
@@ -355,11 +359,11 @@ function heardPrefixes(
   return (name) =>
     pairs
       ?.filter((pair) => pair.name === name)
-      .sort((one, other) => one.bytes.length - other.bytes.length)
+      .sort((a, b) => a.bytes.length - b.bytes.length)
       .filter(
-        ({ bytes }, at, all) =>
+        ({ bytes }, index, all) =>
           !isBelowAny(
-            all.slice(0, at).map((shorter) => shorter.bytes),
+            all.slice(0, index).map((shorter) => shorter.bytes),
             bytes,
           ),
       )
@@ -374,17 +378,21 @@ export function permissionsFileText(users: Parameters<typeof brokerUsersText>[0]
   );
 }
 
-/** Returns the users that the flags name. @throws {CommandError} A name is invalid or given twice. */
+/**
+ * Returns the users that the flags name.
+ *
+ * @throws {CommandError} A name is invalid or given twice.
+ */
 export function plannedLogins(flags: Partial<Flags>): PlannedLogin[] {
   const planned = KINDS.flatMap(({ flag, roles, hasMember }) => {
     const list = flags[flag];
     if (list === undefined) return [];
-    return list.split(",").map((given) => {
+    return list.split(",").map((entry) => {
       const [, name = "", id = hasMember === true ? "*" : ""] =
-        /^([A-Za-z0-9_.-]{1,64})(?:=([0-9a-fA-F]{1,16}|\*))?$/.exec(given) ?? [];
+        /^([A-Za-z0-9_.-]{1,64})(?:=([0-9a-fA-F]{1,16}|\*))?$/.exec(entry) ?? [];
       if (name === "" || (id !== "") !== (hasMember === true))
         throw usageError(
-          `--${flag} "${given}" is not ${hasMember === true ? "a name, or NAME=ID with a hexadecimal id" : "a name"}.`,
+          `--${flag} "${entry}" is not ${hasMember === true ? "a name, or NAME=ID with a hexadecimal id" : "a name"}.`,
         );
       // The kind is part of the name, because a node and a gateway may both be called n1.
       const login = { name: `${flag.slice(0, -1)}-${name}`, roles };
@@ -393,8 +401,8 @@ export function plannedLogins(flags: Partial<Flags>): PlannedLogin[] {
   });
   if (planned.length === 0)
     throw usageError("No users are named. Give --nodes, --gateways, --fanouts and so on.");
-  const doubled = planned.find(({ name }, at) => planned.findIndex((other) => other.name === name) < at);
-  if (doubled !== undefined) throw usageError(`${doubled.name} is named twice.`);
+  const duplicate = planned.find(({ name }, index) => planned.findIndex((other) => other.name === name) < index);
+  if (duplicate !== undefined) throw usageError(`${duplicate.name} is named twice.`);
   return planned;
 }
 

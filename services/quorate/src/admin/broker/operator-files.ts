@@ -12,10 +12,10 @@ export const USERS_FILE = "jwt-permissions.json";
 
 /** The default of nats-server's `max_control_line`. */
 const CONTROL_LINE_BYTES = 4096;
-/** What a login has besides the permissions: the other claims, two signatures and the client's settings. */
+/** The size of a login apart from the permissions: the other claims, two signatures and the client's settings. */
 const LOGIN_OVERHEAD_BYTES = 1536;
 
-/** No user gets a response permission. It would expire, and the permissions for the inboxes already cover every response. */
+/** Returns the permissions for each user's JWT. No user gets a response permission. It would expire, and the permissions for the inboxes already cover every response. */
 export function jwtUsers(
   cluster: ClusterName,
   users: readonly (PlannedLogin & { readonly inbox: string })[],

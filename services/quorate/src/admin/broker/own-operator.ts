@@ -18,14 +18,14 @@ interface UserClaims {
   readonly nats?: { readonly issuer_account?: string };
 }
 
-const KEYS = "operator-keys";
+const KEYS_DIRECTORY = "operator-keys";
 const JWT_VERSION = 2;
-/** A missing limit would mean zero. */
+/** The JWT limits that mean "unlimited". A missing limit would mean zero. */
 const UNLIMITED = { subs: -1, data: -1, payload: -1 };
 const ACCOUNT_LIMITS = { ...UNLIMITED, imports: -1, exports: -1, conn: -1, leaf: -1, wildcards: true };
 
-export function hasOwnOperator(out: string): boolean {
-  return existsSync(join(out, KEYS));
+export function hasOwnOperator(outDir: string): boolean {
+  return existsSync(join(outDir, KEYS_DIRECTORY));
 }
 
 /**
@@ -35,16 +35,16 @@ export function hasOwnOperator(out: string): boolean {
  * @throws {CommandError} A key is invalid, or another account has signed a `.creds` file.
  */
 export function signUsers(
-  out: string,
+  outDir: string,
   accountName: string,
   users: JwtUsers,
   warn: (line: string) => void,
 ): WrittenFile {
-  const pathOf = (name: string): string => join(out, "credentials", `${name}.creds`);
-  const keyPathOf = (name: string): string => join(out, KEYS, `${name}.nkey`);
-  const earlierAccount = seedIn(keyPathOf("account"));
-  const earlier = new Map(
-    Object.keys(users).map((name) => [name, ownClaimsIn(pathOf(name), earlierAccount)]),
+  const credsPath = (name: string): string => join(outDir, "credentials", `${name}.creds`);
+  const keyPathOf = (name: string): string => join(outDir, KEYS_DIRECTORY, `${name}.nkey`);
+  const earlierAccount = readSeed(keyPathOf("account"));
+  const earlierClaims = new Map(
+    Object.keys(users).map((name) => [name, readOwnClaims(credsPath(name), earlierAccount)]),
   );
   const operator = keepOrWriteSeed(keyPathOf("operator"), "Operator");
   const account = publicKeyOfSeed(keepOrWriteSeed(keyPathOf("account"), "Account"));
@@ -59,14 +59,14 @@ export function signUsers(
       ...permissions,
       ...UNLIMITED,
     };
-    const claims = earlier.get(name);
+    const claims = earlierClaims.get(name);
     if (claims !== undefined && isDeepStrictEqual(claims.nats, nats)) return claims.iss;
     const signer = newNkeySeed("Account");
     const seed = newNkeySeed("User");
     const jwt = signNatsJwt(signer, { name, sub: publicKeyOfSeed(seed), iat, nats });
-    replaceFile(pathOf(name), credsBlock("NATS USER JWT", jwt) + credsBlock("USER NKEY SEED", seed));
+    replaceFile(credsPath(name), credsBlock("NATS USER JWT", jwt) + credsBlock("USER NKEY SEED", seed));
     if (claims !== undefined)
-      warn(`New JWT for ${name}. Copy ${pathOf(name)} to its process before you reload the brokers.`);
+      warn(`New JWT for ${name}. Copy ${credsPath(name)} to its process before you reload the brokers.`);
     return publicKeyOfSeed(signer);
   });
 
@@ -74,7 +74,7 @@ export function signUsers(
     const nats = { type: "account", version: JWT_VERSION, limits: ACCOUNT_LIMITS, signing_keys: signingKeys };
     return `${sub}: "${signNatsJwt(operator, { name, sub, iat, nats })}"`;
   };
-  // This JWT has no time, because a broker refuses a reload in which the operator has changed.
+  // This JWT has no timestamp, so that it is the same in every run. A broker refuses a reload in which the operator has changed.
   const operatorJwt = signNatsJwt(operator, {
     name: "quorate",
     sub: publicKeyOfSeed(operator),
@@ -95,22 +95,22 @@ max_control_line: ${controlLineBytes(users)}
 # The default of 2 s is too short when all processes of a machine start at once.
 authorization { timeout: 10 }
 `,
-    use: `include it in the configuration of every broker, and reload them after a change. Keep ${join(out, KEYS)} secret`,
+    use: `include it in the configuration of every broker, and reload them after a change. Keep ${join(outDir, KEYS_DIRECTORY)} secret`,
   };
 }
 
-/** Refuses the file of another account, because replacing it would destroy its secret. */
-function ownClaimsIn(path: string, accountSeed: string | undefined): UserClaims | undefined {
+/** Reads the claims of an existing `.creds` file. Refuses a file that another account has signed, because replacing it would destroy its secret. */
+function readOwnClaims(path: string, accountSeed: string | undefined): UserClaims | undefined {
   if (!existsSync(path)) return undefined;
-  const claims = claimsOf(readSmallFile(path).toString());
+  const claims = parseClaims(readSmallFile(path).toString());
   if (accountSeed !== undefined && claims?.nats?.issuer_account === publicKeyOfSeed(accountSeed))
     return claims;
   throw usageError(
-    `${path} was not signed with the keys in ${KEYS}/. Move it away, or use --operator-mode for an operator of nsc.`,
+    `${path} was not signed with the keys in ${KEYS_DIRECTORY}/. Move it away, or use --operator-mode for an operator of nsc.`,
   );
 }
 
-function claimsOf(creds: string): UserClaims | undefined {
+function parseClaims(creds: string): UserClaims | undefined {
   const [, payload = ""] = /^[\w-]+\.([\w-]+)\./m.exec(creds) ?? [];
   try {
     return JSON.parse(Buffer.from(payload, "base64url").toString()) as UserClaims;
@@ -119,7 +119,7 @@ function claimsOf(creds: string): UserClaims | undefined {
   }
 }
 
-function seedIn(path: string): string | undefined {
+function readSeed(path: string): string | undefined {
   if (!existsSync(path)) return undefined;
   const seed = readSmallFile(path).toString().trim();
   try {
@@ -131,8 +131,8 @@ function seedIn(path: string): string | undefined {
 }
 
 function keepOrWriteSeed(path: string, kind: NkeyKind): string {
-  const kept = seedIn(path);
-  if (kept !== undefined) return kept;
+  const existing = readSeed(path);
+  if (existing !== undefined) return existing;
   const seed = newNkeySeed(kind);
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   replaceFile(path, `${seed}\n`);

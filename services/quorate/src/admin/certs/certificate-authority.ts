@@ -12,13 +12,10 @@ import { CommandError } from "../../terminal/command-error";
 
 const DAY_MS = 86_400_000;
 const PEM = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----\n/g;
-/** Everybody may read certificates. */
-const PUBLIC = 0o644;
+/** The file mode of certificates, which everybody may read. */
+const WORLD_READABLE = 0o644;
 
-/**
- * A CA in two files, `PATH.crt` and `PATH.key`. While it is being replaced, the certificate of the old one follows in `PATH.crt`, so
- * that both are trusted.
- */
+/** A CA in two files, `PATH.crt` and `PATH.key`. During a CA rotation, `PATH.crt` also contains the old CA's certificate, so that both are trusted. */
 export class CertificateAuthority {
   constructor(
     private readonly path: string,
@@ -34,12 +31,16 @@ export class CertificateAuthority {
     return readSmallFile(`${this.path}.crt`).toString();
   }
 
-  /** Whether an old CA is still trusted. */
+  /** True during a CA rotation, while the old CA is still trusted. */
   get isChanging(): boolean {
-    return this.#all().length > 1;
+    return this.#certificates().length > 1;
   }
 
-  /** @throws {CommandError} An earlier change of the CA isn't finished. */
+  /**
+   * Creates a new CA. If there is one already, this starts a rotation.
+   *
+   * @throws {CommandError} An earlier rotation isn't finished.
+   */
   begin(days: number): void {
     if (this.exists && this.isChanging)
       throw new CommandError(
@@ -49,49 +50,49 @@ export class CertificateAuthority {
     mkdirSync(dirname(this.path), { recursive: true, mode: 0o700 });
     const now = new Date();
     const { cert, key } = issueCertificate({
-      // Each CA has a name of its own. Otherwise clients would look for the signature of one CA with the key of another.
+      // Each CA gets a unique name. Otherwise clients would check the signature of one CA with the key of another.
       commonName: `${this.commonName} ${now.toISOString()}`,
       hosts: [],
       uses: "authority",
       validUntil: now.getTime() + days * DAY_MS,
     });
-    // In this order, the key always has its certificate.
-    replaceFile(`${this.path}.crt`, `${cert}${old}`, PUBLIC);
+    // The certificate is written first, so that the key on disk always has a matching certificate, even after a crash.
+    replaceFile(`${this.path}.crt`, `${cert}${old}`, WORLD_READABLE);
     replaceFile(`${this.path}.key`, key);
   }
 
   /** Trusts only the new CA from now on. */
   finish(): void {
-    replaceFile(`${this.path}.crt`, this.#pair().cert, PUBLIC);
+    replaceFile(`${this.path}.crt`, this.#currentPair().cert, WORLD_READABLE);
   }
 
   /** Returns whether the newest CA has signed this certificate. */
   hasSigned(cert: string): boolean {
     const certificate = new X509Certificate(cert);
-    const own = new X509Certificate(this.#pair().cert);
+    const own = new X509Certificate(this.#currentPair().cert);
     return certificate.checkIssued(own) && certificate.verify(own.publicKey);
   }
 
   issue(request: Omit<CertificateRequest, "validUntil">, days: number): CertificatePair {
-    return issueCertificate({ ...request, validUntil: Date.now() + days * DAY_MS }, this.#pair());
+    return issueCertificate({ ...request, validUntil: Date.now() + days * DAY_MS }, this.#currentPair());
   }
 
-  /** Makes a list of revoked certificates. It has no successor in time, so it is valid as long as the CA. */
+  /** Returns a certificate revocation list (CRL). No periodic update follows it, so it is valid as long as the CA. */
   revoke(serials: readonly string[]): string {
-    const pair = this.#pair();
+    const pair = this.#currentPair();
     return issueRevocations(
       { serials, nextUpdate: new X509Certificate(pair.cert).validToDate.getTime() },
       pair,
     );
   }
 
-  #all(): readonly string[] {
+  #certificates(): readonly string[] {
     return this.trusted.match(PEM) ?? [];
   }
 
-  #pair(): CertificatePair {
+  #currentPair(): CertificatePair {
     const key = readSmallFile(`${this.path}.key`).toString();
-    const cert = this.#all().find((each) => new X509Certificate(each).checkPrivateKey(createPrivateKey(key)));
+    const cert = this.#certificates().find((pem) => new X509Certificate(pem).checkPrivateKey(createPrivateKey(key)));
     if (cert === undefined)
       throw new CommandError(`${this.path}.key is not the key of a certificate in ${this.path}.crt.`);
     return { cert, key };

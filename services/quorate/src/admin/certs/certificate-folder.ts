@@ -7,19 +7,19 @@ import { readRevocations, type CertificateRequest } from "@quorate/tls";
 import { CommandError } from "../../terminal/command-error";
 import { CertificateAuthority } from "./certificate-authority";
 
-/** Who has certificates: a member with its hosts, or a client, whose name is that of its user. */
+/** The owner of certificates: a member with its hosts, or a client, whose name is also its user name. */
 export type Owner =
   | { readonly kind: "members"; readonly name: string; readonly hosts: readonly string[] }
   | { readonly kind: "clients"; readonly name: string };
 
 /** Programs on the member's own machine connect to these. */
 const LOCAL_HOSTS = ["localhost", "127.0.0.1", "::1"];
-const PUBLIC = 0o644;
-/** Written last: a directory without it is unfinished. */
-const LAST = "ca.crt";
+const WORLD_READABLE = 0o644;
+/** The file that is written last. An owner's directory without it is incomplete. */
+const LAST_WRITTEN_FILE = "ca.crt";
 
 /** A certificate in the directory of its owner: `NAME.crt` and `NAME.key`. */
-interface Leaf {
+interface LeafCertificate {
   readonly name: "server" | "peer" | "client";
   readonly authority: CertificateAuthority;
   readonly request: Omit<CertificateRequest, "validUntil">;
@@ -54,7 +54,11 @@ export class CertificateFolder {
     return this.#clients.exists && this.#members.exists;
   }
 
-  /** @throws {CommandError} There is no CA yet. */
+  /**
+   * Checks that the CAs exist.
+   *
+   * @throws {CommandError} There is no CA yet.
+   */
   ensureExists(): void {
     if (this.hasAuthorities) return;
     throw new CommandError(
@@ -62,7 +66,11 @@ export class CertificateFolder {
     );
   }
 
-  /** Makes the CAs, unless they exist. @returns Whether they are new. */
+  /**
+   * Creates the CAs, unless they exist.
+   *
+   * @returns Whether any was created.
+   */
   createAuthorities(days: number): boolean {
     const missing = [this.#clients, this.#members].filter(({ exists }) => !exists);
     for (const authority of missing) authority.begin(days);
@@ -75,7 +83,7 @@ export class CertificateFolder {
   }
 
   has(owner: Pick<Owner, "kind" | "name">): boolean {
-    return existsSync(join(this.folderOf(owner), LAST));
+    return existsSync(join(this.folderOf(owner), LAST_WRITTEN_FILE));
   }
 
   /** The hosts that the existing certificate of a member lacks. */
@@ -88,27 +96,31 @@ export class CertificateFolder {
     );
   }
 
-  /** Makes new keys and certificates for an owner, in place of those that it has. */
+  /** Issues new keys and certificates for an owner, and replaces those that it has. */
   issue(owner: Owner, days: number): void {
     const folder = this.folderOf(owner);
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     for (const { name, authority, request } of this.#leavesOf(owner)) {
       const { cert, key } = authority.issue(request, days);
-      if (owner.kind === "clients") this.#noteClient(owner.name, cert);
-      // Members use neither until both match.
+      if (owner.kind === "clients") this.#recordClientSerial(owner.name, cert);
+      // A running member reloads the key and the certificate only once they match.
       replaceFile(join(folder, `${name}.key`), key);
-      replaceFile(join(folder, `${name}.crt`), cert, PUBLIC);
+      replaceFile(join(folder, `${name}.crt`), cert, WORLD_READABLE);
     }
-    this.#share(owner);
+    this.#writeTrustFiles(owner);
   }
 
-  /** Begins to replace both CAs. From now on, all owners trust the old and the new ones. */
+  /** Starts the rotation of both CAs. From now on, all owners trust the old and the new ones. */
   beginNewAuthorities(days: number): void {
     for (const authority of [this.#clients, this.#members]) authority.begin(days);
-    this.#shareWithAll();
+    this.#writeAllTrustFiles();
   }
 
-  /** @throws {CommandError} No CA is being replaced, or somebody still has a certificate of an old one. */
+  /**
+   * Finishes the rotation: only the new CAs are trusted from now on.
+   *
+   * @throws {CommandError} No rotation has begun, or an owner still has a certificate of an old CA.
+   */
   finishNewAuthorities(): void {
     if (!this.#clients.isChanging && !this.#members.isChanging)
       throw new CommandError("No CA is being replaced. Begin with quorate certs renew-ca.");
@@ -119,10 +131,10 @@ export class CertificateFolder {
         throw new CommandError(`${path} is signed by the old CA. Replace it first: quorate certs renew.`);
       }
     for (const authority of [this.#clients, this.#members]) authority.finish();
-    this.#shareWithAll();
+    this.#writeAllTrustFiles();
   }
 
-  /** Revokes all certificates that a client has ever got here. Its directory goes, so that it isn't renewed with the others. */
+  /** Revokes all certificates that were ever issued to a client. Its directory is removed, so that it isn't renewed with the others. */
   revoke(client: string): void {
     const issued = readSmallFile(this.#issuedPath)
       .toString()
@@ -132,7 +144,7 @@ export class CertificateFolder {
     const revoked = readRevocations(readSmallFile(this.#revokedPath)).serials;
     this.#writeRevoked([...new Set([...revoked, ...issued])]);
     rmSync(this.folderOf({ kind: "clients", name: client }), { recursive: true });
-    this.#shareWithAll();
+    this.#writeAllTrustFiles();
   }
 
   #namesOf(kind: Owner["kind"]): string[] {
@@ -147,7 +159,7 @@ export class CertificateFolder {
     return new X509Certificate(readSmallFile(join(this.path, "members", member, "peer.crt")));
   }
 
-  #leavesOf(owner: Owner): readonly Leaf[] {
+  #leavesOf(owner: Owner): readonly LeafCertificate[] {
     const commonName = owner.name;
     if (owner.kind === "clients")
       return [
@@ -165,17 +177,17 @@ export class CertificateFolder {
   }
 
   /** Gives an owner the CAs to trust and, for a member, the list of revoked certificates. */
-  #share(owner: Owner): void {
+  #writeTrustFiles(owner: Owner): void {
     const folder = this.folderOf(owner);
     if (owner.kind === "members") {
-      replaceFile(join(folder, "peer-ca.crt"), this.#members.trusted, PUBLIC);
-      replaceFile(join(folder, "revoked.crl"), readSmallFile(this.#revokedPath).toString(), PUBLIC);
+      replaceFile(join(folder, "peer-ca.crt"), this.#members.trusted, WORLD_READABLE);
+      replaceFile(join(folder, "revoked.crl"), readSmallFile(this.#revokedPath).toString(), WORLD_READABLE);
     }
-    replaceFile(join(folder, LAST), this.#clients.trusted, PUBLIC);
+    replaceFile(join(folder, LAST_WRITTEN_FILE), this.#clients.trusted, WORLD_READABLE);
   }
 
-  #shareWithAll(): void {
-    for (const owner of this.owners) this.#share(owner);
+  #writeAllTrustFiles(): void {
+    for (const owner of this.owners) this.#writeTrustFiles(owner);
   }
 
   get #issuedPath(): string {
@@ -186,12 +198,12 @@ export class CertificateFolder {
     return join(this.path, "authorities", "revoked.crl");
   }
 
-  #noteClient(name: string, cert: string): void {
+  #recordClientSerial(name: string, cert: string): void {
     appendFileSync(this.#issuedPath, `${new X509Certificate(cert).serialNumber} ${name}\n`, { mode: 0o600 });
   }
 
   #writeRevoked(serials: readonly string[]): void {
-    replaceFile(this.#revokedPath, this.#clients.revoke(serials), PUBLIC);
+    replaceFile(this.#revokedPath, this.#clients.revoke(serials), WORLD_READABLE);
   }
 }
 

@@ -23,7 +23,7 @@ export const AUTHORITY_DAYS = "3650";
 const DAYS_ALLOWED = { min: 1, max: 36_500 };
 const NAME = /^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,63}$/;
 const HOST = /^(?:\*\.)?[A-Za-z0-9_]([A-Za-z0-9_.-]{0,251}[A-Za-z0-9])?$/;
-const AFTER_INIT = "If quorate init made the cluster, run it again, and then each machine's install.sh.";
+const INIT_CLUSTER_HINT = "If quorate init made the cluster, run it again, and then each machine's install.sh.";
 const PURPOSE =
   "For development and small clusters: the keys of the CAs are in DIR/authorities, without a password. Keep them off the members.";
 
@@ -39,12 +39,12 @@ export function certsCommand(): Command {
 }
 
 function createCommand(): Command {
-  return withFolder(new Command("create"))
+  return withDirOption(new Command("create"))
     .description("make certificates, and the CAs that sign them; existing ones are kept")
     .option(
       "--member <name=hosts>",
       "a member with its host names and addresses: NAME=HOST,HOST; repeat it for each member",
-      (given: string, others: readonly string[]) => [...others, given],
+      (value: string, others: readonly string[]) => [...others, value],
       [],
     )
     .option("--clients <names>", "clients: NAME,NAME. A name is also that of the user in etcd", repeatedList)
@@ -58,42 +58,42 @@ function createCommand(): Command {
       for (const owner of owners) checkHosts(owner, folder);
       if (folder.createAuthorities(caDays)) print(`${flags.dir}/authorities: new CAs. ${PURPOSE}`);
       for (const owner of owners) {
-        const isKept = folder.has(owner);
-        if (!isKept) folder.issue(owner, days);
-        print(`\n# ${folder.folderOf(owner)}: ${isKept ? "kept; quorate certs renew replaces it" : "new"}`);
+        const alreadyExists = folder.has(owner);
+        if (!alreadyExists) folder.issue(owner, days);
+        print(`\n# ${folder.folderOf(owner)}: ${alreadyExists ? "kept; quorate certs renew replaces it" : "new"}`);
         print(optionsText(owner, folder.folderOf(owner)).trimEnd());
       }
     });
 }
 
 function renewCommand(): Command {
-  return withFolder(new Command("renew"))
+  return withDirOption(new Command("renew"))
     .description("replace the certificates and keys of members and clients, by new ones for the same hosts")
     .argument("[names...]", "names of members and clients; default: all")
     .option("--days <days>", "how long the new certificates are valid", DAYS)
     .action((names: readonly string[], flags: FolderFlags & { readonly days: string }) => {
       const days = wholeNumber("--days", flags.days, DAYS_ALLOWED);
-      const folder = existing(flags);
+      const folder = openExistingDirectory(flags);
       for (const name of names) ownerNamed(name, folder.owners);
       for (const owner of folder.owners.filter(({ name }) => names.length === 0 || names.includes(name))) {
         folder.issue(owner, days);
         print(`${folder.folderOf(owner)}: renewed`);
       }
       print(
-        `Copy the directories to their machines. Members use replaced files without a restart. ${AFTER_INIT}`,
+        `Copy the directories to their machines. Members use replaced files without a restart. ${INIT_CLUSTER_HINT}`,
       );
     });
 }
 
 function renewAuthorityCommand(): Command {
-  return withFolder(new Command("renew-ca"))
+  return withDirOption(new Command("renew-ca"))
     .description(
       "replace the CAs in three steps: this command, `quorate certs renew`, and this command with --finish. Copy all directories to their machines after each step",
     )
     .option("--finish", "stop trusting the old CAs")
     .option("--ca-days <days>", "how long the new CAs are valid", AUTHORITY_DAYS)
     .action((flags: FolderFlags & { readonly finish?: boolean; readonly caDays: string }) => {
-      const folder = existing(flags);
+      const folder = openExistingDirectory(flags);
       if (flags.finish === true) {
         folder.finishNewAuthorities();
         return print("Only the new CAs are trusted. Copy the directories to their machines.");
@@ -107,45 +107,53 @@ function renewAuthorityCommand(): Command {
 }
 
 function revokeCommand(): Command {
-  return withFolder(new Command("revoke"))
+  return withDirOption(new Command("revoke"))
     .description("revoke all certificates that clients have got so far, and remove their directories")
     .argument("<clients...>")
     .action((names: readonly string[], flags: FolderFlags) => {
-      const folder = existing(flags);
+      const folder = openExistingDirectory(flags);
       for (const name of names)
         if (ownerNamed(name, folder.owners).every(({ kind }) => kind === "members"))
           throw new CommandError(
             `${name} is a member. To shut out a member, remove it from the cluster and replace the CAs: quorate certs renew-ca.`,
           );
       for (const name of names) folder.revoke(name);
-      print(`Copy revoked.crl to the members. It takes effect without a restart. ${AFTER_INIT}`);
+      print(`Copy revoked.crl to the members. It takes effect without a restart. ${INIT_CLUSTER_HINT}`);
     });
 }
 
-function withFolder(command: Command): Command {
+function withDirOption(command: Command): Command {
   return command.option("--dir <dir>", "directory of the certificates", "certs");
 }
 
-function existing({ dir }: FolderFlags): CertificateFolder {
+function openExistingDirectory({ dir }: FolderFlags): CertificateFolder {
   const folder = new CertificateFolder(dir);
   folder.ensureExists();
   return folder;
 }
 
-/** @throws {CommandError} Nobody has this name. */
+/**
+ * Returns the member and the client that have this name.
+ *
+ * @throws {CommandError} There is neither.
+ */
 function ownerNamed(name: string, owners: readonly Owner[]): readonly Owner[] {
-  const found = owners.filter((owner) => owner.name === name);
-  if (found.length > 0) return found;
+  const matches = owners.filter((owner) => owner.name === name);
+  if (matches.length > 0) return matches;
   throw usageError(`No member and no client is called ${name}.`);
 }
 
-/** @throws {CommandError} A flag is invalid. */
+/**
+ * Returns the members and clients that the flags name.
+ *
+ * @throws {CommandError} A flag is invalid.
+ */
 export function plannedOwners(flags: Pick<CreateFlags, "member" | "clients">): readonly Owner[] {
-  const members = flags.member.map((given) => {
-    const [, name = "", list = ""] = /^([^=]*)=(.*)$/.exec(given) ?? [];
+  const members = flags.member.map((entry) => {
+    const [, name = "", list = ""] = /^([^=]*)=(.*)$/.exec(entry) ?? [];
     const hosts = list.split(",").map((host) => host.replace(/^\[(.*)\]$/, "$1"));
     if (!NAME.test(name) || !hosts.every((host) => isIP(host) > 0 || HOST.test(host)))
-      throw usageError(`--member "${given}" is not NAME=HOST,HOST with host names or IP addresses.`);
+      throw usageError(`--member "${entry}" is not NAME=HOST,HOST with host names or IP addresses.`);
     return { kind: "members" as const, name, hosts };
   });
   const clients = (flags.clients?.split(",") ?? []).map((name) => {
@@ -156,12 +164,16 @@ export function plannedOwners(flags: Pick<CreateFlags, "member" | "clients">): r
   const owners = [...members, ...clients];
   if (owners.length === 0) throw usageError("Nobody is named. Give --member or --clients.");
   const keys = owners.map(({ kind, name }) => `${kind}/${name}`);
-  const doubled = keys.find((key, at) => keys.indexOf(key) < at);
-  if (doubled !== undefined) throw usageError(`${doubled} is named twice.`);
+  const duplicate = keys.find((key, index) => keys.indexOf(key) < index);
+  if (duplicate !== undefined) throw usageError(`${duplicate} is named twice.`);
   return owners;
 }
 
-/** @throws {CommandError} The member has a certificate for other hosts, which is never replaced unasked. */
+/**
+ * Checks that a member's existing certificate covers its hosts.
+ *
+ * @throws {CommandError} The certificate lacks a host. It is never replaced automatically.
+ */
 export function checkHosts(owner: Owner, folder: CertificateFolder): void {
   const missing = folder.missingHosts(owner);
   if (missing.length === 0) return;
@@ -190,14 +202,17 @@ const CLIENT_FILES: readonly (readonly [flag: string, file: string])[] = [
   ["--key", "client.key"],
 ];
 
-/** Returns the command line that uses an owner's certificates. @param folder The owner's directory. */
+/**
+ * Returns the command line that uses an owner's certificates.
+ *
+ * @param folder The owner's directory.
+ */
 function optionsText({ kind, name }: Pick<Owner, "kind" | "name">, folder: string): string {
-  const [command, files] =
-    kind === "members"
-      ? [`quorate member --name ${shellWord(name)}`, MEMBER_FILES]
-      : ["etcdctl", CLIENT_FILES];
+  const isMember = kind === "members";
+  const command = isMember ? `quorate member --name ${shellWord(name)}` : "etcdctl";
+  const files = isMember ? MEMBER_FILES : CLIENT_FILES;
   const options = files.map(([flag, file]) => `${flag} ${shellWord(join(resolve(folder), file))}`);
-  // Without it, the name in a certificate is no user.
-  if (kind === "members") options.push("--client-cert-auth");
+  // Without this flag, the common name of a client certificate isn't used as the user name.
+  if (isMember) options.push("--client-cert-auth");
   return `${[command, ...options].join(" \\\n  ")}\n`;
 }

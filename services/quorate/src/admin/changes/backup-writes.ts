@@ -1,8 +1,7 @@
 /**
- * Reads writes from the backups.
+ * Reads past writes from the backups.
  *
- * The judge of restores chooses the backups that lead to the last wanted revision. They have all writes since the compaction before their
- * full backup. For the revisions before that, the judge is asked again. Where it refuses, there is a gap down to the state that it offers.
+ * The restore planner chooses the chain of backups that leads to the last requested revision. That chain has all writes since the compaction before its full backup. For earlier revisions, the planner is called again. If it refuses a revision, there is a gap back to the nearest earlier state that it offers.
  */
 import { tmpdir } from "node:os";
 import {
@@ -35,70 +34,74 @@ export interface BackupReading {
   /** Writes that were certainly made before this time aren't needed. */
   readonly since: number | undefined;
   readonly client: Pick<QuorateClient, "range" | "inspection">;
-  /** Is told how far the read has come. */
+  /** Called with the revision that the read has reached. */
   readonly reached: (revision: number) => void;
 }
 
-/** The backups that were asked for don't have the whole span. It is read in two parts, the later of which may be a gap. */
-interface Split {
+/** Where to split a span of revisions that one chain of backups doesn't cover. The two parts are read separately. With `gapReason`, the later part is a gap. */
+interface SpanSplit {
   readonly after: number;
   readonly at: number;
   readonly gapReason?: string;
 }
 
-const RESTORED = "The cluster was restored or recovered here, and has given up or skipped revisions";
+const RESTORED_GAP_REASON = "The cluster was restored or recovered here, and has given up or skipped revisions";
 
-/** @throws {CommandError} The backups can't be opened, or are not this cluster's. */
+/**
+ * Yields the writes and gaps of a span of revisions from the backups, oldest first.
+ *
+ * @throws {CommandError} The backups can't be opened, or are not this cluster's.
+ */
 export async function* backupWrites(
   span: RevisionSpan,
-  reading: BackupReading,
+  options: BackupReading,
 ): AsyncGenerator<PastItem, void> {
   const { until } = span;
   if (span.after >= until) return;
-  let split: Split | undefined;
+  let split: SpanSplit | undefined;
   let past: readonly OwnPast[] = [];
   try {
-    const { choice, selection, client } = reading;
-    const wanted = { ...choice, toRevision: `${until}` };
-    await using own = await openOwnBackup(wanted, selection.range, client, (found) => (past = found));
-    split = yield* readChainOf(own, span, reading);
+    const { choice, selection, client } = options;
+    const pointChoice = { ...choice, toRevision: `${until}` };
+    await using own = await openOwnBackup(pointChoice, selection.range, client, (histories) => (past = histories));
+    split = yield* readFromOneChain(own, span, options);
   } catch (error) {
     split = splitOfRefusal(error, span, past);
   }
   if (split === undefined) return;
-  const at = Math.max(split.after, split.at);
-  yield* backupWrites({ after: split.after, until: at }, reading);
-  if (split.gapReason === undefined) yield* backupWrites({ after: at, until }, reading);
-  else yield { kind: "gap", gap: { after: at, until, why: split.gapReason } };
+  const splitRevision = Math.max(split.after, split.at);
+  yield* backupWrites({ after: split.after, until: splitRevision }, options);
+  if (split.gapReason === undefined) yield* backupWrites({ after: splitRevision, until }, options);
+  else yield { kind: "gap", gap: { after: splitRevision, until, why: split.gapReason } };
 }
 
-/** Yields the whole span if one chain of backups has it, and otherwise nothing. */
-async function* readChainOf(
+/** Yields the writes of the span if one chain of backups covers all of it. Otherwise yields nothing, and returns where to split the span. */
+async function* readFromOneChain(
   own: OwnBackup,
   span: RevisionSpan,
-  reading: BackupReading,
-): AsyncGenerator<PastItem, Split | undefined> {
-  const { choice, selection, since } = reading;
+  options: BackupReading,
+): AsyncGenerator<PastItem, SpanSplit | undefined> {
+  const { choice, selection, since } = options;
   const { until } = span;
   const { opened } = own;
-  const timed = since === undefined ? undefined : timelineOf(opened.history.backups).at(since);
-  const after = Math.max(span.after, timed?.revision ?? 0);
+  const sincePoint = since === undefined ? undefined : timelineOf(opened.history.backups).at(since);
+  const after = Math.max(span.after, sincePoint?.revision ?? 0);
   if (after >= until) return undefined;
   const fork = own.past.find(({ history }) => history === opened.history)?.revision ?? Infinity;
-  if (fork < until && choice.history === undefined) return { after, at: fork, gapReason: RESTORED };
-  const chain = startOf(opened.point) < until ? opened.point : earlierChain(opened, until);
+  if (fork < until && choice.history === undefined) return { after, at: fork, gapReason: RESTORED_GAP_REASON };
+  const chain = historyStart(opened.point) < until ? opened.point : earlierChain(opened, until);
   if (chain === undefined)
     return { after, at: until - 1, gapReason: "No backup has the state before this revision" };
-  if (startOf(chain) > after) return { after, at: startOf(chain) };
+  if (historyStart(chain) > after) return { after, at: historyStart(chain) };
   const replayed = await replay(opened, chain);
   await using history = replayed.history;
   own.check(history.lookUp);
-  // Other backups may have taken the place of a corrupt one.
+  // If a backup is corrupt, the replay may have used other backups, which start later.
   const start = Math.max(after, replayed.start);
   if (start > after) yield { kind: "gap", gap: { after, until: start, why: "A backup is corrupt" } };
   const timeline = await exactTimeline(opened, { after, until });
   for (const { reached, events } of history.events(start, (key) => isSelected(key, selection))) {
-    reading.reached(reached);
+    options.reached(reached);
     const writes = events.map(({ event: { kind, main, kv }, previous }): PastWrite => ({
       key: textOf(kv.key),
       keyBytes: kv.key,
@@ -113,14 +116,14 @@ async function* readChainOf(
   return undefined;
 }
 
-/** The revision after which a chain has every write. Its full backup brings the history that wasn't compacted yet. */
-function startOf({ chain }: BackupChain): number {
+/** Returns the revision after which a chain has every write. Its full backup includes the history that wasn't compacted yet. */
+function historyStart({ chain }: BackupChain): number {
   return chain[0]!.compactRevision;
 }
 
-/** A full backup of a compacted revision has its state, but not the write that made it. The backups before it may have that. */
+/** Finds an older chain that leads to a revision. A full backup of a compacted revision has its state, but not the write that produced it. The backups before it may have that write. */
 function earlierChain({ history }: OpenRestorePoint, revision: number): BackupChain | undefined {
-  const others = history.backups.filter((one) => one.kind !== "full" || one.compactRevision < revision);
+  const others = history.backups.filter((backup) => backup.kind !== "full" || backup.compactRevision < revision);
   try {
     return chainTo(others, { revision });
   } catch (error) {
@@ -129,15 +132,15 @@ function earlierChain({ history }: OpenRestorePoint, revision: number): BackupCh
   }
 }
 
-interface Replayed {
+interface ReplayedChain {
   readonly history: ScratchHistory;
-  /** It has the writes after this revision. */
+  /** `history` has the writes after this revision. */
   readonly start: number;
 }
 
-async function replay(opened: OpenRestorePoint, chain: BackupChain): Promise<Replayed> {
+async function replay(opened: OpenRestorePoint, chain: BackupChain): Promise<ReplayedChain> {
   using rows = new RowProgress(chain);
-  const open = async (point: BackupChain): Promise<Replayed> => {
+  const open = async (point: BackupChain): Promise<ReplayedChain> => {
     const backups = readChain(opened.repository, point);
     const request = {
       backups,
@@ -145,12 +148,12 @@ async function replay(opened: OpenRestorePoint, chain: BackupChain): Promise<Rep
       scratchDirectory: tmpdir(),
       progress: rows.progress,
     };
-    return { history: await ScratchHistory.open(request), start: startOf(point) };
+    return { history: await ScratchHistory.open(request), start: historyStart(point) };
   };
   return await (chain === opened.point ? opened.read(({ point }) => open(point)) : open(chain));
 }
 
-/** A listing has only some marks of a large backup. Its manifest has one for each second. */
+/** Returns a timeline with exact times for a span. A listing has only some of a large backup's timestamps, but its manifest has one for each second. */
 async function exactTimeline(
   { history, repository }: OpenRestorePoint,
   span: RevisionSpan,
@@ -159,23 +162,27 @@ async function exactTimeline(
   for (const listed of history.backups) {
     const isNeeded = listed.revision > span.after && listed.sinceRevision < span.until;
     const isMerged = (listed.stream?.pieces ?? 1) > 1 || listed.marks.length > 1;
-    // The agent may have merged it meanwhile. Then the times are only less exact.
+    // The agent may have merged this backup in the meantime. Then the listed, less exact times are used.
     manifests.push(isNeeded && isMerged ? await repository.find(listed).catch(() => listed) : listed);
   }
   return new Timeline(manifests);
 }
 
-/** @throws The error itself, unless it says that the backups lack the span's last revision. */
-function splitOfRefusal(error: unknown, { after, until }: RevisionSpan, past: readonly OwnPast[]): Split {
+/**
+ * Turns the restore planner's refusal of the span's last revision into a split with a gap.
+ *
+ * @throws The error itself, if it has any other cause.
+ */
+function splitOfRefusal(error: unknown, { after, until }: RevisionSpan, past: readonly OwnPast[]): SpanSplit {
   const refusal = error instanceof CommandError ? error.cause : error;
   const needsUser = refusal instanceof HistoryChoiceError || refusal instanceof NoReadableBackupError;
   if (!(refusal instanceof NoSuchBackupError) || needsUser) throw explainedBackupError(error);
   const offered =
     refusal instanceof PointUnavailableError ? refusal.offers.map(({ point }) => point.revision) : [];
   const lastBefore = (revisions: readonly number[]): number =>
-    maxOf([0, ...revisions.filter((one) => one < until)]);
-  // The judge offers only the ends of backups, but the cluster may have been restored to a revision within one.
+    maxOf([0, ...revisions.filter((revision) => revision < until)]);
+  // The planner offers only the last revisions of backups, but the cluster may have been restored to a revision within one.
   const fork = lastBefore(past.map(({ revision }) => revision));
-  const at = Math.max(fork, lastBefore(offered));
-  return { after, at, gapReason: at > 0 && at === fork ? RESTORED : refusal.message };
+  const splitRevision = Math.max(fork, lastBefore(offered));
+  return { after, at: splitRevision, gapReason: splitRevision > 0 && splitRevision === fork ? RESTORED_GAP_REASON : refusal.message };
 }

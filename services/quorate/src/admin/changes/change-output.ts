@@ -11,31 +11,32 @@ import type { UndoAdvice } from "./undo-commands";
 /** A gap, with the time from its first revision to its last one, if that is known. */
 export type TimedGap = Gap & { readonly time: RevisionTime | undefined };
 
+/** What the end of the output needs: the counts, and the suggested undo commands. */
 export interface Ending {
   readonly report: ChangeReport;
   readonly undo: UndoAdvice;
   readonly isSnapshot: boolean;
 }
 
-/** Makes what goes to standard output. */
+/** Formats the items of `quorate changes` for standard output. */
 export interface ChangeOutput {
   change(change: ShownChange): Uint8Array;
   gap(gap: TimedGap): Uint8Array;
-  end(ending: Ending): Uint8Array;
+  end(summary: Ending): Uint8Array;
 }
 
-/** A time that is known less exactly than this many milliseconds says how far off it may be. */
-const EXACT_MS = 3000;
+/** A time that is less certain than this is printed with its margin of error. */
+const EXACT_TIME_MS = 3000;
 
 export class TextOutput implements ChangeOutput {
   #day: string | undefined;
 
   change({ time, revision, subject, action, writer, note, differences }: ShownChange): Uint8Array {
-    const [, day, clock, error] = /^(.*)T(.*)Z(.*)$/.exec(time ? revisionTimeText(time) : "") ?? [];
+    const [, day, clock, margin] = /^(.*)T(.*)Z(.*)$/.exec(time ? revisionTimeText(time) : "") ?? [];
     const heading = day === undefined || day === this.#day ? [] : [`${day} (UTC)`];
     this.#day = day ?? this.#day;
     const columns = [
-      time && `${clock}${time.latest - time.earliest > EXACT_MS ? error : ""}`,
+      time && `${clock}${time.latest - time.earliest > EXACT_TIME_MS ? margin : ""}`,
       revision === undefined ? undefined : `rev ${revision}`,
       subject,
       writer === undefined ? action : `${action} by ${writer}`,
@@ -95,31 +96,35 @@ export const JSON_OUTPUT: ChangeOutput = {
     }),
 };
 
-/** Returns what people should know besides the changes. @param hasEnd True if later changes may exist. */
+/**
+ * Returns the hints that are printed after the changes, such as what was left out.
+ *
+ * @param hasEnd True if `--until` was given, so that later changes may exist.
+ */
 export function closingNotes({ report, undo }: Ending, hasEnd: boolean): string[] {
   const { counts, noise, noiseFields, hasHidden, gaps } = report;
-  const none = gaps === 0 ? "No changes were found." : "No changes were found outside the gaps.";
-  const notes = counts.created + counts.modified + counts.deleted === 0 ? [none] : [];
+  const noChangesText = gaps === 0 ? "No changes were found." : "No changes were found outside the gaps.";
+  const hints = counts.created + counts.modified + counts.deleted === 0 ? [noChangesText] : [];
   const leftOut = [
-    counted(noise.lease, "write", "of leases"),
-    counted(noise.event, "write", "of events"),
-    counted(noise.status, "write", "of only status or managedFields"),
-    counted(noiseFields, "field", "of status or bookkeeping in the changes shown"),
+    countPhrase(noise.lease, "write", "of leases"),
+    countPhrase(noise.event, "write", "of events"),
+    countPhrase(noise.status, "write", "of only status or managedFields"),
+    countPhrase(noiseFields, "field", "of status or bookkeeping in the changes shown"),
   ].flat();
-  if (leftOut.length > 0) notes.push(`Left out: ${leftOut.join(", ")}. --show-noise shows them.`);
-  if (hasHidden) notes.push("The data of Secrets is hidden. --show-secrets shows it.");
+  if (leftOut.length > 0) hints.push(`Left out: ${leftOut.join(", ")}. --show-noise shows them.`);
+  if (hasHidden) hints.push("The data of Secrets is hidden. --show-secrets shows it.");
   if (undo.commands.length === 0)
-    return undo.isWider ? [...notes, "For a command that undoes them, give a namespace or a prefix."] : notes;
-  const undoNotes = [
+    return undo.isWider ? [...hints, "For a command that undoes them, give a namespace or a prefix."] : hints;
+  const undoHints = [
     "The undo shows its plan, and writes only with --yes.",
     ...(undo.isWider ? ["It also puts back the other objects of the namespace."] : []),
     ...(hasEnd ? ["It also undoes the changes after --until."] : []),
     ...(gaps > 0 ? ["It also undoes the changes in later gaps."] : []),
     ...(counts.created > 0 ? ["It doesn't delete what was created."] : []),
   ];
-  return [...notes, undoNotes.join(" ")];
+  return [...hints, undoHints.join(" ")];
 }
 
-function counted(count: number, noun: string, rest: string): string[] {
-  return count === 0 ? [] : [`${count} ${noun}${count === 1 ? "" : "s"} ${rest}`];
+function countPhrase(count: number, noun: string, suffix: string): string[] {
+  return count === 0 ? [] : [`${count} ${noun}${count === 1 ? "" : "s"} ${suffix}`];
 }

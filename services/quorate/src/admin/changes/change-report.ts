@@ -20,25 +20,25 @@ export interface ReportOptions {
   readonly selection: ChangeSelection;
   readonly period: Period;
   readonly compare: Pick<CompareOptions, "showNoise" | "showSecrets" | "spansWrites">;
-  /** Returns the times that the cluster knows. */
+  /** Returns the times at which revisions were written, as far as the cluster knows them. */
   readonly timesOf: (revisions: readonly number[]) => Promise<ReadonlyMap<number, RevisionTime> | undefined>;
 }
 
 export interface UndoableKey {
   readonly key: Uint8Array;
-  /** Of its first change. */
+  /** The revision of the key's first change. */
   readonly revision: number | undefined;
 }
 
-/** Up to so many keys get an undo command of their own. */
+/** Up to this many keys each get an undo command of their own. */
 export const SINGLE_KEYS_MAX = 5;
 
-/** Its memory doesn't grow with the number of writes. */
+/** Filters the writes for `quorate changes`, and counts what is shown and left out. Its memory doesn't grow with the number of writes. */
 export class ChangeReport {
   readonly counts = { created: 0, modified: 0, deleted: 0 };
-  /** Whole changes that were left out. */
+  /** How many changes were left out entirely, by kind of noise. */
   readonly noise: Record<Noise, number> = { lease: 0, event: 0, status: 0 };
-  /** Differences that were left out of shown changes. */
+  /** How many differences were left out of the changes that were shown. */
   noiseFields = 0;
   hasHidden = false;
   gaps = 0;
@@ -52,13 +52,13 @@ export class ChangeReport {
   /** Returns the changes to show. */
   async add(writes: readonly PastWrite[]): Promise<ShownChange[]> {
     const { selection, compare, timesOf } = this.options;
-    const wanted = writes.filter((write) => !this.#countIfNoisyKey(write));
-    const revisions = [...new Set(wanted.flatMap(({ revision }) => revision ?? []))];
+    const candidates = writes.filter((write) => !this.#countIfNoisyKey(write));
+    const revisions = [...new Set(candidates.flatMap(({ revision }) => revision ?? []))];
     const times = revisions.length === 0 ? undefined : await timesOf(revisions);
     const shown: ShownChange[] = [];
-    for (const write of wanted) {
+    for (const write of candidates) {
       const { key, revision } = write;
-      const time = narrower(write.time, times?.get(revision ?? 0));
+      const time = morePrecise(write.time, times?.get(revision ?? 0));
       if (time !== undefined && !this.#mayBeInPeriod(time)) continue;
       const change = describeChange(write, {
         ...compare,
@@ -76,7 +76,7 @@ export class ChangeReport {
     return shown;
   }
 
-  /** Most writes of a cluster end here, without a look at their values or times. */
+  /** Counts a write as noise if its key alone shows that. This filters out most writes of a cluster before their values or times are read. */
   #countIfNoisyKey({ key }: PastWrite): boolean {
     const { selection, compare } = this.options;
     const parsed = compare.showNoise ? undefined : parseRegistryKey(key, selection.kubernetesPrefix);
@@ -96,20 +96,20 @@ export class ChangeReport {
     this.noiseFields += noiseCount;
     this.hasHidden ||= differences.some(({ isHidden }) => isHidden);
     if (action === "created") this.beginsWithCreation ||= this.undoableKeys.size === 0;
-    else if (action === "modified" && this.#staysInUndo(key)) return;
+    else if (action === "modified" && this.#isSkippedByUndo(key)) return;
     else if (this.undoableKeys.size <= SINGLE_KEYS_MAX && !this.undoableKeys.has(key))
       this.undoableKeys.set(key, { key: copyOf(keyBytes), revision });
   }
 
   /** An undo leaves live Jobs, Pods, Leases and Events alone, so no command is offered for their modifications. */
-  #staysInUndo(key: string): boolean {
+  #isSkippedByUndo(key: string): boolean {
     const parsed = parseRegistryKey(key, this.options.selection.kubernetesPrefix);
     return parsed !== undefined && parsed.group === undefined && ALWAYS_MANAGED.includes(parsed.resource);
   }
 }
 
-/** The backups know each second, and the cluster knows old times only roughly. But only the cluster knows the times within a full backup. */
-function narrower(one: RevisionTime | undefined, other: RevisionTime | undefined): RevisionTime | undefined {
-  if (one === undefined || other === undefined) return one ?? other;
-  return one.latest - one.earliest < other.latest - other.earliest ? one : other;
+/** Returns the more precise of two times. The backups know times to the second, and the cluster knows old times only roughly. But only the cluster knows the times within a full backup. */
+function morePrecise(a: RevisionTime | undefined, b: RevisionTime | undefined): RevisionTime | undefined {
+  if (a === undefined || b === undefined) return a ?? b;
+  return a.latest - a.earliest < b.latest - b.earliest ? a : b;
 }

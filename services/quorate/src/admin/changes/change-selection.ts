@@ -23,29 +23,34 @@ export interface SelectionFlags extends KeyFlags {
 }
 
 export interface ChangeSelection extends KeySelection {
-  /** Parts of `range`, in key order, that have all selected keys. */
+  /** The subranges of `range` that contain all selected keys, in key order. */
   readonly parts: readonly KeyRange[];
-  /** The start of the API server's keys. */
+  /** The API server's key prefix. */
   readonly kubernetesPrefix: string;
   /** Set if `--kind` names a built-in kind. */
   readonly builtInKind?: string | undefined;
   /** True if only leases or events are selected. A user who asks for these wants to see them. */
   readonly isAllNoise: boolean;
-  /** Finishes the choice of a custom resource, whose kind only its value tells. */
+  /** A second filter for custom resources, whose kind is known only once the value is decoded. */
   readonly hasKind?: (key: string, kind: string | undefined) => boolean;
 }
 
-/** These make nearly all writes of a cluster. The keys of other namespaces in them are never fetched. They are in key order. */
+/** The resources that get nearly all writes of a cluster, in key order. Their keys in other namespaces are never fetched. */
 const BUSY_RESOURCES = ["events", "leases", "minions", "pods"];
 
-/** @param key With a flag for Kubernetes it is the API server's prefix. @throws {CommandError} */
+/**
+ * Returns the keys that the arguments select.
+ *
+ * @param key With a Kubernetes flag, the API server's prefix.
+ * @throws {CommandError} The flags are invalid, or contradict each other.
+ */
 export function selectionOf(key: Uint8Array | undefined, flags: SelectionFlags): ChangeSelection {
   const { kubernetesNamespace: namespace, kind, name } = flags;
   if ((namespace ?? kind ?? name) === undefined) {
     const range = key === undefined ? everyKey() : keyRange(key, flags);
     refusePrefixAsKey(range, flags);
     const isAllNoise =
-      key !== undefined && flags.fromKey !== true && flags.rangeEnd === undefined && startsNoise(key);
+      key !== undefined && flags.fromKey !== true && flags.rangeEnd === undefined && isNoisePrefix(key);
     return { range, parts: [range], kubernetesPrefix: REGISTRY_PREFIX, isAllNoise };
   }
   if (namespace !== undefined && !isNamespaceName(namespace))
@@ -55,54 +60,62 @@ export function selectionOf(key: Uint8Array | undefined, flags: SelectionFlags):
     throw usageError(
       "--kubernetes-namespace, --kind and --name choose the keys, so leave out --from-key, --range-end and --exact.",
     );
-  const start = key?.length ? textOf(key).replace(/\/?$/, "/") : REGISTRY_PREFIX;
+  const registryPrefix = key?.length ? textOf(key).replace(/\/?$/, "/") : REGISTRY_PREFIX;
   const builtIn = kind === undefined ? undefined : builtInKindNamed(kind);
-  const mayBeOfKind = (found: RegistryKey): boolean =>
-    kind === undefined || builtInKindOf(found) === builtIn?.kind;
+  const mayBeOfKind = (registryKey: RegistryKey): boolean =>
+    kind === undefined || builtInKindOf(registryKey) === builtIn?.kind;
   const has = (bytes: Uint8Array): boolean => {
-    const found = parseRegistryKey(textOf(bytes), start);
-    if (found === undefined || found.name !== (name ?? found.name)) return false;
-    return (namespace === undefined || isInNamespace(found, namespace)) && mayBeOfKind(found);
+    const registryKey = parseRegistryKey(textOf(bytes), registryPrefix);
+    if (registryKey === undefined || registryKey.name !== (name ?? registryKey.name)) return false;
+    return (namespace === undefined || isInNamespace(registryKey, namespace)) && mayBeOfKind(registryKey);
   };
   return {
-    range: prefix(start),
+    range: prefix(registryPrefix),
     has,
-    parts: partsOf(start, builtIn?.path, namespace),
-    kubernetesPrefix: start,
+    parts: rangesToRead(registryPrefix, builtIn?.path, namespace),
+    kubernetesPrefix: registryPrefix,
     builtInKind: builtIn?.kind,
     isAllNoise: ["Lease", "Event"].includes(builtIn?.kind ?? ""),
-    hasKind: (text, found) =>
+    hasKind: (text, valueKind) =>
       kind === undefined ||
       builtIn !== undefined ||
-      isCustomKind(kind, parseRegistryKey(text, start)!, found),
+      isCustomKind(kind, parseRegistryKey(text, registryPrefix)!, valueKind),
   };
 }
 
 /** True for the key of a lease or an event, and for a prefix that only such keys have. */
-function startsNoise(key: Uint8Array): boolean {
+function isNoisePrefix(key: Uint8Array): boolean {
   const parsed = parseRegistryKey(`${textOf(key)}name`, REGISTRY_PREFIX);
   return parsed !== undefined && noiseOfKey(parsed) !== undefined;
 }
 
-/** @param path Where a built-in kind is stored, if only that is wanted. */
-function partsOf(start: string, path: string | undefined, namespace: string | undefined): KeyRange[] {
-  if (namespace === undefined) return [prefix(path === undefined ? start : `${start}${path}/`)];
-  if (path === "namespaces") return [exactly(`${start}${path}/${namespace}`)];
-  if (path !== undefined) return [prefix(`${start}${path}/${namespace}/`)];
-  // Any resource may have keys in the namespace, also one whose definition is gone. So all between the busy ones is read.
+/**
+ * Returns the key ranges to read, in key order.
+ *
+ * @param path Where a built-in kind is stored, if only that kind is selected.
+ */
+function rangesToRead(registryPrefix: string, path: string | undefined, namespace: string | undefined): KeyRange[] {
+  if (namespace === undefined) return [prefix(path === undefined ? registryPrefix : `${registryPrefix}${path}/`)];
+  if (path === "namespaces") return [exactly(`${registryPrefix}${path}/${namespace}`)];
+  if (path !== undefined) return [prefix(`${registryPrefix}${path}/${namespace}/`)];
+  // Any resource may have keys in the namespace, even one whose definition was deleted. So everything between the busy resources is read.
   const parts: KeyRange[] = [];
-  let from = utf8(start);
+  let from = utf8(registryPrefix);
   for (const resource of BUSY_RESOURCES) {
-    const busy = utf8(`${start}${resource}/`);
-    parts.push(between(from, busy), prefix(`${start}${resource}/${namespace}/`));
+    const busy = utf8(`${registryPrefix}${resource}/`);
+    parts.push(between(from, busy), prefix(`${registryPrefix}${resource}/${namespace}/`));
     from = afterPrefix(busy)!;
   }
-  return [...parts, between(from, afterPrefix(utf8(start))!)];
+  return [...parts, between(from, afterPrefix(utf8(registryPrefix))!)];
 }
 
-/** @param wanted A kind or its plural, in any case, perhaps with a dot and its group. */
-function isCustomKind(wanted: string, { resource, group }: RegistryKey, kind: string | undefined): boolean {
-  const [name = "", ...labels] = wanted.toLowerCase().split(".");
+/**
+ * Returns true if a custom resource has the kind that `--kind` names.
+ *
+ * @param kindFlag A kind or its plural, in upper or lower case, optionally followed by a dot and its group.
+ */
+function isCustomKind(kindFlag: string, { resource, group }: RegistryKey, kind: string | undefined): boolean {
+  const [name = "", ...labels] = kindFlag.toLowerCase().split(".");
   if (labels.length > 0 && labels.join(".") !== group) return false;
   return (
     name === resource || (kind === undefined ? pluralOf(name) === resource : name === kind.toLowerCase())

@@ -31,8 +31,8 @@ interface ChangesFlags extends OutputFlags, SelectionFlags, DifferenceFlags, Par
   readonly until?: string;
 }
 
-/** What one call of the command works with. */
-interface Call {
+/** The inputs of one run of the command. */
+interface RunContext {
   readonly flags: ChangesFlags;
   readonly selection: ChangeSelection;
   readonly period: Period;
@@ -84,11 +84,11 @@ async function showChanges(
 ): Promise<void> {
   const output = wantsJson(flags) ? JSON_OUTPUT : new TextOutput();
   const selection = selectionOf(key, flags);
-  const period = periodOf(flags);
+  const period = parsePeriod(flags);
   refuseMissingPath(flags.from);
   const isSnapshot = isSnapshotFile(flags.from);
   await withClient(flags, async (client, { cluster }) => {
-    const call = { flags, selection, period, client, bar: new ProgressBar(process.stderr) };
+    const context = { flags, selection, period, client, bar: new ProgressBar(process.stderr) };
     const showNoise = flags.showNoise === true || selection.isAllNoise;
     const report = new ChangeReport({
       selection,
@@ -98,13 +98,13 @@ async function showChanges(
     });
     try {
       await print(
-        isSnapshot ? fromSnapshot(call) : withJoinedGaps(fromHistory(call, cluster)),
+        isSnapshot ? fromSnapshot(context) : withJoinedGaps(fromHistory(context, cluster)),
         report,
         output,
-        call,
+        context,
       );
     } finally {
-      call.bar.clear();
+      context.bar.clear();
     }
     const since =
       period.since !== undefined && "revision" in period.since ? period.since.revision : undefined;
@@ -112,26 +112,34 @@ async function showChanges(
       const first = isSnapshot ? since : revision;
       return first === undefined ? undefined : first - 1;
     });
-    const ending = { report, undo, isSnapshot };
-    await printParts([output.end(ending)]);
+    const summary = { report, undo, isSnapshot };
+    await printParts([output.end(summary)]);
     if (
       flags.kind !== undefined &&
       selection.builtInKind === undefined &&
       Object.values(report.counts).every((count) => count === 0)
     )
-      tell(call, `"${flags.kind}" is no built-in kind, so only custom resources were searched for it.`);
-    if (output !== JSON_OUTPUT) tell(call, ...closingNotes(ending, period.until !== undefined));
+      printToStderr(context, `"${flags.kind}" is no built-in kind, so only custom resources were searched for it.`);
+    if (output !== JSON_OUTPUT) printToStderr(context, ...closingNotes(summary, period.until !== undefined));
   });
 }
 
-/** A mistyped snapshot would pass for a store of backups, which is opened only if the history is too short. @throws {CommandError} */
+/**
+ * Fails early if `--from` is a path that doesn't exist. Otherwise a mistyped snapshot would be taken for a backup store, which is opened only if the history is too short.
+ *
+ * @throws {CommandError}
+ */
 function refuseMissingPath(from: string | undefined): void {
   if (from !== undefined && !from.includes("://") && !existsSync(from))
     throw new CommandError(`Cannot find ${from}. --from takes a snapshot of etcd, or a store of backups.`);
 }
 
-/** @throws {CommandError} */
-function periodOf(flags: ChangesFlags): Period {
+/**
+ * Parses `--since` and `--until`.
+ *
+ * @throws {CommandError} One is invalid, or they are in the wrong order.
+ */
+function parsePeriod(flags: ChangesFlags): Period {
   const since = flags.since === undefined ? undefined : momentOf(flags.since, undefined, "--since");
   const until = flags.until === undefined ? undefined : momentOf(flags.until, undefined, "--until");
   if (since === undefined || until === undefined) return { since, until };
@@ -143,18 +151,18 @@ function periodOf(flags: ChangesFlags): Period {
   return { since, until };
 }
 
-async function* fromHistory(call: Call, cluster: string | undefined): AsyncGenerator<PastItem, void> {
-  const { flags, selection, period, client, bar } = call;
+async function* fromHistory(context: RunContext, cluster: string | undefined): AsyncGenerator<PastItem, void> {
+  const { flags, selection, period, client, bar } = context;
   const span = await spanOf(period, selection, client);
   const isEtcd = (await timesOf([span.until], client)) === undefined;
   if (isEtcd && flags.from !== undefined)
     throw new CommandError(
       `${hideQuotedCredentials(flags.from)} is no file. At an etcd, --from takes the file of one snapshot.`,
     );
-  if (isEtcd) tell(call, "etcd doesn't record when a revision was written, so these changes have no times.");
+  if (isEtcd) printToStderr(context, "etcd doesn't record when a revision was written, so these changes have no times.");
   const beginsAfter = (revision: number): void =>
-    tell(
-      call,
+    printToStderr(
+      context,
       `The history up to revision ${revision} is compacted. For earlier changes, give --since or --from.`,
     );
   let backups: Promise<BackupChoice> | undefined;
@@ -164,9 +172,9 @@ async function* fromHistory(call: Call, cluster: string | undefined): AsyncGener
       selection,
       since: period.since,
       beginsAfter: (flags.since ?? flags.from) === undefined ? beginsAfter : undefined,
-      findBackups: (why) => {
+      findBackups: (reason) => {
         bar.clear();
-        return (backups ??= backupsOf(flags, cluster, why));
+        return (backups ??= backupsOf(flags, cluster, reason));
       },
       reached: (revision) =>
         bar.show(
@@ -178,8 +186,8 @@ async function* fromHistory(call: Call, cluster: string | undefined): AsyncGener
   );
 }
 
-async function* fromSnapshot(call: Call): AsyncGenerator<PastItem, void> {
-  const { flags, selection, period, client, bar } = call;
+async function* fromSnapshot(context: RunContext): AsyncGenerator<PastItem, void> {
+  const { flags, selection, period, client, bar } = context;
   if (hasTime(period)) throw usageError(NO_TIMES);
   if ((flags.clusterOf ?? flags.history ?? flags.encryptionKeyFile) !== undefined)
     throw usageError(
@@ -187,41 +195,42 @@ async function* fromSnapshot(call: Call): AsyncGenerator<PastItem, void> {
     );
   using snapshot = await Snapshot.open(flags.from!);
   await requireOwnSnapshot(snapshot, selection, client, selection.kubernetesPrefix);
-  const asked = await spanOf(period, selection, client);
-  const span = period.since === undefined ? { ...asked, after: snapshot.revision } : asked;
+  const requestedSpan = await spanOf(period, selection, client);
+  const span = period.since === undefined ? { ...requestedSpan, after: snapshot.revision } : requestedSpan;
   if (span.until < span.after)
     throw usageError(
       `--until ${span.until} is before the snapshot, which has revision ${snapshot.revision}.`,
     );
   if (!(await isReadable(span.until, selection, client)))
     throw new CommandError(`Revision ${span.until} is compacted. Give a later --until, or leave it out.`);
-  tell(
-    call,
+  printToStderr(
+    context,
     `Comparing revision ${span.after} of the snapshot with revision ${span.until} of the cluster, key by key. etcd records no times.`,
   );
   let keys = 0;
-  yield* snapshotWrites(snapshot, span, selection, client, (count) =>
-    bar.show(`${(keys += count)} keys compared`, 0),
-  );
+  yield* snapshotWrites(snapshot, span, selection, client, (count) => {
+    keys += count;
+    bar.show(`${keys} keys compared`, 0);
+  });
 }
 
-/** Prints no faster than the reader takes it, and so reads no faster. */
+/** Prints the changes and gaps with backpressure: if the reader of standard output is slow, the source is read more slowly too. */
 async function print(
   items: AsyncIterable<PastItem>,
   report: ChangeReport,
   output: ChangeOutput,
-  call: Call,
+  context: RunContext,
 ): Promise<void> {
   for await (const item of items) {
     if (item.kind === "gap") {
       report.gaps += 1;
-      const gap = await withTime(item.gap, call.client);
-      call.bar.clear();
+      const gap = await withTime(item.gap, context.client);
+      context.bar.clear();
       await printParts([output.gap(gap)]);
       continue;
     }
     const changes = await report.add(item.writes);
-    if (changes.length > 0) call.bar.clear();
+    if (changes.length > 0) context.bar.clear();
     await printParts(inParts(changes, (change) => output.change(change)));
   }
 }
@@ -233,7 +242,7 @@ async function withTime(gap: Gap, client: QuorateClient): Promise<TimedGap> {
   return { ...gap, time: first && last && { ...last, earliest: first.earliest } };
 }
 
-function tell({ bar }: Call, ...lines: readonly string[]): void {
+function printToStderr({ bar }: RunContext, ...lines: readonly string[]): void {
   bar.clear();
   process.stderr.write(textLines(lines));
 }

@@ -5,96 +5,95 @@ import { withProgress } from "../../terminal/progress-line";
 import type { ChangeSelection } from "./change-selection";
 import type { PastItem, PastWrite, RevisionSpan } from "./past-item";
 
-/** The history after `reached` is gone, up to `compactRevision`. */
+/** A compaction that stopped a read: the history after `reached` is lost, up to `compactRevision`. */
 export interface Compaction {
   readonly reached: number;
   readonly compactRevision: number;
 }
 
-/** The events of one part of the selection. */
-interface Part {
+/** The event stream of one key range of the selection. */
+interface RangeStream {
   readonly batches: AsyncIterator<readonly WatchEvent[], void>;
   events: readonly WatchEvent[];
   next: number;
-  /** The revision of the last event that was taken. */
+  /** The revision of the last event that was consumed. */
   reached: number;
-  /** Set once the part has met a compaction. */
+  /** Set once the stream has run into a compaction. */
   compactRevision?: number;
 }
 
-/** The read fails if the cluster sends nothing for so long. */
-const SILENCE_SECONDS_MAX = 300;
+/** The read fails if the cluster sends nothing for this long. */
+const IDLE_TIMEOUT_SECONDS = 300;
 
 /**
- * Yields the writes in the order of their revisions, and returns what has stopped it early.
+ * Yields the writes in revision order. If a compaction stops the read early, returns that compaction.
  *
- * etcd's API doesn't order the events of several watchers. So each part of the selection has its own stream, which waits while its
- * events aren't due, and the streams are merged here.
+ * etcd's API doesn't order the events of several watchers. So each key range of the selection has its own stream, and the streams are merged here by revision.
  *
- * @param reached Is told how far the read has come.
+ * @param onProgress Called with the revision that the read has reached.
  */
 export async function* historyWrites(
   { after, until }: RevisionSpan,
   selection: Pick<ChangeSelection, "parts" | "has">,
   client: Pick<QuorateClient, "pastEvents">,
-  reached: (revision: number) => void,
+  onProgress: (revision: number) => void,
 ): AsyncGenerator<PastItem, Compaction | undefined> {
-  const over = new AbortController();
-  using _streams = { [Symbol.dispose]: () => over.abort() };
-  let parts = selection.parts.map((range): Part => {
-    const batches = client.pastEvents(range, { after, until }, over.signal);
+  const abortController = new AbortController();
+  using _streams = { [Symbol.dispose]: () => abortController.abort() };
+  let streams = selection.parts.map((range): RangeStream => {
+    const batches = client.pastEvents(range, { after, until }, abortController.signal);
     return { batches, events: [], next: 0, reached: after };
   });
-  let last = after;
-  const waited = (seconds: number): void => (seconds < SILENCE_SECONDS_MAX ? reached(last) : over.abort());
+  let lastRevision = after;
+  const onWait = (seconds: number): void => (seconds < IDLE_TIMEOUT_SECONDS ? onProgress(lastRevision) : abortController.abort());
   for (;;) {
-    const hasMore = await withProgress(waited, Promise.all(parts.map(refill))).catch((error: unknown) => {
-      if (!over.signal.aborted) throw error;
+    const hasMore = await withProgress(onWait, Promise.all(streams.map(refill))).catch((error: unknown) => {
+      if (!abortController.signal.aborted) throw error;
       throw new CommandError(
-        `The cluster has sent no history for ${SILENCE_SECONDS_MAX} s. The changes after revision ${last} are missing. Check it with quorate status.`,
+        `The cluster has sent no history for ${IDLE_TIMEOUT_SECONDS} s. The changes after revision ${lastRevision} are missing. Check it with quorate status.`,
       );
     });
-    parts = parts.filter((_, at) => hasMore[at]);
-    if (parts.length === 0) return undefined;
+    streams = streams.filter((_, index) => hasMore[index]);
+    if (streams.length === 0) return undefined;
     const writes: PastWrite[] = [];
-    let part = firstOf(parts);
-    while (part.compactRevision === undefined) {
-      const event = part.events[part.next++]!;
-      part.reached = event.revision;
-      if (selection.has?.(event.keyValue.key) ?? true) writes.push(writeOf(event));
-      if (part.next === part.events.length) break;
-      part = firstOf(parts);
+    let stream = earliestStream(streams);
+    while (stream.compactRevision === undefined) {
+      const event = stream.events[stream.next++]!;
+      stream.reached = event.revision;
+      if (selection.has?.(event.keyValue.key) ?? true) writes.push(toPastWrite(event));
+      if (stream.next === stream.events.length) break;
+      stream = earliestStream(streams);
     }
-    last = Math.max(last, part.reached);
-    reached(last);
+    lastRevision = Math.max(lastRevision, stream.reached);
+    onProgress(lastRevision);
     if (writes.length > 0) yield { kind: "writes", writes };
-    if (part.compactRevision !== undefined)
-      return { reached: part.reached, compactRevision: part.compactRevision };
+    if (stream.compactRevision !== undefined)
+      return { reached: stream.reached, compactRevision: stream.compactRevision };
   }
 }
 
-/** Returns false if the part has ended. */
-async function refill(part: Part): Promise<boolean> {
-  if (part.next < part.events.length || part.compactRevision !== undefined) return true;
+/** Fetches the stream's next batch if its events are used up. Returns false if the stream has ended. */
+async function refill(stream: RangeStream): Promise<boolean> {
+  if (stream.next < stream.events.length || stream.compactRevision !== undefined) return true;
   try {
-    const batch = await part.batches.next();
+    const batch = await stream.batches.next();
     if (batch.done === true) return false;
-    part.events = batch.value;
-    part.next = 0;
+    stream.events = batch.value;
+    stream.next = 0;
   } catch (error) {
     if (!(error instanceof WatchCompactedError)) throw error;
-    part.compactRevision = error.compactRevision;
+    stream.compactRevision = error.compactRevision;
   }
   return true;
 }
 
-/** A compaction is due once the other parts have given all events of the last revision before it. */
-function firstOf(parts: readonly Part[]): Part {
-  const dueAt = (part: Part): number => part.events[part.next]?.revision ?? part.reached + 0.5;
-  return parts.reduce((first, part) => (dueAt(part) < dueAt(first) ? part : first));
+/** Returns the stream whose next event has the lowest revision. A stream that has run into a compaction comes next once the others have delivered all events of the last revision before it. */
+function earliestStream(streams: readonly RangeStream[]): RangeStream {
+  const nextRevision = (stream: RangeStream): number => stream.events[stream.next]?.revision ?? stream.reached + 0.5;
+  return streams.reduce((first, stream) => (nextRevision(stream) < nextRevision(first) ? stream : first));
 }
 
-function writeOf({ type, revision, keyValue, previous, isNew }: WatchEvent): PastWrite {
+function toPastWrite({ type, revision, keyValue, previous, isNew }: WatchEvent): PastWrite {
   return {
     key: keyValue.keyText,
     keyBytes: keyValue.key,

@@ -1,11 +1,11 @@
-/** What the sources of `quorate changes` deliver. */
+/** The items that the sources of `quorate changes` yield: writes and gaps. */
 import type { RevisionTime } from "@quorate/inspection";
 import type { KeyWrite } from "@quorate/kubernetes";
 
 /** One write of a selected key. */
 export interface PastWrite extends KeyWrite {
   readonly keyBytes: Uint8Array;
-  /** `undefined` for a key that was deleted at some time after a snapshot. */
+  /** The revision of the write. `undefined` for a key that was deleted at an unknown time after a snapshot. */
   readonly revision: number | undefined;
   readonly time?: RevisionTime | undefined;
 }
@@ -16,7 +16,7 @@ export interface RevisionSpan {
   readonly until: number;
 }
 
-/** Revisions whose writes no source has. */
+/** A span of revisions whose writes are neither in the history nor in the backups. */
 export interface Gap extends RevisionSpan {
   readonly why: string;
 }
@@ -25,7 +25,7 @@ export type PastItem =
   | { readonly kind: "writes"; readonly writes: readonly PastWrite[] }
   | { readonly kind: "gap"; readonly gap: Gap };
 
-/** Joins gaps that follow each other without a revision between them. The reason of the first stands for all. */
+/** Merges adjacent gaps. The merged gap has the reason of the first. */
 export async function* withJoinedGaps(items: AsyncIterable<PastItem>): AsyncGenerator<PastItem, void> {
   let gap: Gap | undefined;
   for await (const item of items) {

@@ -19,21 +19,29 @@ export interface PastReading {
   readonly span: RevisionSpan;
   readonly selection: ChangeSelection;
   readonly since: Moment | undefined;
-  /** Is told where the history begins, in place of a look into the backups. Set if the user has asked for no earlier writes. */
+  /** If set, it is called with the revision after which the history begins, and the backups aren't read for earlier writes. It is set if the user gave neither `--since` nor `--from`. */
   readonly beginsAfter: ((revision: number) => void) | undefined;
-  /** @throws {CommandError} It is not known where they are. */
-  readonly findBackups: (why: string) => Promise<BackupChoice>;
-  /** Is told how far the read has come. */
+  /**
+   * Finds the cluster's backups.
+   *
+   * @throws {CommandError} Their location is unknown.
+   */
+  readonly findBackups: (reason: string) => Promise<BackupChoice>;
+  /** Called with the revision that the read has reached. */
   readonly reached: (revision: number) => void;
 }
 
-/** A new store has this revision, and no write. */
+/** The revision of a new store, before any write. */
 const EMPTY_REVISION = 1;
 
 export const NO_TIMES =
   "etcd doesn't record when a revision was written. Give a revision to --since and --until, or leave them out.";
 
-/** Returns the revisions that may have been written in a period. @throws {CommandError} */
+/**
+ * Returns the revisions that may have been written in a period.
+ *
+ * @throws {CommandError} The period names a future revision, or a time at an etcd.
+ */
 export async function spanOf(
   period: Period,
   selection: ChangeSelection,
@@ -59,27 +67,27 @@ export function hasTime({ since, until }: Period): boolean {
   return [since, until].some((moment) => moment !== undefined && "time" in moment);
 }
 
-/** Yields the writes and gaps in the order of their revisions. Kubernetes compacts often, so the history may end again while it is read. */
+/** Yields the writes and gaps in revision order. Kubernetes compacts often, so the read may run into a compaction more than once. */
 export async function* pastWrites(
-  reading: PastReading,
+  options: PastReading,
   client: QuorateClient,
 ): AsyncGenerator<PastItem, void> {
-  const { span, selection, reached } = reading;
-  const since = reading.since !== undefined && "time" in reading.since ? reading.since.time : undefined;
+  const { span, selection, reached: onProgress } = options;
+  const since = options.since !== undefined && "time" in options.since ? options.since.time : undefined;
   for (let { after } = span; after < span.until;) {
-    const compaction = yield* historyWrites({ after, until: span.until }, selection, client, reached);
+    const compaction = yield* historyWrites({ after, until: span.until }, selection, client, onProgress);
     if (compaction === undefined) return;
-    const gone = { after: compaction.reached, until: Math.min(compaction.compactRevision, span.until) };
-    after = gone.until;
-    if (reading.beginsAfter !== undefined && gone.after === span.after) {
-      reading.beginsAfter(compaction.compactRevision);
+    const compacted = { after: compaction.reached, until: Math.min(compaction.compactRevision, span.until) };
+    after = compacted.until;
+    if (options.beginsAfter !== undefined && compacted.after === span.after) {
+      options.beginsAfter(compaction.compactRevision);
       continue;
     }
-    const choice = await reading.findBackups("The history is compacted").catch((error: unknown) => {
+    const choice = await options.findBackups("The history is compacted").catch((error: unknown) => {
       if (error instanceof CommandError) return error;
       throw error;
     });
-    if (choice instanceof CommandError) yield { kind: "gap", gap: { ...gone, why: choice.message } };
-    else yield* backupWrites(gone, { choice, selection, since, client, reached });
+    if (choice instanceof CommandError) yield { kind: "gap", gap: { ...compacted, why: choice.message } };
+    else yield* backupWrites(compacted, { choice, selection, since, client, reached: onProgress });
   }
 }

@@ -10,16 +10,16 @@ import type { PastItem, PastWrite, RevisionSpan } from "./past-item";
 const BATCH_WRITES = 100;
 
 /**
- * Yields one write for each key that differs, in key order. It stands for all writes of that key in the span.
+ * Yields one write for each key that differs, in key order. That write stands for all writes of the key in the span.
  *
- * @param compared Is told of each page of live keys.
+ * @param onCompared Called with the number of keys in each page of live keys.
  */
 export async function* snapshotWrites(
   snapshot: Pick<Snapshot, "keysAt">,
   { after, until }: RevisionSpan,
   selection: ChangeSelection,
   client: Pick<QuorateClient, "pages">,
-  compared: (keys: number) => void,
+  onCompared: (keys: number) => void,
 ): AsyncGenerator<PastItem, void> {
   const saved = snapshot.keysAt(after, selection);
   let old = saved.next();
@@ -28,14 +28,13 @@ export async function* snapshotWrites(
     if (writes.length > 0) yield { kind: "writes", writes };
     writes = [];
   }
-  /** @param key `undefined`: all that are left. */
+  /** Yields deletions for the snapshot's keys before `key`, or for all remaining keys if it is `undefined`. */
   function* deletedBefore(key: Uint8Array | undefined): Generator<PastItem> {
-    for (
-      ;
-      old.done !== true && (key === undefined || compareBytes(old.value.key, key) < 0);
-      old = saved.next()
-    )
-      if (writes.push(writeOf(old.value, undefined)) >= BATCH_WRITES) yield* flush();
+    while (old.done !== true && (key === undefined || compareBytes(old.value.key, key) < 0)) {
+      writes.push(toPastWrite(old.value, undefined));
+      if (writes.length >= BATCH_WRITES) yield* flush();
+      old = saved.next();
+    }
   }
   for (const part of selection.parts)
     for await (const page of client.pages(part, { revision: until, timeoutMs: CALL_TIMEOUT_MS })) {
@@ -43,16 +42,16 @@ export async function* snapshotWrites(
         yield* deletedBefore(live.key);
         const before = old.done !== true && equalBytes(old.value.key, live.key) ? old.value : undefined;
         if (before !== undefined) old = saved.next();
-        if (before === undefined || !equalBytes(before.value, live.value)) writes.push(writeOf(before, live));
+        if (before === undefined || !equalBytes(before.value, live.value)) writes.push(toPastWrite(before, live));
       }
-      compared(page.keyValues.length);
+      onCompared(page.keyValues.length);
       yield* flush();
     }
   yield* deletedBefore(undefined);
   yield* flush();
 }
 
-function writeOf(saved: KeyValue | undefined, live: KeyValue | undefined): PastWrite {
+function toPastWrite(saved: KeyValue | undefined, live: KeyValue | undefined): PastWrite {
   const { key, keyText } = (live ?? saved)!;
   return {
     key: keyText,

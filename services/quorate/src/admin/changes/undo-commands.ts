@@ -1,4 +1,4 @@
-/** Makes the commands that take the shown changes back. */
+/** Builds the `quorate undelete` commands that undo the shown changes. */
 import type { Command } from "commander";
 import { repeatedCommand } from "../../terminal/repeated-command";
 import { wordOf } from "../../terminal/word-bytes";
@@ -7,20 +7,20 @@ import type { ChangeSelection, SelectionFlags } from "./change-selection";
 
 export interface UndoAdvice {
   readonly commands: readonly string[];
-  /** True if they put back more keys than the user has selected. */
+  /** True if the commands restore more keys than the user has selected. */
   readonly isWider: boolean;
 }
 
 /** The options of `changes` that `undelete` lacks, or that mean something else there. */
-const OWN_OPTIONS: ReadonlySet<string> = new Set([
+const UNSHARED_OPTIONS: ReadonlySet<string> = new Set([
   ...["since", "until", "kind", "name", "showSecrets", "showNoise", "writeOut"],
   ...["kubernetesNamespace", "prefix", "fromKey", "rangeEnd", "exact"],
 ]);
 
 /**
- * Returns no command if nothing can be undone: an undo never deletes a key.
+ * Returns the commands that undo the shown changes. There are none if only keys were created, because an undo never deletes a key.
  *
- * @param asOfBefore Returns the revision to go back to for a change. `undefined`: that of the snapshot in `--from`.
+ * @param asOfBefore Returns the revision to go back to for a change, or `undefined` for that of the snapshot in `--from`.
  */
 export function undoAdvice(
   command: Command,
@@ -37,19 +37,19 @@ export function undoAdvice(
     change = first!,
   ): string => {
     const asOf = asOfBefore(change);
-    const rest = [...(asOf === undefined ? [] : ["--as-of", `${asOf}`]), ...sharedWords(command)];
-    const word = start === undefined ? [] : [wordOf(Buffer.from(start))];
-    const words = word[0]?.startsWith("-")
-      ? [...keyFlags, ...rest, "--", ...word]
-      : [...keyFlags, ...word, ...rest];
-    return repeatedCommand(["undelete", ...words], [], []);
+    const otherFlags = [...(asOf === undefined ? [] : ["--as-of", `${asOf}`]), ...sharedArgs(command)];
+    const keyArg = start === undefined ? [] : [wordOf(Buffer.from(start))];
+    const args = keyArg[0]?.startsWith("-")
+      ? [...keyFlags, ...otherFlags, "--", ...keyArg]
+      : [...keyFlags, ...keyArg, ...otherFlags];
+    return repeatedCommand(["undelete", ...args], [], []);
   };
   const exact = (commands: readonly string[]): UndoAdvice => ({ commands, isWider: false });
   if (first === undefined) return exact([]);
   const isFiltered = (flags.kind ?? flags.name) !== undefined;
   const isWholeStore = key === undefined && flags.kubernetesNamespace === undefined;
   if ((isFiltered || isWholeStore) && undoableKeys.size <= SINGLE_KEYS_MAX)
-    return exact([...undoableKeys.values()].map((one) => commandFor([], one.key, one)));
+    return exact([...undoableKeys.values()].map((undoable) => commandFor([], undoable.key, undoable)));
   if (selection.builtInKind !== undefined && flags.name === undefined)
     return exact([commandFor(["--prefix"], selection.parts[0]!.start)]);
   if (flags.kubernetesNamespace !== undefined)
@@ -57,7 +57,7 @@ export function undoAdvice(
       commands: [commandFor(["--kubernetes-namespace", flags.kubernetesNamespace], key)],
       isWider: isFiltered,
     };
-  // To rewind a whole cluster is too much to suggest.
+  // Rewinding a whole cluster is too drastic to suggest.
   if (isFiltered || key === undefined) return { commands: [], isWider: true };
   const rangeFlags = [
     ...(flags.prefix === true ? ["--prefix"] : []),
@@ -67,12 +67,12 @@ export function undoAdvice(
   return exact([commandFor(rangeFlags, key)]);
 }
 
-/** The flags for the connection and the backups, as the user gave them. */
-function sharedWords(command: Command): string[] {
+/** Returns the flags for the connection and the backups, as the user gave them. */
+function sharedArgs(command: Command): string[] {
   return command.options.flatMap((option) => {
     const name = option.attributeName();
     const value = command.getOptionValue(name) as string | number | boolean;
-    if (OWN_OPTIONS.has(name) || command.getOptionValueSource(name) !== "cli") return [];
+    if (UNSHARED_OPTIONS.has(name) || command.getOptionValueSource(name) !== "cli") return [];
     if (option.required) return [option.long!, `${value}`];
     return option.optional ? [`${option.long!}=${value}`] : [option.long!];
   });

@@ -4,7 +4,7 @@ import {
   unknownVariables,
   variableWarnings,
   type Parser,
-} from "@quorate/service";
+} from "@quorate/options";
 import { parseGatewayOptions } from "@quorate/kv-gateway";
 import { parseNodeOptions } from "@quorate/raft-node";
 import { parseFanoutOptions } from "@quorate/watch-fanout";
@@ -26,22 +26,22 @@ import {
 import { exitCodeOf, formatOf, renderFindings } from "./check-output";
 import { wholeNumber } from "../../terminal/whole-number";
 
-const SYNC_MS = 1000;
+const DEFAULT_SYNC_MS = 1000;
 
-interface Planned {
+interface PlanWithFindings {
   readonly plan: CheckPlan;
   readonly findings: readonly Finding[];
 }
 
-/** Reads the options of each process, from the same flags, variables and files as the process itself. */
-const PLANS: Readonly<Record<CheckPlan["service"], (argv: readonly string[]) => Planned>> = {
+/** For each kind of process, a function that builds its check plan. It reads the options from the same flags, variables and files as the process itself. */
+const PLANNERS: Readonly<Record<CheckPlan["service"], (argv: readonly string[]) => PlanWithFindings>> = {
   member: (argv) => {
     const { options, warnings, choosesNatsPort } = parseMemberOptions(argv, process.env);
     const findings = warnings.map(optionWarning);
     for (const { flag, url, text, remedy } of options.natsUrl === undefined ? natsWeaknesses(options) : [])
       findings.push(warning(flag, { text: `${url} is INSECURE: ${text}`, remedy }));
     const plan = planOfMember(options);
-    // The member takes another port if nobody set this one.
+    // If the NATS port wasn't set explicitly, the member picks another one when it is busy. So that port isn't checked.
     const listens = plan.listens.filter(({ url }) => !choosesNatsPort || url !== options.listenNatsUrl);
     return { plan: { ...plan, listens }, findings: [ok("options", "understood"), ...findings] };
   },
@@ -50,7 +50,7 @@ const PLANS: Readonly<Record<CheckPlan["service"], (argv: readonly string[]) => 
   "watch-fanout": planner(parseFanoutOptions, (options) => planOfService("watch-fanout", options)),
 };
 
-/** `quorate check`. Its own options come first; the words after them are the process and its flags. */
+/** Builds `quorate check`. Its own options come first. The arguments after them are the process to check and its flags. */
 export function checkProgram(): Command {
   return new Command("check")
     .description(
@@ -60,28 +60,32 @@ export function checkProgram(): Command {
     .option(
       "--sync-ms <milliseconds>",
       "time for measuring the fsync latency of the disk; 0: no measurement",
-      String(SYNC_MS),
+      String(DEFAULT_SYNC_MS),
     )
     .allowUnknownOption()
     .passThroughOptions()
     .argument("[process and its flags...]")
-    .action(async (words: readonly string[], flags: { readonly output: string; readonly syncMs: string }) => {
+    .action(async (args: readonly string[], flags: { readonly output: string; readonly syncMs: string }) => {
       const format = formatOf(flags.output);
       const syncMs = wholeNumber("--sync-ms", flags.syncMs.trim() || "0", { max: 60_000 });
-      const [first = ""] = words;
-      const isNamed = Object.keys(PLANS).includes(first);
-      const service = isNamed ? (first as CheckPlan["service"]) : "member";
-      const { plan, findings } = planned(service, isNamed ? words.slice(1) : words);
+      const [first = ""] = args;
+      const namesService = Object.keys(PLANNERS).includes(first);
+      const service = namesService ? (first as CheckPlan["service"]) : "member";
+      const { plan, findings } = buildPlan(service, namesService ? args.slice(1) : args);
       const all = [...findings, ...(await runChecks(plan, syncMs))];
       process.stdout.write(renderFindings(all, format));
       process.exitCode = exitCodeOf(all);
     });
 }
 
-/** @throws {CommandError} The options are invalid. The exit code is 2, as that of the process itself. */
-function planned(service: CheckPlan["service"], argv: readonly string[]): Planned {
+/**
+ * Builds the check plan of a process from its arguments.
+ *
+ * @throws {CommandError} The options are invalid. The exit code is 2, as it would be for the process itself.
+ */
+function buildPlan(service: CheckPlan["service"], argv: readonly string[]): PlanWithFindings {
   try {
-    return PLANS[service](argv);
+    return PLANNERS[service](argv);
   } catch (error) {
     if (error instanceof ConfigurationError) throw usageError(error.message.split("\n"));
     if (error instanceof InformationRequest)
@@ -93,7 +97,7 @@ function planned(service: CheckPlan["service"], argv: readonly string[]): Planne
 function planner<Options>(
   parse: Parser<Options>,
   planOf: (options: Options) => CheckPlan,
-): (argv: readonly string[]) => Planned {
+): (argv: readonly string[]) => PlanWithFindings {
   return (argv) => {
     const plan = planOf(parse(argv, process.env));
     const warnings = variableWarnings(unknownVariables(process.env, parse.variables));

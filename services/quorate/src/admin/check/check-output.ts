@@ -22,15 +22,15 @@ export function renderFindings(findings: readonly Finding[], format: "table" | "
   const rows = findings.map(({ subject, state, text, remedy }) => [
     subject,
     state,
-    (remedy === undefined ? [text] : [`${text}.`, remedy]).flatMap(wrapped),
+    (remedy === undefined ? [text] : [`${text}.`, remedy]).flatMap(wrapText),
   ]);
   return table(["WHAT", "STATE", "WHY, AND WHAT TO DO"], rows);
 }
 
 const WIDTH = 80;
 
-/** Breaks lines after up to {@link WIDTH} characters. Longer words stay whole. */
-function wrapped(text: string): string[] {
+/** Wraps text at {@link WIDTH} characters. Longer words aren't split. */
+function wrapText(text: string): string[] {
   return printable(text)
     .replace(new RegExp(`(?!.{1,${WIDTH}}$)(.{1,${WIDTH}})\\s`, "g"), "$1\n")
     .split("\n");

@@ -1,5 +1,4 @@
-// A broker gives a silent gateway its share of the requests until the gateway has missed its pings. The client library leaves such a gateway by
-// itself, but a plain NATS client can't. This file checks what can be seen of the advice in docs/tasks/existing-nats.md.
+// A broker keeps routing requests to an unresponsive gateway until that gateway has missed its pings. The client library fails over by itself, but a plain NATS client can't. This file checks, as far as a client can see, that the brokers follow the advice in docs/tasks/existing-nats.md.
 import { maxOf } from "@quorate/base";
 import type { GatewayFacts, Overview } from "@quorate/inspection";
 import { ok, warning, type Finding } from "@quorate/member";
@@ -8,13 +7,13 @@ import type { PingInterval } from "@quorate/transport-nats";
 export const PING_INTERVAL_MS_MAX = 5000;
 
 const SUBJECT = "broker pings";
-const SETTINGS = `ping_interval: "${PING_INTERVAL_MS_MAX / 1000}s" and ping_max: 2`;
-const EFFECT = "a silent gateway keeps getting requests of plain NATS clients";
-/** These versions may count the requests that they send to a gateway as signs of its life, and then never ping it. */
-const SKIPS_PINGS = /^2\.\d\./;
+const RECOMMENDED_SETTINGS = `ping_interval: "${PING_INTERVAL_MS_MAX / 1000}s" and ping_max: 2`;
+const CONSEQUENCE = "a silent gateway keeps getting requests of plain NATS clients";
+/** Matches nats-server versions before 2.10. They may count the requests that they send to a gateway as activity, and then never ping it. */
+const VERSIONS_THAT_SKIP_PINGS = /^2\.\d\./;
 
 /**
- * Returns the findings about the pings of the brokers. Only root's overview has the facts for them.
+ * Returns the findings about the brokers' ping intervals. Only the overview that root gets has the details for them.
  *
  * @param measure Measures the brokers that this command reaches. It takes seconds, so it is called only if the result matters.
  */
@@ -34,11 +33,11 @@ export async function brokerPingFindings(
 
 function oldBrokerFinding(gateways: readonly GatewayFacts[]): Finding | undefined {
   const names = gateways.flatMap(({ name, security }) =>
-    SKIPS_PINGS.test(security.brokerVersion ?? "") ? name : [],
+    VERSIONS_THAT_SKIP_PINGS.test(security.brokerVersion ?? "") ? name : [],
   );
   if (names.length === 0) return undefined;
   return warning(SUBJECT, {
-    text: `the broker of ${names.join(", ")} is older than 2.10, so ${EFFECT}, perhaps without end`,
+    text: `the broker of ${names.join(", ")} is older than 2.10, so ${CONSEQUENCE}, perhaps without end`,
     remedy: "Upgrade to nats-server 2.10 or newer.",
   });
 }
@@ -46,16 +45,16 @@ function oldBrokerFinding(gateways: readonly GatewayFacts[]): Finding | undefine
 function intervalFinding(measured: readonly PingInterval[], brokersInUse: number): Finding {
   // Several addresses may lead to one broker.
   const seconds = new Map(measured.map(({ broker, intervalMs }) => [broker, Math.round(intervalMs / 1000)]));
-  const slow = [...seconds].flatMap(([broker, each]) => (1000 * each > PING_INTERVAL_MS_MAX ? broker : []));
+  const slow = [...seconds].flatMap(([broker, interval]) => (1000 * interval > PING_INTERVAL_MS_MAX ? broker : []));
   if (slow.length > 0)
     return warning(SUBJECT, {
-      text: `the ping interval of ${slow.join(", ")} is above ${PING_INTERVAL_MS_MAX / 1000} s, so ${EFFECT}: for 6 to 8 minutes with NATS's default`,
-      remedy: `Set ${SETTINGS} on every broker.`,
+      text: `the ping interval of ${slow.join(", ")} is above ${PING_INTERVAL_MS_MAX / 1000} s, so ${CONSEQUENCE}: for 6 to 8 minutes with NATS's default`,
+      remedy: `Set ${RECOMMENDED_SETTINGS} on every broker.`,
     });
   if (seconds.size < Math.max(1, brokersInUse))
     return warning(SUBJECT, {
-      text: `not checked at ${seconds.size === 0 ? "any broker" : `${brokersInUse - seconds.size} of ${brokersInUse} brokers`}. Without frequent pings, ${EFFECT}`,
-      remedy: `Run this command with all brokers in --nats-url. Each broker needs ${SETTINGS}.`,
+      text: `not checked at ${seconds.size === 0 ? "any broker" : `${brokersInUse - seconds.size} of ${brokersInUse} brokers`}. Without frequent pings, ${CONSEQUENCE}`,
+      remedy: `Run this command with all brokers in --nats-url. Each broker needs ${RECOMMENDED_SETTINGS}.`,
     });
   const longest = Math.max(1, maxOf([...seconds.values()]));
   return ok(

@@ -23,30 +23,31 @@ import {
   expiryText,
   minuteText,
 } from "@quorate/inspection";
-import type { Advice } from "@quorate/service";
+import type { Advice } from "@quorate/options";
 import { ok, warning, type Finding } from "@quorate/member";
 import { hasVote, isMajority, roleOfLearnerFlag } from "@quorate/quorum";
 import { gatewayChoiceFindings } from "./gateway-choice";
 
-/** A member, and what it has answered at its client address. */
+/** A member, with the status that it returned at its client address. */
 export interface ExaminedMember {
   readonly member: Member;
   readonly status: MemberStatus | undefined;
   /** Why there is no response. */
   readonly silence: string | undefined;
-  /** The member in the cluster's own overview. etcd has none. */
+  /** The member's entry in the cluster overview. etcd has no overview. */
   readonly seen?: MemberOverview | undefined;
 }
 
+/** Everything that `quorate doctor` has collected about a cluster. */
 export interface ClusterFacts {
-  /** etcd has no overview. */
+  /** The cluster overview. `undefined` for etcd, which has none. */
   readonly overview: Overview | undefined;
   readonly members: readonly ExaminedMember[];
-  /** Only read without an overview. */
+  /** The active alarms. They are only read if there is no overview. */
   readonly alarms: readonly Alarm[];
-  /** `silence` says why no agent answers. `undefined`: no agent was asked. */
+  /** The backup agent's status, or the reason why no agent responds. `undefined` if no agent was queried. */
   readonly backups: BackupFacts | { readonly silence: string } | undefined;
-  /** The store of a Kubernetes is usually backed up by snapshots, without an agent. */
+  /** True if the cluster stores the data of a Kubernetes. Such a store is usually backed up by snapshots, without an agent. */
   readonly isOfKubernetes?: boolean;
   /** Hints about the numbers of members and brokers. */
   readonly shape: readonly Advice[];
@@ -56,43 +57,40 @@ export interface ClusterFacts {
 
 const SEVERITY: Readonly<Record<Finding["state"], number>> = { error: 0, warning: 1, ok: 2 };
 
-/**
- * Returns the findings about a cluster that has a leader, the worst first. `problemsOf` judges the cluster, as it does for the page. This
- * file adds only what is well, and what doctor alone has found out.
- */
-export function diagnose(facts: ClusterFacts): Finding[] {
-  const overview = facts.overview ?? overviewFromStatuses(facts);
+/** Returns the findings about a cluster that has a leader, the worst first. `problemsOf` finds the problems, as it does for the web UI. This file adds only the "ok" findings, and what only `quorate doctor` can detect. */
+export function diagnose(input: ClusterFacts): Finding[] {
+  const overview = input.overview ?? overviewFromStatuses(input);
   const { members } = overview;
-  // Without an overview, a member that doctor can't ask may well be running.
-  const judged = members.filter(({ state, isUnstarted }) => state !== undefined || isUnstarted);
+  // Without an overview, a member that can't be queried from here may still be running, so it isn't judged.
+  const membersWithKnownState = members.filter(({ state, isUnstarted }) => state !== undefined || isUnstarted);
   const witness = witnessOf(members);
   const sites = sitesOf(members);
   const standbySites = sites.filter(({ standby }) => standby).map(({ name }) => name);
   const findings = [
-    majorityFinding(overview, facts),
-    ...(facts.overview
-      ? [...faultToleranceFindings(facts.overview), ...gatewayChoiceFindings(facts.overview)]
+    majorityFinding(overview, input),
+    ...(input.overview
+      ? [...faultToleranceFindings(input.overview), ...gatewayChoiceFindings(input.overview)]
       : []),
-    ...(facts.overview
+    ...(input.overview
       ? problemsOf(overview)
-      : problemsOf({ ...overview, members: judged }, { hasLeader: true, heals: undefined })),
-    ...facts.members.flatMap(clientAddressFindings),
+      : problemsOf({ ...overview, members: membersWithKnownState }, { hasLeader: true, heals: undefined })),
+    ...input.members.flatMap(clientAddressFindings),
     // A topology that can't lose a site is the operator's choice, so it is no warning.
     ...sites.map((site) => ok(`site ${site.name}`, siteText(site))),
     ...(witness ? [ok("witness", `${witness.address}: ${witnessText(witness, members)}`)] : []),
-    ...members.flatMap((member) => wellFindings(member, standbySites)),
+    ...members.flatMap((member) => healthyFindings(member, standbySites)),
     ...serviceFindings(overview),
-    ...backupFindings(facts),
-    ...facts.shape.map((advice) => warning("members", advice)),
-    ...facts.others,
+    ...backupFindings(input),
+    ...input.shape.map((advice) => warning("members", advice)),
+    ...input.others,
   ];
-  const troubled = new Set(findings.filter(({ state }) => state !== "ok").map(({ subject }) => subject));
+  const subjectsWithProblems = new Set(findings.filter(({ state }) => state !== "ok").map(({ subject }) => subject));
   return findings
-    .filter(({ state, subject }) => state !== "ok" || !troubled.has(subject))
+    .filter(({ state, subject }) => state !== "ok" || !subjectsWithProblems.has(subject))
     .sort((a, b) => SEVERITY[a.state] - SEVERITY[b.state]);
 }
 
-/** Makes an overview for a cluster that gives none, from the responses at the client addresses. */
+/** Builds an overview from the members' statuses, for a cluster that provides none. */
 function overviewFromStatuses({ members, alarms }: ClusterFacts): BasicOverview {
   const committed = maxOf(members.map(({ status }) => status?.raftIndex ?? 0));
   return {
@@ -118,18 +116,18 @@ function overviewFromStatuses({ members, alarms }: ClusterFacts): BasicOverview 
   };
 }
 
-function majorityFinding(overview: BasicOverview, facts: ClusterFacts): Finding {
+function majorityFinding(overview: BasicOverview, input: ClusterFacts): Finding {
   const { voters, up, spare, state } = reserveOf(overview.members);
-  const examined = facts.members.filter(({ member }) =>
+  const examined = input.members.filter(({ member }) =>
     hasVote({ role: roleOfLearnerFlag(member.isLearner) }),
   );
-  const unasked = examined.filter(isUnasked).length;
-  if (facts.overview === undefined && unasked > 0)
-    return ok("majority", `there is a leader; ${unasked} of ${voters} voters have no client address to ask`);
-  const answering = examined.filter(({ status, seen }) => (status ?? seen?.state) !== undefined).length;
-  const count = `${up} of ${voters} voters ${up === answering ? "answer" : "can vote"}`;
+  const withoutAddress = examined.filter(cannotBeQueried).length;
+  if (input.overview === undefined && withoutAddress > 0)
+    return ok("majority", `there is a leader; ${withoutAddress} of ${voters} voters have no client address to ask`);
+  const respondingCount = examined.filter(({ status, seen: overviewEntry }) => (status ?? overviewEntry?.state) !== undefined).length;
+  const count = `${up} of ${voters} voters ${up === respondingCount ? "answer" : "can vote"}`;
   // The cluster has a leader, so a majority runs, although doctor can't reach it.
-  if (facts.overview === undefined && spare < 0)
+  if (input.overview === undefined && spare < 0)
     return warning("majority", {
       text: `only ${count} at their client addresses`,
       remedy: "Check that this machine reaches these addresses, and give --cacert for members with TLS.",
@@ -142,15 +140,15 @@ function majorityFinding(overview: BasicOverview, facts: ClusterFacts): Finding 
     spare < 0
       ? `only ${count}, so writes wait`
       : `${count}, and the cluster survives the loss of ${spare === 0 ? "no" : spare} more ${spare === 1 ? "voter" : "voters"}`;
-  const forTwo = witnessOf(overview.members)
+  const remedyForTwoVoters = witnessOf(overview.members)
     ? "First follow the advice for the witness."
     : "Add a third voter.";
-  const whileAllAreUp = voters > 2 ? "Repair the network between the voters." : forTwo;
-  const remedy = up === voters ? whileAllAreUp : "First follow the advice for the other voters.";
+  const remedyIfAllAreUp = voters > 2 ? "Repair the network between the voters." : remedyForTwoVoters;
+  const remedy = up === voters ? remedyIfAllAreUp : "First follow the advice for the other voters.";
   return { subject: "majority", state, text, ...(state !== "ok" && { remedy }) };
 }
 
-/** Returns the fault tolerance of the whole cluster, unless the finding about the majority or `problemsOf` has the response. */
+/** Returns a finding about the fault tolerance of the whole cluster, unless the finding about the majority or `problemsOf` already covers it. */
 function faultToleranceFindings(overview: Overview): Finding[] {
   if (reserveOf(overview.members).spare <= 0 || singleServiceProblem(overview)) return [];
   const { text } = faultToleranceOf(overview);
@@ -158,44 +156,44 @@ function faultToleranceFindings(overview: Overview): Finding[] {
   return [ok(FAULT_TOLERANCE, text)];
 }
 
-/** True if the member runs without a gateway of its own, and no overview tells about the member. */
-function isUnasked({ member, status, silence, seen }: ExaminedMember): boolean {
-  const hasGateway = member.clientUrls.length > 0 && (status ?? silence) !== undefined;
-  return member.name !== "" && !hasGateway && seen === undefined;
+/** Returns true if nothing could be learned about a member: it runs without a gateway of its own, and isn't in an overview. */
+function cannotBeQueried({ member, status, silence: failure, seen: overviewEntry }: ExaminedMember): boolean {
+  const hasGateway = member.clientUrls.length > 0 && (status ?? failure) !== undefined;
+  return member.name !== "" && !hasGateway && overviewEntry === undefined;
 }
 
-/** Returns what only a call at the member's client address shows. */
+/** Returns the findings that only a request to the member's client address can reveal. */
 function clientAddressFindings(examined: ExaminedMember): Finding[] {
-  const { member, status, silence, seen } = examined;
+  const { member, status, silence: failure, seen: overviewEntry } = examined;
   const { name } = member;
-  if (isUnasked(examined)) return [ok(name, "it has no client address to ask")];
-  // `problemsOf` already tells of a member that is out of service.
-  if (seen ? !isUp(seen) : name === "" || status?.leaderId === 0n) return [];
-  if (silence === undefined)
+  if (cannotBeQueried(examined)) return [ok(name, "it has no client address to ask")];
+  // `problemsOf` already reports a member that is out of service.
+  if (overviewEntry ? !isUp(overviewEntry) : name === "" || status?.leaderId === 0n) return [];
+  if (failure === undefined)
     return (status?.errors ?? []).map((text) =>
       warning(name, { text, remedy: "See the log of this member." }),
     );
   const remedy = "If clients need TLS, give --endpoints with --cacert, --cert and --key.";
-  const advice = seen
+  const advice = overviewEntry
     ? {
-        text: `it runs, but can't be asked at its client address: ${silence}`,
-        remedy: seen.peerUrls.length === 0 ? `Check that a gateway runs at this address. ${remedy}` : remedy,
+        text: `it runs, but can't be asked at its client address: ${failure}`,
+        remedy: overviewEntry.peerUrls.length === 0 ? `Check that a gateway runs at this address. ${remedy}` : remedy,
       }
     : {
-        text: `it can't be asked from here: ${silence}`,
+        text: `it can't be asked from here: ${failure}`,
         remedy: `Check on its machine whether it runs. ${remedy}`,
       };
   return [warning(name, advice)];
 }
 
-/** `diagnose` drops these findings for a subject that has a problem. */
-function wellFindings(
+/** Returns the "ok" findings of a member. `diagnose` drops them if their subject also has a problem. */
+function healthyFindings(
   { name, role, isSpare, isStandby, site = "", state }: MemberOverview,
   standbySites: readonly string[],
 ): Finding[] {
   if (state === undefined) return [];
   const spare = standbySites.includes(site) ? "spare that replaces no voter until its site votes" : "spare";
-  const work = {
+  const roleText = {
     leader: "leads",
     follower: "follows",
     learner: `follows as a ${isSpare ? spare : isStandby ? "standby" : "learner"}`,
@@ -204,25 +202,25 @@ function wellFindings(
   return [
     ok(
       name,
-      `${work}, at revision ${state.revision}, with ${sizeText(state.usedBytes)} of data, in version ${state.version}`,
+      `${roleText}, at revision ${state.revision}, with ${sizeText(state.usedBytes)} of data, in version ${state.version}`,
     ),
     ...(memory ? [ok("memory", `${name} takes ${memoryText(memory)}`)] : []),
   ];
 }
 
-/** Returns what runs of each kind that has separate services, and the expiries that are no problem yet. */
+/** Returns "ok" findings that list the running instances of each separate service, and the credentials that don't need renewal yet. */
 function serviceFindings({ details, time }: BasicOverview): Finding[] {
   const { services = [], credentials = [] } = details ?? {};
   const kinds = new Set(services.filter(({ isSeparate }) => isSeparate).map(({ kind }) => kind));
   const running = services.filter(({ kind, silentSince }) => kinds.has(kind) && silentSince === undefined);
   return [
-    ...[...Map.groupBy(running, ({ kind }) => kind)].map(([kind, same]) =>
-      ok(`${kind}s`, `running: ${same.map(({ name }) => name).join(", ")}`),
+    ...[...Map.groupBy(running, ({ kind }) => kind)].map(([kind, instances]) =>
+      ok(`${kind}s`, `running: ${instances.map(({ name }) => name).join(", ")}`),
     ),
     ...credentials
       .filter(({ renewBy }) => time < renewBy)
-      .map((each) =>
-        ok("credentials", `${each.owner}: ${expiryText(each, time)}, on ${minuteText(each.expiresAt)}`),
+      .map((credential) =>
+        ok("credentials", `${credential.owner}: ${expiryText(credential, time)}, on ${minuteText(credential.expiresAt)}`),
       ),
   ];
 }

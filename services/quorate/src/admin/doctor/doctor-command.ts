@@ -37,11 +37,11 @@ import {
 } from "./other-members";
 import { securityFindings, checkServedCertificates } from "./security";
 
-/** What the examined member and the others have answered. */
+/** The responses of the member that this command is connected to, and of the other members. */
 interface Survey {
-  /** Missing while the home member of a separate gateway is down. */
+  /** The status of the connected member. Missing while the home member of a separate gateway is down. */
   readonly status: MemberStatus | undefined;
-  /** etcd has none. */
+  /** The cluster overview. etcd has none. */
   readonly overview: Overview | undefined;
   readonly answers: readonly Answer[];
 }
@@ -54,30 +54,30 @@ export function doctorCommand(): Command {
       const format = parseOutputFormat(flags.writeOut);
       const findings = await withClient({ ...flags, healthIsEnough: true }, async (client, reached) => {
         const status = await homeStatus(client);
-        const overview = await overviewOf(client);
-        // A leader that has just lost its majority still calls itself so, but answers nothing more.
+        const overview = await fetchOverview(client);
+        // A leader that has just lost its quorum still reports itself as leader, but serves no other request.
         const hasLeader =
           status?.leaderId !== 0n && (overview === undefined || situationOf(overview).hasLeader);
         const listed = hasLeader ? await client.members() : undefined;
-        const answers = await askAll(listed ?? overview?.members ?? [], flags, overview);
-        const survey = { status, overview, answers };
-        const [found, second, kept] = await Promise.all([
-          listed ? examine(client, listed, survey, flags, reached) : withoutLeader(survey),
+        const probes = await probeMembers(listed ?? overview?.members ?? [], flags, overview);
+        const survey = { status, overview, answers: probes };
+        const [clusterFindings, splitBrain, keptWrites] = await Promise.all([
+          listed ? examine(client, listed, survey, flags, reached) : leaderlessFindings(survey),
           status &&
-            secondClusterProblem({ status, overview }, answers, (url) =>
-              url === undefined ? overviewOf(client) : overviewAt(url, flags),
+            secondClusterProblem({ status, overview }, probes, (url) =>
+              url === undefined ? fetchOverview(client) : overviewAt(url, flags),
             ),
           keptBySilentMembers(client, overview),
         ]);
-        const isTold = found.some(({ subject, state }) => subject === second?.subject && state === "error");
-        return [...(second === undefined || isTold ? [] : [second]), ...found, ...kept];
+        const isAlreadyReported = clusterFindings.some(({ subject, state }) => subject === splitBrain?.subject && state === "error");
+        return [...(splitBrain === undefined || isAlreadyReported ? [] : [splitBrain]), ...clusterFindings, ...keptWrites];
       });
       process.stdout.write(renderFindings(findings, format === "json" ? "json" : "table"));
       process.exitCode = exitCodeOf(findings);
     });
 }
 
-async function overviewOf(client: QuorateClient): Promise<Overview | undefined> {
+async function fetchOverview(client: QuorateClient): Promise<Overview | undefined> {
   try {
     return await client.inspection.overview();
   } catch (error) {
@@ -86,26 +86,26 @@ async function overviewOf(client: QuorateClient): Promise<Overview | undefined> 
   }
 }
 
-/** Asks each member at its client addresses. Several `--endpoints` are asked too, because a second cluster may list only itself. */
-function askAll(
+/** Queries each member's status at its client addresses. If there are several `--endpoints`, they are queried too, because a second cluster may list only its own members. */
+function probeMembers(
   members: readonly Pick<Member, "clientUrls">[],
   flags: OutputFlags,
   overview: Overview | undefined,
 ): Promise<Answer[]> {
-  const given = endpointFlagsOf(flags, process.env)?.endpoints.split(",") ?? [];
+  const endpoints = endpointFlagsOf(flags, process.env)?.endpoints.split(",") ?? [];
   const urls = new Set([
     ...members.map(({ clientUrls }) => clientUrls.join()),
-    ...(given.length > 1 ? given : []),
+    ...(endpoints.length > 1 ? endpoints : []),
   ]);
   return Promise.all([...urls].filter((url) => url !== "").map((url) => statusAt(url, flags, overview)));
 }
 
-/** The others may have a leader. Then nothing is wrong with them, and `quorate recover` would split the cluster. */
-function withoutLeader({ status: own, overview, answers }: Survey): Finding[] {
+/** Returns the findings for a connected member that sees no leader. The other members may have one. Then nothing is wrong with them, and `quorate recover` would cause a split brain. */
+function leaderlessFindings({ status: own, overview, answers: probes }: Survey): Finding[] {
   if (overview === undefined) return [noLeaderProblem()];
   const { hasLeader } = situationOf(overview);
-  const witnesses = overview.members.filter(({ role, state, clientUrls }) => {
-    const status = answers.find(({ url }) => url === clientUrls.join())?.status;
+  const membersWithLeader = overview.members.filter(({ role, state, clientUrls }) => {
+    const status = probes.find(({ url }) => url === clientUrls.join())?.status;
     if (state !== undefined) return hasLeader && role === "leader";
     return (
       own !== undefined &&
@@ -114,8 +114,8 @@ function withoutLeader({ status: own, overview, answers }: Survey): Finding[] {
       status.leaderId !== 0n
     );
   });
-  if (witnesses.length > 0)
-    return [cutOffProblem(witnesses), ...(hasLeader ? problemsOf(overview) : machineProblems(overview))];
+  if (membersWithLeader.length > 0)
+    return [cutOffProblem(membersWithLeader), ...(hasLeader ? problemsOf(overview) : machineProblems(overview))];
   if (overview.isWithoutBroker === true) return problemsOf(overview);
   const copy = leaderlessCopyProblem(overview.members);
   const cause = noLeaderProblem(overview.members);
@@ -132,14 +132,14 @@ async function examine(
 ): Promise<Finding[]> {
   const { overview } = survey;
   const members = listed.map((member) => examineMember(member, survey));
-  const [alarms, backups, shape] = await Promise.all([
+  const [alarms, backups, topologyAdvice] = await Promise.all([
     overview ? [] : client.alarms(),
-    overview?.details?.backups ?? backupsOf(flags, reached),
+    overview?.details?.backups ?? fetchBackupStatus(flags, reached),
     clusterAdvice(listed, reached, survey.status),
   ]);
   // Several raft-nodes may advertise one gateway.
   const urls = [
-    ...new Set(members.flatMap(({ member, silence }) => (silence === undefined ? member.clientUrls : []))),
+    ...new Set(members.flatMap(({ member, silence: failure }) => (failure === undefined ? member.clientUrls : []))),
   ];
   const [clocks, certificates, pings] = await Promise.all([
     checkClocks(urls),
@@ -156,12 +156,11 @@ async function examine(
   // Only root gets the quotas with the overview. Other users may list some quotas.
   const quotas = overview?.details?.quotas ? [] : fullQuotaProblems(await readGauges(client));
   const security = securityFindings({
-    hasUsers: await hasUsers(client),
+    hasUsers: await isAuthEnabled(client),
     gateways: overview?.details?.gateways,
-    // Only `quorate member` has peer URLs of this kind, and a gateway of its own name.
-    // A member that is down has its own finding. A raft-node reports no peer URL, even if `member add` has listed one for it.
+    // Lists the members that must have a gateway of their own name. Only `quorate member` has one, and only it has HTTP or Unix peer URLs. A member that is down has its own finding. A raft-node reports no peer URL, even if `member add` has listed one for it.
     memberNames: members
-      .filter(({ seen }) => seen === undefined || (seen.state !== undefined && seen.peerUrls.length !== 0))
+      .filter(({ seen: overviewEntry }) => overviewEntry === undefined || (overviewEntry.state !== undefined && overviewEntry.peerUrls.length !== 0))
       .map(({ member }) => member)
       .filter(({ name, peerUrls }) => name !== "" && /^(?:http|unix)/.test(peerUrls.join()))
       .map(({ name }) => name),
@@ -173,21 +172,21 @@ async function examine(
       members,
       alarms,
       backups,
-      isOfKubernetes: backups !== undefined && "silence" in backups && (await isOfKubernetes(client)),
-      shape,
+      isOfKubernetes: backups !== undefined && "silence" in backups && (await servesKubernetes(client)),
+      shape: topologyAdvice,
       others: [...clocks, ...certificates, ...quotas, ...pings],
     }),
     ...security,
   ];
 }
 
-/** Every API server writes this key. A user who may not read it gets the usual advice. */
-function isOfKubernetes(client: QuorateClient): Promise<boolean> {
+/** Returns true if the store has a key that every Kubernetes API server writes. For a user who may not read that key, it returns false. */
+function servesKubernetes(client: QuorateClient): Promise<boolean> {
   return client.get("/registry/namespaces/kube-system").then(Boolean, () => false);
 }
 
-/** etcd 3.4 doesn't tell, and newer ones tell only root. */
-async function hasUsers(client: QuorateClient): Promise<boolean | undefined> {
+/** Returns whether authentication is enabled. etcd 3.4 doesn't report that, and newer versions report it only to root. */
+async function isAuthEnabled(client: QuorateClient): Promise<boolean | undefined> {
   try {
     return (await client.auth.status()).enabled;
   } catch (error) {
@@ -198,18 +197,22 @@ async function hasUsers(client: QuorateClient): Promise<boolean | undefined> {
   }
 }
 
-function examineMember(member: Member, { answers, status: own, overview }: Survey): ExaminedMember {
-  const { status, silence, needsTlsFiles } =
-    answers.find(({ url }) => url === member.clientUrls.join()) ?? {};
+function examineMember(member: Member, { answers: probes, status: own, overview }: Survey): ExaminedMember {
+  const { status, silence: failure, needsTlsFiles } =
+    probes.find(({ url }) => url === member.clientUrls.join()) ?? {};
   // A gateway without a home member answers for the leader.
   const isOwn = status?.memberId === member.id && status.clusterId === own?.clusterId;
-  const seen = overview?.members.find(({ id }) => id === hexId(member.id));
-  if (needsTlsFiles === true && seen !== undefined) return { member, status, silence: undefined, seen };
-  return { member, status: isOwn ? status : undefined, silence, seen };
+  const overviewEntry = overview?.members.find(({ id }) => id === hexId(member.id));
+  if (needsTlsFiles === true && overviewEntry !== undefined) return { member, status, silence: undefined, seen: overviewEntry };
+  return { member, status: isOwn ? status : undefined, silence: failure, seen: overviewEntry };
 }
 
-/** @returns `undefined` at a client address that leads to no broker, and for a development cluster, which needs no backups. */
-async function backupsOf(flags: OutputFlags, reached: ReachedCluster): Promise<ClusterFacts["backups"]> {
+/**
+ * Returns the backup agent's status, or why there is none. Returns `undefined` if no broker is known, and for a development cluster, which needs no backups.
+ *
+ * @returns `undefined` at a client address that leads to no broker, and for a development cluster, which needs no backups.
+ */
+async function fetchBackupStatus(flags: OutputFlags, reached: ReachedCluster): Promise<ClusterFacts["backups"]> {
   if (reached.isDevelopment) return undefined;
   const isInstalled = installationOf(flags) !== undefined;
   if (reached.servers.length === 0 && !isInstalled) return undefined;

@@ -3,9 +3,9 @@ import { warning, type Finding } from "@quorate/member";
 
 const SUBJECT = "gateway failover";
 
-/** Returns what keeps applications from leaving a silent gateway by themselves. Only root's overview has the facts for it. */
+/** Returns a warning about applications that can't fail over from an unresponsive gateway by themselves. Only the overview that root gets has the details for it. */
 export function gatewayChoiceFindings({ details }: Overview): Finding[] {
-  // The clients of a member's own broker use that member's gateway, and leave both together.
+  // The clients of a member's own broker use that member's gateway, and fail over from both together.
   const gateways = (details?.gateways ?? []).filter(({ ownBrokerUrls }) => ownBrokerUrls === undefined);
   if (gateways.length < 2) return [];
   const clients = [...new Set(gateways.flatMap(({ queueGroupClients }) => queueGroupClients))].sort();

@@ -1,9 +1,9 @@
-// A member logs a warning for each client that breaks a TLS handshake off. A healthy run of `doctor` must leave none.
+// A member logs a warning for each client that aborts a TLS handshake. Running `doctor` on a healthy cluster must not cause such warnings.
 import type { X509Certificate } from "node:crypto";
-import { parseListenUrl, withoutZone } from "@quorate/service";
+import { parseListenUrl, withoutZone } from "@quorate/options";
 import { lacksTrustedCa, TlsDialer, TlsFilesError, type CertificateFiles } from "@quorate/tls";
 
-const ANSWER_MS = 2000;
+const HANDSHAKE_TIMEOUT_MS = 2000;
 
 export interface Handshake {
   readonly certificate: X509Certificate | undefined;
@@ -11,7 +11,7 @@ export interface Handshake {
   readonly isUntrusted: boolean;
 }
 
-/** Makes a whole handshake with the user's client certificate, and closes. Returns `undefined` if that fails. */
+/** Completes a TLS handshake with the user's client certificate, and closes the connection. Returns `undefined` if that fails. */
 export async function shakeHands(
   url: string,
   files: CertificateFiles,
@@ -32,7 +32,7 @@ export async function shakeHands(
       resolve({ certificate: socket.getPeerX509Certificate(), isUntrusted });
       socket.resume().end();
     });
-    socket.setTimeout(ANSWER_MS, () => socket.destroy());
+    socket.setTimeout(HANDSHAKE_TIMEOUT_MS, () => socket.destroy());
     socket.on("error", () => undefined); // "close" follows
     socket.on("close", () => resolve(undefined));
   });

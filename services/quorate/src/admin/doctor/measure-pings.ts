@@ -6,13 +6,13 @@ import { withFoundLogin } from "../../connection/connection";
 import { PING_INTERVAL_MS_MAX } from "./broker-pings";
 
 /** Measures the ping interval at each broker that the flags name. A broker that can't be measured is left out. */
-export async function measurePings(given: ConnectionFlags): Promise<PingInterval[]> {
-  const address = await clusterAddressOf(given);
+export async function measurePings(connectionFlags: ConnectionFlags): Promise<PingInterval[]> {
+  const address = await clusterAddressOf(connectionFlags);
   const measure = (server: string): Promise<PingInterval | undefined> =>
     withFoundLogin(address, ({ flags }) => {
       const { login: _, ...access } = brokerAccess({ ...flags, natsUrl: [server] });
       return measurePingInterval({ ...access, name: "quorate-cli" }, PING_INTERVAL_MS_MAX, systemClock);
     }).catch(() => undefined);
   const measured = await Promise.all(address.servers.split(",").map(measure));
-  return measured.filter((each) => each !== undefined);
+  return measured.filter((interval) => interval !== undefined);
 }

@@ -9,17 +9,17 @@ import { withEtcdctlVariables } from "../../endpoints/endpoint-settings";
 import { runningCopy } from "../running-copy";
 import { shakeHands } from "./handshake";
 
-/** What was answered at a client address. */
+/** The result of a status request to a client address. */
 export interface Answer {
   readonly url: string;
   readonly status: MemberStatus | undefined;
   /** Why there is no status. */
   readonly silence: string | undefined;
-  /** The address answers with TLS, and the user has given no CA or no client certificate for it. That is no fault of the member. */
+  /** True if the address uses TLS, and the user has given no CA or no client certificate for it. That isn't a fault of the member. */
   readonly needsTlsFiles?: boolean;
 }
 
-/** Returns true if a handshake at `url` would fail, and leave a warning in the member's log. The brokers tell of that member instead. */
+/** Returns true if a handshake at `url` would fail for lack of a client certificate, and leave a warning in the member's log. The overview is then used for that member instead. */
 export function lacksClientCertificate(
   url: string,
   flags: ConnectionFlags,
@@ -34,7 +34,7 @@ export function lacksClientCertificate(
   );
 }
 
-/** Asks at a client address, past the brokers, because they may be cut or belong to another cluster. */
+/** Requests a member's status at its client address. This bypasses the brokers, because they may be partitioned or belong to another cluster. */
 export async function statusAt(
   url: string,
   flags: ConnectionFlags,
@@ -45,15 +45,15 @@ export async function statusAt(
   const untrusted = await whyUntrusted(url, flags);
   if (untrusted !== undefined) return { url, status: undefined, silence: untrusted, needsTlsFiles: true };
   try {
-    return { url, status: await askAt(url, flags, (client) => client.status()), silence: undefined };
+    return { url, status: await withClientAt(url, flags, (client) => client.status()), silence: undefined };
   } catch (error) {
-    const isLate = error instanceof QuorateError && error.code === "DEADLINE_EXCEEDED";
-    const silence = isLate ? `it doesn't answer at ${url}` : messageOf(error).replace(/\.$/, "");
-    return { url, status: undefined, silence };
+    const isTimeout = error instanceof QuorateError && error.code === "DEADLINE_EXCEEDED";
+    const failure = isTimeout ? `it doesn't answer at ${url}` : messageOf(error).replace(/\.$/, "");
+    return { url, status: undefined, silence: failure };
   }
 }
 
-/** Returns a sentence if the member has a private CA, and the user has given none. */
+/** Returns an explanation if the member's certificate is from a private CA, and the user hasn't given `--cacert`. */
 async function whyUntrusted(urls: string, flags: ConnectionFlags): Promise<string | undefined> {
   const { cacert, cert, key, insecureSkipTlsVerify } = withEtcdctlVariables(flags, process.env);
   if (cacert !== undefined || insecureSkipTlsVerify === true) return undefined;
@@ -65,10 +65,10 @@ async function whyUntrusted(urls: string, flags: ConnectionFlags): Promise<strin
 }
 
 export function overviewAt(url: string, flags: ConnectionFlags): Promise<Overview | undefined> {
-  return askAt(url, flags, (client) => client.inspection.overview()).catch(() => undefined);
+  return withClientAt(url, flags, (client) => client.inspection.overview()).catch(() => undefined);
 }
 
-const OTHER_CLUSTER: Readonly<Record<Relation, string>> = {
+const RELATION_TEXTS: Readonly<Record<Relation, string>> = {
   unrelated: "which has other data",
   equal: "which has the same data",
   behind: "which quorate recover has replaced by this one. It has no writes that this one lacks",
@@ -77,51 +77,50 @@ const OTHER_CLUSTER: Readonly<Record<Relation, string>> = {
 };
 
 /**
- * Returns a problem if the responses come from more than one cluster.
+ * Detects a split brain: returns a problem if the responses come from more than one cluster.
  *
- * @param own What the examined member has answered.
- * @param overviewOf Without a URL, it asks the examined member again.
+ * @param own The responses of the connected member.
+ * @param overviewOf Fetches the overview at a URL, or without a URL from the connected member.
  */
 export async function secondClusterProblem(
   own: { readonly status: MemberStatus; readonly overview: Overview | undefined },
-  answers: readonly Answer[],
+  probes: readonly Answer[],
   overviewOf: (url?: string) => Promise<Overview | undefined>,
 ): Promise<Problem | undefined> {
   const { clusterId, leaderId, term } = own.status;
   const ownCopy = runningCopy(own.status, own.overview);
   const ownLeader = leaderWithMajority(own.overview);
-  const judge = async ({ url, status }: Answer): Promise<string | undefined> => {
+  const describeConflict = async ({ url, status }: Answer): Promise<string | undefined> => {
     if (status === undefined) return undefined;
-    // An overview is costly, and a member with the same leader in the same term is hardly of another cluster.
+    // An overview is expensive, and a member with the same leader in the same term is very unlikely to be in another cluster.
     if (status.clusterId === clusterId && status.leaderId === leaderId && status.term === term)
       return undefined;
     const overview = await overviewOf(url);
     const copy = runningCopy(status, overview);
     if (!isSameCluster(copy.lineage, ownCopy.lineage))
-      return `${url} answers for cluster ${hexId(status.clusterId)}, ${OTHER_CLUSTER[compareCopies(copy, ownCopy)]}`;
-    // Copies of all disks repeat a cluster's identity, and so do clusters without a mark. A second leader proves nothing without a majority, because a deposed one
-    // takes a moment to notice.
+      return `${url} answers for cluster ${hexId(status.clusterId)}, ${RELATION_TEXTS[compareCopies(copy, ownCopy)]}`;
+    // Two clusters can have the same identity: if all disks were cloned, or if their lineages have no nonce. A second leader proves a split brain only if it has a majority, because a deposed leader takes a moment to notice.
     const leader = leaderWithMajority(overview);
     if (ownLeader === undefined || leader === undefined || leader === ownLeader) return undefined;
-    const isStillLed = leaderWithMajority(await overviewOf()) === ownLeader;
-    return isStillLed ? `${url} has another leader, with a majority of its own` : undefined;
+    const isOwnLeaderUnchanged = leaderWithMajority(await overviewOf()) === ownLeader;
+    return isOwnLeaderUnchanged ? `${url} has another leader, with a majority of its own` : undefined;
   };
-  const text = (await Promise.all(answers.map(judge))).find((found) => found !== undefined);
+  const text = (await Promise.all(probes.map(describeConflict))).find((conflict) => conflict !== undefined);
   return text === undefined
     ? undefined
     : { subject: "two clusters", state: "error", text, ...advised({ kind: "choose-cluster" }) };
 }
 
-/** A silent member can't tell of the writes that it has kept, but the timeline may. */
+/** Returns warnings about writes that unresponsive members have kept. Such a member can't report them itself, but the cluster's event timeline may have them. */
 export async function keptBySilentMembers(
   client: Pick<QuorateClient, "inspection">,
   overview: Overview | undefined,
 ): Promise<Finding[]> {
-  const silent = overview?.members.filter(({ state }) => state === undefined) ?? [];
-  if (silent.length === 0) return [];
+  const unresponsive = overview?.members.filter(({ state }) => state === undefined) ?? [];
+  if (unresponsive.length === 0) return [];
   // The other findings matter more, so they don't depend on this response.
   const events = (await client.inspection.events().catch(() => undefined))?.events ?? [];
-  return silent
+  return unresponsive
     .flatMap(
       ({ id }) => events.findLast(({ kind, memberId }) => kind === "writes-kept" && memberId === id) ?? [],
     )
@@ -133,11 +132,11 @@ function leaderWithMajority(overview: Overview | undefined): string | undefined 
   return reserveOf(members).spare < 0 ? undefined : members.find(({ role }) => role === "leader")?.id;
 }
 
-function askAt<T>(
+function withClientAt<T>(
   url: string,
   flags: ConnectionFlags,
-  work: (client: QuorateClient) => Promise<T>,
+  action: (client: QuorateClient) => Promise<T>,
 ): Promise<T> {
   const { natsUrl: _, cluster: _cluster, dataDir: _dir, ...others } = flags;
-  return withClient({ ...others, endpoints: url, healthIsEnough: true }, work);
+  return withClient({ ...others, endpoints: url, healthIsEnough: true }, action);
 }

@@ -1,13 +1,13 @@
 import type { BackupFacts, GatewayFacts, OpenAddressFacts } from "@quorate/inspection";
-import { isLocalUrl, type Advice } from "@quorate/service";
+import { isLocalUrl, type Advice } from "@quorate/options";
 import { ok, warning, type Finding, oldProgramAdvice, validityFinding } from "@quorate/member";
 import type { EndpointFlags } from "../../endpoints/endpoint-flags";
 import { shakeHands } from "./handshake";
 
 export interface SecurityFacts {
-  /** `undefined`: the cluster doesn't tell. */
+  /** Whether authentication is enabled. `undefined` if the cluster doesn't report it. */
   readonly hasUsers: boolean | undefined;
-  /** `undefined`: the caller isn't root, or the cluster has no overview. */
+  /** The gateways' security settings. `undefined` if the caller isn't root, or the cluster has no overview. */
   readonly gateways: readonly Pick<GatewayFacts, "name" | "security">[] | undefined;
   /** The members that should have a gateway. */
   readonly memberNames: readonly string[];
@@ -16,35 +16,35 @@ export interface SecurityFacts {
 
 const SUBJECT = "security";
 
-/** Returns the part of `quorate doctor` on security. What it can't find out is a warning, too. */
+/** Returns the security findings of `quorate doctor`. Anything that couldn't be checked is a warning too. */
 export function securityFindings({ hasUsers, gateways, memberNames, lastBackup }: SecurityFacts): Finding[] {
-  const known = (gateways ?? []).map(({ name, security }) => ({ name, ...security }));
+  const gatewaySettings = (gateways ?? []).map(({ name, security }) => ({ name, ...security }));
   // If every client needs a certificate, users are optional. Kubernetes works this way, and keeps its own audit log.
   const trustsCertificates =
     hasUsers === false &&
-    known.length > 0 &&
-    known.every(({ openAddresses }) => openAddresses.every(({ isFor }) => isFor !== "clients"));
-  const unaudited = known.filter(({ hasAuditLog }) => !hasAuditLog).map(({ name }) => name);
+    gatewaySettings.length > 0 &&
+    gatewaySettings.every(({ openAddresses }) => openAddresses.every(({ isFor }) => isFor !== "clients"));
+  const unaudited = gatewaySettings.filter(({ hasAuditLog }) => !hasAuditLog).map(({ name }) => name);
   const advice = [
-    ...known.flatMap(({ name, openAddresses }) =>
+    ...gatewaySettings.flatMap(({ name, openAddresses }) =>
       openAddresses.map((address) => addressAdvice(name, address, hasUsers === true)),
     ),
-    ...known.flatMap(({ name, weaknesses }) =>
+    ...gatewaySettings.flatMap(({ name, weaknesses }) =>
       weaknesses.map(({ url, text, remedy }) => ({ text: `${url} of ${name} is open: ${text}`, remedy })),
     ),
     ...(trustsCertificates ? [] : [usersAdvice(hasUsers), auditAdvice(unaudited)]),
     lastBackup?.encrypted === false ? UNENCRYPTED_BACKUPS : undefined,
     ...oldPrograms(
       "node",
-      known.map(({ name, nodeVersion }) => [name, nodeVersion]),
+      gatewaySettings.map(({ name, nodeVersion }) => [name, nodeVersion]),
     ),
     ...oldPrograms(
       "nats-server",
-      known.map(({ name, brokerVersion }) => [name, brokerVersion]),
+      gatewaySettings.map(({ name, brokerVersion }) => [name, brokerVersion]),
     ),
-    unknownAdvice(gateways, memberNames),
-  ].filter((each) => each !== undefined);
-  if (advice.length > 0) return advice.map((each) => warning(SUBJECT, each));
+    uncheckedAdvice(gateways, memberNames),
+  ].filter((item) => item !== undefined);
+  if (advice.length > 0) return advice.map((item) => warning(SUBJECT, item));
   const rights = trustsCertificates
     ? "every client with a certificate may do everything"
     : "users and the audit log are on";
@@ -62,22 +62,22 @@ function addressAdvice(
   hasUsers: boolean,
 ): Advice | undefined {
   const who = isLocalUrl(url) ? "every user of that machine" : "whoever reaches it";
-  const open = (what: string, remedy: string): Advice => ({
-    text: `${url} of ${name} is open: ${who} can ${what}`,
+  const openAdvice = (capability: string, remedy: string): Advice => ({
+    text: `${url} of ${name} is open: ${who} can ${capability}`,
     remedy,
   });
   if (isFor === "members")
-    return open("act as a member", "Require mTLS between members: --peer-trusted-ca-file and https://.");
+    return openAdvice("act as a member", "Require mTLS between members: --peer-trusted-ca-file and https://.");
   if (isFor === "metrics")
     return isLocalUrl(url)
       ? undefined
-      : open(
+      : openAdvice(
           hasUsers ? "read metrics" : "read metrics, with prefixes of keys",
           "Use a firewall, or https:// with --trusted-ca-file.",
         );
   const scheme = /^(?:nats|tls):/.test(url) ? "tls://" : "https://";
   if (!hasUsers)
-    return open(
+    return openAdvice(
       "read and write all keys",
       `Require mTLS (${scheme} and --trusted-ca-file), or turn on authentication.`,
     );
@@ -116,35 +116,35 @@ function oldPrograms(
   });
 }
 
-function unknownAdvice(
+function uncheckedAdvice(
   gateways: SecurityFacts["gateways"],
   memberNames: readonly string[],
 ): Advice | undefined {
-  const what = "addresses, audit logs and programs were not examined";
+  const notExamined = "addresses, audit logs and programs were not examined";
   if (gateways === undefined)
     return {
-      text: what,
+      text: notExamined,
       remedy: "Quorate tells them only to a user with the role root: give such a --user.",
     };
-  const silent = memberNames.filter((member) => gateways.every(({ name }) => name !== member));
-  if (silent.length === 0 && gateways.length > 0) return undefined;
+  const unreported = memberNames.filter((member) => gateways.every(({ name }) => name !== member));
+  if (unreported.length === 0 && gateways.length > 0) return undefined;
   return {
-    text: silent.length === 0 ? what : `${what} on ${silent.join(", ")}`,
+    text: unreported.length === 0 ? notExamined : `${notExamined} on ${unreported.join(", ")}`,
     remedy: "Gateways tell them a second after their start. A raft-node without a gateway tells none.",
   };
 }
 
-/** Checks how long the certificates are valid that members show to their clients. A member that doesn't answer is left out. */
+/** Checks the expiry of the server certificates that members present to clients. A member that doesn't respond is left out. */
 export async function checkServedCertificates(
   urls: readonly string[],
   { cert, key }: Pick<EndpointFlags, "cert" | "key">,
   nowMs: number,
 ): Promise<Finding[]> {
-  const found = await Promise.all(
+  const findings = await Promise.all(
     urls
       .filter((url) => url.startsWith("https:"))
       .map(async (url) => {
-        // Only its dates matter here, also if nobody trusts it any more.
+        // Only the certificate's dates matter here, so it is accepted even if it is no longer trusted.
         const certificate = (await shakeHands(url, { cert, key }, "anybody"))?.certificate;
         if (certificate === undefined) return undefined;
         const subject = `certificate of ${url}`;
@@ -153,5 +153,5 @@ export async function checkServedCertificates(
         );
       }),
   );
-  return found.filter((finding) => finding !== undefined);
+  return findings.filter((finding) => finding !== undefined);
 }

@@ -34,7 +34,7 @@ interface ExportFlags extends OutputFlags, KeyFlags {
   readonly force?: boolean;
 }
 
-interface Exported {
+interface ExportSummary {
   readonly revision: number;
   readonly keys: number;
   readonly leases: number;
@@ -67,7 +67,11 @@ export function exportCommand(): Command {
     });
 }
 
-/** @throws {CommandError} The words look like those of another range, as after an unset variable. */
+/**
+ * Returns the key range to export.
+ *
+ * @throws {CommandError} The arguments look like a mistake, such as an empty key from an unset shell variable.
+ */
 function exportedRange(key: Uint8Array | undefined, flags: KeyFlags): KeyRange {
   if (key === undefined && (flags.prefix ?? flags.fromKey ?? flags.rangeEnd ?? flags.exact) === undefined)
     return everyKey();
@@ -80,9 +84,9 @@ function exportedRange(key: Uint8Array | undefined, flags: KeyFlags): KeyRange {
   return range;
 }
 
-async function exportTo(flags: ExportFlags, work: (output: Output) => Promise<Exported>): Promise<void> {
+async function exportTo(flags: ExportFlags, writeExport: (output: Output) => Promise<ExportSummary>): Promise<void> {
   if (flags.output === undefined) {
-    await work({
+    await writeExport({
       write: async (text) => {
         if (!process.stdout.write(text)) await once(process.stdout, "drain");
       },
@@ -91,7 +95,7 @@ async function exportTo(flags: ExportFlags, work: (output: Output) => Promise<Ex
   }
   const format = parseOutputFormat(flags.writeOut);
   await using file = await OutputFile.create(flags.output, { replace: flags.force === true });
-  const { keys, leases, revision } = await work(file);
+  const { keys, leases, revision } = await writeExport(file);
   await file.finish();
   const sentence = `Exported ${keys} keys and ${leases} leases as of revision ${revision} to ${flags.output}.`;
   process.stdout.write(renderCounts(sentence, { keys, leases, revision }, format));
@@ -99,14 +103,14 @@ async function exportTo(flags: ExportFlags, work: (output: Output) => Promise<Ex
 
 async function exportKeys(
   client: QuorateClient,
-  wanted: {
+  request: {
     readonly range: KeyRange;
     readonly revision: number;
     readonly users: ExportedUsers | undefined;
     readonly quotas: readonly ExportedQuota[];
   },
   output: Output,
-): Promise<Exported> {
+): Promise<ExportSummary> {
   const hash = createHash("sha256");
   const write = async (text: string): Promise<void> => {
     hash.update(text);
@@ -117,10 +121,10 @@ async function exportKeys(
   let revision = 0;
   let keys = 0;
   let total = 0;
-  for await (const page of keyPages(client, wanted.range, wanted.revision)) {
+  for await (const page of keyPages(client, request.range, request.revision)) {
     if (revision === 0) {
       ({ revision, left: total } = page);
-      const { range, users, quotas } = wanted;
+      const { range, users, quotas } = request;
       if (range.end === undefined && total === 0)
         throw new CommandError("That key doesn't exist. For all keys that begin with it, add --prefix.");
       const header = { cluster: page.clusterId, revision, time: new Date().toISOString() };
@@ -128,7 +132,7 @@ async function exportKeys(
       if (users !== undefined) await write(encodeUsers(users));
       await write(quotas.map(encodeQuota).join(""));
     }
-    await write(await linesOf(client, page, leases));
+    await write(await encodePage(client, page, leases));
     keys += page.keyValues.length;
     progress.add("exported", page.keyValues.length, total);
   }
@@ -140,18 +144,18 @@ async function exportKeys(
 /**
  * Encodes a page of keys, after the leases that no earlier page had.
  *
- * @param known Leases of earlier pages; those of this page are added.
+ * @param writtenLeases Leases of earlier pages; those of this page are added.
  */
-async function linesOf(client: QuorateClient, { keyValues }: KeyPage, known: Set<bigint>): Promise<string> {
+async function encodePage(client: QuorateClient, { keyValues }: KeyPage, writtenLeases: Set<bigint>): Promise<string> {
   const lines: string[] = [];
-  const unknown = new Set(
-    keyValues.map(({ lease }) => lease).filter((lease) => lease !== 0n && !known.has(lease)),
+  const newLeases = new Set(
+    keyValues.map(({ lease }) => lease).filter((lease) => lease !== 0n && !writtenLeases.has(lease)),
   );
-  await forEachConcurrently(unknown, async (id) => {
-    const left = await withRetries((options) => client.timeToLive(id, options));
-    const { grantedSeconds: grantedTtl = 0, remainingSeconds: remainingTtl = 0 } = left ?? {};
+  await forEachConcurrently(newLeases, async (id) => {
+    const timeToLive = await withRetries((options) => client.timeToLive(id, options));
+    const { grantedSeconds: grantedTtl = 0, remainingSeconds: remainingTtl = 0 } = timeToLive ?? {};
     lines.push(encodeLease({ id, grantedTtl, remainingTtl }));
   });
-  for (const id of unknown) known.add(id);
+  for (const id of newLeases) writtenLeases.add(id);
   return [...lines.sort(), ...keyValues.map(encodeKey)].join("");
 }

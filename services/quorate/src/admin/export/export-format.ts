@@ -4,16 +4,12 @@ import type { KeyValueFields } from "@quorate/client";
 import * as z from "zod";
 import { base64 } from "../../output/kv-json";
 
-/**
- * The file has lines of JSON. The first line is the header. If there are users or roles, the second line has all of them. A line for
- * each quota follows. Then come the keys in the order of their bytes. Each lease stands before its first key. The last line has the numbers of keys and leases, and
- * the hash of all lines before it, each with `\n` as its end. A file without this last line is incomplete.
- */
+/** The name of the export format, which is JSON Lines. The first line is the header. If there are users or roles, the second line has all of them. One line for each quota follows. Then come the keys in byte order, and each lease comes before its first key. The last line has the numbers of keys and leases, and the hash of all lines before it, each including its `\n`. A file without this last line is incomplete. */
 export const EXPORT_FORMAT = "quorate-export";
-/** A file with a lower version has the same lines, but no quotas (2), or neither quotas nor users (1). */
+/** The version of the format. Version 2 has the same lines but no quotas, and version 1 has neither quotas nor users. */
 export const EXPORT_VERSION = 3;
 
-/** Largest length of a line. Key and value come from a request of 1.5 MiB, and grow by base64 or by JSON's escapes. */
+/** The maximum length of a line. Key and value come from a request of up to 1.5 MiB, and grow by base64 or by JSON's escapes. */
 export const EXPORT_LINE_BYTES_MAX = 16 * 1024 * 1024;
 
 const id = z.string().transform((text, context) => {
@@ -25,7 +21,7 @@ const id = z.string().transform((text, context) => {
   }
 });
 const count = z.int().nonnegative();
-const inBase64 = z.base64().transform((text) => Uint8Array.fromBase64(text));
+const base64Bytes = z.base64().transform((text) => Uint8Array.fromBase64(text));
 const text = z
   .string("must be text in quotes")
   .refine((value) => value.isWellFormed(), "has half of a character")
@@ -46,9 +42,9 @@ const lease = z.object({
 });
 const keyAndValue = {
   key: text.optional(),
-  keyBase64: inBase64.optional(),
+  keyBase64: base64Bytes.optional(),
   value: text.optional(),
-  valueBase64: inBase64.optional(),
+  valueBase64: base64Bytes.optional(),
 };
 const history = { createRevision: count, modRevision: count, version: count };
 
@@ -62,22 +58,22 @@ const key = z.object({ ...keyAndValue, ...history, lease: id.optional() }).trans
   const { createRevision, modRevision, version, lease: attachedTo = 0n } = line;
   return { key: name, value, createRevision, modRevision, version, lease: BigInt.asIntN(64, attachedTo) };
 });
-/** A line that somebody typed, or took from an export. A misspelt field is refused, and so is a lease. */
-const typedKey = z
+/** A key line that was written by hand, or copied from an export. An unknown field is rejected, and so is a lease. */
+const handwrittenKey = z
   .strictObject({ ...keyAndValue, ...z.object(history).partial().shape })
   .transform((line, context) => {
     const name = line.key ?? line.keyBase64;
     const value = line.value ?? line.valueBase64;
-    const isTwice = (line.key && line.keyBase64) ?? (line.value && line.valueBase64);
-    if (name?.length && value && !isTwice) return { key: name, value };
+    const hasBothEncodings = (line.key && line.keyBase64) ?? (line.value && line.valueBase64);
+    if (name?.length && value && !hasBothEncodings) return { key: name, value };
     context.addIssue("needs one key that isn't empty, and one value");
     return z.NEVER;
   });
 const bytes = z.hex().transform((value): Uint8Array => new Uint8Array(Buffer.from(value, "hex")));
 const users = z.object({
-  /** Whether requests needed a user. */
+  /** Whether authentication was enabled. */
   authentication: z.boolean(),
-  /** The source tells the hashes of passwords, so a user without one had no password there. */
+  /** True if the source reported password hashes. Then a user without a hash had no password there. */
   knowsPasswords: z.boolean().optional(),
   users: z.array(
     z.object({ name: z.string(), passwordHash: z.string().optional(), roles: z.array(z.string()) }),
@@ -93,7 +89,7 @@ const users = z.object({
   ),
 });
 const limit = z.int().positive().optional();
-/** A prefix is in hexadecimal. */
+/** A quota line. Its prefix is in hexadecimal. */
 const quota = z.object({
   quota: z.union([z.strictObject({ prefix: bytes }), z.strictObject({ user: z.string() })]),
   limits: z.strictObject({
@@ -116,7 +112,7 @@ export type ExportTrailer = z.infer<typeof trailer>;
 
 export interface ExportedLease {
   readonly id: bigint;
-  /** In seconds; 0 if the lease ended during the export. */
+  /** The granted TTL in seconds; 0 if the lease ended during the export. */
   readonly grantedTtl: number;
   readonly remainingTtl: number;
 }
@@ -133,12 +129,12 @@ export function encodeHeader({
   revision,
   time,
 }: Pick<ExportHeader, "cluster" | "revision" | "time">): string {
-  return lineOf({ format: EXPORT_FORMAT, version: EXPORT_VERSION, cluster: hexId(cluster), revision, time });
+  return toJsonLine({ format: EXPORT_FORMAT, version: EXPORT_VERSION, cluster: hexId(cluster), revision, time });
 }
 
-export function encodeUsers({ roles, ...rest }: ExportedUsers): string {
-  return lineOf({
-    ...rest,
+export function encodeUsers({ roles, ...otherFields }: ExportedUsers): string {
+  return toJsonLine({
+    ...otherFields,
     roles: roles.map(({ name, permissions }) => ({
       name,
       permissions: permissions.map(({ access, start, end }) => ({
@@ -151,17 +147,17 @@ export function encodeUsers({ roles, ...rest }: ExportedUsers): string {
 }
 
 export function encodeQuota({ quota: owner, limits }: ExportedQuota): string {
-  return lineOf({ quota: "user" in owner ? owner : { prefix: hexOf(owner.prefix) }, limits });
+  return toJsonLine({ quota: "user" in owner ? owner : { prefix: hexOf(owner.prefix) }, limits });
 }
 
 export function encodeLease({ id: leaseId, grantedTtl, remainingTtl }: ExportedLease): string {
-  return lineOf({ lease: hexId(leaseId), grantedTtl, remainingTtl });
+  return toJsonLine({ lease: hexId(leaseId), grantedTtl, remainingTtl });
 }
 
 /** Writes keys and values as text if they are valid UTF-8, so that people and tools can read them, else in base64. */
 export function encodeKey(kv: KeyValueFields): string {
   const { createRevision, modRevision, version } = kv;
-  return lineOf({
+  return toJsonLine({
     ...(isUtf8(kv.key) ? { key: Buffer.from(kv.key).toString() } : { keyBase64: base64(kv.key) }),
     ...(isUtf8(kv.value) ? { value: Buffer.from(kv.value).toString() } : { valueBase64: base64(kv.value) }),
     createRevision,
@@ -172,15 +168,25 @@ export function encodeKey(kv: KeyValueFields): string {
 }
 
 export function encodeTrailer({ keys, leases, sha256 }: ExportTrailer): string {
-  return lineOf({ keys, leases, sha256 });
+  return toJsonLine({ keys, leases, sha256 });
 }
 
-/** @throws {SyntaxError} The line is not JSON. @throws {z.ZodError} It is not a header. */
+/**
+ * Decodes the first line.
+ *
+ * @throws {SyntaxError} The line is not JSON.
+ * @throws {z.ZodError} It is not a header.
+ */
 export function decodeHeader(line: string): ExportHeader {
   return header.parse(JSON.parse(line));
 }
 
-/** Decodes any line after the first. @throws {SyntaxError} The line is not JSON. @throws {z.ZodError} It is not a line of an export. */
+/**
+ * Decodes any line after the first.
+ *
+ * @throws {SyntaxError} The line is not JSON.
+ * @throws {z.ZodError} It is not a line of an export.
+ */
 export function decodeLine(line: string): ExportLine {
   const json = anyLine.parse(JSON.parse(line));
   if ("sha256" in json) return { kind: "trailer", trailer: trailer.parse(json) };
@@ -191,17 +197,22 @@ export function decodeLine(line: string): ExportLine {
   return { kind: "lease", lease: { id: BigInt.asIntN(64, leaseId), grantedTtl, remainingTtl } };
 }
 
-/** @throws {SyntaxError} The line is not JSON. @throws {z.ZodError} It is not a key with a value. */
+/**
+ * Decodes a line of a handwritten file.
+ *
+ * @throws {SyntaxError} The line is not JSON.
+ * @throws {z.ZodError} It is not a key with a value.
+ */
 export function decodeTypedKey(line: string): Pick<KeyValueFields, "key" | "value"> {
-  return typedKey.parse(JSON.parse(line));
+  return handwrittenKey.parse(JSON.parse(line));
 }
 
-/** True if the users may have had passwords that the file lacks. That is so in every export from an etcd, whose API doesn't tell the hashes. */
+/** Returns true if the users may have had passwords that the file lacks. That holds for every export from etcd, whose API doesn't return password hashes. */
 export function lacksPasswords({ users, knowsPasswords }: ExportedUsers): boolean {
   if (knowsPasswords === true) return false;
   return users.length > 0 && users.every(({ passwordHash }) => passwordHash === undefined);
 }
 
-function lineOf(json: object): string {
+function toJsonLine(json: object): string {
   return `${printable(JSON.stringify(json))}\n`;
 }

@@ -11,7 +11,7 @@ import { CommandError } from "../../terminal/command-error";
 import { withRetries } from "../../connection/retries";
 
 export interface KeyPage {
-  /** The same for all pages. */
+  /** The revision that is read. It is the same for all pages. */
   readonly revision: number;
   readonly clusterId: bigint;
   /** Number of remaining keys, including this page. */
@@ -20,7 +20,7 @@ export interface KeyPage {
 }
 
 const PAGE_KEYS_MAX = 1000;
-/** Small, because the size of the values is not known yet. */
+/** The size of the first page. It is small, because the size of the values is not known yet. */
 const FIRST_PAGE_KEYS = 32;
 const PAGE_BYTES = 2 * 1024 * 1024;
 
@@ -35,37 +35,37 @@ export async function* keyPages(
   range: KeyRange,
   revision: number,
 ): AsyncGenerator<KeyPage> {
-  let from = range;
-  let at = revision;
+  let remainingRange = range;
+  let readRevision = revision;
   let limit = FIRST_PAGE_KEYS;
-  let isBegun = false;
+  let hasStarted = false;
   for (;;) {
-    // The first call isn't repeated, so that a user without a cluster hears of it at once.
-    const page = isBegun
-      ? await withRetries((options) => pageOf(client, from, { ...options, revision: at, limit }))
-      : await pageOf(client, from, { revision: at, limit });
-    isBegun = true;
+    // The first request isn't retried, so that the user learns at once if the cluster can't be reached.
+    const page = hasStarted
+      ? await withRetries((options) => fetchPage(client, remainingRange, { ...options, revision: readRevision, limit }))
+      : await fetchPage(client, remainingRange, { revision: readRevision, limit });
+    hasStarted = true;
     if (page === undefined) {
       limit = Math.ceil(limit / 8);
       continue;
     }
-    const { header, keyValues, count: left } = page;
-    if (at === 0) at = page.revision;
-    yield { revision: at, clusterId: header.clusterId, left, keyValues };
+    const { header, keyValues, count: remainingKeys } = page;
+    if (readRevision === 0) readRevision = page.revision;
+    yield { revision: readRevision, clusterId: header.clusterId, left: remainingKeys, keyValues };
     const last = keyValues.at(-1);
-    if (!page.more || last === undefined || from.end === undefined) return;
-    from = { start: successorOf(last.key), end: from.end };
-    limit = limitFor(keyValues);
+    if (!page.more || last === undefined || remainingRange.end === undefined) return;
+    remainingRange = { start: successorOf(last.key), end: remainingRange.end };
+    limit = nextPageLimit(keyValues);
   }
 }
 
-function limitFor(keyValues: readonly KeyValue[]): number {
+function nextPageLimit(keyValues: readonly KeyValue[]): number {
   const bytes = keyValues.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
   return Math.max(1, Math.min(PAGE_KEYS_MAX, Math.floor((PAGE_BYTES * keyValues.length) / (bytes + 1))));
 }
 
-/** Returns `undefined` if the response would be too large. Then the limit must be lower. */
-async function pageOf(
+/** Reads one page. Returns `undefined` if the response would be too large, so that the caller can lower the limit. */
+async function fetchPage(
   client: Pick<QuorateClient, "range">,
   range: KeyRange,
   options: { readonly revision: number; readonly limit: number; readonly timeoutMs?: number | undefined },
@@ -76,10 +76,10 @@ async function pageOf(
     if (!(error instanceof QuorateError) || error instanceof QuotaError) throw error;
     if (error.code === "RESOURCE_EXHAUSTED" && options.limit > 1) return undefined;
     if (error.code !== "OUT_OF_RANGE") throw error;
-    const why =
+    const reason =
       error.failure === "compacted"
         ? "has been compacted. Start again, and pause compaction during the export."
         : "does not exist yet. Leave out --rev for the newest one.";
-    throw new CommandError(`Revision ${options.revision} ${why}`);
+    throw new CommandError(`Revision ${options.revision} ${reason}`);
   }
 }

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { syncDirectoryAsync } from "@quorate/files";
 import { CommandError } from "../../terminal/command-error";
-import { systemReason } from "@quorate/service";
+import { systemReason } from "@quorate/options";
 
 export interface Output {
   write(text: string): Promise<void>;
@@ -11,7 +11,7 @@ export interface Output {
 
 /** A file that appears only when it is complete: it is written under another name, synced and then renamed. Only its owner can read it. */
 export class OutputFile implements Output, AsyncDisposable {
-  #isWhole = false;
+  #isComplete = false;
 
   private constructor(
     private readonly path: string,
@@ -46,12 +46,12 @@ export class OutputFile implements Output, AsyncDisposable {
   async finish(): Promise<void> {
     await this.handle.sync();
     await rename(this.partial, this.path);
-    this.#isWhole = true;
+    this.#isComplete = true;
     await syncDirectoryAsync(dirname(this.path));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.handle.close();
-    if (!this.#isWhole) await rm(this.partial, { force: true });
+    if (!this.#isComplete) await rm(this.partial, { force: true });
   }
 }

@@ -3,7 +3,11 @@ import { withRetries } from "../../connection/retries";
 import type { ExportedUsers } from "./export-format";
 import { isQuorate } from "./server-kind";
 
-/** Reads all users, with the hashes of their passwords, and all roles. @returns `undefined` if there are none, or if this user isn't root. */
+/**
+ * Reads all users with their password hashes, and all roles.
+ *
+ * @returns `undefined` if there are none, or if this user isn't root.
+ */
 export async function readUsers(client: QuorateClient): Promise<ExportedUsers | undefined> {
   const { auth } = client;
   try {

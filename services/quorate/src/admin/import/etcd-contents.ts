@@ -16,24 +16,24 @@ export class EtcdContents implements ImportSource {
   readonly users: ExportedUsers | undefined;
   readonly quotas: readonly ExportedQuota[];
   /** Index of the last change of each existing key. */
-  readonly #last = new Map<string, number>();
+  readonly #lastChangeByKey = new Map<string, number>();
 
   /** @throws {DamagedDatabaseError} */
   constructor(private readonly reader: DatabaseReader) {
     let revision = 0;
-    let at = 0;
+    let index = 0;
     for (const { main, isTombstone, stored } of etcdChanges(reader)) {
-      at += 1;
+      index += 1;
       const key = binaryString(stored.key);
-      if (isTombstone) this.#last.delete(key);
-      else this.#last.set(key, at);
+      if (isTombstone) this.#lastChangeByKey.delete(key);
+      else this.#lastChangeByKey.set(key, index);
       revision = main;
     }
     this.revision = revision;
     this.leases = etcdLeases(reader).map(({ id, ttlSeconds, remainingSeconds }) =>
       importedLease(id, Number(ttlSeconds), Number(remainingSeconds || ttlSeconds)),
     );
-    this.users = usersIn(reader);
+    this.users = readEtcdUsers(reader);
     this.quotas = quotasIn(reader).map(({ prefix, user, limits }) => ({
       quota: user === "" ? { prefix } : { user },
       limits,
@@ -41,16 +41,20 @@ export class EtcdContents implements ImportSource {
   }
 
   get keyCount(): number {
-    return this.#last.size;
+    return this.#lastChangeByKey.size;
   }
 
-  /** Returns the existing keys in the order of their last changes. @throws {DamagedDatabaseError} */
+  /**
+   * Yields the existing keys in the order of their last changes.
+   *
+   * @throws {DamagedDatabaseError}
+   */
   *keys(): Generator<CurrentKey> {
     const leases = new Set(this.leases.map(({ id }) => id));
-    let at = 0;
+    let index = 0;
     for (const { isTombstone, stored } of etcdChanges(this.reader)) {
-      at += 1;
-      if (isTombstone || this.#last.get(binaryString(stored.key)) !== at) continue;
+      index += 1;
+      if (isTombstone || this.#lastChangeByKey.get(binaryString(stored.key)) !== index) continue;
       const lease = signedId(stored.lease);
       // An attachment to an unknown lease is dropped, as in etcd.
       yield { key: stored.key, value: stored.value, lease: leases.has(lease) ? lease : 0n };
@@ -60,8 +64,12 @@ export class EtcdContents implements ImportSource {
 
 const ACCESS = { read: "read", write: "write", "read-write": "readwrite" } as const;
 
-/** @throws {DecodeError} */
-function usersIn(reader: DatabaseReader): ExportedUsers | undefined {
+/**
+ * Reads the users and roles of an etcd database.
+ *
+ * @throws {DecodeError}
+ */
+function readEtcdUsers(reader: DatabaseReader): ExportedUsers | undefined {
   const { isEnabled, users, roles } = decodeEtcdAuth(etcdAuthRows(reader), "");
   if (users.size + roles.size === 0) return undefined;
   return {

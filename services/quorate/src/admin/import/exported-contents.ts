@@ -27,7 +27,12 @@ export class ExportedContents implements ImportSource {
   readonly users: ExportedUsers | undefined;
   readonly quotas: ExportedQuota[] = [];
 
-  /** @param options.checkHash False for a file that was edited by hand. @throws {CommandError} The file is corrupt. */
+  /**
+   * Reads and checks the whole file.
+   *
+   * @param options.checkHash False for a file that was edited by hand.
+   * @throws {CommandError} The file is corrupt.
+   */
   constructor(
     private readonly file: InputFile,
     options: { readonly checkHash: boolean },
@@ -41,13 +46,13 @@ export class ExportedContents implements ImportSource {
     let keys = 0;
     for (const numbered of linesOf(file)) {
       const { number, text } = numbered;
-      if (trailer !== undefined) throw this.#damaged(number, "something follows the last line");
+      if (trailer !== undefined) throw this.#corruptionError(number, "something follows the last line");
       if (header === undefined) {
-        header = this.#header(text);
+        header = this.#parseHeader(text);
         hash.update(`${text}\n`);
         continue;
       }
-      const line = this.#line(numbered);
+      const line = this.#parseLine(numbered);
       if (line.kind === "trailer") {
         ({ trailer } = line);
         continue;
@@ -67,15 +72,15 @@ export class ExportedContents implements ImportSource {
         continue;
       }
       const { key, lease } = line.key;
-      if (lease !== 0n && !leases.has(lease)) throw this.#damaged(number, "its lease is missing before it");
+      if (lease !== 0n && !leases.has(lease)) throw this.#corruptionError(number, "its lease is missing before it");
       if (previous !== undefined && compareBytes(previous, key) >= 0)
-        throw this.#damaged(number, "keys are not in order, or a key appears twice");
+        throw this.#corruptionError(number, "keys are not in order, or a key appears twice");
       previous = key;
       keys += 1;
     }
     if (header === undefined || trailer === undefined)
       throw new CommandError(`${file.path} is cut short: its last line is missing. Nothing was imported`);
-    if (options.checkHash) this.#check(trailer, { keys, leases: leases.size, sha256: hash.digest("hex") });
+    if (options.checkHash) this.#checkTrailer(trailer, { keys, leases: leases.size, sha256: hash.digest("hex") });
     this.revision = header.revision;
     this.leases = [...leases.values()];
     this.keyCount = keys;
@@ -86,12 +91,12 @@ export class ExportedContents implements ImportSource {
     const lines = linesOf(this.file);
     lines.next(); // the header
     for (const numbered of lines) {
-      const line = this.#line(numbered);
+      const line = this.#parseLine(numbered);
       if (line.kind === "key") yield line.key satisfies KeyValueFields;
     }
   }
 
-  #header(text: string): ExportHeader {
+  #parseHeader(text: string): ExportHeader {
     let header: ExportHeader;
     try {
       header = decodeHeader(text);
@@ -107,7 +112,7 @@ export class ExportedContents implements ImportSource {
     return header;
   }
 
-  #line({ number, text, isEnded }: NumberedLine): ExportLine {
+  #parseLine({ number, text, isEnded }: NumberedLine): ExportLine {
     try {
       return decodeLine(text);
     } catch (cause) {
@@ -115,21 +120,21 @@ export class ExportedContents implements ImportSource {
         throw new CommandError(
           `${this.file.path} is cut short: it ends within line ${number}. Nothing was imported`,
         );
-      throw this.#damaged(number, reasonOf(cause), cause);
+      throw this.#corruptionError(number, reasonOf(cause), cause);
     }
   }
 
-  #check(expected: ExportTrailer, found: ExportTrailer): void {
+  #checkTrailer(expected: ExportTrailer, actual: ExportTrailer): void {
     const { keys, leases, sha256 } = expected;
-    if (keys === found.keys && leases === found.leases && sha256 === found.sha256) return;
+    if (keys === actual.keys && leases === actual.leases && sha256 === actual.sha256) return;
     throw new CommandError(
-      `${this.file.path} was changed after the export: it has ${found.keys} keys and ${found.leases} leases with hash ${found.sha256}, but its ` +
+      `${this.file.path} was changed after the export: it has ${actual.keys} keys and ${actual.leases} leases with hash ${actual.sha256}, but its ` +
         `last line says ${keys} and ${leases} with ${sha256}. If it was changed on purpose, add --skip-hash-check`,
     );
   }
 
-  #damaged(line: number, why: string, cause?: unknown): CommandError {
-    return new CommandError(`${this.file.path} is corrupt at line ${line}: ${why}. Nothing was imported`, 1, {
+  #corruptionError(line: number, reason: string, cause?: unknown): CommandError {
+    return new CommandError(`${this.file.path} is corrupt at line ${line}: ${reason}. Nothing was imported`, 1, {
       cause,
     });
   }

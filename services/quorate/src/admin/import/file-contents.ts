@@ -17,30 +17,34 @@ import type { ImportSource } from "./import-source";
 import { refuseStaleDatabase, type StaleFlags } from "./stale-database";
 import { TypedContents } from "./typed-contents";
 
-/** Finds out what a file is, and checks it. @throws {CommandError} It is corrupt, or of a kind that can't be imported. */
+/**
+ * Detects the format of a file, and checks its contents.
+ *
+ * @throws {CommandError} The file is corrupt, or its format can't be imported.
+ */
 export function contentsOf(
   file: InputFile,
   options: StaleFlags & { readonly checkHash: boolean },
 ): ImportSource {
   // A pipe has no size, and can't be read twice.
-  if (file.size === 0) throw otherKind(file, "empty, or a pipe");
+  if (file.size === 0) throw unsupportedFileError(file, "empty, or a pipe");
   const head = file.readAt(0, FILE_HEAD_BYTES);
   const text = editedText(head).trimStart();
   const kind = fileKindOf(head);
   if (kind === undefined && text.startsWith("{")) return jsonContents(file, options);
-  // A tar archive may have a database at the place of the second meta page.
+  // A tar archive may contain a database at the offset of bbolt's second meta page, and so look like a database itself.
   if (kind?.endsWith("archive") !== true && isDatabase(file.readAt)) {
     if (options.checkHash) checkSnapshotDigest(file);
-    return readable(file.path, () => {
+    return reportingCorruption(file.path, () => {
       const reader = new DatabaseReader(file);
       refuseStaleDatabase(file, reader, options);
       return new EtcdContents(reader);
     });
   }
-  if (kind !== undefined) throw otherKind(file, kind);
-  if (/[^\P{Cc}\s]/u.test(text)) throw otherKind(file, "binary data of an unknown kind");
-  if (text === "") throw otherKind(file, "blank");
-  throw otherKind(
+  if (kind !== undefined) throw unsupportedFileError(file, kind);
+  if (/[^\P{Cc}\s]/u.test(text)) throw unsupportedFileError(file, "binary data of an unknown kind");
+  if (text === "") throw unsupportedFileError(file, "blank");
+  throw unsupportedFileError(
     file,
     text.startsWith("[") ? "text that begins like a JSON array" : "text, but not lines of JSON",
   );
@@ -49,21 +53,25 @@ export function contentsOf(
 function jsonContents(file: InputFile, options: { readonly checkHash: boolean }): ImportSource {
   const [first] = linesOf(file);
   const line = first?.text.trim() ?? "";
-  if (/^\{\s*"header"\s*:/.test(line)) throw otherKind(file, "the output of `get -w json`");
-  if (line === "{") throw otherKind(file, "JSON that is spread over several lines");
+  if (/^\{\s*"header"\s*:/.test(line)) throw unsupportedFileError(file, "the output of `get -w json`");
+  if (line === "{") throw unsupportedFileError(file, "JSON that is spread over several lines");
   const isExport = /[{,]\s*"format"\s*:/.test(line) && !/[{,]\s*"key(?:Base64)?"\s*:/.test(line);
   return isExport ? new ExportedContents(file, options) : new TypedContents(file);
 }
 
-function otherKind({ path }: InputFile, kind: string): CommandError {
+function unsupportedFileError({ path }: InputFile, kind: string): CommandError {
   return new CommandError([
     `Cannot import ${path}: it is ${kind}.`,
     'Give a file of `quorate export` or `etcdctl snapshot save`, or one with {"key": "…", "value": "…"} on each line.',
   ]);
 }
 
-/** @throws {CommandError} The file is corrupt. */
-function readable<T>(path: string, read: () => T): T {
+/**
+ * Runs `read`, and reports a corrupt database as an error of the command.
+ *
+ * @throws {CommandError} The file is corrupt.
+ */
+function reportingCorruption<T>(path: string, read: () => T): T {
   try {
     return read();
   } catch (cause) {
@@ -74,7 +82,11 @@ function readable<T>(path: string, read: () => T): T {
 
 const READ_BYTES = 1024 * 1024;
 
-/** Checks the digest at the end of an etcd snapshot. @throws {CommandError} The digest is missing or wrong. */
+/**
+ * Checks the digest at the end of an etcd snapshot.
+ *
+ * @throws {CommandError} The digest is missing or wrong.
+ */
 export function checkSnapshotDigest({
   path,
   size,
@@ -88,7 +100,7 @@ export function checkSnapshotDigest({
   }
   const digest = createHash("sha256");
   const end = size - SNAPSHOT_DIGEST_BYTES;
-  for (let at = 0; at < end; at += READ_BYTES) digest.update(readAt(at, Math.min(READ_BYTES, end - at)));
+  for (let offset = 0; offset < end; offset += READ_BYTES) digest.update(readAt(offset, Math.min(READ_BYTES, end - offset)));
   if (digest.digest("hex") !== hexOf(readAt(end, SNAPSHOT_DIGEST_BYTES)))
     throw new CommandError(`${path} is corrupt: its digest does not match its contents`);
 }

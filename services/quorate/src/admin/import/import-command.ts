@@ -7,7 +7,7 @@ import { parseOutputFormat, renderCounts, textLine } from "../../output/output-f
 import { contentsOf } from "./file-contents";
 import type { CurrentKey, ImportSource } from "./import-source";
 import { ImportTarget } from "./import-target";
-import { systemReason } from "@quorate/service";
+import { systemReason } from "@quorate/options";
 import { InputFile } from "@quorate/etcd-data";
 import { LeaseRenewer } from "./lease-renewer";
 import { ProgressLine } from "../../terminal/progress-line";
@@ -25,7 +25,7 @@ interface ImportFlags extends OutputFlags, StaleFlags {
 
 /** etcd's limit of operations in a transaction. */
 const BATCH_KEYS = 128;
-/** Size of keys and values in a transaction. A request may have 1.5 MiB. */
+/** The maximum size of the keys and values in one transaction. A request may have up to 1.5 MiB. */
 const BATCH_BYTES = 512 * 1024;
 
 /** `quorate import`: writes the keys and leases of an etcd snapshot or an export to a running cluster. */
@@ -74,10 +74,10 @@ async function importContents(
   const target = new ImportTarget(client);
   const { keyCount, leases, users, quotas = [] } = contents;
   await requireQuorum(client);
-  const before = await target.firstKeyCount();
-  if (before > 0 && flags.intoNonEmpty !== true) {
+  const keysBefore = await target.firstKeyCount();
+  if (keysBefore > 0 && flags.intoNonEmpty !== true) {
     throw new CommandError(
-      `The cluster holds ${before} keys already. Import into an empty one, or add --into-non-empty, which overwrites keys with the ` +
+      `The cluster holds ${keysBefore} keys already. Import into an empty one, or add --into-non-empty, which overwrites keys with the ` +
         "same name",
     );
   }
@@ -88,33 +88,33 @@ async function importContents(
   await forEachConcurrently(leases, async (lease) => {
     if (await target.grant(lease)) renewer.granted(lease);
   });
-  const inAll = async (what: string, work: (keys: readonly CurrentKey[]) => Promise<void>): Promise<void> => {
+  const forEachBatch = async (label: string, action: (keys: readonly CurrentKey[]) => Promise<void>): Promise<void> => {
     await forEachConcurrently(batchesOf(contents.keys()), async (keys) => {
-      await work(keys);
-      progress.add(what, keys.length, keyCount);
+      await action(keys);
+      progress.add(label, keys.length, keyCount);
     });
     progress.end();
   };
-  await inAll("written", (keys) => target.put(keys));
-  await inAll("read back", (keys) => target.compare(keys));
+  await forEachBatch("written", (keys) => target.put(keys));
+  await forEachBatch("read back", (keys) => target.compare(keys));
   await renewer.finish();
-  const after = await target.keyCount();
-  if (before === 0 && after !== keyCount)
+  const keysAfter = await target.keyCount();
+  if (keysBefore === 0 && keysAfter !== keyCount)
     throw new CommandError(
-      `The cluster holds ${after} keys, not the ${keyCount} of the file. Another client may be writing`,
+      `The cluster holds ${keysAfter} keys, not the ${keyCount} of the file. Another client may be writing`,
     );
-  // Quotas come after the keys, which may be above them, and after their users.
+  // Quotas are set last: the imported keys may exceed them, and a user's quota needs that user.
   const setQuotas = async (): Promise<void> => {
-    const kept = await writeQuotas(client, quotas);
-    if (quotas.length > kept) process.stderr.write(`Quotas set: ${quotas.length - kept}.\n`);
-    if (kept > 0) process.stderr.write(`${kept} quotas were there already, and stay as they are.\n`);
+    const existingCount = await writeQuotas(client, quotas);
+    if (quotas.length > existingCount) process.stderr.write(`Quotas set: ${quotas.length - existingCount}.\n`);
+    if (existingCount > 0) process.stderr.write(`${existingCount} quotas were there already, and stay as they are.\n`);
   };
   if (users === undefined) return await setQuotas();
-  const kept = await writeUsers(client, users, setQuotas);
-  if (kept.length > 0)
-    process.stderr.write(textLine(`These were there already, and stay as they are: ${kept.join(", ")}.`));
+  const alreadyPresent = await writeUsers(client, users, setQuotas);
+  if (alreadyPresent.length > 0)
+    process.stderr.write(textLine(`These were there already, and stay as they are: ${alreadyPresent.join(", ")}.`));
   const withoutPassword = users.users
-    .filter(({ name, passwordHash }) => !passwordHash && !kept.includes(`user ${name}`))
+    .filter(({ name, passwordHash }) => !passwordHash && !alreadyPresent.includes(`user ${name}`))
     .map(({ name }) => name);
   if (withoutPassword.length > 0)
     process.stderr.write(

@@ -14,10 +14,14 @@ export interface ImportedLease {
   readonly ttlSeconds: number;
 }
 
-/** A lease that is nearly over gets this much time, so that the import can renew it until its keys are read back. */
+/** The minimum TTL of a lease that has nearly expired, so that the import can renew it until its keys are read back. */
 const REMAINING_SECONDS_MIN = 5;
 
-/** Returns a lease that expires when its remaining time is over. @param grantedSeconds 0: it ended during the export. */
+/**
+ * Returns a lease whose TTL is the time that the original had left.
+ *
+ * @param grantedSeconds 0 if the lease ended during the export.
+ */
 export function importedLease(id: bigint, grantedSeconds: number, remainingSeconds: number): ImportedLease {
   return {
     id,
@@ -33,7 +37,7 @@ export interface ImportSource {
   readonly keyCount: number;
   /** `undefined`: the file has no users and no roles. */
   readonly users: ExportedUsers | undefined;
-  /** Only exports have them. */
+  /** The quotas. Only exports have them. */
   readonly quotas?: readonly ExportedQuota[];
   /** Returns each key once. */
   keys(): Iterable<CurrentKey>;

@@ -1,5 +1,5 @@
 import { QuorateError } from "@quorate/client";
-import { parseDurationMs } from "@quorate/service";
+import { parseDurationMs } from "@quorate/options";
 import { CommandError, usageError } from "../../terminal/command-error";
 
 /** Reads `--since`, and returns milliseconds since 1970. @throws {CommandError} */

@@ -1,6 +1,6 @@
 // `quorate queue cancel`, `reschedule`, `retry` and `delete-dead`.
 import { QuorateError, type Queue } from "@quorate/client";
-import { parseDurationMs } from "@quorate/service";
+import { parseDurationMs } from "@quorate/options";
 import type { Command } from "commander";
 import { clusterCommand, type OutputFlags } from "../../connection/cluster-command";
 import { timeoutOf } from "../../connection/cluster-resolver";

@@ -1,6 +1,6 @@
 import type { QuotaLimits, QuotaOwner } from "@quorate/client";
 import { QUOTA_LIMIT_NAMES, QUOTA_LIMITS, type QuotaLimitName } from "@quorate/inspection";
-import { bytesOfSize } from "@quorate/service";
+import { bytesOfSize } from "@quorate/options";
 import { usageError } from "../../terminal/command-error";
 
 export type LimitFlags = { readonly [field in keyof QuotaLimits]?: string };

@@ -17,8 +17,8 @@ import {
 } from "@quorate/lifecycle";
 import { decodeRetiredCopy, RETIRED_COPY, lockHolder, memberLogin } from "@quorate/member";
 import { anchorOf, dataPlaceAt, hasBegun, LOG_DIRECTORY } from "@quorate/member-folder";
+import { parseListenUrl, socketPathOf } from "@quorate/options";
 import { answerOfStatus, askForSurvey } from "@quorate/raft-node";
-import { parseListenUrl, socketPathOf } from "@quorate/service";
 import { StorageFormatError, StorageFullError } from "@quorate/storage";
 import { answerTo } from "@quorate/transport";
 import { decodeNodeStatus, type NodeStatus } from "@quorate/wire";

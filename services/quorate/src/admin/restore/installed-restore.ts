@@ -3,7 +3,7 @@ import { accessSync, constants, existsSync, lchownSync, mkdirSync } from "node:f
 import { basename, dirname, resolve } from "node:path";
 import { listedIdOf, NoSuchBackupError, type RestorePoint } from "@quorate/backup";
 import { printable } from "@quorate/base";
-import { namesIn } from "@quorate/service";
+import { namesIn } from "@quorate/options";
 import { readableMember, type InstalledMember } from "../../connection/installation";
 import { becomeServiceUser } from "../../connection/service-user";
 import { LOCAL_BACKUPS } from "../../installation/layout";

@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { join, resolve } from "node:path";
 import { hexId, parseHexId, messageOf } from "@quorate/base";
-import { isEncryptedUrl } from "@quorate/service";
+import { isEncryptedUrl } from "@quorate/options";
 import { initialMembersOf, type RestoredMember } from "@quorate/raft-node";
 import { usageError } from "../../terminal/command-error";
 import { shellWord, commandName, flagOf } from "../../terminal/command-name";

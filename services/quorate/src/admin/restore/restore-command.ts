@@ -1,11 +1,11 @@
 import { listedIdOf, originOf, readEnd } from "@quorate/backup";
 import { resolve } from "node:path";
 import { printable, asError } from "@quorate/base";
+import { systemReason } from "@quorate/options";
 import { restoreMembers } from "@quorate/raft-node";
 import { Command, Option } from "commander";
 import { checkTarget, fillDirectory, unfinishedRestores } from "@quorate/member-folder";
 import { CommandError } from "../../terminal/command-error";
-import { systemReason } from "@quorate/service";
 import { printWarning } from "../../output/print-warning";
 import { installedMember, type InstalledMember } from "../../connection/installation";
 import { expectBulkData } from "../bulk-data";

@@ -10,7 +10,7 @@ import {
   warning,
   type Finding,
 } from "@quorate/member";
-import { ConfigurationError, InformationRequest } from "@quorate/service";
+import { ConfigurationError, InformationRequest } from "@quorate/options";
 import { Command } from "commander";
 import { StoredMemberError } from "@quorate/member-folder";
 import { CommandError, usageError } from "../../terminal/command-error";

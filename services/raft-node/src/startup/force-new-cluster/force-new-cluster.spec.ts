@@ -6,7 +6,7 @@ import { parseClusterName } from "@quorate/protocol";
 import type { LogIndex, MemberId, Term } from "@quorate/raft";
 import { SlottedAnchor, type AnchorRecord, type LogIdentity, type LogStorage } from "@quorate/storage";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
-import { SILENT_LOGGER } from "@quorate/service";
+import { SILENT_LOGGER } from "@quorate/telemetry";
 import { anchorFindings } from "../../log/log-end";
 import { openAppliedState } from "../../disk/open-applied-state";
 import { decideStart, type StartDecision } from "../start-up";

@@ -7,8 +7,8 @@ import { SlottedAnchor, StorageIdentityError, type LogIdentity, type LogStorage 
 import { votersOf } from "@quorate/quorum";
 import type { HardState } from "@quorate/raft";
 import { RocksLogStorage } from "@quorate/storage-rocksdb";
+import type { Logger } from "@quorate/telemetry";
 import { drawTokenKey } from "@quorate/tokens";
-import type { Logger } from "@quorate/service";
 import type { NodeMember } from "@quorate/wire";
 import { endOf } from "../../log/log-end";
 import type { NodeOptions } from "../../options";

@@ -2,7 +2,7 @@ import { rm } from "node:fs/promises";
 import { highestRevisionIn } from "@quorate/backup";
 import { lineageMarkOf, type Flags, type Identity, type MemberRecord } from "@quorate/lifecycle";
 import { foundedClusterId } from "@quorate/member-folder";
-import type { Logger } from "@quorate/service";
+import type { Logger } from "@quorate/telemetry";
 import type { GivenNodeOptions } from "../../options";
 import { openBackup, type BackupPlace } from "./open-backup";
 import { restoreMembers } from "./restore-members";

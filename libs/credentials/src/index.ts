@@ -1,0 +1,2 @@
+export { credentialExpiries, watchCredentials } from "./credential-expiries";
+export { SecretFiles } from "./secret-files";

@@ -1,0 +1,127 @@
+import type { Server as HttpServer } from "node:http";
+import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
+import { systemClock, utf8 } from "@quorate/base";
+import { isEncryptedUrl, tlsOptionsOf, type TlsSettings } from "@quorate/options";
+import { exportMetrics, MetricRegistry, METRICS_CONTENT_TYPE, PROCESS_FILES } from "@quorate/telemetry";
+import { TlsTermination, type TlsDependencies, type TlsOptions } from "@quorate/tls";
+import { registerProcessMetrics } from "./process-metrics";
+import { answer } from "../http-exchange";
+import type { HealthCheck } from "./health-check";
+import { HttpAccess, type ConnectionHandler } from "../http-access";
+import { createHttp1Server } from "../http1-server";
+import { listenOn, planListeners } from "../listen";
+import { pageHandler } from "../page-handler";
+import { healthPage, probePages, runChecks } from "./probe-pages";
+
+export interface PageServerOptions {
+  /** Addresses `http://HOST:PORT` or `https://HOST:PORT`; port 0 takes a free one. An empty list serves nothing. */
+  readonly urls: readonly string[];
+  /** For `https://`. */
+  readonly tls?: TlsOptions | undefined;
+}
+
+/** Returns the options that a service got. */
+export function pageServerOptions(
+  options: TlsSettings & { readonly listenMetricsUrls?: readonly string[] | undefined },
+): PageServerOptions {
+  return { urls: options.listenMetricsUrls ?? [], tls: tlsOptionsOf(options) };
+}
+
+export interface PageServerDependencies {
+  readonly ready: readonly HealthCheck[];
+  /** Faults that only a restart can fix. Default: none. */
+  readonly live?: readonly HealthCheck[];
+  /** Metrics for `/metrics`. The metrics of the process are added to it. Default: a new one. */
+  readonly registry?: MetricRegistry;
+  /** For refused clients and replaced certificates. */
+  readonly logger?: TlsDependencies["logger"];
+}
+
+/** Limits for clients, which are probes and Prometheus. */
+const LIMITS = { headersMs: 10_000, requestMs: 10_000, keepAliveMs: 5000 };
+const CONNECTIONS_MAX = 256;
+
+/**
+ * Serves `/livez`, `/readyz`, `/health` and `/metrics` of a process that serves nothing else over HTTP. `/livez` fails only for
+ * faults that a restart can fix. The same metrics are exported by OTLP, also if the server has no address.
+ */
+export class PageServer implements AsyncDisposable {
+  readonly #listeners: Server[] = [];
+  readonly #http: HttpServer;
+  readonly #tls: TlsTermination | undefined;
+  #metricExport: AsyncDisposable | undefined;
+
+  private constructor(
+    handler: ConnectionHandler,
+    tls: TlsOptions | undefined,
+    logger: TlsDependencies["logger"],
+  ) {
+    this.#http = createHttp1Server(LIMITS, (request, response) =>
+      handler(request, response, "encrypted" in request.socket),
+    );
+    // Node keeps track of connections only after "listening", and this server never listens. Without that it could neither end those that
+    // are late, nor close any.
+    this.#http.emit("listening");
+    const opened = (socket: Socket): void => void this.#http.emit("connection", socket);
+    if (tls !== undefined)
+      this.#tls = new TlsTermination(
+        { ...tls, protocols: ["http/1.1"] },
+        { now: systemClock.now, opened, logger },
+      );
+  }
+
+  /**
+   * @throws {ListenError} An address is in use.
+   * @throws {TlsFilesError} A certificate or key is invalid.
+   */
+  static async listen(
+    { urls, tls }: PageServerOptions,
+    { ready, live = [], registry = new MetricRegistry(), logger }: PageServerDependencies,
+  ): Promise<PageServer> {
+    registerProcessMetrics(registry);
+    const pages = new Map([
+      healthPage(registry, (_query, tell) =>
+        runChecks(ready, (faults) => tell(faults.find((fault) => fault !== undefined))),
+      ),
+      ...probePages("livez", live, registry),
+      ...probePages("readyz", ready, registry),
+      [
+        "/metrics",
+        (_request, response) => answer(response, 200, METRICS_CONTENT_TYPE, utf8(registry.text())),
+      ],
+    ]);
+    const handler = new HttpAccess({ ownUrls: urls, isFixed: true }).guard(pageHandler(pages));
+    const server = new PageServer(handler, urls.some(isEncryptedUrl) ? tls : undefined, logger);
+    try {
+      planListeners(urls);
+      for (const url of urls) await server.#listen(url);
+    } catch (error) {
+      await server[Symbol.asyncDispose]();
+      throw error;
+    }
+    server.#metricExport = exportMetrics((done) => done(registry.text()));
+    return server;
+  }
+
+  /** The ports in use; they differ from those in `urls` where these are 0. */
+  get ports(): readonly number[] {
+    return this.#listeners.map((listener) => (listener.address() as AddressInfo).port);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const listener of this.#listeners.splice(0)) listener.close();
+    this.#http.close().closeAllConnections();
+    await this.#metricExport?.[Symbol.asyncDispose]();
+  }
+
+  async #listen(url: string): Promise<void> {
+    const listener = createServer({ allowHalfOpen: true }, (socket) => {
+      if (!PROCESS_FILES.admit(socket, "monitoring")) socket.destroy();
+      else if (isEncryptedUrl(url)) this.#tls!.take(socket);
+      else this.#http.emit("connection", socket);
+    });
+    listener.maxConnections = CONNECTIONS_MAX;
+    await listenOn(listener, url);
+    this.#listeners.push(listener);
+  }
+}

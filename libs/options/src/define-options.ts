@@ -1,0 +1,305 @@
+import { QUORATE_VERSION } from "@quorate/telemetry";
+import { Command, CommanderError, Option as CommanderOption } from "commander";
+import * as z from "zod";
+import {
+  ConfigurationError,
+  InformationRequest,
+  type BrokenRule,
+  type ConfigurationProblem,
+  type OptionSummary,
+} from "./configuration-error";
+
+/** One option, which a flag or a variable sets. */
+export interface OptionDefinition<Schema extends z.ZodType = z.ZodType> {
+  /** Checks and converts the text; see `schemas.ts`. A `z.boolean()` makes a switch. */
+  readonly schema: Schema;
+  /** One line for the help text and the reference: the purpose, and what happens at the limit. */
+  readonly description: string;
+  /** Unit of a number: `ms`, `bytes`. */
+  readonly unit?: string;
+  /** An option without a default is required, unless its schema is optional. The schema checks and converts the default too. */
+  readonly default?: z.output<Schema>;
+  /** Name of the flag without the dashes. Default: the option's name in kebab-case. */
+  readonly flag?: string;
+  /** Name of the variable. Default: `QUORATE_` and the flag's name in upper snake case. */
+  readonly env?: string;
+  /** A second name, with its own `QUORATE_*` variable. Of two flags or two variables, the option's own wins. */
+  readonly alias?: Alias<z.output<Schema>>;
+  /** Makes the flag's value optional: the flag alone stands for this text. */
+  readonly preset?: string;
+  /** The value never appears in errors or in the help text. */
+  readonly secret?: boolean;
+  /** An invalid value never appears in errors, because nobody can tell which part of it is the password. */
+  readonly mayHoldPassword?: boolean;
+}
+
+/** Another name of an option, which takes other values. */
+interface Alias<Value = unknown> {
+  readonly flag: string;
+  /** Used in place of the option's schema. It converts to the option's values. */
+  readonly schema: z.ZodType<Value>;
+}
+
+export type OptionDefinitions = Readonly<Record<string, OptionDefinition>>;
+
+/** The validated values of the options `D`. */
+export type OptionsOf<D extends OptionDefinitions> = {
+  readonly [Name in keyof D]: z.output<D[Name]["schema"]>;
+};
+
+/** Returns those of `options` that `definitions` defines. */
+export function valuesOf<D extends OptionDefinitions>(definitions: D, options: OptionsOf<D>): OptionsOf<D> {
+  return Object.fromEntries(Object.keys(definitions).map((name) => [name, options[name]])) as OptionsOf<D>;
+}
+
+interface ProgramIdentity {
+  /** The command that a user types. */
+  readonly name: string;
+  readonly description: string;
+  /** Shown by `--version`. Default: the version of Quorate. */
+  readonly version?: string;
+}
+
+export interface ProgramDefinition<D extends OptionDefinitions> extends ProgramIdentity {
+  readonly options: D;
+  /** Checks rules between options. Returns a sentence for each broken rule. */
+  readonly check?: (options: OptionsOf<D>) => readonly BrokenRule[];
+}
+
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+/**
+ * Reads the options of a program. A flag wins over its variable, which wins over the default.
+ *
+ * @param argv Arguments without the program: `process.argv.slice(2)`.
+ * @returns Frozen options.
+ * @throws {ConfigurationError} Options are invalid.
+ * @throws {InformationRequest} `--help` or `--version` was given.
+ */
+export interface Parser<Options> {
+  (argv: readonly string[], env: Environment): Options;
+  /** The names of all variables that it reads. */
+  readonly variables: readonly string[];
+}
+
+export type OptionsParser<D extends OptionDefinitions> = Parser<Readonly<OptionsOf<D>>>;
+
+/** Returns the parser for a program's options. The definitions also make the help text. */
+export function defineOptions<const D extends OptionDefinitions>(
+  program: ProgramDefinition<D>,
+): OptionsParser<D> {
+  const settings = Object.entries(program.options).map(([name, option]) => settingOf(name, option));
+  const parse = (argv: readonly string[], env: Environment): OptionsOf<D> => {
+    const flags = readFlags(program, settings, argv);
+    const problems: ConfigurationProblem[] = [];
+    const values: Record<string, unknown> = {};
+    for (const setting of settings) {
+      const given = givenFor(setting, flags, env);
+      const parsed = given.schema.safeParse(switchValue(setting, given.value));
+      if (parsed.success) values[setting.name] = parsed.data;
+      else problems.push(problemOf(setting, given, parsed.error));
+    }
+    if (problems.length > 0) throw new ConfigurationError(problems);
+    const options = Object.freeze(values) as OptionsOf<D>;
+    const broken = program.check?.(options) ?? [];
+    if (broken.length > 0) {
+      throw new ConfigurationError(
+        broken.map((rule) => ({
+          source: "",
+          given: undefined,
+          ...(typeof rule === "string" ? { allowed: rule } : rule),
+        })),
+      );
+    }
+    return options;
+  };
+  const variables = settings.flatMap((setting) => [setting, ...setting.aliases].map(({ env }) => env));
+  return Object.assign(parse, { variables });
+}
+
+/**
+ * Returns the options of this process, or ends it. Help and version go to standard output, with exit code 0. Errors go to
+ * standard error, with their exit code.
+ */
+export function optionsOfProcess<Options>(
+  parse: (argv: readonly string[], env: Environment) => Options,
+): Options {
+  try {
+    return parse(process.argv.slice(2), process.env);
+  } catch (error) {
+    if (error instanceof InformationRequest) {
+      process.stdout.write(error.text);
+      process.exit(0);
+    }
+    if (error instanceof ConfigurationError) {
+      process.stderr.write(`${error.message}\n`);
+      process.exit(error.exitCode);
+    }
+    throw error;
+  }
+}
+
+/** One name of an option. */
+interface Spelling extends Alias {
+  readonly env: string;
+}
+
+interface Setting extends Spelling {
+  readonly name: string;
+  readonly aliases: readonly Spelling[];
+  readonly isSwitch: boolean;
+  readonly option: OptionDefinition;
+}
+
+interface Given {
+  readonly source: string;
+  /** `undefined` if neither a value nor a default exists. */
+  readonly value: unknown;
+  readonly schema: z.ZodType;
+}
+
+/** Returns the name of an option's flag, without the dashes: `data-dir` for `dataDir`. */
+export function flagName(name: string): string {
+  return name.replace(/([a-z0-9])([A-Z])/g, "$1-$2").toLowerCase();
+}
+
+function variableOf(flag: string): string {
+  return `QUORATE_${flag.replaceAll("-", "_").toUpperCase()}`;
+}
+
+function settingOf(name: string, option: OptionDefinition): Setting {
+  const { schema, flag = flagName(name), env = variableOf(flag), alias } = option;
+  return {
+    name,
+    flag,
+    env,
+    schema,
+    aliases: alias === undefined ? [] : [{ ...alias, env: variableOf(alias.flag) }],
+    isSwitch: option.schema instanceof z.ZodBoolean,
+    option,
+  };
+}
+
+function readFlags(
+  program: ProgramIdentity,
+  settings: readonly Setting[],
+  argv: readonly string[],
+): ReadonlyMap<string, unknown> {
+  let output = "";
+  const flags = new Map<string, unknown>();
+  const command = new Command(program.name)
+    .description(program.description)
+    .version(program.version ?? QUORATE_VERSION)
+    .configureOutput({ writeOut: (text) => (output += text), writeErr: () => undefined })
+    .exitOverride(); // throws instead of ending the process
+  for (const setting of settings) {
+    for (const { flag } of [setting, ...setting.aliases]) {
+      for (const declared of commanderOptions(setting, flag)) {
+        command.addOption(declared);
+        command.on(`option:${declared.name()}`, (value: string | null | undefined) => {
+          flags.set(flag, value ?? setting.option.preset ?? !declared.negate);
+        });
+      }
+    }
+  }
+  try {
+    command.parse(argv, { from: "user" });
+  } catch (error) {
+    if (!(error instanceof CommanderError)) throw error;
+    if (error.exitCode === 0) throw new InformationRequest(output, settings.map(summaryOf));
+    throw new ConfigurationError([
+      { source: "", given: undefined, allowed: error.message.replace(/^error: /, "") },
+    ]);
+  }
+  return flags;
+}
+
+function commanderOptions(setting: Setting, flag: string): CommanderOption[] {
+  const value = setting.option.preset === undefined ? " <value>" : " [value]";
+  const declared = new CommanderOption(`--${flag}${setting.isSwitch ? "" : value}`, helpOf(setting));
+  declared.hideHelp(flag !== setting.flag);
+  if (!setting.isSwitch) return [declared];
+  declared.optional = true; // for --switch=false, which the help needn't show
+  return [declared, new CommanderOption(`--no-${flag}`).hideHelp()]; // also overrides the variable
+}
+
+function summaryOf({ flag, env, aliases, isSwitch, option }: Setting): OptionSummary {
+  return {
+    flag,
+    env,
+    aliases,
+    isSwitch,
+    description: option.description,
+    allowed: allowedBy(option.schema),
+    unit: option.unit,
+    default: option.secret === true ? undefined : option.default,
+    isRequired: option.default === undefined && !option.schema.safeParse(undefined).success,
+  };
+}
+
+/** Returns the description of the allowed values. An optional or transformed schema has it in the schema that it wraps. */
+function allowedBy(schema: z.ZodType): string | undefined {
+  if (schema.description !== undefined) return schema.description;
+  if (schema instanceof z.ZodPipe) return allowedBy(schema.in as z.ZodType);
+  return schema instanceof z.ZodOptional ? allowedBy(schema.unwrap() as z.ZodType) : undefined;
+}
+
+function helpOf(setting: Setting): string {
+  const { description, env, isSwitch, allowed, unit, default: byDefault, isRequired } = summaryOf(setting);
+  const facts = [`env ${env}`];
+  if (!isSwitch && allowed !== undefined)
+    facts.unshift(unit === undefined ? allowed : `${allowed}, in ${unit}`);
+  if (byDefault !== undefined) facts.push(`default ${printed(byDefault)}`);
+  if (isRequired) facts.push("required");
+  for (const { flag } of setting.aliases) facts.push(`also --${flag}`);
+  return `${description} (${facts.join("; ")})`;
+}
+
+function givenFor(setting: Setting, flags: ReadonlyMap<string, unknown>, env: Environment): Given {
+  const { aliases, option } = setting;
+  for (const { flag, schema } of [setting, ...aliases])
+    if (flags.has(flag)) return { source: `--${flag}`, value: flags.get(flag), schema };
+  for (const { env: source, schema } of [setting, ...aliases]) {
+    const value = env[source];
+    // Compose files and manifests leave an option out by an empty variable.
+    if (value !== undefined && value !== "") return { source, value, schema };
+  }
+  return { source: `--${setting.flag} or ${setting.env}`, value: option.default, schema: option.schema };
+}
+
+/** The words that etcd takes for a switch, and "on" and "off". */
+const SWITCH_WORDS: ReadonlyMap<unknown, boolean> = new Map([
+  ...["true", "True", "TRUE", "t", "T", "1", "on"].map((word) => [word, true] as const),
+  ...["false", "False", "FALSE", "f", "F", "0", "off"].map((word) => [word, false] as const),
+]);
+
+function switchValue(setting: Setting, value: unknown): unknown {
+  return setting.isSwitch ? (SWITCH_WORDS.get(value) ?? value) : value;
+}
+
+function problemOf(
+  setting: Setting,
+  { source, value, schema }: Given,
+  error: z.ZodError,
+): ConfigurationProblem {
+  const allowed = allowedBy(schema);
+  const needs =
+    allowed === undefined ? error.issues.map((issue) => issue.message).join(", ") : `needs ${allowed}`;
+  if (value === undefined) return { source, given: undefined, allowed: `is required, ${needs}` };
+  return {
+    source,
+    given:
+      setting.option.secret === true || setting.option.mayHoldPassword === true ? undefined : printed(value),
+    allowed: needs,
+  };
+}
+
+function printed(value: unknown): string {
+  if (Array.isArray(value)) return value.map(printed).join(",");
+  return typeof value === "string" ? value : (JSON.stringify(value) ?? String(value));
+}
+
+/** Lists the flags of those options that are given and not off, with commas. */
+export function givenFlags<Options>(options: Options, names: readonly (keyof Options & string)[]): string {
+  return names.flatMap((name) => (options[name] ? `--${flagName(name)}` : [])).join(", ");
+}

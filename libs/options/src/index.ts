@@ -1,0 +1,65 @@
+export { brokerCountAdvice, voterCountAdvice, type Advice } from "./cluster-advice";
+export { clusterNameOf } from "./cluster-token";
+export {
+  ConfigurationError,
+  InformationRequest,
+  type BrokenRule,
+  type ConfigurationProblem,
+} from "./configuration-error";
+export {
+  defineOptions,
+  flagName,
+  givenFlags,
+  optionsOfProcess,
+  valuesOf,
+  type Environment,
+  type OptionDefinition,
+  type OptionsOf,
+  type OptionsParser,
+  type Parser,
+} from "./define-options";
+export { dnsSearchNames } from "./dns-search";
+export { parseDurationMs } from "./duration";
+export { fileSystemAdvice, fileSystemOf, freeSpaceAdvice, mebibytes, namesIn } from "./file-system";
+export {
+  isEncryptedUrl,
+  isLocalUrl,
+  listenUrl,
+  parseListenUrl,
+  socketPathOf,
+  withoutZone,
+  withPort,
+  withZoneSign,
+} from "./listen-url";
+export { checkLogOutputs, LOG_OPTIONS, loggerOptionsOf, type LogSettings } from "./log-options";
+export {
+  bytesOfSize,
+  duration,
+  integer,
+  listOf,
+  matching,
+  onOrOff,
+  oneOf,
+  port,
+  text,
+  size,
+} from "./schemas";
+export {
+  BROKER_OPTIONS,
+  checkProbeOptions,
+  NO_PROBES,
+  processName,
+  PROBE_OPTIONS,
+  SERVICE_OPTIONS,
+} from "./service-options";
+export { explained, systemReason } from "./system-reason";
+export {
+  checkClientCertificates,
+  checkTlsSettings,
+  TLS_SETTINGS,
+  tlsOptionsOf,
+  tlsWarnings,
+  type AutoTlsSettings,
+  type TlsSettings,
+} from "./tls-settings";
+export { unknownVariables, variableWarnings } from "./unknown-variables";

@@ -1,0 +1,72 @@
+import { accessSync, constants, existsSync } from "node:fs";
+import { dirname } from "node:path";
+import { messageOf } from "@quorate/base";
+import type { LoggerOptions, LogLevel } from "@quorate/telemetry";
+import * as z from "zod";
+import type { BrokenRule } from "./configuration-error";
+import { listOf, oneOf, text } from "./schemas";
+
+const LEVEL = oneOf("trace", "debug", "info", "warn", "error");
+/** etcd's further names of levels. */
+const ETCD_LEVELS: Readonly<Record<string, LogLevel>> = {
+  fatal: "error",
+  panic: "error",
+  dpanic: "error",
+  warning: "warn",
+};
+
+export const LOG_OPTIONS = {
+  logLevel: {
+    schema: z
+      .string()
+      .toLowerCase()
+      .transform((level): unknown => ETCD_LEVELS[level] ?? level)
+      .pipe(LEVEL)
+      .describe(LEVEL.description!),
+    description: "Least severe level that is logged",
+    default: "info",
+  },
+  logOutputs: {
+    schema: listOf(text()),
+    description: "Where logs go: stdout, stderr, or paths of files, to which they are appended",
+    default: ["stdout"],
+  },
+  logFormat: {
+    schema: oneOf("json", "console").optional(),
+    description:
+      "Logs as JSON lines, or as text (console); text in a terminal and JSON elsewhere unless given",
+  },
+} as const;
+
+/** The values of {@link LOG_OPTIONS}, and the name of the process. */
+export interface LogSettings {
+  readonly name: string;
+  readonly logLevel: LogLevel;
+  readonly logOutputs: readonly string[];
+  readonly logFormat?: "json" | "console" | undefined;
+}
+
+export function loggerOptionsOf(
+  service: string,
+  { name, logLevel, logOutputs, logFormat }: LogSettings,
+): LoggerOptions {
+  const pretty = logFormat === undefined ? undefined : logFormat === "console";
+  return { service, name, level: logLevel, outputs: logOutputs, pretty };
+}
+
+/** Outputs of `--log-outputs` that are no files. */
+const STREAMS: ReadonlySet<string> = new Set(["default", "stdout", "stderr", "systemd/journal"]);
+
+/** @returns A sentence for each file that can't be written. */
+export function checkLogOutputs(outputs: readonly string[]): BrokenRule[] {
+  return outputs.flatMap((path) => {
+    if (STREAMS.has(path)) return [];
+    try {
+      // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
+      accessSync(existsSync(path) ? path : dirname(path), constants.W_OK);
+      return [];
+    } catch (error) {
+      return [{ allowed: `--log-outputs: ${path} can't be written: ${messageOf(error)}`, mayPass: true }];
+    }
+  });
+}

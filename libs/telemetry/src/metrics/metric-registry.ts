@@ -1,0 +1,129 @@
+import { Histogram, invariant } from "@quorate/base";
+import { contained } from "../contain";
+
+export type Labels = Readonly<Record<string, string>>;
+
+/** One value of a metric with its labels. */
+export interface Sample {
+  readonly labels?: Labels;
+  readonly value: number;
+}
+
+/** A number that only rises. Hot paths add to it directly. */
+export class Counter {
+  value = 0;
+}
+
+type MetricType = "counter" | "gauge" | "histogram";
+
+interface Family {
+  readonly type: MetricType;
+  readonly help: string;
+  /** Each returns the lines of one metric. */
+  readonly members: ((name: string) => Iterable<string>)[];
+}
+
+/**
+ * Holds the metrics of a process and writes them as text.
+ *
+ * Counters and histograms are plain objects, so a hot path only adds to a number. Gauges are functions that run when the metrics
+ * are collected. All metrics of a name have the same type and help text.
+ */
+export class MetricRegistry {
+  readonly #families = new Map<string, Family>();
+  readonly #others: (() => string)[] = [];
+
+  /** @param name Ends with its unit and `_total`. */
+  counter(name: string, help: string, labels: Labels = {}): Counter {
+    const counter = new Counter();
+    this.#add("counter", name, help, (line) => [sampleLine(line, labels, counter.value)]);
+    return counter;
+  }
+
+  histogram(name: string, help: string, bounds: readonly number[], labels: Labels = {}): Histogram {
+    const histogram = new Histogram(bounds);
+    this.show(name, help, histogram, labels);
+    return histogram;
+  }
+
+  /** Adds a histogram that exists already. */
+  show(name: string, help: string, histogram: Histogram, labels: Labels = {}): void {
+    this.#add("histogram", name, help, (line) => histogramLines(line, labels, histogram));
+  }
+
+  /** Adds the text of another registry, which has other metrics. */
+  include(text: () => string): void {
+    this.#others.push(text);
+  }
+
+  /** @param read Returns the current samples, or `undefined` if the value is unknown. */
+  observe(
+    type: "counter" | "gauge",
+    name: string,
+    help: string,
+    read: () => readonly Sample[] | number | undefined,
+  ): void {
+    this.#add(type, name, help, (line) => {
+      const given = read();
+      if (given === undefined) return [];
+      const samples = typeof given === "number" ? [{ value: given }] : given;
+      return samples.map(({ labels, value }: Sample) => sampleLine(line, labels ?? {}, value));
+    });
+  }
+
+  /** Returns all metrics in Prometheus's text format, version 0.0.4. A metric that throws is left out. */
+  text(): string {
+    let text = "";
+    for (const [name, { type, help, members }] of this.#families) {
+      const lines = members.flatMap((member) => contained("metrics", () => [...member(name)]) ?? []);
+      if (lines.length > 0) {
+        text += `# HELP ${name} ${escapeHelp(help)}\n# TYPE ${name} ${type}\n${lines.join("\n")}\n`;
+      }
+    }
+    return this.#others.reduce((whole, other) => whole + (contained("metrics", other) ?? ""), text);
+  }
+
+  #add(type: MetricType, name: string, help: string, member: (name: string) => Iterable<string>): void {
+    invariant(/^[a-zA-Z_:][a-zA-Z0-9_:]*$/.test(name), "a metric's name has only letters, digits, _ and :", {
+      name,
+    });
+    const family = this.#families.get(name);
+    if (family === undefined) {
+      this.#families.set(name, { type, help, members: [member] });
+    } else {
+      invariant(family.type === type, "all metrics of a name have one type", { name });
+      family.members.push(member);
+    }
+  }
+}
+
+/** Content type of {@link MetricRegistry.text}. */
+export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
+
+function* histogramLines(name: string, labels: Labels, histogram: Histogram): Iterable<string> {
+  let cumulative = 0;
+  for (const [at, count] of histogram.counts.entries()) {
+    cumulative += count;
+    const bound = histogram.bounds[at];
+    yield sampleLine(
+      `${name}_bucket`,
+      { ...labels, le: bound === undefined ? "+Inf" : `${bound}` },
+      cumulative,
+    );
+  }
+  yield sampleLine(`${name}_sum`, labels, histogram.sum);
+  yield sampleLine(`${name}_count`, labels, cumulative);
+}
+
+function sampleLine(name: string, labels: Labels, value: number): string {
+  const pairs = Object.entries(labels).map(([label, given]) => `${label}="${escapeLabel(given)}"`);
+  return pairs.length === 0 ? `${name} ${value}` : `${name}{${pairs.join(",")}} ${value}`;
+}
+
+function escapeLabel(value: string): string {
+  return value.replace(/\\/g, "\\\\").replace(/"/g, '\\"').replace(/\n/g, "\\n");
+}
+
+function escapeHelp(help: string): string {
+  return help.replace(/\\/g, "\\\\").replace(/\n/g, "\\n");
+}

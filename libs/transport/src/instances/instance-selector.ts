@@ -1,0 +1,255 @@
+/**
+ * Selects the instance that gets the new requests of a `Route`, and keeps track of the health of instances.
+ *
+ * It sends two kinds of probes. A *discovery probe* goes to the queue group, so the broker picks a random instance. A *health check* goes to the subject of one instance. While no healthy instance is known, a *search* sends rounds of discovery probes, with backoff.
+ */
+import { backOffMs, type Instant } from "@quorate/base";
+import type { ToldInstance } from "../core/instance-subjects";
+import type { InstanceState, RequestResult } from "../transport";
+import { Instance } from "./instance";
+import { Prober, type DiscoveryListener, type ProberDependencies } from "./prober";
+import { isUndelivered, type RoutedRequest } from "./routed-request";
+
+/** What the selector needs from its route. */
+export interface SelectorHost {
+  readonly hasQueuedRequests: () => boolean;
+  /** Called when `instance` has responded to a health check. */
+  readonly onResponsive: (instance: Instance<RoutedRequest>) => void;
+  /** Called when `instance` was selected, also if it was selected before. */
+  readonly onSelected: (instance: Instance<RoutedRequest>) => void;
+  /** Called when no instance can be found. The queued requests would fail with the same result. */
+  readonly onSearchFailed: (result: RequestResult) => void;
+}
+
+type Selection =
+  | { readonly kind: "none" }
+  | { readonly kind: "selected"; readonly instance: Instance<RoutedRequest>; readonly since: Instant };
+
+/** A search lasts from the first need for another instance until a ready one is selected. */
+type Search = { readonly kind: "idle" } | ActiveSearch;
+
+interface ActiveSearch {
+  readonly kind: "active";
+  readonly since: Instant;
+  rounds: number;
+  nextRoundAt: Instant;
+}
+
+const NO_SEARCH: Search = { kind: "idle" };
+
+/** The shortest time between two health checks of an instance. */
+const CHECK_INTERVAL_MIN_MS = 500;
+/** How often an instance is checked while it gets requests. Quick responses don't show that it is ready, because they may be refusals inside a batch. */
+const CHECK_INTERVAL_IN_USE_MS = 1000;
+/** The time between two rounds of a search. */
+const ROUND_BACKOFF = { firstMs: 100, maxMs: 1000 };
+/** The number of rounds that almost certainly find a healthy instance. If one of two instances fails, they all miss the other in 1 of 4,000 cases. */
+const QUICK_ROUNDS = 4;
+const PROBES_PER_ROUND = 3;
+/** Limits the backoff for a while if the selected instance is unresponsive. Its broker may be frozen, with all other instances. They come back through other brokers after a second or two, and most probes still go to their old subscriptions. */
+const UNRESPONSIVE_BACKOFF = { maxMs: 400, durationMs: 3000 };
+/** The time after which a client looks for another instance, by the state of the selected one. An instance subject is valid for longer. */
+const REBALANCE_AFTER_MS: Readonly<Record<InstanceState, number>> = { ready: 5000, spread: 20, unready: 5000 };
+
+export class InstanceSelector {
+  /** The selected instance, and former ones that still have requests in flight. The key is an instance's id and connection. */
+  readonly #instances = new Map<string, Instance<RoutedRequest>>();
+  readonly #prober: Prober;
+  #selection: Selection = { kind: "none" };
+  #search = NO_SEARCH;
+  #lastDiscoveryAt = -Infinity;
+
+  constructor(
+    private readonly groupSubject: string,
+    private readonly host: SelectorHost,
+    private readonly dependencies: ProberDependencies,
+  ) {
+    this.#prober = new Prober(groupSubject, this.#discoveryListener(), dependencies);
+  }
+
+  get instances(): ReadonlyMap<string, Instance<RoutedRequest>> {
+    return this.#instances;
+  }
+
+  /** The selected instance, unless its subject is gone. */
+  get current(): Instance<RoutedRequest> | undefined {
+    const selection = this.#selection;
+    if (selection.kind === "none" || selection.instance.subjectState === "gone") return undefined;
+    return selection.instance;
+  }
+
+  /** Returns the instance to use when there is no time for a probe. That is the queue group if the selected instance's subject may have expired. */
+  fallbackInstance(): Instance<RoutedRequest> {
+    const isRecent = this.#selectedForMs(this.#now) < REBALANCE_AFTER_MS.ready;
+    return (isRecent ? this.current : undefined) ?? new Instance(this.groupSubject, this.groupSubject);
+  }
+
+  /** Returns how long the active search has lasted, or 0 if there is none. */
+  searchDurationMs(): number {
+    const now = this.#now;
+    return now - (this.#activeSearch?.since ?? now);
+  }
+
+  /** Sends the probes that are due while `instance` gets requests. */
+  probeWhileInUse(instance: Instance<RoutedRequest>, now: Instant): void {
+    const uncheckedForMs = Math.min(now - instance.lastCheckAt, this.#selectedForMs(now));
+    if (uncheckedForMs >= CHECK_INTERVAL_IN_USE_MS) this.checkHealth(instance);
+    if (instance.state === "unready") return this.searchIfNeeded();
+    // A discovery probe may be lost, or find an unready instance. Then the next one follows soon.
+    const intervalMs = Math.min(REBALANCE_AFTER_MS[instance.state], CHECK_INTERVAL_MIN_MS);
+    if (this.#isRebalanceDue(instance, now) && now - this.#lastDiscoveryAt >= intervalMs) this.#discover();
+  }
+
+  /** Sends a health check to `instance`, unless it has just had one. */
+  checkHealth(instance: Instance<RoutedRequest>): void {
+    const sentAt = this.#now;
+    const { subject } = instance;
+    if (this.#prober.isClosed || sentAt - instance.lastCheckAt < CHECK_INTERVAL_MIN_MS) return;
+    instance.recordCheckSent(sentAt);
+    if (subject === this.groupSubject) return this.#discover();
+    this.#prober.probe(subject, (result, info) => {
+      if (isUndelivered(result)) instance.recordUndelivered(subject);
+      if (result.kind === "answer") {
+        instance.recordResponse(sentAt, this.#now);
+        instance.state = info?.state ?? instance.state;
+        this.host.onResponsive(instance);
+      }
+      this.searchIfNeeded();
+    });
+  }
+
+  /** Sends the next round of discovery probes, if requests need another instance and the round is due. */
+  searchIfNeeded(): void {
+    const now = this.#now;
+    const { current } = this;
+    const hasStuckRequests = [...this.#instances.values()].some((instance) => this.#blocksRequests(instance, now));
+    const needsSelection = current === undefined || this.#isRebalanceDue(current, now);
+    if (!hasStuckRequests && !(needsSelection && this.host.hasQueuedRequests())) return;
+
+    const search = this.#activeSearch ?? { kind: "active", since: now, rounds: 0, nextRoundAt: now };
+    this.#search = search;
+    if (now < search.nextRoundAt) return;
+    search.rounds += 1;
+    const isBackoffLimited =
+      current?.isUnresponsive(now) === true && now - search.since < UNRESPONSIVE_BACKOFF.durationMs;
+    const maxDelayMs = isBackoffLimited ? UNRESPONSIVE_BACKOFF.maxMs : Infinity;
+    search.nextRoundAt = now + Math.min(backOffMs(ROUND_BACKOFF, search.rounds), maxDelayMs);
+
+    // If the instance still responds after the quick rounds, all others are unready too, because the cluster itself fails.
+    const isClusterFailing = search.rounds > QUICK_ROUNDS && current?.isUnresponsive(now) === false;
+    const isUrgent = (hasStuckRequests || search.rounds > 1) && !isClusterFailing;
+    const probeCount = isUrgent ? PROBES_PER_ROUND : 1;
+    for (let i = 0; i < probeCount; i += 1) this.#discover();
+  }
+
+  /** Handles a permission error for the group's subject. Returns true if a discovery probe has caused it. Later requests then go to the group, so that the broker denies them too, and their callers get the error. */
+  handleGroupDenial(): boolean {
+    if (!this.#prober.handleDenial()) return false;
+    this.#select(this.#registerGroup(this.#now));
+    return true;
+  }
+
+  /** Handles a permission error for the subject of the instance `id`. Returns false if nothing was sent to that instance. */
+  handleInstanceDenial(id: string): boolean {
+    const isKnown =
+      this.#prober.isTesting(id) || this.#findById(id).some(({ subjectState }) => subjectState === "valid");
+    if (isKnown) this.#prober.markUnreachable(id);
+    return isKnown;
+  }
+
+  /** Stops the health checks, and ignores the responses to earlier probes. */
+  close(): void {
+    this.#prober.close();
+  }
+
+  get #now(): Instant {
+    return this.dependencies.clock.now();
+  }
+
+  /** The search, unless its next round is long overdue. A search outlasts short pauses, because calls that find no leader are retried after a delay. A new search for each retry would never back off. */
+  get #activeSearch(): ActiveSearch | undefined {
+    const now = this.#now;
+    const search = this.#search;
+    return search.kind === "active" && now - search.nextRoundAt <= ROUND_BACKOFF.maxMs ? search : undefined;
+  }
+
+  #selectedForMs(now: Instant): number {
+    return this.#selection.kind === "selected" ? now - this.#selection.since : Infinity;
+  }
+
+  #isRebalanceDue({ state }: Instance<RoutedRequest>, now: Instant): boolean {
+    return this.#selectedForMs(now) >= REBALANCE_AFTER_MS[state];
+  }
+
+  /** True if `instance` is failing while requests depend on it. */
+  #blocksRequests(instance: Instance<RoutedRequest>, now: Instant): boolean {
+    if (!instance.isFailing(now)) return false;
+    if (instance.inFlight.size > 0 && !instance.isReplaced) return true;
+    return instance === this.current && this.host.hasQueuedRequests();
+  }
+
+  #discover(): void {
+    this.#lastDiscoveryAt = this.#now;
+    this.#prober.discover();
+  }
+
+  #discoveryListener(): DiscoveryListener {
+    // The group is the last resort, because the broker may give its requests to an unresponsive instance.
+    const onGroupFound = (sentAt: Instant): void => {
+      const { current } = this;
+      if (current === undefined || current.id === this.groupSubject || current.isFailing(this.#now))
+        this.#selectIfBetter(this.#registerGroup(sentAt));
+    };
+    return {
+      onInstanceFound: (id, info, sentAt) => this.#selectIfBetter(this.#register(id, info, sentAt)),
+      onGroupFound,
+      onUnreachable: (id) => {
+        for (const instance of this.#findById(id)) instance.subjectState = "gone";
+        onGroupFound(this.#now);
+      },
+      onFailure: (result) => {
+        if (this.current?.hasRespondedRecently(this.#now) === true) return;
+        this.#search = NO_SEARCH;
+        this.host.onSearchFailed(result);
+      },
+    };
+  }
+
+  #findById(id: string): Instance<RoutedRequest>[] {
+    return [...this.#instances.values()].filter((instance) => instance.id === id);
+  }
+
+  /** Adds or updates an instance that has responded to a discovery probe, and forgets the instances that are no longer in use. */
+  #register(id: string, info: ToldInstance, sentAt: Instant): Instance<RoutedRequest> {
+    const selected = this.#selection.kind === "selected" ? this.#selection.instance : undefined;
+    for (const [key, other] of this.#instances)
+      if (other !== selected && other.inFlight.size === 0) this.#instances.delete(key);
+    const key = `${id} ${info.connection}`;
+    const instance = this.#instances.get(key) ?? new Instance<RoutedRequest>(id, info.subject);
+    this.#instances.set(key, instance);
+    instance.update(info);
+    instance.recordResponse(sentAt, this.#now);
+    return instance;
+  }
+
+  /** Registers the queue group as one instance, with its subject as its id. It stands for all instances whose own subjects can't be reached. */
+  #registerGroup(sentAt: Instant): Instance<RoutedRequest> {
+    const subject = this.groupSubject;
+    return this.#register(subject, { state: "ready", subject, connection: "" }, sentAt);
+  }
+
+  #selectIfBetter(candidate: Instance<RoutedRequest>): void {
+    const now = this.#now;
+    const { current } = this;
+    if (current === undefined || current === candidate) return this.#select(candidate);
+    const mayRebalance = current.id === this.groupSubject || this.#isRebalanceDue(current, now);
+    const isReady = candidate.state !== "unready";
+    if (candidate.isBetterThan(current, now) || (isReady && mayRebalance)) this.#select(candidate);
+  }
+
+  #select(instance: Instance<RoutedRequest>): void {
+    this.#selection = { kind: "selected", instance, since: this.#now };
+    if (instance.state !== "unready") this.#search = NO_SEARCH;
+    this.host.onSelected(instance);
+  }
+}

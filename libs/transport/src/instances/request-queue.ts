@@ -1,0 +1,63 @@
+import type { Instant } from "@quorate/base";
+import type { RequestResult } from "../transport";
+import type { RoutedRequest } from "./routed-request";
+
+export interface RequestQueueOptions {
+  /** A request that has found no instance for this time, or for half of its timeout, ends as "not-sent". Default: at its timeout. */
+  readonly holdMs?: number;
+  /** Returns the "not-sent" result for such a request, with its reason. */
+  readonly resultOfHeld?: (subject: string) => RequestResult;
+}
+
+/** The requests of a `Route` that wait for an instance, oldest first. A callback may add or remove requests while the queue is being processed. */
+export class RequestQueue {
+  readonly #expiryByRequest = new Map<RoutedRequest, Instant>();
+
+  constructor(
+    private readonly subject: string,
+    private readonly options: RequestQueueOptions,
+  ) {}
+
+  get size(): number {
+    return this.#expiryByRequest.size;
+  }
+
+  /** The time at which the next request expires, or `Infinity` if the queue is empty. */
+  get nextExpiry(): Instant {
+    let earliest = Infinity;
+    for (const expiresAt of this.#expiryByRequest.values()) earliest = Math.min(earliest, expiresAt);
+    return earliest;
+  }
+
+  /** Returns the time at which the request expires. */
+  add(request: RoutedRequest, now: Instant): Instant {
+    const { holdMs } = this.options;
+    const remainingMs = request.deadline - now;
+    const expiresAt = now + (holdMs === undefined ? remainingMs : Math.min(holdMs, remainingMs / 2));
+    this.#expiryByRequest.set(request, expiresAt);
+    return expiresAt;
+  }
+
+  /** Returns false if the request is no longer queued. */
+  remove(request: RoutedRequest): boolean {
+    return this.#expiryByRequest.delete(request);
+  }
+
+  toArray(): RoutedRequest[] {
+    return [...this.#expiryByRequest.keys()];
+  }
+
+  takeAll(): RoutedRequest[] {
+    const requests = this.toArray();
+    this.#expiryByRequest.clear();
+    return requests;
+  }
+
+  /** Fails the requests that have waited too long. */
+  expire(now: Instant): void {
+    for (const [request, expiresAt] of [...this.#expiryByRequest]) {
+      if (expiresAt > now || !this.remove(request)) continue;
+      request.callback(this.options.resultOfHeld?.(this.subject) ?? { kind: "not-sent" });
+    }
+  }
+}

@@ -1,0 +1,31 @@
+import { EMPTY_BYTES, type Instant } from "@quorate/base";
+import { GONE, INSTANCE_HEADER } from "../core/instance-subjects";
+import type { Headers, RequestOptions, RequestResult } from "../transport";
+import type { Instance } from "./instance";
+
+export interface InstanceRequestOptions extends RequestOptions {
+  /** Only a request with `false` may reach several instances. */
+  readonly isWrite?: boolean;
+}
+
+/** A request inside a `Route`. Until its callback runs, it is either in the `RequestQueue` or in flight at one or more instances. */
+export interface RoutedRequest {
+  /** `undefined` means that nothing is sent: the caller only waits until an instance is selected, and then gets an empty response. */
+  readonly payload: Uint8Array | undefined;
+  readonly options: InstanceRequestOptions;
+  readonly callback: (result: RequestResult) => void;
+  readonly deadline: Instant;
+  /** The instances to which the request was sent. */
+  readonly receivers: Instance<RoutedRequest>[];
+}
+
+export function emptyResponse(headers: Headers | undefined): RequestResult {
+  return { kind: "answer", payload: EMPTY_BYTES, headers };
+}
+
+/** True if a message to an instance subject has certainly reached no service. */
+export function isUndelivered(result: RequestResult): boolean {
+  return result.kind === "answer"
+    ? result.headers?.[INSTANCE_HEADER] === GONE
+    : result.kind === "no-responders";
+}
