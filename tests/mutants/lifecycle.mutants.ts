@@ -27,7 +27,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
     name: "history-ignores-cluster-id",
     breaks: "no member acts on a message of another cluster",
-    file: "libs/lifecycle/src/lineage/lineage.ts",
+    file: "libs/lineage/src/lineage.ts",
     find: "one.clusterId === other.clusterId &&\n",
     replace: "",
     ...LIVES,
@@ -35,7 +35,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
     name: "history-ignores-mark",
     breaks: "two restores of one snapshot stay apart",
-    file: "libs/lifecycle/src/lineage/lineage.ts",
+    file: "libs/lineage/src/lineage.ts",
     find: " || one.mark === other.mark)",
     replace: " || one.mark !== 0)",
     ...LIVES,
@@ -43,7 +43,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
     name: "restored-member-gives-way",
     breaks: "a restored member doesn't give way to an older recovery of the same cluster id",
-    file: "libs/lifecycle/src/lineage/lineage.ts",
+    file: "libs/lineage/src/lineage.ts",
     find: "mark === clusterIdentity.mark || mark === ANY_MARK",
     replace: "mark !== 0",
     ...LIVES,
@@ -51,7 +51,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-prefers-the-longest-log",
     breaks: "recover loses no acknowledged write that a copy has",
-    file: "libs/lifecycle/src/lineage/compare-copies.ts",
+    file: "libs/lineage/src/compare-copies.ts",
     find: "one.term - other.term || one.index - other.index",
     replace: "one.index - other.index",
     ...LIVES,
@@ -208,7 +208,7 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
   {
     name: "recover-trusts-terms-after-a-rollback",
     breaks: "recover names the acknowledged writes that a choice loses",
-    file: "libs/lifecycle/src/lineage/recent-changes.ts",
+    file: "libs/lineage/src/recent-changes.ts",
     find: "hashAt(one, revision) !== hashAt(other, revision)",
     replace: "hashAt(one, revision) === undefined",
     ...LIVES,

@@ -50,7 +50,7 @@ export const RECOVERY_MUTANTS: readonly Mutant[] = [
   {
     name: "repeated-recovery-leaves-two-clusters",
     breaks: "of two recoveries of one cluster, only one goes on",
-    file: "libs/lifecycle/src/lineage/rank-clusters.ts",
+    file: "libs/lineage/src/rank-clusters.ts",
     find: "return areSiblings(successor, own)",
     replace: "return false",
     ...SEEDS,

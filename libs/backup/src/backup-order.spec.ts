@@ -1,4 +1,4 @@
-import type { Lineage } from "@quorate/lifecycle";
+import type { Lineage } from "@quorate/lineage";
 import { MemoryBlobStore } from "../testing/memory-blob-store";
 import { endOf, headOf, NOON } from "../testing/sample-backups";
 import { BackupKey } from "./backup-key";

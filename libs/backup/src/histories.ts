@@ -13,7 +13,7 @@ import {
   supersedes,
   type ClusterIdentity,
   type Lineage,
-} from "@quorate/lifecycle";
+} from "@quorate/lineage";
 import { byAge } from "./backup-order";
 import type { Branch, ForkPoint } from "./lineage";
 import type { BackupRecord } from "./manifest";

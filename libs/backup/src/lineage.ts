@@ -1,6 +1,6 @@
 /** The fields with which a backup identifies its history, beyond the cluster id. See `histories.ts`. */
 import { parseHexId } from "@quorate/base";
-import type { Lineage } from "@quorate/lifecycle";
+import type { Lineage } from "@quorate/lineage";
 import * as z from "zod";
 import { MEMBER_START, type MemberStart } from "./continuity";
 

@@ -1,5 +1,5 @@
 /** Decides which backups may be deleted from a target that may hold several histories. Nothing is deleted on a guess. */
-import { isSameCluster, supersedes } from "@quorate/lifecycle";
+import { isSameCluster, supersedes } from "@quorate/lineage";
 import { linksOf } from "./chain";
 import { lastTimeOf, type History } from "./histories";
 import type { BackupRecord } from "./manifest";

@@ -1,5 +1,5 @@
 /** The restore planner. It chooses the history and the backups that give exactly the requested state. If there is any evidence of a later or different state, it refuses, and lists the states that an operator may choose instead. */
-import { ancestorIn, isSameCluster, type ClusterIdentity, type Origin } from "@quorate/lifecycle";
+import { ancestorIn, isSameCluster, type ClusterIdentity, type Origin } from "@quorate/lineage";
 import {
   chainTo,
   chainToEnd,

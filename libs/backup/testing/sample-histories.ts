@@ -1,4 +1,4 @@
-import type { Lineage } from "@quorate/lifecycle";
+import type { Lineage } from "@quorate/lineage";
 import { BackupDamagedError, BackupUnreadableError } from "../src/errors";
 import { historiesOf } from "../src/histories";
 import type { Branch } from "../src/lineage";

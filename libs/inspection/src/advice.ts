@@ -6,9 +6,9 @@ import {
   remedyFor,
   remedyText,
   type KeptWrites,
-  type LogEnd,
   type Remedy,
 } from "@quorate/lifecycle";
+import type { LogEnd } from "@quorate/lineage";
 import { includesMajority, isMajority, isStandby } from "@quorate/quorum";
 import { durationText, sizeText } from "./amounts";
 import type { BackupFacts, MemberOverview, SpaceFacts } from "./overview";

@@ -1,4 +1,5 @@
-import type { Ancestor, KeptWrites, LogEnd, OtherCluster } from "@quorate/lifecycle";
+import type { KeptWrites, OtherCluster } from "@quorate/lifecycle";
+import type { Ancestor, LogEnd } from "@quorate/lineage";
 import type { Activity } from "./activity";
 import type {
   BrokerFacts,

@@ -4,7 +4,6 @@ export { areBackupsGivenUp, founderAnswer } from "./bootstrap";
 export * from "./data-directory";
 export * from "./facts";
 export { reportForAwaitedVoter } from "./join";
-export * from "./lineage";
 export {
   advertisedPeerUrls,
   findLeader,

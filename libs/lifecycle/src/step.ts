@@ -1,6 +1,6 @@
+import type { Lineage } from "@quorate/lineage";
 import type { Note, RefusalReason, WaitReason } from "./advice";
 import type { Network, Question, UnfinishedWork } from "./facts";
-import type { Lineage } from "./lineage";
 import type { Identity, MemberRecord } from "./record";
 
 /** What a starting member does next. Each step may be repeated, so the next start goes on where a killed one has ended. */

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, utf8, writeUint64, type Clock } from "@quorate/base";
-import type { Lineage } from "@quorate/lifecycle";
+import type { Lineage } from "@quorate/lineage";
 import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { MemoryNetwork } from "../../../libs/transport/testing/memory-network";

@@ -1,4 +1,5 @@
 import { parseHexId, splitLogin } from "@quorate/base";
+import type { Lineage } from "@quorate/lineage";
 import { MEMORY_SETTINGS } from "@quorate/memory";
 import {
   BROKER_OPTIONS,
@@ -22,7 +23,7 @@ import {
   type TlsSettings,
 } from "@quorate/options";
 import { DIRECT_SETTINGS } from "@quorate/service";
-import type { Flags, Lineage, RequestedRole } from "@quorate/lifecycle";
+import type { Flags, RequestedRole } from "@quorate/lifecycle";
 import { parseClusterName, type ClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import { QUORATE_VERSION } from "@quorate/telemetry";

@@ -1,5 +1,5 @@
 import { hexId, type ActorRef } from "@quorate/base";
-import { lossIndexOf, precedesRecovery, type LogEnd } from "@quorate/lifecycle";
+import { lossIndexOf, precedesRecovery, type LogEnd } from "@quorate/lineage";
 import type { Revision } from "@quorate/mvcc";
 import type { EntryId, LogIndex, MemberId, RaftStatus } from "@quorate/raft";
 import { owesJump, type Membership } from "@quorate/state-machine";

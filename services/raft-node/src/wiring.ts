@@ -8,13 +8,12 @@ import {
   lineageOf,
   markActive,
   markOrdered,
-  orderedAt,
-  precedesRecovery,
   recoveryCommand,
   remedyText,
   type OtherCluster,
   type Verdict,
 } from "@quorate/lifecycle";
+import { orderedAt, precedesRecovery } from "@quorate/lineage";
 import {
   migrateRecord,
   changeRecord,

@@ -3,7 +3,7 @@ import { systemClock, systemScheduler } from "@quorate/base";
 import { watchCredentials } from "@quorate/credentials";
 import { brokerCheck, instantCheck, PageServer, pageServerOptions, StopNotice } from "@quorate/http-server";
 import type { NoteContents } from "@quorate/inspection";
-import type { ClusterIdentity } from "@quorate/lifecycle";
+import type { ClusterIdentity } from "@quorate/lineage";
 import { memoryBudget, processMemory } from "@quorate/memory";
 import { eventPrefixBytes, parseClusterName } from "@quorate/protocol";
 import { connectService, type ClusterBinding, processFacts, reportPresence } from "@quorate/service";

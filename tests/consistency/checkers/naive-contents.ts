@@ -28,7 +28,7 @@ export interface Execution {
   readonly effects: readonly Effect[];
 }
 
-/** Returns a `Stamp` that assigns revisions as a store does for a write at `revision`. */
+/** Returns a `VersionFactory` that assigns revisions as a store does for a write at `revision`. */
 export function stampedAt(revision: number): Stamp {
   return ({ key, value, lease }, old) => ({
     key,
@@ -51,7 +51,7 @@ export function execute(contents: Contents, request: StoreRequest, stamp: Stamp)
     case "revoke":
       return { result: { kind: "lease" }, effects: endOfLease(contents, request.lease) };
     case "txn": {
-      const succeeded = request.compare.every((comparison) => holds(contents, comparison));
+      const succeeded = request.compare.every((comparison) => isSatisfied(contents, comparison));
       const steps = succeeded ? request.success : request.failure;
       const { results, effects } = executeSteps(contents, steps, stamp);
       return { result: { kind: "txn", succeeded, results }, effects };
@@ -89,12 +89,12 @@ function executeSteps(
   // Later steps see the effects of earlier ones. Most requests have only one step and need no copy.
   const contents = steps.length > 1 ? new Map(before) : before;
   const results = steps.map((step): StepResult => {
-    if (step.kind === "range") return { kind: "range", kvs: within(contents, step) };
-    const own: Effect[] =
-      step.kind === "put" ? [effectOf(step)] : within(contents, step).map(({ key }) => ({ key }));
-    effects.push(...own);
-    if (steps.length > 1) applyEffects(contents as Map<string, Version>, own, stamp);
-    return step.kind === "put" ? { kind: "put" } : { kind: "delete", deleted: own.length };
+    if (step.kind === "range") return { kind: "range", kvs: versionsInSpan(contents, step) };
+    const stepEffects: Effect[] =
+      step.kind === "put" ? [effectOf(step)] : versionsInSpan(contents, step).map(({ key }) => ({ key }));
+    effects.push(...stepEffects);
+    if (steps.length > 1) applyEffects(contents as Map<string, Version>, stepEffects, stamp);
+    return step.kind === "put" ? { kind: "put" } : { kind: "delete", deleted: stepEffects.length };
   });
   return { results, effects };
 }
@@ -103,28 +103,28 @@ function effectOf({ key, value, lease }: Extract<TxnStep, { kind: "put" }>): Eff
   return { key, value, ...(lease === undefined ? {} : { lease }) };
 }
 
-/** Ordered by key. */
-function within(contents: Contents, span: KeySpan): Version[] {
+/** Returns the versions of the keys in `span`, ordered by key. */
+function versionsInSpan(contents: Contents, span: KeySpan): Version[] {
   if (span.rangeEnd === undefined) {
-    const one = contents.get(span.key);
-    return one === undefined ? [] : [one];
+    const version = contents.get(span.key);
+    return version === undefined ? [] : [version];
   }
   return [...contents.values()]
     .filter(({ key }) => spanContains(span, key))
     .sort((a, b) => (a.key < b.key ? -1 : 1));
 }
 
-function holds(contents: Contents, comparison: Comparison): boolean {
-  const found = contents.get(comparison.key);
+function isSatisfied(contents: Contents, comparison: Comparison): boolean {
+  const current = contents.get(comparison.key);
   switch (comparison.target) {
     case "value":
-      return found?.value === comparison.equals;
+      return current?.value === comparison.equals;
     case "mod":
-      return (found?.modRevision ?? 0) === comparison.equals;
+      return (current?.modRevision ?? 0) === comparison.equals;
     case "create":
-      return (found?.createRevision ?? 0) === comparison.equals;
+      return (current?.createRevision ?? 0) === comparison.equals;
     case "version":
-      return (found?.version ?? 0) === comparison.equals;
+      return (current?.version ?? 0) === comparison.equals;
   }
 }
 
@@ -144,7 +144,7 @@ export function sameResult(a: StoreResult, b: StoreResult, same: SameVersion): b
       return (
         b.kind === "range" &&
         a.kvs.length === b.kvs.length &&
-        a.kvs.every((version, at) => version.key === b.kvs[at]!.key && same(version, b.kvs[at]!))
+        a.kvs.every((version, index) => version.key === b.kvs[index]!.key && same(version, b.kvs[index]!))
       );
     case "delete":
       return b.kind === "delete" && a.deleted === b.deleted;
@@ -153,7 +153,7 @@ export function sameResult(a: StoreResult, b: StoreResult, same: SameVersion): b
         b.kind === "txn" &&
         a.succeeded === b.succeeded &&
         a.results.length === b.results.length &&
-        a.results.every((result, at) => sameResult(result, b.results[at]!, same))
+        a.results.every((result, index) => sameResult(result, b.results[index]!, same))
       );
     default:
       return a.kind === b.kind;

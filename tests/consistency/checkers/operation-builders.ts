@@ -31,10 +31,10 @@ export function get(
   client: number,
   span: Span,
   key: string,
-  found: Version | undefined,
+  stored: Version | undefined,
   revision: number,
 ): Operation {
-  const kvs = found === undefined ? [] : [found];
+  const kvs = stored === undefined ? [] : [stored];
   return ok(client, span, { kind: "range", key }, revision, { kind: "range", kvs });
 }
 
@@ -48,27 +48,27 @@ export function remove(
   return ok(client, span, { kind: "delete", key }, revision, { kind: "delete", deleted });
 }
 
-/** A put on condition that `key` still has the mod revision `seen`. */
+/** A put on condition that `key` still has the mod revision `expectedRevision`. */
 export function swap(
   client: number,
   span: Span,
   key: string,
   value: string,
-  seen: number,
+  expectedRevision: number,
   answer: { readonly succeeded: boolean; readonly revision: number },
 ): Operation {
   const results = answer.succeeded ? [{ kind: "put" } as const] : [];
-  return ok(client, span, swapRequest(key, value, seen), answer.revision, {
+  return ok(client, span, swapRequest(key, value, expectedRevision), answer.revision, {
     kind: "txn",
     succeeded: answer.succeeded,
     results,
   });
 }
 
-export function swapRequest(key: string, value: string, seen: number): StoreRequest {
+export function swapRequest(key: string, value: string, expectedRevision: number): StoreRequest {
   return {
     kind: "txn",
-    compare: [{ target: "mod", key, equals: seen }],
+    compare: [{ target: "mod", key, equals: expectedRevision }],
     success: [{ kind: "put", key, value }],
     failure: [],
   };
@@ -93,10 +93,10 @@ export function refused(client: number, [calledAt, returnedAt]: Span, request: S
  * changes of one revision are joined by `+`.
  */
 export function log(...revisions: readonly string[]): Change[] {
-  return revisions.flatMap((text, at) =>
+  return revisions.flatMap((text, index) =>
     text.split("+").map((change): Change => {
       const [key, value] = change.split("=") as [string, string?];
-      return { revision: at + 2, key, ...(value === undefined ? {} : { value }) };
+      return { revision: index + 2, key, ...(value === undefined ? {} : { value }) };
     }),
   );
 }

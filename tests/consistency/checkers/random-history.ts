@@ -32,11 +32,11 @@ export function randomHistory(
   let now = 0;
   const recorder = new HistoryRecorder(() => now);
   const queue: { readonly at: number; readonly run: () => void }[] = [];
-  const later = (at: number, run: () => void): void => {
-    const place = queue.findIndex((other) => other.at > at);
-    queue.splice(place < 0 ? queue.length : place, 0, { at, run });
+  const schedule = (time: number, run: () => void): void => {
+    const position = queue.findIndex((other) => other.at > time);
+    queue.splice(position < 0 ? queue.length : position, 0, { at: time, run });
   };
-  const carryOut = (request: StoreRequest): StoreResult => {
+  const executeRequest = (request: StoreRequest): StoreResult => {
     const stamp = stampedAt(revision + 1);
     const { result, effects } = execute(contents, request, stamp);
     if (effects.length > 0) revision += 1;
@@ -44,38 +44,38 @@ export function randomHistory(
     for (const effect of effects) log.push({ revision, ...effect });
     return result;
   };
-  let called = 0;
-  const next = (client: number, seen: Map<string, Version | undefined>): void => {
-    if (called === options.operations) return;
-    called += 1;
-    const request = drawRequest(prng, options.mix, options.keys, { name: `${client}:${called}`, seen });
-    const answer = recorder.call(client, request);
-    const goOn = (): void => later(now + randomInteger(prng, 0, 8), () => next(client, seen));
+  let callCount = 0;
+  const callNext = (client: number, seen: Map<string, Version | undefined>): void => {
+    if (callCount === options.operations) return;
+    callCount += 1;
+    const request = drawRequest(prng, options.mix, options.keys, { name: `${client}:${callCount}`, seen });
+    const recordOutcome = recorder.call(client, request);
+    const scheduleNextCall = (): void => schedule(now + randomInteger(prng, 0, 8), () => callNext(client, seen));
     if (randomChance(prng, options.unknownChance)) {
-      if (randomChance(prng, 0.6)) later(now + randomInteger(prng, 0, 80), () => carryOut(request));
+      if (randomChance(prng, 0.6)) schedule(now + randomInteger(prng, 0, 80), () => executeRequest(request));
       const code = randomChance(prng, 0.2) ? "no answer" : "timeout";
-      return later(now + 20, () => {
-        answer({ kind: "unknown", code });
-        goOn();
+      return schedule(now + 20, () => {
+        recordOutcome({ kind: "unknown", code });
+        scheduleNextCall();
       });
     }
     if (randomChance(prng, 0.02)) {
-      return later(now + 1, () => {
-        answer({ kind: "refused", code: "no-space" });
-        goOn();
+      return schedule(now + 1, () => {
+        recordOutcome({ kind: "refused", code: "no-space" });
+        scheduleNextCall();
       });
     }
-    later(now + randomInteger(prng, 0, 10), () => {
-      const result = carryOut(request);
-      const at = revision;
-      later(now + randomInteger(prng, 0, 10), () => {
+    schedule(now + randomInteger(prng, 0, 10), () => {
+      const result = executeRequest(request);
+      const resultRevision = revision;
+      schedule(now + randomInteger(prng, 0, 10), () => {
         noteSeen(seen, request, result);
-        answer({ kind: "ok", revision: at, result });
-        goOn();
+        recordOutcome({ kind: "ok", revision: resultRevision, result });
+        scheduleNextCall();
       });
     });
   };
-  for (let client = 0; client < options.clients; client += 1) later(client, () => next(client, new Map()));
+  for (let client = 0; client < options.clients; client += 1) schedule(client, () => callNext(client, new Map()));
   for (let event = queue.shift(); event !== undefined; event = queue.shift()) {
     now = event.at;
     event.run();

@@ -16,20 +16,20 @@ export interface Placed {
  * @throws {HistoryViolation}
  */
 export function checkRealTime(
-  placed: readonly Placed[],
+  ordered: readonly Placed[],
   violation = "an operation comes before another one that had returned before its call",
 ): void {
-  const byCall = placed.toSorted((a, b) => a.operation.calledAt - b.operation.calledAt);
-  const byReturn = placed.toSorted((a, b) => a.operation.returnedAt - b.operation.returnedAt);
+  const byCall = ordered.toSorted((a, b) => a.operation.calledAt - b.operation.calledAt);
+  const byReturn = ordered.toSorted((a, b) => a.operation.returnedAt - b.operation.returnedAt);
   let newest: Placed | undefined;
-  let returned = 0;
-  for (const one of byCall) {
-    for (; byReturn[returned]!.operation.returnedAt < one.operation.calledAt; returned += 1) {
-      const candidate = byReturn[returned]!;
+  let returnedCount = 0;
+  for (const current of byCall) {
+    for (; byReturn[returnedCount]!.operation.returnedAt < current.operation.calledAt; returnedCount += 1) {
+      const candidate = byReturn[returnedCount]!;
       if (newest === undefined || candidate.revision > newest.revision) newest = candidate;
     }
     if (newest === undefined) continue;
-    const least = one.isChange ? newest.revision + 1 : newest.revision;
-    if (one.revision < least) violated(violation, { one, newest });
+    const revisionMin = current.isChange ? newest.revision + 1 : newest.revision;
+    if (current.revision < revisionMin) violated(violation, { one: current, newest });
   }
 }

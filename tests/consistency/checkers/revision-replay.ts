@@ -31,7 +31,7 @@ export interface ReplayOptions {
 }
 
 /**
- * Checks that `operations` are linearizable in the order of their revisions ("checker A"). Replays `log` in a simple
+ * Checks that `operations` are linearizable in the order of their revisions. Replays `log` in a simple
  * model of the store, in about linear time:
  *
  * - every revision was created by exactly one operation (acknowledged with this revision, or with an unknown outcome),
@@ -77,14 +77,14 @@ export function checkRevisionsWithoutLog(operations: readonly Operation[]): void
 class RevisionReplay {
   readonly #contents = new Map<string, Version>();
   readonly #revisions: ReadonlyMap<number, readonly Change[]>;
-  readonly #last: number;
-  /** By revision: the operations that created it, and those that only saw it. */
-  readonly #makers: ReadonlyMap<number, readonly OkOperation[]>;
-  readonly #seers: ReadonlyMap<number, readonly OkOperation[]>;
-  /** By the key and value that they put. */
+  readonly #lastRevision: number;
+  /** The successful operations by revision: those that created it, and those that only read it. */
+  readonly #writesByRevision: ReadonlyMap<number, readonly OkOperation[]>;
+  readonly #readsByRevision: ReadonlyMap<number, readonly OkOperation[]>;
+  /** All writes, by the key and the value that they put. */
   readonly #writers: ReadonlyMap<string, Operation>;
   readonly #unknown: Set<Operation>;
-  readonly #placed: Placed[] = [];
+  readonly #ordered: Placed[] = [];
 
   constructor(
     operations: readonly Operation[],
@@ -92,13 +92,13 @@ class RevisionReplay {
     private readonly options: ReplayOptions,
   ) {
     this.#revisions = byRevision(log);
-    this.#last = log.at(-1)?.revision ?? FIRST_REVISION;
+    this.#lastRevision = log.at(-1)?.revision ?? FIRST_REVISION;
     const relevant = relevantOperations(operations);
-    const answered = relevant.filter(isOk);
+    const successful = relevant.filter(isOk);
     const changed = (operation: OkOperation): boolean => hasChanged(operation.outcome.result);
-    this.#makers = Map.groupBy(answered.filter(changed), ({ outcome }) => outcome.revision);
-    this.#seers = Map.groupBy(
-      answered.filter((operation) => !changed(operation)),
+    this.#writesByRevision = Map.groupBy(successful.filter(changed), ({ outcome }) => outcome.revision);
+    this.#readsByRevision = Map.groupBy(
+      successful.filter((operation) => !changed(operation)),
       ({ outcome }) => outcome.revision,
     );
     this.#writers = writersOf([
@@ -112,49 +112,49 @@ class RevisionReplay {
   }
 
   run(): void {
-    for (const operation of [...this.#makers.values(), ...this.#seers.values()].flat()) {
+    for (const operation of [...this.#writesByRevision.values(), ...this.#readsByRevision.values()].flat()) {
       const { revision } = operation.outcome;
-      const least = hasChanged(operation.outcome.result) ? FIRST_REVISION + 1 : FIRST_REVISION;
-      if (revision > this.#last || revision < least)
-        violated("an answer has a revision that the store never reached", { operation, last: this.#last });
+      const revisionMin = hasChanged(operation.outcome.result) ? FIRST_REVISION + 1 : FIRST_REVISION;
+      if (revision > this.#lastRevision || revision < revisionMin)
+        violated("an answer has a revision that the store never reached", { operation, last: this.#lastRevision });
     }
-    for (let revision = FIRST_REVISION; revision <= this.#last; revision += 1) {
-      if (revision > FIRST_REVISION) this.#make(revision);
-      for (const seer of this.#seers.get(revision) ?? []) this.#see(seer);
+    for (let revision = FIRST_REVISION; revision <= this.#lastRevision; revision += 1) {
+      if (revision > FIRST_REVISION) this.#replayRevision(revision);
+      for (const read of this.#readsByRevision.get(revision) ?? []) this.#checkRead(read);
     }
-    checkRealTime(this.#placed.filter(({ operation }) => !isSerializable(operation)));
-    for (const [gateway, placed] of Map.groupBy(this.#placed, ({ operation }) => operation.gateway))
-      if (gateway !== undefined) checkRealTime(placed, `the revisions of gateway ${gateway} fall`);
+    checkRealTime(this.#ordered.filter(({ operation }) => !isSerializable(operation)));
+    for (const [gateway, ordered] of Map.groupBy(this.#ordered, ({ operation }) => operation.gateway))
+      if (gateway !== undefined) checkRealTime(ordered, `the revisions of gateway ${gateway} fall`);
   }
 
-  #make(revision: number): void {
+  #replayRevision(revision: number): void {
     const changes = this.#revisions.get(revision) ?? [];
-    const makers = this.#makers.get(revision) ?? [];
-    if (makers.length > 1) violated("one revision was acknowledged to two writes", { revision, makers });
-    const [maker] = makers;
-    if (maker !== undefined) this.#answered(maker, changes);
-    else this.#unanswered(revision, changes);
+    const writes = this.#writesByRevision.get(revision) ?? [];
+    if (writes.length > 1) violated("one revision was acknowledged to two writes", { revision, makers: writes });
+    const [write] = writes;
+    if (write !== undefined) this.#checkAcknowledged(write, changes);
+    else this.#checkUnacknowledged(revision, changes);
     const stamp = stampedAt(revision);
     applyEffects(this.#contents, changes, stamp);
   }
 
   /** Checks the effects and the response of an acknowledged write. */
-  #answered(operation: OkOperation, changes: readonly Change[]): void {
+  #checkAcknowledged(operation: OkOperation, changes: readonly Change[]): void {
     const { request, outcome } = operation;
     const { result, effects } = execute(this.#contents, request, stampedAt(outcome.revision));
     if (!sameEffects(effects, changes)) {
-      const elsewhere = this.#revisionOf(operation);
-      if (elsewhere !== undefined && elsewhere !== outcome.revision)
-        violated("a write took effect at another revision than was acknowledged", { operation, elsewhere });
+      const actualRevision = this.#revisionOf(operation);
+      if (actualRevision !== undefined && actualRevision !== outcome.revision)
+        violated("a write took effect at another revision than was acknowledged", { operation, elsewhere: actualRevision });
       violated("an acknowledged write is missing", { operation, changes, expected: effects });
     }
     if (!sameResult(result, outcome.result, sameInAll))
       violated("the answer to a write does not fit the state", { operation, expected: result });
-    this.#placed.push({ operation, revision: outcome.revision, isChange: true });
+    this.#ordered.push({ operation, revision: outcome.revision, isChange: true });
   }
 
-  /** Handles a revision without an acknowledged write. */
-  #unanswered(revision: number, changes: readonly Change[]): void {
+  /** Checks a revision without an acknowledged write. It must come from the end of a lease, from another workload, or from a write with an unknown outcome. */
+  #checkUnacknowledged(revision: number, changes: readonly Change[]): void {
     const put = changes.find(({ value }) => value !== undefined);
     if (put === undefined && this.#isEndOfLease(changes)) return;
     const { isForeign } = this.options;
@@ -163,32 +163,32 @@ class RevisionReplay {
     const fits = (operation: Operation): boolean =>
       this.#unknown.has(operation) &&
       sameEffects(execute(this.#contents, operation.request, stamp).effects, changes);
-    const maker =
+    const write =
       put === undefined ? [...this.#unknown].find(fits) : this.#writers.get(writerKey(put.key, put.value!));
-    if (maker === undefined) violated("a revision has changes that nobody wrote", { revision, changes });
-    if (maker.outcome.kind === "refused")
-      violated("a write that was refused took effect", { revision, maker });
-    if (maker.outcome.kind === "ok")
-      violated("a write took effect at another revision than was acknowledged", { revision, maker });
-    if (!this.#unknown.has(maker)) violated("a write took effect twice", { revision, maker });
-    if (!fits(maker))
+    if (write === undefined) violated("a revision has changes that nobody wrote", { revision, changes });
+    if (write.outcome.kind === "refused")
+      violated("a write that was refused took effect", { revision, maker: write });
+    if (write.outcome.kind === "ok")
+      violated("a write took effect at another revision than was acknowledged", { revision, maker: write });
+    if (!this.#unknown.has(write)) violated("a write took effect twice", { revision, maker: write });
+    if (!fits(write))
       violated("a write took effect only in part, or although its conditions failed", {
         revision,
-        maker,
+        maker: write,
         changes,
       });
-    this.#unknown.delete(maker);
-    this.#placed.push({ operation: maker, revision, isChange: true });
+    this.#unknown.delete(write);
+    this.#ordered.push({ operation: write, revision, isChange: true });
   }
 
-  #see(operation: OkOperation): void {
+  #checkRead(operation: OkOperation): void {
     const { request, outcome } = operation;
     const { result, effects } = execute(this.#contents, request, stampedAt(outcome.revision + 1));
     if (effects.length > 0)
       violated("the answer to a write says that it changed nothing, but it had to", { operation, effects });
     if (!sameResult(result, outcome.result, sameInAll))
       violated("a read does not show the state at its revision", { operation, expected: result });
-    this.#placed.push({ operation, revision: outcome.revision, isChange: false });
+    this.#ordered.push({ operation, revision: outcome.revision, isChange: false });
   }
 
   #isEndOfLease(changes: readonly Change[]): boolean {
@@ -243,8 +243,8 @@ function writerKey(key: string, value: string): string {
 function sameEffects(effects: readonly Effect[], changes: readonly Effect[]): boolean {
   return (
     effects.length === changes.length &&
-    effects.every(({ key, value, lease }, at) => {
-      const change = changes[at]!;
+    effects.every(({ key, value, lease }, index) => {
+      const change = changes[index]!;
       return key === change.key && value === change.value && lease === change.lease;
     })
   );

@@ -13,14 +13,19 @@ export class NotCheckedError extends Error {
   override readonly name = "NotCheckedError";
 }
 
-/** @throws {HistoryViolation} Always. @param facts Details, printed as JSON. */
-export function violated(what: string, facts: unknown): never {
-  throw new HistoryViolation(`${what}: ${printed(facts)}`);
+/**
+ * Reports a violation.
+ *
+ * @param details Printed as JSON.
+ * @throws {HistoryViolation} Always.
+ */
+export function violated(what: string, details: unknown): never {
+  throw new HistoryViolation(`${what}: ${printed(details)}`);
 }
 
 /** JSON for people, with ids in hexadecimal and bytes as text. */
-export function printed(facts: unknown): string {
-  return JSON.stringify(facts, (_key, value: unknown) => {
+export function printed(details: unknown): string {
+  return JSON.stringify(details, (_key, value: unknown) => {
     if (typeof value === "bigint") return value.toString(16);
     if (value === Infinity) return "never";
     return value instanceof Uint8Array ? binaryString(value) : value;

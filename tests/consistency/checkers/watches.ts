@@ -30,7 +30,7 @@ export interface WatchRecord {
   /** The revision in the response to its creation. `undefined` until there is a response. */
   createdRevision?: number;
   readonly events: SeenEvent[];
-  /** Each with the number of events that came before it. */
+  /** The progress notifications, each with the number of events that came before it. */
   readonly progress: { readonly revision: number; readonly after: number }[];
   /** The compact revision, if compaction has ended the watcher. */
   compactRevision?: number;
@@ -70,41 +70,41 @@ function checkWatch(record: WatchRecord, log: readonly ExpectedEvent[], compactR
       violated("a watcher was served before it was created", record);
     return;
   }
-  const wanted = log.filter(({ change }) => wants(record, change));
+  const matching = log.filter(({ change }) => matchesWatcher(record, change));
   // Without a start revision, a watcher starts at or before the revision in the response to its creation. It must get
   // all later changes.
   const first = start > 0 ? start : Math.min(createdRevision + 1, events[0]?.revision ?? Infinity);
-  const expected = wanted.filter(({ change }) => change.revision >= first);
-  events.forEach((event, at) => {
-    const should = expected[at];
-    if (should === undefined || !isSame(event, should.change))
+  const expected = matching.filter(({ change }) => change.revision >= first);
+  events.forEach((event, index) => {
+    const expectedEvent = expected[index];
+    if (expectedEvent === undefined || !isSame(event, expectedEvent.change))
       violated("a watcher got another event than the next one", {
-        watcher: facts(record),
-        at,
+        watcher: summarizeWatcher(record),
+        at: index,
         event,
-        should,
+        should: expectedEvent,
       });
-    checkVersions(record, event, should, compactRevision);
-    const next = events[at + 1];
+    checkVersions(record, event, expectedEvent, compactRevision);
+    const next = events[index + 1];
     if (next !== undefined && next.revision === event.revision && next.response !== event.response)
-      violated("a revision was split", { watcher: facts(record), event, next });
+      violated("a revision was split", { watcher: summarizeWatcher(record), event, next });
   });
   // A watcher gets either all events of a revision or none.
   const last = events.at(-1);
   if (last !== undefined && expected[events.length]?.change.revision === last.revision)
-    violated("a revision is incomplete", { watcher: facts(record), last });
+    violated("a revision is incomplete", { watcher: summarizeWatcher(record), last });
   checkProgress(record, expected);
   if (record.compactRevision !== undefined) {
     const reached = Math.max(first, (last?.revision ?? 0) + 1);
     if (reached >= record.compactRevision)
       violated("compaction ended a watcher that needed no compacted events", {
-        watcher: facts(record),
+        watcher: summarizeWatcher(record),
         reached,
       });
   }
   if (record.isLast && events.length < expected.length)
     violated("a watcher did not get all events in the end", {
-      watcher: facts(record),
+      watcher: summarizeWatcher(record),
       missing: expected[events.length],
     });
 }
@@ -115,11 +115,11 @@ function checkProgress(record: WatchRecord, expected: readonly ExpectedEvent[]):
   for (const { revision, after } of record.progress) {
     const next = expected[after];
     if (next !== undefined && next.change.revision <= revision)
-      violated("progress overtook an event", { watcher: facts(record), revision, next });
+      violated("progress overtook an event", { watcher: summarizeWatcher(record), revision, next });
     if (revision < record.start)
-      violated("progress before the start revision", { watcher: facts(record), revision });
+      violated("progress before the start revision", { watcher: summarizeWatcher(record), revision });
     if (revision < progressed)
-      violated("progress went back", { watcher: facts(record), revision, progressed });
+      violated("progress went back", { watcher: summarizeWatcher(record), revision, progressed });
     progressed = revision;
   }
 }
@@ -127,35 +127,35 @@ function checkProgress(record: WatchRecord, expected: readonly ExpectedEvent[]):
 function checkVersions(
   record: WatchRecord,
   event: SeenEvent,
-  should: ExpectedEvent,
+  expectedEvent: ExpectedEvent,
   compactRevision: number,
 ): void {
-  const { now, before } = should;
+  const { now, before } = expectedEvent;
   if (event.createRevision !== (now?.createRevision ?? 0) || event.version !== (now?.version ?? 0))
-    violated("an event has a wrong create revision or version", { watcher: facts(record), event, should });
+    violated("an event has a wrong create revision or version", { watcher: summarizeWatcher(record), event, should: expectedEvent });
   const { previous } = event;
   if (!record.prevKv && previous !== undefined)
-    violated("a previous version was not requested", { watcher: facts(record), event });
+    violated("a previous version was not requested", { watcher: summarizeWatcher(record), event });
   // If the revision itself created the key, there is no previous version, even if the key existed and was deleted in
   // the same revision.
   const expected = now?.createRevision === event.revision ? undefined : before;
   if (!record.prevKv || isSameVersion(previous, expected)) return;
   // Compaction may have deleted the previous version, even right after the event.
   if (previous === undefined && event.revision - 1 < compactRevision) return;
-  violated("a previous version is wrong", { watcher: facts(record), event, expected });
+  violated("a previous version is wrong", { watcher: summarizeWatcher(record), event, expected });
 }
 
-function wants({ span, noPut, noDelete }: WatchRecord, { key, value }: Change): boolean {
+function matchesWatcher({ span, noPut, noDelete }: WatchRecord, { key, value }: Change): boolean {
   if (value === undefined ? noDelete : noPut) return false;
   return spanContains(span, key);
 }
 
-function isSame(seen: SeenEvent, change: Change): boolean {
+function isSame(event: SeenEvent, change: Change): boolean {
   return (
-    seen.revision === change.revision &&
-    seen.key === change.key &&
-    seen.value === change.value &&
-    seen.lease === change.lease
+    event.revision === change.revision &&
+    event.key === change.key &&
+    event.value === change.value &&
+    event.lease === change.lease
   );
 }
 
@@ -164,7 +164,7 @@ function isSameVersion(a: Version | undefined, b: Version | undefined): boolean 
 }
 
 /** Identifies a watcher, without all its events. */
-function facts({ client, span, start, createdRevision, events }: WatchRecord): object {
+function summarizeWatcher({ client, span, start, createdRevision, events }: WatchRecord): object {
   return { client, span, start, createdRevision, events: events.length };
 }
 
@@ -173,9 +173,9 @@ function expectedEventsOf(log: readonly Change[]): ExpectedEvent[] {
   return [...Map.groupBy(log, ({ revision }) => revision)].flatMap(([revision, changes]) => {
     const stamp = stampedAt(revision);
     const before = changes.map(({ key }) => contents.get(key));
-    return changes.map((change, at) => {
+    return changes.map((change, index) => {
       applyEffects(contents, [change], stamp);
-      return { change, now: contents.get(change.key), before: before[at] };
+      return { change, now: contents.get(change.key), before: before[index] };
     });
   });
 }

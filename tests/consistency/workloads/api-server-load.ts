@@ -19,11 +19,7 @@ interface List {
   readonly objects: readonly StoredObject[];
 }
 
-/**
- * Simulated API servers, one at each gateway. Their writes are guarded and rely on watch caches, which start again when
- * their stream ends. They also read lists in pages. Calls may fail at any time. At the end all answers are compared
- * with the store's log.
- */
+/** Simulates Kubernetes API servers, one at each gateway. Their writes are guarded by revisions from watch caches, which restart when their stream ends. They also read paginated lists. Calls may fail at any time. At the end all responses are compared with the store's log. */
 export class ApiServerLoad {
   readonly #names: readonly string[];
   readonly #acknowledged: Acknowledged[] = [];
@@ -31,10 +27,15 @@ export class ApiServerLoad {
   readonly #caches: WatchCache[] = [];
   readonly #clients: EtcdClient[] = [];
   readonly #work: readonly Promise<void>[];
-  readonly #broken: string[] = [];
+  readonly #violations: string[] = [];
   #stopped = false;
 
-  /** @param options.prefix Ends in a slash. @param options.writers For each API server. */
+  /**
+   * Starts the load.
+   *
+   * @param options.prefix The prefix of all keys. It ends in a slash.
+   * @param options.writers The number of writers in each API server.
+   */
   constructor(
     private readonly options: {
       readonly prefix: string;
@@ -44,7 +45,7 @@ export class ApiServerLoad {
     },
     private readonly prng: Prng,
   ) {
-    this.#names = Array.from({ length: OBJECTS }, (_, at) => `${options.prefix}object-${at}`);
+    this.#names = Array.from({ length: OBJECTS }, (_, index) => `${options.prefix}object-${index}`);
     this.#work = options.addresses.map((address) => this.#serve(address));
   }
 
@@ -52,7 +53,7 @@ export class ApiServerLoad {
     return this.#acknowledged.length;
   }
 
-  /** The number of caches that were started again. */
+  /** The number of watch caches that were started, including restarts. */
   get cachesBegun(): number {
     return this.#caches.length;
   }
@@ -64,15 +65,19 @@ export class ApiServerLoad {
     for (const client of this.#clients) client.close();
   }
 
-  /** Compares all answers with the log of all changes. @returns The contradictions. */
+  /**
+   * Compares all responses with the log of all changes, and returns the contradictions.
+   *
+   * @returns The contradictions.
+   */
   violations(log: readonly Change[]): string[] {
-    const own = log.filter(({ key }) => key.startsWith(this.options.prefix));
+    const ownChanges = log.filter(({ key }) => key.startsWith(this.options.prefix));
     return [
-      ...this.#broken,
-      ...this.#caches.flatMap((cache) => [...cache.violations, ...cacheViolations(cache, own)]),
-      ...lostUpdates(own),
-      ...this.#acknowledgementViolations(own),
-      ...this.#lists.flatMap((list) => listViolations(list, own)),
+      ...this.#violations,
+      ...this.#caches.flatMap((cache) => [...cache.violations, ...cacheViolations(cache, ownChanges)]),
+      ...lostUpdates(ownChanges),
+      ...this.#acknowledgementViolations(ownChanges),
+      ...this.#lists.flatMap((list) => listViolations(list, ownChanges)),
     ];
   }
 
@@ -82,13 +87,13 @@ export class ApiServerLoad {
     const store = new ObjectStore(client);
     const server: { store: ObjectStore; caches: WatchCache[] } = { store, caches: [] };
     await Promise.all([
-      this.#keepCache(server, address),
+      this.#maintainCache(server, address),
       this.#list(store),
       ...Array.from({ length: this.options.writers }, () => this.#write(server)),
     ]);
   }
 
-  async #keepCache(server: { store: ObjectStore; caches: WatchCache[] }, address: string): Promise<void> {
+  async #maintainCache(server: { store: ObjectStore; caches: WatchCache[] }, address: string): Promise<void> {
     const { prefix } = this.options;
     while (!this.#stopped) {
       const [cache] = server.caches;
@@ -125,30 +130,30 @@ export class ApiServerLoad {
     }
   }
 
-  /** Calls may fail, but answers must not contradict themselves. */
+  /** Runs `work`. A failed call is expected. Any other error means an inconsistent response, and is recorded as a violation. */
   async #attempt(work: () => Promise<void>): Promise<void> {
     try {
       await work();
     } catch (error) {
       if (error instanceof CallError || error instanceof NotInTimeError) await pause(RETRY_MS);
-      else this.#broken.push(String(error));
+      else this.#violations.push(String(error));
     }
   }
 
   #acknowledgementViolations(log: readonly Change[]): string[] {
     const changes = new Map(log.map((change) => [change.revision, change]));
     return this.#acknowledged.flatMap(({ revision, key, value }) => {
-      const found = changes.get(revision);
-      if (found?.key === key && found.value === value) return [];
-      return [`${key} was acknowledged at ${revision}, where the log has ${JSON.stringify(found)}`];
+      const logged = changes.get(revision);
+      if (logged?.key === key && logged.value === value) return [];
+      return [`${key} was acknowledged at ${revision}, where the log has ${JSON.stringify(logged)}`];
     });
   }
 }
 
 function cacheViolations(cache: WatchCache, log: readonly Change[]): string[] {
   const expected = log.filter(({ revision }) => revision > cache.listRevision);
-  return cache.changes.flatMap(({ revision, key, object }, at) => {
-    const change = expected[at];
+  return cache.changes.flatMap(({ revision, key, object }, index) => {
+    const change = expected[index];
     if (change?.revision === revision && change.key === key && change.value === object?.value) return [];
     return [`a cache was told of ${key} at ${revision}, and the log goes on with ${JSON.stringify(change)}`];
   });

@@ -16,9 +16,9 @@ import { changeOf } from "./store-messages";
 
 const EVERYTHING = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
 const WITHIN_MS = 60_000;
-/** The distance of compaction behind the slowest watcher. Previous versions of its next events must still exist. */
+/** How many revisions compaction stays behind the slowest watcher, whose next events need their previous versions. */
 const COMPACTION_MARGIN = 300;
-/** Client numbers of watchers in a history. */
+/** The client number of the first watcher in a history. */
 const FIRST_WATCHER = 1_000_000;
 
 export interface HistoryOptions {
@@ -48,13 +48,17 @@ export class ClusterHistory implements AsyncDisposable {
     private readonly stores: readonly StoreClient[],
   ) {
     this.#prng = seededPrng(options.seed);
-    this.#watchers = gatewaysOf(cluster).map((name, at) => {
-      const watcher = { client: FIRST_WATCHER + at, address: cluster.address(name) };
-      return new RecordedWatcher(watcher, (revision) => this.#noteSeen(revision));
+    this.#watchers = gatewaysOf(cluster).map((name, index) => {
+      const watcher = { client: FIRST_WATCHER + index, address: cluster.address(name) };
+      return new RecordedWatcher(watcher, (revision) => this.#recordFirstSeen(revision));
     });
   }
 
-  /** @param cluster A new one, with no writes except those of its start. */
+  /**
+   * Connects the clients and starts the watchers.
+   *
+   * @param cluster A new cluster, with no writes except those of its start.
+   */
   static async start(options: HistoryOptions, cluster: AddressedCluster): Promise<ClusterHistory> {
     const { timeoutMs } = options;
     const addresses = gatewaysOf(cluster).map((name) => cluster.address(name));
@@ -86,7 +90,7 @@ export class ClusterHistory implements AsyncDisposable {
     return RecordedLoad.start(options, { recorder: this.recorder, prng: this.#prng, stores: this.stores });
   }
 
-  /** Excludes the keys under `prefix`. Another recorder covers their clients. */
+  /** Adds the keys under `prefix` to those that the checkers judge. The caller records the operations on them. */
   adopt(prefix: string): void {
     this.#prefixes.add(prefix);
   }
@@ -94,19 +98,19 @@ export class ClusterHistory implements AsyncDisposable {
   /** Starts the lease holders. Call it once. */
   holdLeases(options: LeaseLoadOptions): RecordedLeases {
     this.#prefixes.add(LEASE_PREFIX);
-    const places = gatewaysOf(this.cluster).map((name, at) => {
-      return { store: this.stores[at]!, address: this.cluster.address(name) };
+    const endpoints = gatewaysOf(this.cluster).map((name, index) => {
+      return { store: this.stores[index]!, address: this.cluster.address(name) };
     });
-    this.#leases = new RecordedLeases(options, { recorder: this.recorder, prng: this.#prng, places });
+    this.#leases = new RecordedLeases(options, { recorder: this.recorder, prng: this.#prng, places: endpoints });
     return this.#leases;
   }
 
   /** Compacts up to a margin behind the slowest watcher. @returns The revision; 0 if there was nothing to compact. */
   async compact(): Promise<number> {
-    const told = Math.min(...this.#watchers.map(({ revision }) => revision));
-    const revision = told - COMPACTION_MARGIN;
+    const slowestRevision = Math.min(...this.#watchers.map(({ revision }) => revision));
+    const revision = slowestRevision - COMPACTION_MARGIN;
     if (revision <= this.#compactRevision) return 0;
-    // Noted before the call, which may succeed without a response.
+    // Recorded before the call, which may succeed without a response.
     this.#compactRevision = revision;
     const client = new EtcdClient({ address: this.cluster.address(), deadlineMs: this.options.timeoutMs });
     try {
@@ -125,18 +129,18 @@ export class ClusterHistory implements AsyncDisposable {
     const [state] = await settledMemberStates(this.cluster, WITHIN_MS);
     const { revision } = state!;
     for (const watcher of this.#watchers) {
-      const isThere = (): boolean => watcher.revision >= revision;
-      await eventually(`a watch to come to revision ${revision}`, { withinMs: WITHIN_MS }, isThere);
+      const hasCaughtUp = (): boolean => watcher.revision >= revision;
+      await eventually(`a watch to come to revision ${revision}`, { withinMs: WITHIN_MS }, hasCaughtUp);
       watcher.conclude();
     }
-    const told = this.#watchers.map(({ log }) => log);
+    const watchedLogs = this.#watchers.map(({ log }) => log);
     return {
       ...EMPTY_RUN,
       title: `${this.options.title}, seed ${this.options.seed}`,
       prefixes: [...this.#prefixes],
       ...(this.#listPrefix === undefined ? {} : { listPrefix: this.#listPrefix }),
       operations: this.recorder.operations,
-      logs: this.#compactRevision > 0 ? told : [await this.#readLog(revision), ...told],
+      logs: this.#compactRevision > 0 ? watchedLogs : [await this.#readLog(revision), ...watchedLogs],
       contents: await this.#contents(),
       watches: this.#watchers.flatMap(({ records }) => records),
       compactRevision: this.#compactRevision,
@@ -151,25 +155,25 @@ export class ClusterHistory implements AsyncDisposable {
     for (const store of this.stores) await store[Symbol.asyncDispose]();
   }
 
-  #noteSeen(revision: number): void {
+  #recordFirstSeen(revision: number): void {
     if (!this.#appliedAt.has(revision)) this.#appliedAt.set(revision, performance.now());
   }
 
   /** All changes up to `revision`, from a new watch. */
   async #readLog(revision: number): Promise<Change[]> {
-    const again = new EtcdWatch(this.cluster.address(gatewaysOf(this.cluster).at(-1)));
+    const watch = new EtcdWatch(this.cluster.address(gatewaysOf(this.cluster).at(-1)));
     try {
-      again.create({ ...EVERYTHING, startRevision: 1 });
-      const isThere = (): boolean => Number(again.events.at(-1)?.kv?.modRevision) >= revision;
-      await eventually(`a watch to read up to revision ${revision}`, { withinMs: WITHIN_MS }, isThere);
-      return again.events.map(changeOf);
+      watch.create({ ...EVERYTHING, startRevision: 1 });
+      const hasCaughtUp = (): boolean => Number(watch.events.at(-1)?.kv?.modRevision) >= revision;
+      await eventually(`a watch to read up to revision ${revision}`, { withinMs: WITHIN_MS }, hasCaughtUp);
+      return watch.events.map(changeOf);
     } finally {
-      again.close();
+      watch.close();
     }
   }
 
   async #contents(): Promise<Version[]> {
-    const found = await Promise.all(
+    const versionsByPrefix = await Promise.all(
       [...this.#prefixes].map((prefix) =>
         eventually(`a read of ${prefix}`, { withinMs: WITHIN_MS }, async () => {
           const outcome = await this.stores[0]!.call({ kind: "range", key: prefix, rangeEnd: `${prefix}~` });
@@ -177,7 +181,7 @@ export class ClusterHistory implements AsyncDisposable {
         }),
       ),
     );
-    return found.flat();
+    return versionsByPrefix.flat();
   }
 
   #hashes(revision: number): Promise<RecordedRun["hashes"]> {

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "nats";
 
-import { ANY_MARK } from "@quorate/lifecycle";
+import { ANY_MARK } from "@quorate/lineage";
 import { encodeLeaderNotice, type LeaderNotice } from "@quorate/wire";
 import { startNatsServer } from "@quorate/testing";
 import { EtcdClient } from "../../harness/etcd-client";

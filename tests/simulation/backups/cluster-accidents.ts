@@ -1,7 +1,7 @@
 /** What happens to clusters and their data. */
 import { highestRevisionIn, originOf } from "@quorate/backup";
 import { randomChance, randomInteger, randomPick } from "@quorate/base";
-import { ANCESTORS_MAX, isSameCluster, type Lineage } from "@quorate/lifecycle";
+import { ANCESTORS_MAX, isSameCluster, type Lineage } from "@quorate/lineage";
 import { drawSettings, type Accident } from "./agent-accidents";
 import { jump } from "./jump-checks";
 import { Operator } from "./operator";

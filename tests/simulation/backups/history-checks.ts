@@ -1,5 +1,5 @@
 /** Agents find each rollback, invent none, and make no full backups without a reason. */
-import { isSameCluster } from "@quorate/lifecycle";
+import { isSameCluster } from "@quorate/lineage";
 import type { AgentFacts } from "./participants";
 import type { TrueBackup } from "./ledger";
 import { CALM_MS, SECOND } from "./times";

@@ -1,6 +1,6 @@
 /** An agent removes only backups of its own history, breaks no chain, and never removes the last one. */
 import { partsOfName } from "@quorate/backup";
-import { supersedes } from "@quorate/lifecycle";
+import { supersedes } from "@quorate/lineage";
 import type { AgentFacts } from "./participants";
 import { blobOf, isMerged, newestRevisionOf, restorableOf, type TrueBackup } from "./ledger";
 import { folderOf } from "./target";

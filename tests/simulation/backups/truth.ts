@@ -1,5 +1,5 @@
 /** What the clusters have really written. The agents never see these objects, only the rows that `rows.ts` makes of them. */
-import { isSameCluster, type Lineage } from "@quorate/lifecycle";
+import { isSameCluster, type Lineage } from "@quorate/lineage";
 
 /** One revision. No two writes are alike, so a write stands for all keys at that revision. */
 export interface Write {

@@ -1,19 +1,16 @@
 import { pause } from "@quorate/base";
 import {
-  awaitedRecovery,
   markActive,
   markOrdered,
-  orderedAt,
-  precedesRecovery,
   storedOrderOf,
   type Answers,
   type Drawn,
   type Folder,
-  type Lineage,
   type MemberRecord,
   type Question,
   type Wait,
 } from "@quorate/lifecycle";
+import { awaitedRecovery, orderedAt, precedesRecovery, type Lineage } from "@quorate/lineage";
 import type { EntryId, LogIndex } from "@quorate/raft";
 import { withinCluster } from "../../../libs/service/src/one-cluster/cluster-link";
 import { listMembers } from "../../../services/raft-node/src/answers/results";

@@ -1,14 +1,10 @@
 import {
-  ancestorIn,
   inPlaceOrderFor,
   joinAnswers,
-  KEEP_GRACE_MS,
   keepOrderFor,
   lossLines,
   planRecovery,
-  type Ancestor,
   type InPlaceOrder,
-  type Lineage,
   type Plan,
   type RecoveryFacts,
   type RecoveryDirectory,
@@ -16,6 +12,7 @@ import {
   type RecoveryStep,
   type SurveyAnswer,
 } from "@quorate/lifecycle";
+import { ancestorIn, KEEP_GRACE_MS, type Ancestor, type Lineage } from "@quorate/lineage";
 import { answerOfCopy, answerOfStatus } from "@quorate/raft-node";
 import { revisionAfterFailover } from "@quorate/restore";
 import { quorate } from "@quorate/protocol";

@@ -1,4 +1,5 @@
-import { NO_RECORD, type LogEnd, type MemberRecord, type InPlaceOrder } from "@quorate/lifecycle";
+import { NO_RECORD, type MemberRecord, type InPlaceOrder } from "@quorate/lifecycle";
+import type { LogEnd } from "@quorate/lineage";
 import { AppliedState } from "../../../services/raft-node/src/disk/applied-state";
 import type { LogTime } from "../../../services/raft-node/src/lifecycle/log-times";
 import { contentsOf, type CopyContents } from "../../../services/raft-node/src/startup/restore/member-copy";

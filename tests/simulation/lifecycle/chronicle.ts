@@ -1,5 +1,6 @@
 import { randomChance, seededPrng } from "@quorate/base";
-import type { Flags, ClusterIdentity } from "@quorate/lifecycle";
+import type { Flags } from "@quorate/lifecycle";
+import type { ClusterIdentity } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
 import { firstEntry, type Data, type Holder, type Origin } from "./data";
 import { WitnessObjects } from "./witness-objects";

@@ -1,5 +1,6 @@
 import { randomPick } from "@quorate/base";
-import { ancestorIn, type InPlaceOrder } from "@quorate/lifecycle";
+import type { InPlaceOrder } from "@quorate/lifecycle";
+import { ancestorIn } from "@quorate/lineage";
 import { decodeMembershipEntry } from "@quorate/wire";
 import { planInPlaceRecovery } from "../../../services/raft-node/src/startup/force-new-cluster/plan-new-cluster";
 import { appliedOf, changed, includes, lastOf } from "./data";

@@ -2,14 +2,12 @@ import {
   checkTransitions,
   NO_RECORD,
   statesOf,
-  type ClusterIdentity,
   type Corruption,
   type Folder,
   type InPlaceOrder,
-  type Lineage,
-  type LogEnd,
   type MemberRecord,
 } from "@quorate/lifecycle";
+import type { ClusterIdentity, Lineage, LogEnd } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
 import {
   CLUSTER_VERSION_MAX,

@@ -1,5 +1,6 @@
 import { randomChance } from "@quorate/base";
-import type { Flags, Lineage } from "@quorate/lifecycle";
+import type { Flags } from "@quorate/lifecycle";
+import type { Lineage } from "@quorate/lineage";
 import type { Node, Place } from "./node";
 
 export const CLUSTER = "c";

@@ -1,11 +1,6 @@
 import { hexId, randomPick } from "@quorate/base";
-import {
-  compareLogEnds,
-  remedyFor,
-  type AdmissionRefusal,
-  type LeaderRefusal,
-  type Remedy,
-} from "@quorate/lifecycle";
+import { remedyFor, type AdmissionRefusal, type LeaderRefusal, type Remedy } from "@quorate/lifecycle";
+import { compareLogEnds } from "@quorate/lineage";
 import { roleOfLearnerFlag } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { isLearner } from "@quorate/state-machine";

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, type Clock } from "@quorate/base";
-import { isSameCluster, type ClusterIdentity } from "@quorate/lifecycle";
+import { isSameCluster, type ClusterIdentity } from "@quorate/lineage";
 import { parseClusterName } from "@quorate/protocol";
 import type { BrokerLink, LinkMessage, LinkReceiver, Transport } from "@quorate/transport";
 import { decodeLeaderNotice, encodeLeaderNotice, Subjects, type LeaderNotice } from "@quorate/wire";

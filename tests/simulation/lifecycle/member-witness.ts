@@ -1,5 +1,5 @@
 import type { WitnessFacts } from "@quorate/inspection";
-import { isSameCluster, type Lineage, type LogEnd } from "@quorate/lifecycle";
+import { isSameCluster, type Lineage, type LogEnd } from "@quorate/lineage";
 import { includesMajority, isQuorum, isVoter, objectsOf } from "@quorate/quorum";
 import {
   isJoint,

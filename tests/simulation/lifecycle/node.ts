@@ -1,16 +1,11 @@
 import { randomChance } from "@quorate/base";
 import {
-  awaitedRecovery,
   fencedBy,
-  isSameCluster,
   lineageOf,
   markRetired,
-  precedesRecovery,
   surroundingsOf,
   type AdmissionRequest,
   type Flags,
-  type Lineage,
-  type LogEnd,
   type Notice,
   type OtherCluster,
   type RetirementCause,
@@ -19,6 +14,13 @@ import {
   type SideReport,
   type Verdict,
 } from "@quorate/lifecycle";
+import {
+  awaitedRecovery,
+  isSameCluster,
+  precedesRecovery,
+  type Lineage,
+  type LogEnd,
+} from "@quorate/lineage";
 import { isVoter } from "@quorate/quorum";
 import { isJoint, type EntryId, type MemberId } from "@quorate/raft";
 import {

@@ -2,16 +2,13 @@
 import { randomPick } from "@quorate/base";
 import {
   admittedIdOf,
-  ancestorsOf,
   BACKUP,
   inPlaceOrderFor,
-  KEEP_GRACE_MS,
   keepOrderFor,
   lineageOf,
   NO_RECORD,
   planRecovery,
   urlsOf,
-  type Ancestor,
   type NewClusterPlan,
   type Plan,
   type RecoveryDirectory,
@@ -23,6 +20,7 @@ import {
   type Survey,
   type WitnessReading,
 } from "@quorate/lifecycle";
+import { ancestorsOf, KEEP_GRACE_MS, type Ancestor } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
 import { quarantining } from "./copies";
 import { appliedOf, endOf, firstEntry, lastOf } from "./data";

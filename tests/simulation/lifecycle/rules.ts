@@ -1,11 +1,5 @@
-import {
-  isSameCluster,
-  mayBeClone,
-  storedOrderOf,
-  supersedes,
-  type Lineage,
-  type MemberRecord,
-} from "@quorate/lifecycle";
+import { mayBeClone, storedOrderOf, type MemberRecord } from "@quorate/lifecycle";
+import { isSameCluster, supersedes, type Lineage } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
 import { appliedOf, includes, lastOf, type Origin } from "./data";
 import type { Node, Place } from "./node";

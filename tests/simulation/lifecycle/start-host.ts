@@ -1,10 +1,8 @@
 import {
   ACTIVE_RECORD,
   afterRecovery,
-  compareLogEnds,
   describeWait,
   findObstacle,
-  isSameCluster,
   markActive,
   NO_RECORD,
   OBSTACLE_TEXTS,
@@ -25,6 +23,7 @@ import {
   type Wait,
   type WaitDescription,
 } from "@quorate/lifecycle";
+import { compareLogEnds, isSameCluster } from "@quorate/lineage";
 import { roleIn } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { isLearner } from "@quorate/state-machine";

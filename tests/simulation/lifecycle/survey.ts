@@ -1,4 +1,5 @@
-import { compareLogEnds, type FoundData, type Survey } from "@quorate/lifecycle";
+import type { FoundData, Survey } from "@quorate/lifecycle";
+import { compareLogEnds } from "@quorate/lineage";
 import { objectsOf, roleIn } from "@quorate/quorum";
 import { foundIn, hasCopy, quarantinedAt } from "./copies";
 import { endOf, lastOf, type Holder } from "./data";

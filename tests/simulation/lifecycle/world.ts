@@ -1,5 +1,6 @@
 import { randomChance, randomInteger, randomPick, hexId } from "@quorate/base";
-import { lineageMarkOf, type Flags } from "@quorate/lifecycle";
+import type { Flags } from "@quorate/lifecycle";
+import { lineageMarkOf } from "@quorate/lineage";
 import { Chronicle } from "./chronicle";
 import { CLUSTER, nodeFlags, onSharedBrokers } from "./flags";
 import { Gateways } from "./gateways";

@@ -2,7 +2,7 @@
  * Backups of earlier builds say less about their history, and backups can't be rewritten. Each guess here needs the other backups of the
  * target, so none can be made while one manifest is read.
  */
-import type { Ancestor, Lineage, Origin } from "@quorate/lifecycle";
+import type { Ancestor, Lineage, Origin } from "@quorate/lineage";
 
 /** The fields of a backup's record that the guesses use. */
 interface Backup {

@@ -1,3 +1,4 @@
+import { lineageMarkOf } from "@quorate/lineage";
 import { answering, begunWith, EMPTY_ANSWER, FOUNDERS, founderStep } from "../../testing/empty-founder";
 import {
   advised,
@@ -13,7 +14,6 @@ import {
   UNUSED,
 } from "../../testing/starting-member";
 import type { Answers, Facts, Flags } from "../facts";
-import { lineageMarkOf } from "../lineage";
 import { NO_RECORD } from "../record";
 
 describe("the only initial member", () => {

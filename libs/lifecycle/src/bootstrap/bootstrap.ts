@@ -1,6 +1,6 @@
+import { lineageMarkOf } from "@quorate/lineage";
 import type { AskedFounder, Facts, Notice } from "../facts";
 import { firstRun, joinAsLateFounder, type ClusterHasRun } from "../join";
-import { lineageMarkOf } from "../lineage";
 import { isAtFoundingBrokers } from "../observations";
 import type { Agreement } from "../record";
 import { ask, refuse, wait, write, type Step } from "../step";

@@ -1,6 +1,6 @@
 // Each function returns the step that connects, or `undefined` if the process is connected as it should be.
+import type { Lineage } from "@quorate/lineage";
 import type { Facts, Network } from "../facts";
-import type { Lineage } from "../lineage";
 import { greeted, safeUrls } from "../observations";
 import { lineageOf, mayBeClone, vacatedUrls, type Identity } from "../record";
 import type { Step } from "../step";

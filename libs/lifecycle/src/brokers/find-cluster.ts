@@ -7,8 +7,8 @@
  *
  * Each exported function returns `undefined` once the member is where it belongs.
  */
+import { orderedAt, type RecoveryId } from "@quorate/lineage";
 import type { BrokerName, Facts, Greeting, Network, NoGreeting } from "../facts";
-import { orderedAt, type RecoveryId } from "../lineage";
 import { clusterIdIn, greeted } from "../observations";
 import { hasAskedForId, withAddresses } from "../record";
 import { ask, refuse, wait, write, type Step } from "../step";

@@ -1,4 +1,4 @@
-import type { LogEnd } from "../lineage";
+import type { LogEnd } from "@quorate/lineage";
 import type { Identity } from "../record";
 
 /** What the directory `member` holds. The *mark* of a takeover, an empty directory `taken-over-ID`, doesn't count as contents. */

@@ -1,4 +1,4 @@
-import { compareLogEnds } from "../lineage";
+import { compareLogEnds } from "@quorate/lineage";
 import type { FolderFacts, OwnDirectory } from "./folder-facts";
 import { hasIgnoredReplacement, isRenamedOnAdvice } from "../migrations";
 

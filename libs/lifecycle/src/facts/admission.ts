@@ -1,4 +1,4 @@
-import type { LogEnd } from "../lineage";
+import type { LogEnd } from "@quorate/lineage";
 import type { RequestedRole } from "./flags";
 
 /** What a member without usable data asks the leader for. */

@@ -4,7 +4,7 @@
  * Members on connected brokers exchange *leader notices*. But the brokers of two clusters have different names, and refuse to connect. All
  * that one learns of the other then is its *greeting*, the first line on a new connection, and the name under which it calls.
  */
-import type { Ancestor, ClusterIdentity, Lineage } from "../lineage";
+import type { Ancestor, ClusterIdentity, Lineage } from "@quorate/lineage";
 import type { Agreement, Vacated } from "../record";
 
 export interface BrokerName {

@@ -1,5 +1,5 @@
+import type { ClusterIdentity, LogEnd } from "@quorate/lineage";
 import type { MemberRole } from "@quorate/quorum";
-import type { ClusterIdentity, LogEnd } from "../lineage";
 import type { Voter } from "../record";
 import type { AdmissionRequest, Verdict } from "./admission";
 import type { Corruption } from "./folder";

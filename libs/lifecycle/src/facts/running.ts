@@ -1,4 +1,4 @@
-import type { Lineage, LogEnd } from "../lineage";
+import type { Lineage, LogEnd } from "@quorate/lineage";
 import type { MemberRecord } from "../record";
 import type { Flags } from "./flags";
 import type { CopyStatus, Notice } from "./messages";

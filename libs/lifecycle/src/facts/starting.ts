@@ -1,4 +1,4 @@
-import type { Ancestor } from "../lineage";
+import type { Ancestor } from "@quorate/lineage";
 import type { Flags } from "./flags";
 import type { Folder } from "./folder";
 import type { BrokerName } from "./messages";

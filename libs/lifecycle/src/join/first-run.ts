@@ -1,7 +1,7 @@
+import type { Lineage } from "@quorate/lineage";
 import { mergeVacated } from "../addresses";
 import { updateOwnBroker } from "../brokers";
 import type { Facts, Notice } from "../facts";
-import type { Lineage } from "../lineage";
 import { areRestoredApart, findLeader, isOfCluster } from "../observations";
 import { hasAskedForId, lineageOf, withAddresses, type Identity, type MemberRecord } from "../record";
 import { ask, wait, write, type Step } from "../step";

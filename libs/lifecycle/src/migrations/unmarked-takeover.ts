@@ -1,5 +1,5 @@
 // The first builds that took over from etcd left no mark in its directory `member`. These two rules judge the directories that they have left.
-import { compareLogEnds, type LogEnd } from "../lineage";
+import { compareLogEnds, type LogEnd } from "@quorate/lineage";
 
 /**
  * Whether `member` is missing because its operator has chosen the data of Quorate. Those builds said to rename it, after etcd had run again.

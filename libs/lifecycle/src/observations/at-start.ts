@@ -1,6 +1,6 @@
 // What a starting member can see. A function that returns a `Question` needs that answer first.
+import { ancestorIn, ANCESTORS_MAX, supersedes, type Lineage } from "@quorate/lineage";
 import type { Facts, Question } from "../facts";
-import { ancestorIn, ANCESTORS_MAX, supersedes, type Lineage } from "../lineage";
 import { lineageOf, vacatedUrls, type Identity } from "../record";
 import { greeted, withoutOriginals } from "./greetings";
 import { isBinding, sightingsAt, successorsAmong, type Successor } from "./successors";

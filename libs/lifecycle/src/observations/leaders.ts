@@ -1,5 +1,5 @@
+import { isSameCluster, type ClusterIdentity } from "@quorate/lineage";
 import type { Notice } from "../facts";
-import { isSameCluster, type ClusterIdentity } from "../lineage";
 
 /** Why there is no leader to ask. */
 export type NoLeader =

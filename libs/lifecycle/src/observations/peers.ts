@@ -1,5 +1,5 @@
+import type { RecoveryId } from "@quorate/lineage";
 import type { Notice, OtherCluster, RunningFacts, RunningMember } from "../facts";
-import type { RecoveryId } from "../lineage";
 import type { Vacated } from "../record";
 import { isFromLeader, isOfCluster } from "./leaders";
 

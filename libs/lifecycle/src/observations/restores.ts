@@ -3,9 +3,9 @@
  * to it the other members look lost. The usual advice, to empty those, could destroy the state that the operator has wanted.
  */
 import { hexId } from "@quorate/base";
+import { supersedes, type Lineage } from "@quorate/lineage";
 import { RESTORED_TERM } from "../data-directory";
 import type { Notice, RestoredSide, RunningFacts, RunningMember } from "../facts";
-import { supersedes, type Lineage } from "../lineage";
 import { isOfCluster } from "./leaders";
 import { peerNotices } from "./peers";
 

@@ -1,6 +1,6 @@
+import { continuesLog, supersedes } from "@quorate/lineage";
 import { includesMajority, isMajority } from "@quorate/quorum";
 import type { BrokerName, Greeting, RunningFacts } from "../facts";
-import { continuesLog, supersedes } from "../lineage";
 import { findOriginal, greeted, withoutOriginals } from "./greetings";
 import { isOfCluster } from "./leaders";
 import { peerNotices } from "./peers";

@@ -1,4 +1,3 @@
-import type { Greeting } from "../facts";
 import {
   ANY_MARK,
   compareLogEnds,
@@ -14,7 +13,8 @@ import {
   type Ancestor,
   type Fork,
   type Lineage,
-} from "../lineage";
+} from "@quorate/lineage";
+import type { Greeting } from "../facts";
 import type { MemberRecord, OtherSide } from "../record";
 import { clusterIdIn } from "./greetings";
 

@@ -1,5 +1,5 @@
+import { ancestorIn, isSameCluster } from "@quorate/lineage";
 import type { FounderAnswer, FoundCopy, RunningFacts } from "../facts";
-import { ancestorIn, isSameCluster } from "../lineage";
 
 /** The other voters of a member without a leader, by what they have answered. */
 export interface Voters {

@@ -1,4 +1,4 @@
-import type { RecoveryId } from "../lineage";
+import type { RecoveryId } from "@quorate/lineage";
 import type { StateMachine } from "./state-machine";
 
 /** Whether a member of a recovered cluster goes back to the predecessor, which has served on. Only a recovery without writes is cancelled. */

@@ -1,5 +1,5 @@
 // The changes of a record that more than one place makes: the decisions, the hosts and the simulation.
-import { ANCESTORS_MAX, type Lineage, type RecoveryId } from "../lineage";
+import { ANCESTORS_MAX, type Lineage, type RecoveryId } from "@quorate/lineage";
 import type { Addresses } from "./addresses";
 import type { Identity } from "./identity";
 import { NONE, type MemberRecord } from "./member-record";

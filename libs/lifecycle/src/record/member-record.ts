@@ -6,7 +6,7 @@
  *
  * The record is stored as it is, so its field names are a format: see `RECORD` in libs/member-folder.
  */
-import type { Lineage } from "../lineage";
+import type { Lineage } from "@quorate/lineage";
 import type { Addresses } from "./addresses";
 import type { Cancellation } from "./cancellation";
 import type { Agreement, Identity } from "./identity";

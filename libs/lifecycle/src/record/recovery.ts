@@ -1,4 +1,4 @@
-import type { Lineage } from "../lineage";
+import type { Lineage } from "@quorate/lineage";
 import type { StateMachine } from "./state-machine";
 
 /** How far the data have come on their way into a recovered cluster that continues their log. */

@@ -1,4 +1,4 @@
-import type { Ancestor, RecoveryId } from "../lineage";
+import type { Ancestor, RecoveryId } from "@quorate/lineage";
 import type { StateMachine } from "./state-machine";
 
 /** In a split brain, a cluster and the one that a recovery has made of it each have writes that the other lacks. */

@@ -1,4 +1,4 @@
-import { isSameCluster, orderedAt, supersedes, type Ancestor } from "../lineage";
+import { isSameCluster, orderedAt, supersedes, type Ancestor } from "@quorate/lineage";
 import { findSignOfLife, mostUpToDateFirst, type FoundData, type Survey } from "../recovery";
 import type { RecoveryFacts, RecoveryOptions } from "./facts";
 import type { Choice, RecoveryDirectory, SplitBrainSide } from "./plans";

@@ -1,7 +1,7 @@
 // What a confirmed plan stores in the data directory.
+import { ANY_MARK, withLossConfirmed } from "@quorate/lineage";
 import { hasVote, isStandby } from "@quorate/quorum";
 import { urlsAfterRecovery } from "../addresses";
-import { ANY_MARK, withLossConfirmed } from "../lineage";
 import type { InPlaceOrder } from "../record";
 import { orderFor, type FoundData } from "../recovery";
 import type { Choice, KeepPlan, NewClusterPlan } from "./plans";

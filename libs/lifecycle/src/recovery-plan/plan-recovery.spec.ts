@@ -1,4 +1,4 @@
-import type { Lineage } from "../lineage";
+import type { Lineage } from "@quorate/lineage";
 import { ACTIVE_RECORD, type MemberRecord } from "../record";
 import type { FoundData, Survey } from "../recovery";
 import type { RecoveryAnswers, RecoveryOptions } from "./facts";

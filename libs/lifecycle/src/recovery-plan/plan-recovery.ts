@@ -6,8 +6,8 @@
  * it has seen enough, or the operator has named a copy. The prompt may stay open for minutes, so it looks at everything again afterwards.
  */
 import { hexId, maxOf } from "@quorate/base";
+import { compareLogEnds } from "@quorate/lineage";
 import { isStandby } from "@quorate/quorum";
-import { compareLogEnds } from "../lineage";
 import { lineageOf, mayBeClone, retirementIn, splitBrainIn } from "../record";
 import { reportLosses, type Survey } from "../recovery";
 import { chooseCopy } from "./choose-copy";

@@ -1,4 +1,4 @@
-import type { Ancestor, Lineage } from "../lineage";
+import type { Ancestor, Lineage } from "@quorate/lineage";
 import type { MemberRecord } from "../record";
 import type { FoundData, KnownMember, LossReport, Survey } from "../recovery";
 import type { WitnessFinding } from "./witness-finding";

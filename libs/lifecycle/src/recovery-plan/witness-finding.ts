@@ -1,6 +1,6 @@
 import { hexId } from "@quorate/base";
+import { awaitedRecovery, compareLogEnds, isSameCluster } from "@quorate/lineage";
 import { hasVote, includesMajority } from "@quorate/quorum";
-import { awaitedRecovery, compareLogEnds, isSameCluster } from "../lineage";
 import type { FoundData, Survey } from "../recovery";
 import type { VoterNote, WitnessReading } from "./witness-reading";
 

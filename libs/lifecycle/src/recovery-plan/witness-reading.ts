@@ -1,4 +1,4 @@
-import type { LogEnd } from "../lineage";
+import type { LogEnd } from "@quorate/lineage";
 import type { Survey } from "../recovery";
 
 /** What the witness holds about a cluster. `@quorate/witness` explains its objects and notes. */

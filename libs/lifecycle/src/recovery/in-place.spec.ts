@@ -1,3 +1,4 @@
+import { lossIndexOf } from "@quorate/lineage";
 import { FAILED_OVER, REQUEST } from "../../testing/recovered-cluster";
 import { CORRUPTION, FORK, LINEAGE, RUN } from "../../testing/starting-member";
 import { OBSTACLE_TEXTS } from "../advice";
@@ -51,4 +52,8 @@ describe("a member after a recovery in place", () => {
     const record = afterRecovery({ ...RUN, cancellation }, orderFor({ ...REQUEST, isFailover: false }));
     expect(record.cancellation).toEqual({ state: "none" });
   });
+});
+
+it("a recovery in place ends the leases up to the fork", () => {
+  expect(lossIndexOf(orderFor({ ...REQUEST, isFailover: false }).lineage)).toBe(FORK.index);
 });

@@ -15,8 +15,8 @@
  * Changing the data of all members together would need an agreement that survives a crash of each. Here nobody but the source decides
  * anything, and a member that was down follows whenever it returns.
  */
+import { ancestorIn, ancestorsOf, compareLogEnds, type Fork, type Lineage } from "@quorate/lineage";
 import type { Answers, Folder } from "../facts";
-import { ancestorIn, ancestorsOf, compareLogEnds, type Fork, type Lineage } from "../lineage";
 import { NONE, retirementIn, withAddresses, type InPlaceOrder, type MemberRecord } from "../record";
 
 /** The source of a failover that has not begun within this time drops its order, because the operator has probably gone on in another way. */

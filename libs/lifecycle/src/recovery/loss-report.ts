@@ -1,4 +1,4 @@
-import { ancestorIn, isSameCluster, partingOf } from "../lineage";
+import { ancestorIn, isSameCluster, partingOf } from "@quorate/lineage";
 import { lossOf, type Loss } from "./losses";
 import { mostUpToDateFirst } from "./rank-copies";
 import { majorityAmong, type FoundData, type Survey } from "./survey";

@@ -12,7 +12,7 @@ import {
   isSameCluster,
   partingOf,
   type Relation,
-} from "../lineage";
+} from "@quorate/lineage";
 import { mayPrecedeRestore } from "./rank-copies";
 import type { FoundData } from "./survey";
 

@@ -1,4 +1,4 @@
-import { compareCopies, compareLogEnds, isSameCluster, rankedBy, supersedes } from "../lineage";
+import { compareCopies, compareLogEnds, isSameCluster, rankedBy, supersedes } from "@quorate/lineage";
 import type { FoundData } from "./survey";
 
 /**

@@ -1,6 +1,6 @@
 import { hexId } from "@quorate/base";
+import { isSameCluster } from "@quorate/lineage";
 import { hasVote } from "@quorate/quorum";
-import { isSameCluster } from "../lineage";
 import { mostUpToDateFirst } from "./rank-copies";
 import type { FoundData, Gap, KnownMember, Survey } from "./survey";
 

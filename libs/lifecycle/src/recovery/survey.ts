@@ -1,3 +1,4 @@
+import { awaitedRecovery, type Copy } from "@quorate/lineage";
 import {
   hasVote,
   includesMajority,
@@ -5,7 +6,6 @@ import {
   type StandbyFlag,
   type VoterSets,
 } from "@quorate/quorum";
-import { awaitedRecovery, type Copy } from "../lineage";
 import { lineageOf, retirementIn, type MemberRecord, type Retired } from "../record";
 
 /** The data of a member, or a backup, as `quorate recover` has found them. */

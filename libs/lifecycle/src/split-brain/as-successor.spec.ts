@@ -1,8 +1,8 @@
+import { withLossConfirmed } from "@quorate/lineage";
 import { NEW, REPLACED, reviewedIn, SERVING, sideReport } from "../../testing/recovered-cluster";
 import { effectsOf, recordAfter } from "../../testing/running-member";
 import { FLAGS, greeting, RUN } from "../../testing/starting-member";
 import type { Notice, SideReport } from "../facts";
-import { withLossConfirmed } from "../lineage";
 
 describe("a running member of a successor", () => {
   const unused = { writes: { after: 0, isUnused: true, lacks: () => false } };

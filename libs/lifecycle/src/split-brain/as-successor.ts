@@ -1,5 +1,5 @@
+import { orderedAt } from "@quorate/lineage";
 import type { RunningMember } from "../facts";
-import { orderedAt } from "../lineage";
 import type { HeardReport, Observations } from "../observations";
 import { splitBrainIn } from "../record";
 import type { Reaction } from "./reaction";

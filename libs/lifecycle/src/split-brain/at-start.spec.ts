@@ -1,3 +1,4 @@
+import { ANY_MARK, KEEP_GRACE_MS, withLossConfirmed } from "@quorate/lineage";
 import {
   FAILED_OVER,
   FENCED,
@@ -22,7 +23,6 @@ import {
   usedWith,
 } from "../../testing/starting-member";
 import type { OwnData } from "../facts";
-import { ANY_MARK, KEEP_GRACE_MS, withLossConfirmed } from "../lineage";
 import type { MemberRecord } from "../record";
 
 describe("a member of a replaced cluster", () => {

@@ -1,6 +1,6 @@
 // Raft is stopped at a start, so no write can arrive between the verdict and its effect. So only a start gives way to another cluster.
+import { compareWithCluster, recoveryIdOf, type Lineage } from "@quorate/lineage";
 import type { Answers, Facts } from "../facts";
-import { compareWithCluster, recoveryIdOf, type Lineage } from "../lineage";
 import { lookForSuccessors, type Successor } from "../observations";
 import { extraWritesIn } from "../quarantine";
 import {

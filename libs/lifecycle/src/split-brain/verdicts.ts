@@ -18,8 +18,8 @@
  * Only clocks can tell the writes after an order from those before it. If the predecessor's clock is behind, its writes of that many
  * seconds count as confirmed. They are quarantined and reported, like all writes that the successor lacks.
  */
+import { compareLogEnds, hasOutlived, passesFork, type Lineage } from "@quorate/lineage";
 import type { OwnData } from "../facts";
-import { compareLogEnds, hasOutlived, passesFork, type Lineage } from "../lineage";
 import type { HeardReport, Successor } from "../observations";
 import { fencedBy, type MemberRecord, type RecordChange } from "../record";
 

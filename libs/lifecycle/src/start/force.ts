@@ -1,7 +1,7 @@
 // `--force-new-cluster` makes a member the only one of a new cluster.
+import { ancestorIn, ancestorsAfterForce, lineageMarkOf } from "@quorate/lineage";
 import { connectAsForced } from "../brokers";
 import type { Facts } from "../facts";
-import { ancestorIn, ancestorsAfterForce, lineageMarkOf } from "../lineage";
 import { lineageOf, retirementIn, withAddresses, type Identity } from "../record";
 import { ask, refuse, write, type Step } from "../step";
 

@@ -1,3 +1,4 @@
+import { ANY_MARK } from "@quorate/lineage";
 import {
   asks,
   IDENTITY,
@@ -8,7 +9,6 @@ import {
   UNUSED,
   usedWith,
 } from "../../testing/starting-member";
-import { ANY_MARK } from "../lineage";
 
 describe("a start on the data of etcd", () => {
   const etcd = { memberId: 4n, clusterId: 8n, cluster: "e", peers: ["http://m2"] };

@@ -10,10 +10,10 @@ import {
   NONE,
   orderFor,
   type InPlaceOrder,
-  type Lineage,
   type MemberRecord,
   type Retired,
 } from "@quorate/lifecycle";
+import type { Lineage } from "@quorate/lineage";
 import { ID } from "@quorate/storage";
 import * as z from "zod";
 import {

@@ -2,7 +2,8 @@
 // `recovered.json` has those parts of a member's record that must outlast a quarantine, which moves `lifecycle.json` away with the data.
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { NONE, type Lineage, type MemberRecord } from "@quorate/lifecycle";
+import { NONE, type MemberRecord } from "@quorate/lifecycle";
+import type { Lineage } from "@quorate/lineage";
 import { ID, writeJsonFile } from "@quorate/storage";
 import * as z from "zod";
 import { isSeparated } from "../ids/cluster-id";

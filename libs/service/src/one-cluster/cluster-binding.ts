@@ -1,12 +1,6 @@
 import { EMPTY_BYTES, hexId, type Clock, type Timer, onBeat } from "@quorate/base";
-import {
-  hasOutlived,
-  isSameCluster,
-  remedyText,
-  supersedes,
-  type ClusterIdentity,
-  type Lineage,
-} from "@quorate/lifecycle";
+import { remedyText } from "@quorate/lifecycle";
+import { hasOutlived, isSameCluster, supersedes, type ClusterIdentity, type Lineage } from "@quorate/lineage";
 import { tryDecode } from "@quorate/protocol";
 import type { Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";

@@ -1,5 +1,5 @@
 import { hexId } from "@quorate/base";
-import { isSameCluster, type ClusterIdentity } from "@quorate/lifecycle";
+import { isSameCluster, type ClusterIdentity } from "@quorate/lineage";
 import { tryDecode } from "@quorate/protocol";
 import {
   LinkLayer,

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES, seededPrng, utf8, VirtualTime } from "@quorate/base";
-import type { ClusterIdentity, Lineage } from "@quorate/lifecycle";
+import type { ClusterIdentity, Lineage } from "@quorate/lineage";
 import { parseClusterName } from "@quorate/protocol";
 import { DirectConnections, type Transport } from "@quorate/transport";
 import { encodeLeaderNotice, hasOneReceiver, Subjects, type LeaderNotice } from "@quorate/wire";

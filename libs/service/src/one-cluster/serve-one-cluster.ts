@@ -1,5 +1,5 @@
 import { asError, systemClock } from "@quorate/base";
-import type { ClusterIdentity } from "@quorate/lifecycle";
+import type { ClusterIdentity } from "@quorate/lineage";
 import type { ProcessEnvironment, RunningService } from "../run-stateless";
 import { ClusterBinding, type ClusterBindingOptions } from "./cluster-binding";
 

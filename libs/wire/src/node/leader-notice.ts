@@ -1,12 +1,5 @@
-import {
-  parseSideState,
-  SIDE_STATE_NAMES,
-  type Ancestor,
-  type Lineage,
-  type Origin,
-  type SideReport,
-  type Surroundings,
-} from "@quorate/lifecycle";
+import { parseSideState, SIDE_STATE_NAMES, type SideReport, type Surroundings } from "@quorate/lifecycle";
+import type { Ancestor, Lineage, Origin } from "@quorate/lineage";
 import { counterOf, decodeMessage, quorate, revisionOf, unsignedId, wireId } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import { knownMember, termOf } from "../raft-numbers";

@@ -6,7 +6,7 @@
  */
 import type { BackupCatalog, BackupRecord } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
-import { isSameCluster } from "@quorate/lifecycle";
+import { isSameCluster } from "@quorate/lineage";
 import type { Doubt } from "../agent-status";
 import type { ClusterView } from "../source/backup-source";
 import type { WallClock } from "../wall-clock";

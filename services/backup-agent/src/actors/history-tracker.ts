@@ -17,7 +17,7 @@ import {
   type SeenState,
 } from "@quorate/backup";
 import { maxOf, pause, type Clock } from "@quorate/base";
-import { isSameCluster } from "@quorate/lifecycle";
+import { isSameCluster } from "@quorate/lineage";
 import type { Logger } from "@quorate/telemetry";
 import type { ClusterView } from "../source/backup-source";
 import type { MemberSource } from "../source/member-source";

@@ -1,5 +1,5 @@
 import { hasKept, type RevisionMark } from "@quorate/backup";
-import { isSameCluster } from "@quorate/lifecycle";
+import { isSameCluster } from "@quorate/lineage";
 import type { ClusterView } from "../source/backup-source";
 
 /** Almost five hours of marks, at one a second. */

@@ -1,6 +1,6 @@
 /** The decisions of a continuous backup: whether its stream may go on, and when it needs a full backup. */
 import { chainInStream, hasKept, type BackupRecord, type Branch } from "@quorate/backup";
-import { isSameCluster, orderedAt, type Lineage } from "@quorate/lifecycle";
+import { isSameCluster, orderedAt, type Lineage } from "@quorate/lineage";
 import type { ClusterView } from "../source/backup-source";
 
 /** How far a stream has got. */

@@ -1,5 +1,5 @@
 import type { LoggedStart, MemberMemory, MemberStart } from "@quorate/backup";
-import type { Lineage } from "@quorate/lifecycle";
+import type { Lineage } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
 import { BusySourceError, NoSourceError, StateLostError, TwoClustersError } from "@quorate/state-source";
 import type { NodeStatus } from "@quorate/wire";

@@ -1,12 +1,7 @@
 import { unescape } from "node:querystring";
 import { hexId, parseHexId } from "@quorate/base";
-import {
-  parseSideState,
-  SIDE_STATE_NAMES,
-  type Ancestor,
-  type BrokerName,
-  type SideReport,
-} from "@quorate/lifecycle";
+import { parseSideState, SIDE_STATE_NAMES, type BrokerName, type SideReport } from "@quorate/lifecycle";
+import type { Ancestor } from "@quorate/lineage";
 import { isSeparated } from "@quorate/member-folder";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 

@@ -3,7 +3,6 @@ import { join } from "node:path";
 import { systemClock } from "@quorate/base";
 import { Callers, Greetings } from "@quorate/broker";
 import {
-  lineageMarkOf,
   NO_RECORD,
   retirementIn,
   type Answers,
@@ -19,6 +18,7 @@ import {
   type TakeoverOutcome,
   type UnfinishedWork,
 } from "@quorate/lifecycle";
+import { lineageMarkOf } from "@quorate/lineage";
 import {
   anchorOf,
   changeRecord,

@@ -1,5 +1,5 @@
 import { parseHexId } from "@quorate/base";
-import { ANY_MARK, type Lineage } from "@quorate/lifecycle";
+import { ANY_MARK, type Lineage } from "@quorate/lineage";
 
 /** The first builds with `quorate recover` staged the new data without a record. Their order names the replaced clusters by their ids alone. */
 export function lineageOfOldOrder(order: {

@@ -7,15 +7,8 @@ import { copyFileSync, existsSync, mkdirSync, renameSync, rmSync } from "node:fs
 import { dirname, join } from "node:path";
 import { hexId, messageOf, parseHexId, pause } from "@quorate/base";
 import { syncDirectory } from "@quorate/files";
-import {
-  admittedIdOf,
-  ancestorsOf,
-  ANY_MARK,
-  lineageOf,
-  type Fork,
-  type Lineage,
-  type MemberRecord,
-} from "@quorate/lifecycle";
+import { admittedIdOf, lineageOf, type MemberRecord } from "@quorate/lifecycle";
+import { ancestorsOf, ANY_MARK, type Fork, type Lineage } from "@quorate/lineage";
 import {
   existsSoon,
   isLogInUse,

@@ -18,7 +18,7 @@
  */
 import { maxOf } from "@quorate/base";
 import type { EtcdEntryId } from "@quorate/etcd-data";
-import { compareLogEnds } from "@quorate/lifecycle";
+import { compareLogEnds } from "@quorate/lineage";
 import { includesMajority } from "@quorate/quorum";
 
 /** Numbers of different proposers are never equal. */

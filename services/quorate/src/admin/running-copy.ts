@@ -1,7 +1,7 @@
 import { hexId, parseHexId } from "@quorate/base";
 import type { MemberStatus } from "@quorate/client";
 import type { Overview } from "@quorate/inspection";
-import type { Copy } from "@quorate/lifecycle";
+import type { Copy } from "@quorate/lineage";
 
 /**
  * Returns the data of a running member, by its responses at a client address.

@@ -7,6 +7,7 @@ import {
   type Scheduler,
   seededPrng,
 } from "@quorate/base";
+import type { Lineage } from "@quorate/lineage";
 import {
   crcChainHash,
   Raft,
@@ -16,7 +17,6 @@ import {
   type MemberId,
   type RaftOptions,
 } from "@quorate/raft";
-import type { Lineage } from "@quorate/lifecycle";
 import { votersOf } from "@quorate/quorum";
 import type { ClusterMember, Membership } from "@quorate/state-machine";
 import type { LogStart } from "@quorate/storage";

@@ -1,4 +1,5 @@
-import { isSameCluster, type Lineage, type Surroundings } from "@quorate/lifecycle";
+import type { Surroundings } from "@quorate/lifecycle";
+import { isSameCluster, type Lineage } from "@quorate/lineage";
 import { tryDecode } from "@quorate/protocol";
 import type { MemberId, Term } from "@quorate/raft";
 import type { Subscription, Transport } from "@quorate/transport";

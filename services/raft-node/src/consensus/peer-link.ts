@@ -1,5 +1,5 @@
 import { type ActorRef, hexId, messageOf } from "@quorate/base";
-import { isSameCluster } from "@quorate/lifecycle";
+import { isSameCluster } from "@quorate/lineage";
 import type { Envelope, MemberId, Message } from "@quorate/raft";
 import { isOldVersion, CLUSTER_VERSION_FIRST } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";

@@ -3,11 +3,11 @@ import {
   findLeader,
   noLeaderText,
   type Answers,
-  type ClusterIdentity,
   type Notice,
   type Question,
   type Verdict,
 } from "@quorate/lifecycle";
+import type { ClusterIdentity } from "@quorate/lineage";
 import { tryDecode } from "@quorate/protocol";
 import type { Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";

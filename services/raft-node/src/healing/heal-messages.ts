@@ -1,5 +1,6 @@
 import { parseHexId, textOf, utf8 } from "@quorate/base";
-import type { ClusterIdentity, LogEnd, Verdict, RequestedRole } from "@quorate/lifecycle";
+import type { Verdict, RequestedRole } from "@quorate/lifecycle";
+import type { ClusterIdentity, LogEnd } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
 import { jsonWithIds } from "@quorate/storage";
 import type { Introduction } from "../sites/placements";

@@ -21,14 +21,8 @@
  * the replicated membership, not in the leader's memory. So a new leader continues it, and only starts the waiting times again.
  */
 import { hexId } from "@quorate/base";
-import {
-  admissionRefusalText,
-  compareCopies,
-  memberLabel,
-  type AdmissionRefusal,
-  type Copy,
-  type Verdict,
-} from "@quorate/lifecycle";
+import { admissionRefusalText, memberLabel, type AdmissionRefusal, type Verdict } from "@quorate/lifecycle";
+import { compareCopies, type Copy } from "@quorate/lineage";
 import { couldBeQuorum, isMajority, isStandby, standbySitesOf } from "@quorate/quorum";
 import { isJoint, type MemberId } from "@quorate/raft";
 import {

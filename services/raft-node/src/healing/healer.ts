@@ -1,6 +1,6 @@
 import { hexId, type ActorRef, type Clock } from "@quorate/base";
 import type { Absence } from "@quorate/inspection";
-import { isSameCluster, type ClusterIdentity, type LogEnd } from "@quorate/lifecycle";
+import { isSameCluster, type ClusterIdentity, type LogEnd } from "@quorate/lineage";
 import { isJoint, type MemberId, type RaftStatus, type Term } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";
 import type { Logger } from "@quorate/telemetry";

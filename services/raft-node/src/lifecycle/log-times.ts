@@ -11,7 +11,7 @@ import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { LOGGED_START, withStart, type LoggedStart } from "@quorate/backup";
 import { replaceFileAsync } from "@quorate/files";
-import type { LogEnd } from "@quorate/lifecycle";
+import type { LogEnd } from "@quorate/lineage";
 import { ANCHOR_FILE } from "@quorate/member-folder";
 import { readJsonFileIfWhole, storedJson } from "@quorate/storage";
 import * as z from "zod";

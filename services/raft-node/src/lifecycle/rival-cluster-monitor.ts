@@ -19,7 +19,6 @@ import {
   watchedUrls,
   type Answers,
   type CopyStatus,
-  type Lineage,
   type MemberRecord,
   type OtherCluster,
   type RecordChange,
@@ -29,6 +28,7 @@ import {
   type SideReport,
   type Surroundings,
 } from "@quorate/lifecycle";
+import type { Lineage } from "@quorate/lineage";
 import { hasVote } from "@quorate/quorum";
 import type { Logger } from "@quorate/telemetry";
 import type { NodeStatus } from "@quorate/wire";

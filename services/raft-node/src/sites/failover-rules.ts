@@ -4,7 +4,8 @@
  * A failover goes against Raft, because no majority agrees to it. No member can tell a lost site from a broken link, so that judgement is
  * the operator's. The rules refuse only if the members that answer show that the cluster lives.
  */
-import { AFTERMATH, ageText, compareLogEnds, mostUpToDateFirst, keptRevisionsText } from "@quorate/lifecycle";
+import { AFTERMATH, ageText, mostUpToDateFirst, keptRevisionsText } from "@quorate/lifecycle";
+import { compareLogEnds } from "@quorate/lineage";
 import { isQuorum } from "@quorate/quorum";
 import type { MemberId } from "@quorate/raft";
 import { standbysOf, votersAt, votesWithItsSite, type ClusterMember } from "@quorate/state-machine";

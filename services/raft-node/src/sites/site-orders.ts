@@ -1,12 +1,7 @@
 import { hexId, messageOf, type ActorRef, type Clock } from "@quorate/base";
 import type { Lag } from "@quorate/inspection";
-import {
-  isSameCluster,
-  orderFor,
-  type Lineage,
-  type MemberRecord,
-  type InPlaceOrder,
-} from "@quorate/lifecycle";
+import { orderFor, type MemberRecord, type InPlaceOrder } from "@quorate/lifecycle";
+import { isSameCluster, type Lineage } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
 import {
   revisionAfterFailover,

@@ -4,7 +4,7 @@
  * pause short.
  */
 import { hexId } from "@quorate/base";
-import type { LogEnd } from "@quorate/lifecycle";
+import type { LogEnd } from "@quorate/lineage";
 import { standbySitesOf } from "@quorate/quorum";
 import { isJoint, type MemberId } from "@quorate/raft";
 import {

@@ -2,7 +2,7 @@ import { randomInt } from "node:crypto";
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock, systemScheduler, type ActorRef } from "@quorate/base";
-import { awaitedRecovery } from "@quorate/lifecycle";
+import { awaitedRecovery } from "@quorate/lineage";
 import { LOG_DIRECTORY, directoryIdOf } from "@quorate/member-folder";
 import type { EntryId } from "@quorate/raft";
 import type { LogFoundation, LogStart } from "@quorate/storage";

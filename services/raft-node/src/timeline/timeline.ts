@@ -1,6 +1,7 @@
 import { hexId } from "@quorate/base";
 import { sumId, type EventKind, type EventRecord, type TimelineQuery } from "@quorate/inspection";
-import { continuesLog, keptRevisionsText, type Ancestor, type KeptWrites } from "@quorate/lifecycle";
+import { keptRevisionsText, type KeptWrites } from "@quorate/lifecycle";
+import { continuesLog, type Ancestor } from "@quorate/lineage";
 import { ALARM_NAMES } from "@quorate/protocol";
 import type { MemberId, RaftStatus, Term } from "@quorate/raft";
 import type { Alarm, AppliedPosition, Membership, StoreCondition } from "@quorate/state-machine";

@@ -1,6 +1,6 @@
 import { hexId, messageOf, pause, type ActorRef, type Clock } from "@quorate/base";
 import type { WitnessFacts } from "@quorate/inspection";
-import type { ClusterIdentity } from "@quorate/lifecycle";
+import type { ClusterIdentity } from "@quorate/lineage";
 import { isVoter, objectsOf } from "@quorate/quorum";
 import type { EntryId, MemberId, RaftStatus } from "@quorate/raft";
 import type { Membership } from "@quorate/state-machine";

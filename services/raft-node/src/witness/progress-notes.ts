@@ -1,5 +1,5 @@
 import { messageOf, type Clock } from "@quorate/base";
-import type { ClusterIdentity } from "@quorate/lifecycle";
+import type { ClusterIdentity } from "@quorate/lineage";
 import { objectsOf } from "@quorate/quorum";
 import type { EntryId, RaftStatus } from "@quorate/raft";
 import type { Logger } from "@quorate/telemetry";

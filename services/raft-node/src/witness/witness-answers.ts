@@ -1,5 +1,5 @@
 import { hexId, maxOf, messageOf, type ActorRef, type Clock } from "@quorate/base";
-import { isSameCluster, type ClusterIdentity } from "@quorate/lifecycle";
+import { isSameCluster, type ClusterIdentity } from "@quorate/lineage";
 import type { Configuration, EntryId, MemberId, ObjectState, RaftStatus } from "@quorate/raft";
 import type { Logger } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";

@@ -1,4 +1,4 @@
-import { isSameCluster, type ClusterIdentity } from "@quorate/lifecycle";
+import { isSameCluster, type ClusterIdentity } from "@quorate/lineage";
 import type { MemberId } from "@quorate/raft";
 import { ID } from "@quorate/storage";
 import type { Subscription, Transport } from "@quorate/transport";

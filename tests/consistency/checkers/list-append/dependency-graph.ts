@@ -19,19 +19,23 @@ export interface Dependency {
 /** All dependencies between transactions that took effect, by the transaction where they start. */
 export type DependencyGraph = ReadonlyMap<ListTransaction, readonly Dependency[]>;
 
-/** @param orders For each key that was read, or written with effect. */
+/**
+ * Builds the graph of all dependencies between transactions.
+ *
+ * @param orders The version order of each key that was read, or written with effect.
+ */
 export function dependencyGraph(
   transactions: readonly ListTransaction[],
   orders: ReadonlyMap<string, VersionOrder>,
 ): DependencyGraph {
   const writers = new Set([...orders.values()].flatMap((order) => order.writers));
   // Includes transactions with an unknown outcome only if someone has read their elements.
-  const present = transactions.filter((one) => one.status === "committed" || writers.has(one));
-  const graph = new Map<ListTransaction, Dependency[]>(present.map((one) => [one, []]));
+  const effective = transactions.filter((transaction) => transaction.status === "committed" || writers.has(transaction));
+  const graph = new Map<ListTransaction, Dependency[]>(effective.map((transaction) => [transaction, []]));
   const dependencies = [
     ...[...orders].flatMap(([key, order]) => writeDependencies(key, order)),
-    ...present.flatMap((one) => readDependencies(one, orders)),
-    ...realTimeDependencies(present),
+    ...effective.flatMap((transaction) => readDependencies(transaction, orders)),
+    ...realTimeDependencies(effective),
   ];
   for (const dependency of dependencies) {
     if (dependency.from !== dependency.to) graph.get(dependency.from)!.push(dependency);
@@ -40,9 +44,9 @@ export function dependencyGraph(
 }
 
 function writeDependencies(key: string, { elements, writers }: VersionOrder): Dependency[] {
-  return writers.slice(1).map((to, at) => {
-    const from = writers[at]!;
-    const because = `${from.name} appended ${elements[at]} to ${key}, and ${to.name} ${elements[at + 1]} after it`;
+  return writers.slice(1).map((to, index) => {
+    const from = writers[index]!;
+    const because = `${from.name} appended ${elements[index]} to ${key}, and ${to.name} ${elements[index + 1]} after it`;
     return { kind: "ww", from, to, because };
   });
 }
@@ -50,25 +54,22 @@ function writeDependencies(key: string, { elements, writers }: VersionOrder): De
 function readDependencies(reader: ListTransaction, orders: ReadonlyMap<string, VersionOrder>): Dependency[] {
   return reader.reads.flatMap(({ key, elements }) => {
     const order = orders.get(key);
-    const found: Dependency[] = [];
+    const dependencies: Dependency[] = [];
     const writer = order?.writers[elements.length - 1];
     if (writer !== undefined) {
       const because = `${reader.name} read ${key} up to ${elements.at(-1)} of ${writer.name}`;
-      found.push({ kind: "wr", from: writer, to: reader, because });
+      dependencies.push({ kind: "wr", from: writer, to: reader, because });
     }
     const next = order?.writers[elements.length];
     if (next !== undefined) {
       const because = `${reader.name} read ${key} without ${order!.elements[elements.length]} of ${next.name}`;
-      found.push({ kind: "rw", from: reader, to: next, because });
+      dependencies.push({ kind: "rw", from: reader, to: next, because });
     }
-    return found;
+    return dependencies;
   });
 }
 
-/**
- * Returns only direct real-time dependencies. A transaction follows those that had returned before its call, except
- * those that came before one of these. The others follow from them.
- */
+/** Returns the transitive reduction of the real-time order: a transaction depends only on the latest transactions that had returned before its call. All other real-time dependencies follow from these. */
 function realTimeDependencies(transactions: readonly ListTransaction[]): Dependency[] {
   const moments = transactions.flatMap((transaction) => {
     const { calledAt, returnedAt } = transaction.operation;
@@ -79,19 +80,19 @@ function realTimeDependencies(transactions: readonly ListTransaction[]): Depende
   });
   moments.sort((a, b) => a.time - b.time || Number(b.isCall) - Number(a.isCall));
   const frontier = new Set<ListTransaction>();
-  const before = new Map<ListTransaction, readonly ListTransaction[]>();
-  const found: Dependency[] = [];
+  const predecessors = new Map<ListTransaction, readonly ListTransaction[]>();
+  const dependencies: Dependency[] = [];
   for (const { transaction: to, isCall } of moments) {
     if (!isCall) {
-      for (const from of before.get(to)!) frontier.delete(from);
+      for (const from of predecessors.get(to)!) frontier.delete(from);
       frontier.add(to);
       continue;
     }
-    before.set(to, [...frontier]);
+    predecessors.set(to, [...frontier]);
     for (const from of frontier) {
       const because = `${from.name} had returned at ${from.operation.returnedAt.toFixed(1)}, before ${to.name} was called`;
-      found.push({ kind: "real time", from, to, because });
+      dependencies.push({ kind: "real time", from, to, because });
     }
   }
-  return found;
+  return dependencies;
 }

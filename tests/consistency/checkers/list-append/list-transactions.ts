@@ -37,17 +37,17 @@ export function elementsOf(text: string): readonly string[] {
  * reads were still current. Otherwise it only reads.
  */
 export function listTransactions(operations: readonly Operation[]): ListTransaction[] {
-  return operations.flatMap((operation, at): ListTransaction[] => {
+  return operations.flatMap((operation, index): ListTransaction[] => {
     const { request } = operation;
     if (request.kind !== "txn" && request.kind !== "range") return [];
-    const name = `T${at}`;
+    const name = `T${index}`;
     if (!isOk(operation)) {
       if (!mayChange(request)) return [];
       const status = operation.outcome.kind === "unknown" ? "unknown" : "aborted";
       return [{ name, operation, status, reads: [], writes: writesOf(stepsOf(request), 0) }];
     }
-    const ran = carriedOut(operation);
-    const reads = ran.flatMap(([step, result]): ListVersion[] => {
+    const executed = carriedOut(operation);
+    const reads = executed.flatMap(([step, result]): ListVersion[] => {
       if (step.kind !== "range" || result.kind !== "range") return [];
       if (result.kvs.length === 0) return [{ key: step.key, modRevision: 0, elements: [] }];
       return result.kvs.map(({ key, value, modRevision }) => ({
@@ -56,7 +56,7 @@ export function listTransactions(operations: readonly Operation[]): ListTransact
         elements: elementsOf(value),
       }));
     });
-    const steps = ran.map(([step]) => step);
+    const steps = executed.map(([step]) => step);
     return [
       { name, operation, status: "committed", reads, writes: writesOf(steps, operation.outcome.revision) },
     ];

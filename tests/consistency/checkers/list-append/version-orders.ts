@@ -26,15 +26,15 @@ export function versionOrders(transactions: readonly ListTransaction[]): {
   const anomalies: ListAnomaly[] = [];
   const writers = writersOf(transactions);
   const orders = new Map<string, VersionOrder>();
-  for (const [key, seen] of Map.groupBy(seenVersions(transactions), ({ version }) => version.key)) {
-    for (const one of seen) anomalies.push(...wrongInItself(one, writers));
-    anomalies.push(...contradictions(key, seen));
-    const longest = seen.reduce((a, b) => (b.version.elements.length > a.version.elements.length ? b : a));
+  for (const [key, observations] of Map.groupBy(seenVersions(transactions), ({ version }) => version.key)) {
+    for (const observation of observations) anomalies.push(...anomaliesOfVersion(observation, writers));
+    anomalies.push(...incompatibleOrders(key, observations));
+    const longest = observations.reduce((a, b) => (b.version.elements.length > a.version.elements.length ? b : a));
     const { elements } = longest.version;
     if (anomalies.length === 0)
       orders.set(key, {
         elements,
-        writers: elements.map((element) => writers.get(nameOf(key, element))!.writer),
+        writers: elements.map((element) => writers.get(elementKey(key, element))!.writer),
       });
   }
   return { orders, anomalies };
@@ -45,7 +45,7 @@ interface SeenVersion {
   readonly by: ListTransaction;
 }
 
-interface Written {
+interface ElementWriter {
   readonly writer: ListTransaction;
   /** True for the last element that its writer appended to the key. */
   readonly isLast: boolean;
@@ -59,53 +59,53 @@ function seenVersions(transactions: readonly ListTransaction[]): SeenVersion[] {
   });
 }
 
-function writersOf(transactions: readonly ListTransaction[]): Map<string, Written> {
-  const writers = new Map<string, Written>();
+function writersOf(transactions: readonly ListTransaction[]): Map<string, ElementWriter> {
+  const writers = new Map<string, ElementWriter>();
   for (const writer of transactions) {
     for (const { key, appended } of writer.writes) {
-      for (const [at, element] of appended.entries())
-        writers.set(nameOf(key, element), { writer, isLast: at === appended.length - 1 });
+      for (const [index, element] of appended.entries())
+        writers.set(elementKey(key, element), { writer, isLast: index === appended.length - 1 });
     }
   }
   return writers;
 }
 
-function wrongInItself({ version, by }: SeenVersion, writers: ReadonlyMap<string, Written>): ListAnomaly[] {
+function anomaliesOfVersion({ version, by }: SeenVersion, writers: ReadonlyMap<string, ElementWriter>): ListAnomaly[] {
   const { key, elements } = version;
   const where = `${by.name} (client ${by.operation.client}) has ${key} = [${elements.join(" ")}]`;
-  const found: ListAnomaly[] = [];
-  const seen = new Set<string>();
+  const anomalies: ListAnomaly[] = [];
+  const earlierElements = new Set<string>();
   for (const element of elements) {
-    const written = writers.get(nameOf(key, element));
-    if (seen.has(element)) found.push({ kind: "duplicate element", what: `${where}: ${element} twice` });
+    const written = writers.get(elementKey(key, element));
+    if (earlierElements.has(element)) anomalies.push({ kind: "duplicate element", what: `${where}: ${element} twice` });
     else if (written === undefined)
-      found.push({ kind: "unknown element", what: `${where}: nobody appended ${element}` });
+      anomalies.push({ kind: "unknown element", what: `${where}: nobody appended ${element}` });
     else if (written.writer.status === "aborted")
-      found.push({
+      anomalies.push({
         kind: "G1a",
         what: `${where}: ${element} is of ${written.writer.name}, which was refused`,
       });
-    seen.add(element);
+    earlierElements.add(element);
   }
-  const last = writers.get(nameOf(key, elements.at(-1) ?? ""));
+  const last = writers.get(elementKey(key, elements.at(-1) ?? ""));
   if (last !== undefined && !last.isLast)
-    found.push({
+    anomalies.push({
       kind: "G1b",
       what: `${where}: only a part of the elements that ${last.writer.name} appended`,
     });
-  return found;
+  return anomalies;
 }
 
 /** A later version must contain all elements of earlier ones, and each revision has only one version. */
-function contradictions(key: string, seen: readonly SeenVersion[]): ListAnomaly[] {
-  const sorted = seen.toSorted((a, b) => a.version.modRevision - b.version.modRevision);
-  return sorted.slice(1).flatMap((later, at): ListAnomaly[] => {
-    const earlier = sorted[at]!;
+function incompatibleOrders(key: string, observations: readonly SeenVersion[]): ListAnomaly[] {
+  const sorted = observations.toSorted((a, b) => a.version.modRevision - b.version.modRevision);
+  return sorted.slice(1).flatMap((later, index): ListAnomaly[] => {
+    const earlier = sorted[index]!;
     const isSame = earlier.version.modRevision === later.version.modRevision;
     const short = earlier.version.elements;
     const long = later.version.elements;
     const fits =
-      short.every((element, place) => element === long[place]) &&
+      short.every((element, position) => element === long[position]) &&
       (isSame ? short.length === long.length : short.length < long.length);
     if (fits) return [];
     const text = ({ version, by }: SeenVersion): string =>
@@ -114,6 +114,6 @@ function contradictions(key: string, seen: readonly SeenVersion[]): ListAnomaly[
   });
 }
 
-function nameOf(key: string, element: string): string {
+function elementKey(key: string, element: string): string {
   return JSON.stringify([key, element]);
 }

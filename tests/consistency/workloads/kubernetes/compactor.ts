@@ -3,10 +3,7 @@ import { CallError, type EtcdClient } from "../../../harness/etcd-client";
 
 const COMPACT_REVISION_KEY = Buffer.from("compact_rev_key");
 
-/**
- * The task of an API server every five minutes. The servers agree on one that compacts, up to the revision of the last
- * round (kubernetes: staging/src/k8s.io/apiserver/pkg/storage/etcd3/compact.go).
- */
+/** Compacts as a Kubernetes API server does every five minutes. The servers elect one by a transaction, which compacts up to the revision of the previous round (kubernetes: staging/src/k8s.io/apiserver/pkg/storage/etcd3/compact.go). */
 export class Compactor {
   readonly #client: EtcdClient;
   #version = 0;
@@ -31,23 +28,23 @@ export class Compactor {
       success: [{ requestPut: { key: COMPACT_REVISION_KEY, value: Buffer.from(`${this.#revision}`) } }],
       failure: [{ requestRange: { key: COMPACT_REVISION_KEY } }],
     });
-    const now = Number(answer.header?.revision);
+    const currentRevision = Number(answer.header?.revision);
     if (!answer.succeeded) {
       const [kv] = answer.responses[0]?.responseRange?.kvs ?? [];
       this.#version = Number(kv?.version);
-      this.#revision = now;
+      this.#revision = currentRevision;
       return;
     }
     this.#version += 1;
     const revision = this.#revision;
-    this.#revision = now;
+    this.#revision = currentRevision;
     if (revision === 0) return;
     try {
       await this.#client.compact({ revision });
       this.compactions += 1;
     } catch (error) {
-      const known = error instanceof CallError && error.text.includes("required revision has been compacted");
-      if (!known) throw error;
+      const isAlreadyCompacted = error instanceof CallError && error.text.includes("required revision has been compacted");
+      if (!isAlreadyCompacted) throw error;
     }
   }
 }

@@ -18,7 +18,7 @@ export interface ListPage {
   readonly objects: readonly StoredObject[];
   /** The revision of the whole list, from its first page. */
   readonly revision: number;
-  /** The number of objects behind the limit, computed from the count. */
+  /** The number of objects beyond the limit, computed from the count. */
   readonly remaining: number;
 }
 
@@ -55,13 +55,13 @@ export class ObjectStore {
   }
 
   async update(key: string, value: string, version: number): Promise<Guarded> {
-    return this.#guarded(key, version, {
+    return this.#writeIfUnchanged(key, version, {
       requestPut: { key: Buffer.from(key), value: Buffer.from(value) },
     });
   }
 
   async delete(key: string, version: number): Promise<Guarded> {
-    return this.#guarded(key, version, { requestDeleteRange: { key: Buffer.from(key) } });
+    return this.#writeIfUnchanged(key, version, { requestDeleteRange: { key: Buffer.from(key) } });
   }
 
   /** The first page of a list, or the page after the key `after` of the list at `revision`. */
@@ -119,7 +119,7 @@ export class ObjectStore {
     return revisionOf(answer);
   }
 
-  async #guarded(
+  async #writeIfUnchanged(
     key: string,
     version: number,
     request: etcdserverpb.RequestOp.$Properties,

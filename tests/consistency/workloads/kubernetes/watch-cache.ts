@@ -12,7 +12,7 @@ export interface Change {
 }
 
 export interface WatchCacheOptions {
-  /** Ends in a slash. */
+  /** The prefix of the resource's keys. It ends in a slash. */
   readonly prefix: string;
   /** The page size of the first list. */
   readonly pageLimit: number;
@@ -32,8 +32,8 @@ export class WatchCache {
   readonly #watch: EtcdWatch;
   readonly #initial: ReadonlyMap<string, StoredObject>;
   readonly listRevision: number;
-  #progress: number;
-  #newest: number;
+  #progressRevision: number;
+  #lastEventRevision: number;
 
   static async start(options: WatchCacheOptions, store: ObjectStore): Promise<WatchCache> {
     const list = await store.list(options.prefix, options.pageLimit);
@@ -45,8 +45,8 @@ export class WatchCache {
   private constructor(options: WatchCacheOptions, objects: readonly StoredObject[], revision: number) {
     for (const object of objects) this.#objects.set(object.key, object);
     this.#initial = new Map(this.#objects);
-    this.listRevision = this.#progress = this.#newest = revision;
-    this.#watch = new EtcdWatch(options.address, { hasleader: "true" }, (response) => this.#take(response));
+    this.listRevision = this.#progressRevision = this.#lastEventRevision = revision;
+    this.#watch = new EtcdWatch(options.address, { hasleader: "true" }, (response) => this.#handleResponse(response));
     this.#watch.create({
       key: Buffer.from(options.prefix),
       rangeEnd: Buffer.from(prefixEnd(options.prefix)),
@@ -67,8 +67,8 @@ export class WatchCache {
   /** The objects at `revision`. The cache must have passed this revision. */
   at(revision: number): ReadonlyMap<string, StoredObject> {
     const objects = new Map(this.#initial);
-    for (const { revision: changed, key, object } of this.changes) {
-      if (changed > revision) break;
+    for (const { revision: changeRevision, key, object } of this.changes) {
+      if (changeRevision > revision) break;
       if (object === undefined) objects.delete(key);
       else objects.set(key, object);
     }
@@ -78,7 +78,7 @@ export class WatchCache {
   /** A consistent read from the cache. It asks for progress every 100 ms until the cache covers `revision`. */
   async consistentAt(revision: number, withinMs: number): Promise<ReadonlyMap<string, StoredObject>> {
     await eventually(`the cache to reach revision ${revision}`, { withinMs, everyMs: 100 }, () => {
-      if (this.#progress >= revision) return true;
+      if (this.#progressRevision >= revision) return true;
       this.#watch.send({ progressRequest: {} });
       return false;
     });
@@ -89,18 +89,18 @@ export class WatchCache {
     this.#watch.close();
   }
 
-  #take(response: etcdserverpb.WatchResponse): void {
+  #handleResponse(response: etcdserverpb.WatchResponse): void {
     if (response.canceled) this.violations.push(`cancelled: ${response.cancelReason}`);
     if (response.created || response.canceled) return;
     const revision = Number(response.header?.revision);
     if (response.events.length === 0) {
-      if (revision < this.#progress) this.violations.push(`progress went back to ${revision}`);
-      this.#progress = Math.max(this.#progress, revision);
+      if (revision < this.#progressRevision) this.violations.push(`progress went back to ${revision}`);
+      this.#progressRevision = Math.max(this.#progressRevision, revision);
       return;
     }
     for (const event of response.events) this.#apply(event);
-    if (revision < this.#newest) this.violations.push(`a response of ${revision} holds later events`);
-    this.#progress = Math.max(this.#progress, this.#newest);
+    if (revision < this.#lastEventRevision) this.violations.push(`a response of ${revision} holds later events`);
+    this.#progressRevision = Math.max(this.#progressRevision, this.#lastEventRevision);
   }
 
   #apply(event: mvccpb.Event.$Properties): void {
@@ -110,15 +110,15 @@ export class WatchCache {
     const isPut = event.type !== mvccpb.Event.EventType.DELETE;
     const isCreate = isPut && Number(kv?.createRevision) === revision;
     const before = this.#objects.get(key);
-    if (revision < this.#newest) this.violations.push(`${key}: ${revision} behind ${this.#newest}`);
-    if (revision <= this.#progress)
-      this.violations.push(`${key}: ${revision} behind progress ${this.#progress}`);
+    if (revision < this.#lastEventRevision) this.violations.push(`${key}: ${revision} behind ${this.#lastEventRevision}`);
+    if (revision <= this.#progressRevision)
+      this.violations.push(`${key}: ${revision} behind progress ${this.#progressRevision}`);
     if (isCreate && before !== undefined)
       this.violations.push(`${key}: created at ${revision}, and was there`);
     if (!isCreate && prevKv == null) this.violations.push(`${key}: etcd event received with PrevKv=nil`);
     if (!isCreate && before?.version !== Number(prevKv?.modRevision ?? 0))
       this.violations.push(`${key}: the previous version at ${revision} is another one`);
-    this.#newest = revision;
+    this.#lastEventRevision = revision;
     if (isPut) this.#objects.set(key, object);
     else this.#objects.delete(key);
     this.changes.push({ revision, key, object: isPut ? object : undefined });

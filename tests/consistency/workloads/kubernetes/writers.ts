@@ -38,15 +38,14 @@ export async function write(
   const acknowledged: Acknowledged[] = [];
   while (acknowledged.length < options.writes) {
     const kind = randomInteger(prng, 0, caches.length - 1);
-    const own = names[kind] ?? [];
-    const key = own[randomInteger(prng, 0, own.length - 1)] ?? "";
+    const keysOfKind = names[kind] ?? [];
+    const key = keysOfKind[randomInteger(prng, 0, keysOfKind.length - 1)] ?? "";
     const cached = caches[kind]?.objects.get(key);
-    const done = await (cached === undefined
-      ? create(store, key)
-      : randomInteger(prng, 0, 9) < 2
-        ? remove(store, cached)
-        : update(store, cached));
-    if (done !== undefined) acknowledged.push(done);
+    let result: Acknowledged | undefined;
+    if (cached === undefined) result = await create(store, key);
+    else if (randomInteger(prng, 0, 9) < 2) result = await remove(store, cached);
+    else result = await update(store, cached);
+    if (result !== undefined) acknowledged.push(result);
   }
   return acknowledged;
 }

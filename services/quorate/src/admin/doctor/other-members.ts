@@ -1,7 +1,7 @@
 import { hexId, messageOf } from "@quorate/base";
 import { QuorateError, type MemberStatus, type QuorateClient } from "@quorate/client";
 import { advised, reserveOf, type Overview, type Problem } from "@quorate/inspection";
-import { compareCopies, isSameCluster, type Relation } from "@quorate/lifecycle";
+import { compareCopies, isSameCluster, type Relation } from "@quorate/lineage";
 import type { Finding } from "@quorate/member";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { withClient } from "../../connection/connection";

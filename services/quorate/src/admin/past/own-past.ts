@@ -1,8 +1,8 @@
 /** Decides whether a backup is the running cluster's own past. */
 import { historyOfCluster, type History, type Manifest, type RestorePlan } from "@quorate/backup";
 import { parseHexId } from "@quorate/base";
-import { isSameCluster, type ClusterIdentity } from "@quorate/lifecycle";
 import type { LineageFacts } from "@quorate/inspection";
+import { isSameCluster, type ClusterIdentity } from "@quorate/lineage";
 
 /** A history, as far as it is the cluster's past. */
 export interface OwnPast {

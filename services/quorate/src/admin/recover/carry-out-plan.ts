@@ -5,7 +5,6 @@ import { hexId, parseHexId } from "@quorate/base";
 import {
   inPlaceOrderFor,
   keepOrderFor,
-  orderedAt,
   replacedCopies,
   urlsOf,
   votersToRegain,
@@ -13,6 +12,7 @@ import {
   type KeepPlan,
   type NewClusterPlan,
 } from "@quorate/lifecycle";
+import { orderedAt } from "@quorate/lineage";
 import { stage, stageFrom, writeOrder, type RecoveryOrder } from "@quorate/member";
 import {
   dataPlaceAt,

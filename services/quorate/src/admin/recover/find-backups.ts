@@ -11,7 +11,8 @@ import {
   type Manifest,
 } from "@quorate/backup";
 import { hideQuotedCredentials, messageOf, parseHexId, pushAll } from "@quorate/base";
-import { BACKUP, withName, type ClusterIdentity, type SurveyAnswer } from "@quorate/lifecycle";
+import { BACKUP, withName, type SurveyAnswer } from "@quorate/lifecycle";
+import type { ClusterIdentity } from "@quorate/lineage";
 import { anchorOf, dataPlaceAt } from "@quorate/member-folder";
 import { roleIn } from "@quorate/quorum";
 import { CommandError } from "../../terminal/command-error";

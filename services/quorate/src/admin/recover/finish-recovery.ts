@@ -1,5 +1,6 @@
 import { messageOf, parseHexId, pause } from "@quorate/base";
-import { lineageOf, OBSTACLE_TEXTS, orderedAt } from "@quorate/lifecycle";
+import { lineageOf, OBSTACLE_TEXTS } from "@quorate/lifecycle";
+import { orderedAt } from "@quorate/lineage";
 import { carryOutOrder, readOrder, removeOrder } from "@quorate/member";
 import { anchorOf, readInPlaceOrder, removeInPlaceOrder, type DataPlace } from "@quorate/member-folder";
 import { recoverInPlace } from "@quorate/raft-node";

@@ -2,16 +2,14 @@
 import { hexId, maxOf, printable } from "@quorate/base";
 import {
   AFTERMATH,
-  KEEP_GRACE_MS,
   lossLines,
   remedyText,
-  type Ancestor,
   type FoundData,
   type KeepPlan,
-  type Lineage,
   type NewClusterPlan,
   type Plan,
 } from "@quorate/lifecycle";
+import { KEEP_GRACE_MS, type Ancestor, type Lineage } from "@quorate/lineage";
 import { isStandby } from "@quorate/quorum";
 import { textLines } from "../../output/output-format";
 import { timeText } from "../restore/point-notes";

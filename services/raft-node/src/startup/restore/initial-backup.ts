@@ -1,6 +1,7 @@
 import { rm } from "node:fs/promises";
 import { highestRevisionIn } from "@quorate/backup";
-import { lineageMarkOf, type Flags, type Identity, type MemberRecord } from "@quorate/lifecycle";
+import type { Flags, Identity, MemberRecord } from "@quorate/lifecycle";
+import { lineageMarkOf } from "@quorate/lineage";
 import { foundedClusterId } from "@quorate/member-folder";
 import type { Logger } from "@quorate/telemetry";
 import type { GivenNodeOptions } from "../../options";

@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { syncDirectory } from "@quorate/files";
-import { ACTIVE_RECORD, lineageMarkOf, type Agreement } from "@quorate/lifecycle";
+import { ACTIVE_RECORD, type Agreement } from "@quorate/lifecycle";
+import { lineageMarkOf } from "@quorate/lineage";
 import { AnchorFile, ANCHOR_FILE, LOG_DIRECTORY, writeRecord } from "@quorate/member-folder";
 import type { Configuration, LogIndex, Term, MemberId } from "@quorate/raft";
 import { SlottedAnchor, type LogIdentity } from "@quorate/storage";

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { copyFile, link, mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { compareLogEnds, type LogEnd, type RecentChanges } from "@quorate/lifecycle";
+import { compareLogEnds, type LogEnd, type RecentChanges } from "@quorate/lineage";
 import { fenceOf, LOG_DIRECTORY } from "@quorate/member-folder";
 import type { Entry, EntryId, LogIndex } from "@quorate/raft";
 import {

@@ -1,5 +1,5 @@
 import { crc32, utf8 } from "@quorate/base";
-import { FIRST_CHANGE, type RecentChanges } from "@quorate/lifecycle";
+import { FIRST_CHANGE, type RecentChanges } from "@quorate/lineage";
 import { readEvents, type ReadView, type Revision } from "@quorate/mvcc";
 import type { AppliedPosition } from "@quorate/state-machine";
 

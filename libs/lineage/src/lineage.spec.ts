@@ -1,6 +1,8 @@
-import { AFTER_FAILOVER, REQUEST } from "../../testing/recovered-cluster";
-import { orderFor } from "../recovery";
-import { awaitedRecovery, lineageMarkOf, lossIndexOf } from "./lineage";
+import { awaitedRecovery, lineageMarkOf, lossIndexOf, type Ancestor, type Lineage } from "./lineage";
+
+const FORK = { term: 2, index: 10, revision: 6 };
+const REPLACED: Ancestor = { clusterId: 8n, mark: 5, fork: FORK, replacedAt: 5000 };
+const AFTER_FAILOVER: Lineage = { clusterId: 0x19n, ancestors: [{ ...REPLACED, isFailover: true }] };
 
 it("a mark depends on the directories, and not on their order", () => {
   const markOf = (...ids: string[]) => lineageMarkOf(new Map(ids.map((id, at) => [BigInt(at), id])));
@@ -9,7 +11,8 @@ it("a mark depends on the directories, and not on their order", () => {
 });
 
 it("a recovery ends the leases up to the fork, unless it has noted no revision", () => {
-  expect(lossIndexOf(orderFor({ ...REQUEST, isFailover: false }).lineage)).toBe(10);
+  const ancestors = [{ ...REPLACED, isInPlace: true, nextRevision: 1000 }];
+  expect(lossIndexOf({ clusterId: 0x19n, ancestors })).toBe(10);
   expect(lossIndexOf(AFTER_FAILOVER)).toBe(0);
   expect(lossIndexOf({ ...AFTER_FAILOVER, restoredIndex: 40 })).toBe(40);
 });

@@ -1,7 +1,5 @@
-import { NEW, OUTLIVING, REPLACED } from "../../testing/recovered-cluster";
-import { REPLACED_AT } from "../../testing/starting-member";
 import { ancestorsOf, withLossConfirmed } from "./ancestors";
-import { ANY_MARK, orderedAt } from "./lineage";
+import { ANY_MARK, orderedAt, type Ancestor, type Lineage } from "./lineage";
 import { supersedes } from "./rank-clusters";
 
 it("a recovered cluster replaces its source at the fork, and the ancestors of the source", () => {
@@ -29,8 +27,14 @@ it("a recovered cluster names each replaced cluster once, as exactly as it is kn
 });
 
 it("--keep ranks a successor above a predecessor that has outlived it, even by a slow clock", () => {
-  expect(supersedes(OUTLIVING, NEW)).toBe(true);
-  const kept = withLossConfirmed(NEW, REPLACED, -1e6);
-  expect(orderedAt(kept)).toBe(REPLACED_AT + 1);
-  expect([supersedes(kept, OUTLIVING), supersedes(OUTLIVING, kept)]).toEqual([true, false]);
+  const replacedAt = 5000;
+  const fork = { term: 2, index: 10, revision: 6 };
+  const replaced: Ancestor = { clusterId: 8n, mark: 5, fork, replacedAt, isInPlace: true, nextRevision: 1000 };
+  const successor: Lineage = { clusterId: 9n, ancestors: [replaced] };
+  const outlived = [{ clusterId: 9n, orderedAt: replacedAt }];
+  const predecessor: Lineage = { clusterId: 8n, mark: 5, ancestors: [], outlived };
+  expect(supersedes(predecessor, successor)).toBe(true);
+  const kept = withLossConfirmed(successor, replaced, -1e6);
+  expect(orderedAt(kept)).toBe(replacedAt + 1);
+  expect([supersedes(kept, predecessor), supersedes(predecessor, kept)]).toEqual([true, false]);
 });
