@@ -48,10 +48,10 @@ const NATIVE = ["koffi"];
 
 /** The code that browsers run. Gateways carry it as text, so a program stays one file. */
 async function bundlePage() {
-  const main = await bundleForBrowsers(["libs/page/src/main.tsx", "libs/page/src/page.css"], {
-    kubernetes: "./libs/page/src/decoder/loaded-decoder.ts",
+  const main = await bundleForBrowsers(["libs/web-ui/src/main.tsx", "libs/web-ui/src/page.css"], {
+    kubernetes: "./libs/web-ui/src/decoder/loaded-decoder.ts",
   });
-  const decoder = await bundleForBrowsers(["libs/page/src/decoder/main.ts"], {
+  const decoder = await bundleForBrowsers(["libs/web-ui/src/decoder/main.ts"], {
     kubernetes: "./libs/kubernetes/src/index.ts",
     globalName: "quorateDecoder",
   });

@@ -22,7 +22,7 @@ const WAIT = { withinMs: 60_000, everyMs: 500 };
 /** The restored member listens on this process's loopback interface, which no machine of the cluster reaches. */
 const RESTORED_ADDRESS = "127.0.0.1:2379";
 
-/** The backup that `quorate restore` takes, or offers if an agent was killed in the middle of a piece. */
+/** Returns the restore point that `quorate restore` takes, or the one that it suggests if an agent was killed in the middle of a segment. */
 export async function newestBackup({ profile, cluster }: Installation): Promise<RestorePoint> {
   await using store = await openBlobStore(profile.path("backups"));
   const key = await BackupKey.fromFile(profile.backupKey);
@@ -44,14 +44,14 @@ export async function untilBackedUp(installation: Installation, revision: number
   );
 }
 
-/** Checks that the agents back up the revision `wanted`, and that a member which is restored from the newest backup has the cluster's keys. */
+/** Checks that the agents back up the revision `minRevision`, and that a member which is restored from the newest backup has the cluster's keys. */
 export async function checkNewestBackup(
   installation: Installation,
   live: EtcdClient,
-  wanted: number,
+  minRevision: number,
 ): Promise<void> {
   const { profile, cluster, machines } = installation;
-  await untilBackedUp(installation, wanted);
+  await untilBackedUp(installation, minRevision);
 
   await using stack = new AsyncDisposableStack();
   const disk = stack.adopt(profile.path("restored"), (path) =>
@@ -65,8 +65,8 @@ export async function checkNewestBackup(
     `--data-dir=${disk}`,
   ]);
   const revision = Number(/^Restored revision (\d+)/m.exec(output)![1]);
-  if (revision < wanted) throw new Error(`restore took revision ${revision}, but the cluster had ${wanted}`);
-  const held = await readContents(live, revision);
+  if (revision < minRevision) throw new Error(`restore took revision ${revision}, but the cluster had ${minRevision}`);
+  const liveContents = await readContents(live, revision);
 
   const urls = ["listen", "advertise"].map((kind) => `--${kind}-client-urls=https://${RESTORED_ADDRESS}`);
   const command = [
@@ -80,5 +80,5 @@ export async function checkNewestBackup(
   const tls = clientTls(profile.certificateOf("client"));
   const client = stack.adopt(new EtcdClient({ address: RESTORED_ADDRESS, tls }), (open) => open.close());
   const restored = await eventually("the restored member to serve", WAIT, () => readContents(client));
-  checkEqual("the newest backup", restored, held);
+  checkEqual("the newest backup", restored, liveContents);
 }

@@ -36,13 +36,13 @@ export function entriesBelow(contents: Contents, prefix: string): [string, Store
 
 /** @throws {Error} The copy differs from the store. */
 export function checkEqual(name: string, copy: Contents, store: Contents): void {
-  const textOf = (stored?: Stored): string => `${stored?.modRevision} ${stored?.version} ${stored?.value}`;
+  const fingerprint = (stored?: Stored): string => `${stored?.modRevision} ${stored?.version} ${stored?.value}`;
   const keys = [...new Set([...copy.keys(), ...store.keys()])];
-  const differing = keys.filter((key) => textOf(copy.get(key)) !== textOf(store.get(key)));
+  const differing = keys.filter((key) => fingerprint(copy.get(key)) !== fingerprint(store.get(key)));
   checkNone(`keys differ between ${name} and the store`, differing);
 }
 
 /** @throws {Error} The list isn't empty. */
-export function checkNone(what: string, found: readonly string[]): void {
-  if (found.length > 0) throw new Error(`${found.length} ${what}, such as ${found.slice(0, 3).join(", ")}`);
+export function checkNone(what: string, problems: readonly string[]): void {
+  if (problems.length > 0) throw new Error(`${problems.length} ${what}, such as ${problems.slice(0, 3).join(", ")}`);
 }

@@ -2,19 +2,19 @@ import { ClaimLostError, operation, QuorateError, type HeldLock, type QuorateCli
 
 import type { Change } from "../checkers/history";
 
-/** The count and the fencing token of its writer. */
+/** The value of a counter that a lock protects, with the fencing token of its last writer. */
 export interface Count {
   readonly count: number;
   readonly token: number;
 }
 
-/** The key prefix of a lock, and the key of its count. */
+/** The key prefix of a lock, and the key of the counter that it protects. */
 export interface LockNames {
   readonly lock: string;
   readonly value: string;
 }
 
-/** Counts under a lock until it is stopped. Each write adds one and is guarded only by the lock. */
+/** Takes a lock again and again, and increments a counter under it, until it is stopped. Only the lock guards each increment. */
 export class LockContender {
   readonly tokens: number[] = [];
   #stopped = false;
@@ -49,8 +49,8 @@ export class LockContender {
 
 /** Adds one to the count at `key`, unless the lock was lost. */
 export async function countOnce(client: QuorateClient, lock: HeldLock, key: string): Promise<void> {
-  const now = (await client.get(key))?.json() as Count | undefined;
-  const next: Count = { count: (now?.count ?? 0) + 1, token: lock.fencingToken };
+  const current = (await client.get(key))?.json() as Count | undefined;
+  const next: Count = { count: (current?.count ?? 0) + 1, token: lock.fencingToken };
   await client
     .txn()
     .if(lock.guard)
@@ -58,7 +58,7 @@ export async function countOnce(client: QuorateClient, lock: HeldLock, key: stri
     .commit({ timeoutMs: 3000 });
 }
 
-/** Whether all errors mean that the cluster does not answer. Unlocking may fail after the increment did. */
+/** Whether all errors mean that the cluster is unavailable. A `SuppressedError` has two, if the unlock failed after the increment did. */
 export function isOutage(error: unknown): boolean {
   if (error instanceof SuppressedError) return isOutage(error.error) && isOutage(error.suppressed);
   return error instanceof QuorateError || error instanceof ClaimLostError;
@@ -69,8 +69,8 @@ export function countViolations(log: readonly Change[], { value }: LockNames): s
   const counts = log.flatMap((change) =>
     change.key === value && change.value !== undefined ? [JSON.parse(change.value) as Count] : [],
   );
-  return counts.flatMap(({ count, token }, at) => [
-    ...(count === at + 1 ? [] : [`count ${count} stands at ${at + 1}: an update was lost`]),
-    ...(token >= (counts[at - 1]?.token ?? 0) ? [] : [`token ${token} came after ${counts[at - 1]?.token}`]),
+  return counts.flatMap(({ count, token }, index) => [
+    ...(count === index + 1 ? [] : [`count ${count} stands at ${index + 1}: an update was lost`]),
+    ...(token >= (counts[index - 1]?.token ?? 0) ? [] : [`token ${token} came after ${counts[index - 1]?.token}`]),
   ]);
 }

@@ -8,19 +8,19 @@ import { eventually } from "../../harness/eventually";
 export const QUEUE = { name: "jobs/queue", done: "jobs/done/", ttlSeconds: 3, attemptsMax: 1000 } as const;
 
 const ADD_EVERY_MS = 50;
-/** One in so many jobs loses its lease just before its first attempt commits. */
-const OVERTAKEN_EVERY = 25;
-const OVERTAKEN_MS = 5000;
-/** One in so many jobs is added with a delay, and the handler of one in so many throws at its first attempt. */
+/** Every Nth job loses its lease just before its first attempt commits, so that another worker takes it over. */
+const TAKEOVER_EVERY = 25;
+const TAKEOVER_TIMEOUT_MS = 5000;
+/** Every Nth job is added with a delay. For every Nth job (`FAILING_EVERY`), the handler throws at its first attempt. */
 const DELAYED_EVERY = 7;
 const DELAY_MS = 500;
 const FAILING_EVERY = 11;
-/** One in so many jobs is cancelled just after it was added. */
+/** Every Nth job is cancelled just after it was added. */
 const CANCELLED_EVERY = 5;
-/** One in so many jobs is rescheduled just after it was added, and the queue is paused after one in so many. */
+/** Every Nth job is rescheduled just after it was added. After every Nth job (`PAUSED_EVERY`), the queue is paused. */
 const RESCHEDULED_EVERY = 3;
 const PAUSED_EVERY = 23;
-/** A worker is stopped and started again when it has begun so many jobs. */
+/** A worker is restarted after every Nth job that it has begun, as in a deployment. */
 const DEPLOYED_EVERY = 8;
 
 class HandlerFailure extends Error {}
@@ -34,8 +34,8 @@ export class QueueLoad {
   readonly finishers = new Set<QuorateClient>();
   /** How often a worker tried to finish a job that another had finished. */
   overtaken = 0;
-  /** What became of the `add` of each job, and of its cancellation, by its number. */
-  readonly #adds: ("added" | "cancelled" | "definite" | "unknown")[] = [];
+  /** The outcome of adding and of cancelling each job, by the job's number. */
+  readonly #addOutcomes: ("added" | "cancelled" | "definite" | "unknown")[] = [];
   /** The numbers of the jobs whose handler has thrown, and of those that have lost their lease on purpose. */
   readonly #failed = new Set<number>();
   readonly #revoked = new Set<number>();
@@ -44,9 +44,9 @@ export class QueueLoad {
   /** The job of each fencing token, and the last token of each job. */
   readonly #jobsOfTokens = new Map<number, number>();
   readonly #lastTokens = new Map<number, number>();
-  /** The revisions between which the queue was paused, and those of the takes by workers that know of pauses. */
+  /** The revisions between which the queue was paused, and the fencing tokens of the jobs that were taken by workers whose release supports pauses. */
   readonly #pauses: { readonly from: number; readonly to: number }[] = [];
-  readonly #obedientTokens: number[] = [];
+  readonly #pauseAwareTokens: number[] = [];
   readonly #stopAdding = new AbortController();
   readonly #stopWorking = new AbortController();
   readonly #queue: Queue;
@@ -54,7 +54,7 @@ export class QueueLoad {
   readonly #working: Promise<unknown>;
 
   /**
-   * The load closes the clients.
+   * Starts the producer and the workers. The load takes over the clients, and closes them.
    *
    * @param countsAttempts Checks that only the failures of handlers use attempts. No worker may crash then, and none is overtaken.
    */
@@ -69,18 +69,18 @@ export class QueueLoad {
   }
 
   get added(): number {
-    return this.#adds.filter((outcome) => outcome === "added").length;
+    return this.#addOutcomes.filter((outcome) => outcome === "added").length;
   }
 
   get cancelled(): number {
-    return this.#adds.filter((outcome) => outcome === "cancelled").length;
+    return this.#addOutcomes.filter((outcome) => outcome === "cancelled").length;
   }
 
   get pauses(): number {
     return this.#pauses.length;
   }
 
-  /** Makes a backlog, from which the leader offers the workers their jobs. */
+  /** Adds many jobs at once. They form a backlog, from which the leader assigns jobs to the workers. */
   async addBurst(jobs: number): Promise<void> {
     await Promise.all(Array.from({ length: jobs }, () => this.#addOne()));
   }
@@ -99,12 +99,12 @@ export class QueueLoad {
     const finishes = new Map<number, number>();
     for await (const { keyText, version } of this.producer.list(prefix(QUEUE.done)))
       finishes.set(Number(keyText.slice(QUEUE.done.length)), version);
-    for (const [number, outcome] of this.#adds.entries()) {
+    for (const [number, outcome] of this.#addOutcomes.entries()) {
       const times = finishes.get(number) ?? 0;
       if (outcome === "unknown" ? times > 1 : times !== Number(outcome === "added"))
         this.violations.push(`job ${number} (${outcome}) was finished ${times} times`);
     }
-    for (const token of this.#obedientTokens)
+    for (const token of this.#pauseAwareTokens)
       if (this.#pauses.some(({ from, to }) => token > from && token <= to))
         this.violations.push(`a job was taken at revision ${token}, while the queue was paused`);
     await this.abandon();
@@ -136,11 +136,11 @@ export class QueueLoad {
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
     }
-    await this.#queue.resume().catch(() => undefined); // `stop` makes up for it
+    await this.#queue.resume().catch(() => undefined); // If this fails, `stop` resumes the queue.
   }
 
   async #addOne(): Promise<void> {
-    const number = this.#adds.push("unknown") - 1;
+    const number = this.#addOutcomes.push("unknown") - 1;
     const delayMs = number % DELAYED_EVERY === 0 ? DELAY_MS : 0;
     if (delayMs > 0) this.#notBefore.set(number, Date.now() + delayMs);
     try {
@@ -154,22 +154,22 @@ export class QueueLoad {
           (isCancelled) => (isCancelled ? "cancelled" : "added"),
           () => "unknown",
         );
-      this.#adds[number] = number % CANCELLED_EVERY === 0 ? await cancel() : "added";
+      this.#addOutcomes[number] = number % CANCELLED_EVERY === 0 ? await cancel() : "added";
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      this.#adds[number] = error.outcome;
+      this.#addOutcomes[number] = error.outcome;
     }
   }
 
   async #work(client: QuorateClient): Promise<void> {
     const { name, ttlSeconds, attemptsMax, done } = QUEUE;
     let deployment = new AbortController();
-    let begun = 0;
+    let jobsStarted = 0;
     const handler = async (job: Job): Promise<void> => {
       const number = Number(job.text);
-      if ((begun += 1) % DEPLOYED_EVERY === 0) deployment.abort();
+      jobsStarted += 1; if (jobsStarted % DEPLOYED_EVERY === 0) deployment.abort();
       this.#checkToken(number, job.fencingToken);
-      if ("pause" in queue) this.#obedientTokens.push(job.fencingToken);
+      if ("pause" in queue) this.#pauseAwareTokens.push(job.fencingToken);
       const failures = Number(this.#failed.has(number));
       if (this.countsAttempts && job.attempt !== failures + 1)
         this.violations.push(`job ${number} is in attempt ${job.attempt} after ${failures} failures`);
@@ -180,15 +180,15 @@ export class QueueLoad {
         throw new HandlerFailure();
       }
       await job.finish(async (tx) => {
-        if (!this.countsAttempts && number % OVERTAKEN_EVERY === 2 && !this.#revoked.has(number))
-          await this.#letOvertake(job);
+        if (!this.countsAttempts && number % TAKEOVER_EVERY === 2 && !this.#revoked.has(number))
+          await this.#forceTakeover(job);
         tx.put(done + job.text, "");
       });
       this.finished += 1;
       this.finishers.add(client);
     };
     const onError = (error: unknown): void => {
-      // Each release has classes of its own.
+      // The client may be that of another release, with error classes of its own, so `instanceof` can't be used.
       const isExpected = "outcome" in (error as object) || (error as Error).name === "ClaimLostError";
       if (!isExpected && !(error instanceof HandlerFailure)) this.violations.push(String(error));
     };
@@ -213,12 +213,12 @@ export class QueueLoad {
   }
 
   /** Does what happens to a frozen worker: its lease ends, and another worker finishes its job. */
-  async #letOvertake(job: Job): Promise<void> {
+  async #forceTakeover(job: Job): Promise<void> {
     this.#revoked.add(Number(job.text));
     const claim = await this.producer.get(`${QUEUE.name}/taken/${job.id}`);
     if (claim?.modRevision !== job.fencingToken) return;
     await this.producer.revokeLease(claim.lease);
-    const options = { fromRevision: job.fencingToken, signal: AbortSignal.timeout(OVERTAKEN_MS) };
+    const options = { fromRevision: job.fencingToken, signal: AbortSignal.timeout(TAKEOVER_TIMEOUT_MS) };
     await using result = this.producer.watch(QUEUE.done + job.text, options);
     if ((await result.next()).done !== true) this.overtaken += 1;
   }

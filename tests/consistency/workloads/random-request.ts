@@ -3,19 +3,19 @@ import { randomChance, randomInteger, randomPick, type Prng } from "@quorate/bas
 import type { StoreRequest, StoreResult, TxnStep, Version } from "../checkers/history";
 import { elementsOf, listText } from "../checkers/list-append/list-transactions";
 
-/** Requests for one key at a time, for several keys, or transactions on lists. */
+/** The kind of workload: requests for one key at a time, for several keys, or transactions on lists. */
 export type Mix = "register" | "txn" | "list-append";
 
 /** A client's knowledge of the store: the last response for each key. */
 export type Seen = ReadonlyMap<string, Version | undefined>;
 
-/** Makes the values of a call unique. */
+/** The input for a random request: a name that makes its values unique, and what the client has last read. */
 export interface Drawn {
   readonly name: string;
   readonly seen: Seen;
 }
 
-/** Draws the next request of a client. */
+/** Returns a random next request for a client. */
 export function drawRequest(
   prng: Prng,
   mix: Mix,
@@ -38,16 +38,16 @@ export function drawRequest(
   };
 }
 
-/** Draws an operation on two keys. */
+/** Returns a random operation on two keys. */
 function pairRequest(prng: Prng, key: string, other: string, name: string, seen: Seen): StoreRequest {
   if (randomChance(prng, 0.4))
     return { kind: "range", key: key < other ? key : other, rangeEnd: `${key < other ? other : key}\0` };
   if (randomChance(prng, 0.1)) return { kind: "delete", key, rangeEnd: `${key}\0` };
-  const was = seen.get(key);
+  const lastRead = seen.get(key);
   return {
     kind: "txn",
     compare: [
-      was === undefined ? { target: "create", key, equals: 0 } : { target: "value", key, equals: was.value },
+      lastRead === undefined ? { target: "create", key, equals: 0 } : { target: "value", key, equals: lastRead.value },
     ],
     success: [
       { kind: "put", key: other, value: `${name}+` },
@@ -60,13 +60,13 @@ function pairRequest(prng: Prng, key: string, other: string, name: string, seen:
   };
 }
 
-/** Draws a transaction that reads some lists and appends to some, if they are unchanged. */
+/** Returns a random transaction that reads some lists, and appends to some if they are unchanged. */
 function listRequest(prng: Prng, keys: readonly string[], name: string, seen: Seen): StoreRequest {
   const chosen = [...new Set([randomPick(prng, keys), randomPick(prng, keys)])];
   const reads = chosen.map((key): TxnStep => ({ kind: "range", key }));
   const written = randomChance(prng, 0.3) ? [] : chosen.filter(() => randomChance(prng, 0.7));
   const puts = written.map((key): TxnStep => {
-    const added = Array.from({ length: randomInteger(prng, 1, 2) }, (_, at) => `${name}.${at}`);
+    const added = Array.from({ length: randomInteger(prng, 1, 2) }, (_, index) => `${name}.${index}`);
     return { kind: "put", key, value: listText([...elementsOf(seen.get(key)?.value ?? ""), ...added]) };
   });
   return {
@@ -83,15 +83,14 @@ export function noteSeen(
   request: StoreRequest,
   result: StoreResult,
 ): void {
-  const steps =
-    request.kind !== "txn"
-      ? [request]
-      : result.kind === "txn" && result.succeeded
-        ? request.success
-        : request.failure;
+  let steps: readonly StoreRequest[] = [request];
+  if (request.kind === "txn") {
+    const succeeded = result.kind === "txn" && result.succeeded;
+    steps = succeeded ? request.success : request.failure;
+  }
   const results = result.kind === "txn" ? result.results : [result];
-  steps.forEach((step, at) => {
-    const answer = results[at];
+  steps.forEach((step, index) => {
+    const answer = results[index];
     if (step.kind !== "range" || answer?.kind !== "range") return;
     if (step.rangeEnd === undefined) seen.set(step.key, undefined);
     for (const version of answer.kvs) seen.set(version.key, version);

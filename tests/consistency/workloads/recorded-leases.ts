@@ -23,18 +23,15 @@ export interface LeaseLoadOptions {
 }
 
 /** The clients of a holder: one for recorded puts, one for lease calls. */
-interface Place {
+interface HolderEndpoint {
   readonly store: StoreClient;
   readonly address: string;
 }
 
-/**
- * Holders of leases, with one lease at a time each. A holder grants a lease, attaches keys, renews it every third of
- * its TTL for a while, then revokes or abandons it. Promises of the store are recorded for the checkers.
- */
+/** A workload of lease holders, with one lease at a time each. A holder grants a lease, attaches keys, renews it every third of its TTL for a while, then revokes or abandons it. Each acknowledged grant and renewal is recorded for the checkers. */
 export class RecordedLeases {
   readonly leases: HeldLease[] = [];
-  /** Answers that contradict each other. */
+  /** Responses that contradict each other. */
   readonly violations: string[] = [];
   readonly #holders: readonly Promise<void>[];
   #stopped = false;
@@ -44,12 +41,12 @@ export class RecordedLeases {
     private readonly dependencies: {
       readonly recorder: HistoryRecorder;
       readonly prng: Prng;
-      readonly places: readonly Place[];
+      readonly places: readonly HolderEndpoint[];
     },
   ) {
-    const { places } = dependencies;
-    this.#holders = Array.from({ length: options.holders }, (_, at) =>
-      this.#live(options.firstClient + at, places[at % places.length]!),
+    const { places: endpoints } = dependencies;
+    this.#holders = Array.from({ length: options.holders }, (_, index) =>
+      this.#runHolder(options.firstClient + index, endpoints[index % endpoints.length]!),
     );
   }
 
@@ -70,17 +67,17 @@ export class RecordedLeases {
     });
   }
 
-  async #live(number: number, { store, address }: Place): Promise<void> {
+  async #runHolder(clientNumber: number, { store, address }: HolderEndpoint): Promise<void> {
     const { prng } = this.dependencies;
     const client = new EtcdClient({ address, deadlineMs: this.options.timeoutMs });
     try {
       for (let count = 1; !this.#stopped; count += 1) {
-        const lease = await this.#granted(client, number * 100_000 + count);
+        const lease = await this.#grant(client, clientNumber * 100_000 + count);
         if (lease === undefined) {
           await pause(RETRY_MS);
           continue;
         }
-        if (!(await this.#attach(number, store, lease, randomInteger(prng, 1, 3)))) continue;
+        if (!(await this.#attach(clientNumber, store, lease, randomInteger(prng, 1, 3)))) continue;
         await this.#renew(client, lease, randomInteger(prng, 0, 6));
         if (randomChance(prng, 0.3)) await this.#revoke(client, lease);
       }
@@ -89,7 +86,7 @@ export class RecordedLeases {
     }
   }
 
-  async #granted(client: EtcdClient, id: number): Promise<HeldLease | undefined> {
+  async #grant(client: EtcdClient, id: number): Promise<HeldLease | undefined> {
     const ttlSeconds = randomInteger(this.dependencies.prng, 2, 4);
     const lease: HeldLease = {
       id: id.toString(16),
@@ -110,15 +107,15 @@ export class RecordedLeases {
   }
 
   /** @returns Whether the lease may still exist. */
-  async #attach(number: number, store: StoreClient, lease: HeldLease, keys: number): Promise<boolean> {
-    for (let at = 0; at < keys; at += 1) {
-      const key = `${LEASE_PREFIX}${lease.id}/${at}`;
-      const request = { kind: "put", key, value: `${number}:${lease.id}:${at}`, lease: lease.id } as const;
+  async #attach(clientNumber: number, store: StoreClient, lease: HeldLease, keys: number): Promise<boolean> {
+    for (let index = 0; index < keys; index += 1) {
+      const key = `${LEASE_PREFIX}${lease.id}/${index}`;
+      const request = { kind: "put", key, value: `${clientNumber}:${lease.id}:${index}`, lease: lease.id } as const;
       lease.keys.push(key);
-      const done = this.dependencies.recorder.call(number, request);
-      const { outcome } = done(await store.call(request));
+      const recordOutcome = this.dependencies.recorder.call(clientNumber, request);
+      const { outcome } = recordOutcome(await store.call(request));
       if (outcome.kind === "refused") {
-        this.#checkMayBeGone(lease, `a key could not be attached (${outcome.code})`);
+        this.#checkMayHaveEnded(lease, `a key could not be attached (${outcome.code})`);
         return false;
       }
     }
@@ -133,7 +130,7 @@ export class RecordedLeases {
       const answers = await this.#attempt(() => client.leaseKeepAlive([{ ID }]), []);
       const [answer] = answers ?? [];
       if (answer === undefined) continue;
-      if (Number(answer.TTL) === 0) return this.#checkMayBeGone(lease, "a renewal was told that it is gone");
+      if (Number(answer.TTL) === 0) return this.#checkMayHaveEnded(lease, "a renewal was told that it is gone");
       lease.acknowledged.push(calledAt);
     }
   }
@@ -156,7 +153,7 @@ export class RecordedLeases {
     }
   }
 
-  #checkMayBeGone(lease: HeldLease, what: string): void {
+  #checkMayHaveEnded(lease: HeldLease, what: string): void {
     const now = performance.now();
     const aliveUntil = Math.max(...lease.acknowledged) + lease.ttlMs;
     if (now < aliveUntil && lease.revokedAt > now)

@@ -30,7 +30,7 @@ const PAUSE_AFTER_FAILURE_MS = 20;
  */
 export class RecordedLoad {
   readonly #keys: readonly string[];
-  readonly #own: Operation[] = [];
+  readonly #operations: Operation[] = [];
   readonly #clients: readonly Promise<void>[];
   #stopped = false;
 
@@ -43,9 +43,9 @@ export class RecordedLoad {
       readonly stores: readonly StoreClient[];
     },
   ) {
-    this.#keys = Array.from({ length: options.keys }, (_, at) => `${options.prefix}${at}`);
+    this.#keys = Array.from({ length: options.keys }, (_, index) => `${options.prefix}${index}`);
     const { clients, firstClient } = options;
-    this.#clients = Array.from({ length: clients }, (_, at) => this.#run(firstClient + at, this.#doorOf(at)));
+    this.#clients = Array.from({ length: clients }, (_, index) => this.#run(firstClient + index, this.#storeForClient(index)));
   }
 
   /** @throws {NotInTimeError} The store does not answer, or is not empty. */
@@ -59,8 +59,8 @@ export class RecordedLoad {
   ): Promise<RecordedLoad> {
     const { prefix, firstClient } = options;
     await eventually(`an empty store under ${prefix}`, { withinMs: 20_000 }, async () => {
-      const done = dependencies.recorder.call(firstClient, { kind: "range", ...everythingUnder(prefix) });
-      const operation = done(
+      const recordOutcome = dependencies.recorder.call(firstClient, { kind: "range", ...everythingUnder(prefix) });
+      const operation = recordOutcome(
         await dependencies.stores[0]!.call({ kind: "range", ...everythingUnder(prefix) }),
       );
       return (
@@ -73,11 +73,11 @@ export class RecordedLoad {
   }
 
   get operations(): readonly Operation[] {
-    return this.#own;
+    return this.#operations;
   }
 
   get answered(): number {
-    return this.#own.filter(isOk).length;
+    return this.#operations.filter(isOk).length;
   }
 
   /** Waits for `count` more successful calls. */
@@ -96,14 +96,14 @@ export class RecordedLoad {
   async stop(): Promise<void> {
     await this.abandon();
     await eventually("a last read", { withinMs: 20_000 }, () =>
-      this.#call(this.options.firstClient, this.#doorOf(0), {
+      this.#call(this.options.firstClient, this.#storeForClient(0), {
         kind: "range",
         ...everythingUnder(this.options.prefix),
       }),
     );
   }
 
-  #doorOf(client: number): StoreClient {
+  #storeForClient(client: number): StoreClient {
     const { stores } = this.dependencies;
     return stores[client % stores.length]!;
   }
@@ -130,16 +130,16 @@ export class RecordedLoad {
     request: StoreRequest,
     seen = new Map<string, Version | undefined>(),
   ): Promise<boolean> {
-    const done = this.dependencies.recorder.call(client, request);
-    const operation = done(await store.call(request));
-    this.#own.push(operation);
+    const recordOutcome = this.dependencies.recorder.call(client, request);
+    const operation = recordOutcome(await store.call(request));
+    this.#operations.push(operation);
     if (!isOk(operation)) return false;
     noteSeen(seen, request, operation.outcome.result);
     return true;
   }
 }
 
-/** Keys of a load are ASCII. */
+/** The range of all keys with this prefix. The keys of a load are ASCII, so "~" ends it. */
 function everythingUnder(prefix: string): { readonly key: string; readonly rangeEnd: string } {
   return { key: prefix, rangeEnd: `${prefix}~` };
 }

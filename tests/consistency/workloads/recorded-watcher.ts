@@ -5,7 +5,7 @@ import { changeOf, seenEventOf } from "./store-messages";
 
 const EVERYTHING = { key: Buffer.from([0]), rangeEnd: Buffer.from([0]) };
 /** Pause between two checks of the stream, and between two requests for progress. */
-const LOOK_MS = 200;
+const CHECK_INTERVAL_MS = 200;
 const PROGRESS_MS = 1000;
 
 export interface WatcherOptions {
@@ -24,7 +24,7 @@ export class RecordedWatcher {
   readonly log: Change[] = [];
   readonly #timer: NodeJS.Timeout;
   #watch: EtcdWatch;
-  #progressAskedAt = 0;
+  #progressRequestedAt = 0;
   /** The number of streams that have ended. */
   broken = 0;
 
@@ -34,7 +34,7 @@ export class RecordedWatcher {
     private readonly onRevision: (revision: number) => void = () => undefined,
   ) {
     this.#watch = this.#open(1);
-    this.#timer = setInterval(() => this.#look(), LOOK_MS);
+    this.#timer = setInterval(() => this.#checkStream(), CHECK_INTERVAL_MS);
   }
 
   /** The newest received revision. */
@@ -56,13 +56,13 @@ export class RecordedWatcher {
     this.#watch.close();
   }
 
-  #look(): void {
+  #checkStream(): void {
     if (this.#watch.ended !== undefined) {
       this.broken += 1;
       this.#watch.close();
       this.#watch = this.#open(this.revision + 1);
-    } else if (performance.now() - this.#progressAskedAt > PROGRESS_MS) {
-      this.#progressAskedAt = performance.now();
+    } else if (performance.now() - this.#progressRequestedAt > PROGRESS_MS) {
+      this.#progressRequestedAt = performance.now();
       this.#watch.send({ progressRequest: {} });
     }
   }

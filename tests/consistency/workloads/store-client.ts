@@ -35,7 +35,10 @@ const SUBJECTS: Readonly<Record<StoreMethod, string>> = {
 export class GrpcStoreClient implements StoreClient {
   readonly #client: EtcdClient;
 
-  /** @param options.address host:port @param options.timeoutMs After which the outcome is unknown. */
+  /**
+   * @param options.address The gateway, as host:port.
+   * @param options.timeoutMs The time after which the outcome of a call is unknown.
+   */
   constructor(options: { readonly address: string; readonly timeoutMs: number }) {
     this.#client = new EtcdClient({ address: options.address, deadlineMs: options.timeoutMs });
   }
@@ -62,7 +65,10 @@ export class NatsStoreClient implements StoreClient {
     private readonly caller: NatsCaller,
   ) {}
 
-  /** @param options.url Of the broker. @param options.timeoutMs After which the outcome is unknown. */
+  /**
+   * @param options.url The URL of the broker.
+   * @param options.timeoutMs The time after which the outcome of a call is unknown.
+   */
   static async connect(options: {
     readonly url: string;
     readonly cluster: string;

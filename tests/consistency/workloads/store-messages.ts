@@ -63,7 +63,7 @@ export function decodeStoreAnswer(
   bytes: Uint8Array,
 ): { readonly kind: "ok"; readonly revision: number; readonly result: StoreResult } {
   const ok = (header: { readonly revision?: WireInt64 | null } | null | undefined, result: StoreResult) =>
-    ({ kind: "ok", revision: numberOf(header?.revision), result }) as const;
+    ({ kind: "ok", revision: toNumber(header?.revision), result }) as const;
   switch (request.kind) {
     case "range": {
       const { header, kvs } = pb.RangeResponse.decode(bytes);
@@ -73,7 +73,7 @@ export function decodeStoreAnswer(
       return ok(pb.PutResponse.decode(bytes).header, { kind: "put" });
     case "delete": {
       const { header, deleted } = pb.DeleteRangeResponse.decode(bytes);
-      return ok(header, { kind: "delete", deleted: numberOf(deleted) });
+      return ok(header, { kind: "delete", deleted: toNumber(deleted) });
     }
     case "txn": {
       const { header, succeeded, responses } = pb.TxnResponse.decode(bytes);
@@ -88,12 +88,12 @@ export function decodeStoreAnswer(
 
 export function versionOf(kv: mvccpb.KeyValue.$Properties): Version {
   return {
-    key: textOf(kv.key),
-    value: textOf(kv.value),
-    createRevision: numberOf(kv.createRevision),
-    modRevision: numberOf(kv.modRevision),
-    version: numberOf(kv.version),
-    ...leaseOf(signedId(kv.lease ?? 0)),
+    key: toBinaryString(kv.key),
+    value: toBinaryString(kv.value),
+    createRevision: toNumber(kv.createRevision),
+    modRevision: toNumber(kv.modRevision),
+    version: toNumber(kv.version),
+    ...leaseField(signedId(kv.lease ?? 0)),
   };
 }
 
@@ -102,7 +102,7 @@ export function changesOf(events: readonly Event[]): Change[] {
   return events.map(({ kind, main, kv }) => ({
     revision: main,
     key: binaryString(kv.key),
-    ...(kind === "put" ? { value: binaryString(kv.value), ...leaseOf(kv.lease) } : {}),
+    ...(kind === "put" ? { value: binaryString(kv.value), ...leaseField(kv.lease) } : {}),
   }));
 }
 
@@ -170,16 +170,16 @@ function stepMessage(step: TxnStep): etcdserverpb.RequestOp.$Properties {
 
 function compareMessage({ key, target, equals }: Comparison): etcdserverpb.Compare.$Properties {
   const { CompareTarget } = pb.Compare;
-  const of = { key: bytesOfBinaryString(key) };
+  const keyField = { key: bytesOfBinaryString(key) };
   switch (target) {
     case "value":
-      return { ...of, target: CompareTarget.VALUE, value: bytesOfBinaryString(equals) };
+      return { ...keyField, target: CompareTarget.VALUE, value: bytesOfBinaryString(equals) };
     case "mod":
-      return { ...of, target: CompareTarget.MOD, modRevision: equals };
+      return { ...keyField, target: CompareTarget.MOD, modRevision: equals };
     case "create":
-      return { ...of, target: CompareTarget.CREATE, createRevision: equals };
+      return { ...keyField, target: CompareTarget.CREATE, createRevision: equals };
     case "version":
-      return { ...of, target: CompareTarget.VERSION, version: equals };
+      return { ...keyField, target: CompareTarget.VERSION, version: equals };
   }
 }
 
@@ -187,7 +187,7 @@ function stepResultOf(response: etcdserverpb.ResponseOp): StepResult {
   if (response.responseRange)
     return { kind: "range", kvs: (response.responseRange.kvs ?? []).map(versionOf) };
   if (response.responseDeleteRange)
-    return { kind: "delete", deleted: numberOf(response.responseDeleteRange.deleted) };
+    return { kind: "delete", deleted: toNumber(response.responseDeleteRange.deleted) };
   return { kind: "put" };
 }
 
@@ -195,14 +195,14 @@ function leaseId(lease: string): bigint {
   return BigInt(`0x${lease}`);
 }
 
-function leaseOf(lease: bigint): { readonly lease?: string } {
+function leaseField(lease: bigint): { readonly lease?: string } {
   return lease === 0n ? {} : { lease: lease.toString(16) };
 }
 
-function textOf(bytes: Uint8Array | null | undefined): string {
+function toBinaryString(bytes: Uint8Array | null | undefined): string {
   return binaryString(bytes ?? new Uint8Array(0));
 }
 
-function numberOf(value: WireInt64 | null | undefined): number {
+function toNumber(value: WireInt64 | null | undefined): number {
   return saturatingNumber(value ?? 0);
 }

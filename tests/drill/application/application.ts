@@ -20,8 +20,8 @@ export const USER = "app";
 
 const INSTANCES = ["a", "b"];
 const FIRST_PASSWORD = "first";
-/** The first success may be that of a call which was answered before the fault. */
-const SUCCESSES = 2;
+/** The successes that a part needs before it counts as working again. The first may be that of a call which was answered before the fault. */
+const SUCCESSES_NEEDED = 2;
 
 /** The application that runs through all events. It knows all addresses, and is never restarted. */
 export class Application {
@@ -29,7 +29,7 @@ export class Application {
   readonly ledger = new Ledger();
   readonly instances: Instance[] = [];
   readonly etcd: EtcdInstance;
-  /** Each login asks for it, as it would ask a secrets manager. */
+  /** The application's current password. Each login fetches it, as it would from a secrets manager. */
   password = Promise.resolve(FIRST_PASSWORD);
 
   private constructor(private readonly installation: Installation) {
@@ -61,14 +61,14 @@ export class Application {
     return application;
   }
 
-  /** Opens a client with the application's present credentials, or with some others. */
-  connect(others: Partial<ConnectOptions> = {}): Promise<QuorateClient> {
+  /** Opens a client with the application's current credentials, unless `overrides` has others. */
+  connect(overrides: Partial<ConnectOptions> = {}): Promise<QuorateClient> {
     const { profile, cluster, natsUrls } = this.installation;
     return QuorateClient.connect({
       ...{ servers: natsUrls, cluster, name: USER, credentialsFile: profile.secretOf("client") },
       tls: clientPaths(profile.certificateOf(USER)),
       credentials: async () => ({ user: USER, password: await this.password }),
-      ...others,
+      ...overrides,
     });
   }
 
@@ -78,7 +78,7 @@ export class Application {
     const stalled = (): Part[] =>
       parts.filter(
         ({ successes, lastFailedAt }) =>
-          (successes.at(-SUCCESSES) ?? 0) < from || performance.now() - lastFailedAt < CALM_MS,
+          (successes.at(-SUCCESSES_NEEDED) ?? 0) < from || performance.now() - lastFailedAt < CALM_MS,
       );
     await eventually(
       "the application to work",

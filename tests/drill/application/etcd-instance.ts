@@ -37,9 +37,9 @@ export class EtcdInstance {
   #clients: readonly EtcdClient[] = [];
   /** The revisions of the watch's events. */
   readonly #watched = new Set<number>();
-  /** The revisions that the watch skipped, because it was told that they are compacted. */
+  /** The ranges of revisions that the watch skipped, because they were compacted. */
   readonly #compacted: { readonly after: number; readonly upTo: number }[] = [];
-  #watchedUpTo = 0;
+  #lastWatchedRevision = 0;
   #sessions = 0;
   readonly #streams: readonly SupervisedProcess[];
 
@@ -56,7 +56,7 @@ export class EtcdInstance {
       etcdctl(
         addresses,
         certificate,
-        () => ["watch", KEYS.puts, "--prefix", `--rev=${this.#watchedUpTo + 1}`, "--write-out=json"],
+        () => ["watch", KEYS.puts, "--prefix", `--rev=${this.#lastWatchedRevision + 1}`, "--write-out=json"],
         (line) => this.#readWatch(line, watch),
       ),
       etcdctl(
@@ -94,7 +94,7 @@ export class EtcdInstance {
     for (const stream of this.#streams) stream.start();
   }
 
-  /** Goes to the next address after each failure. */
+  /** Returns a client that records its puts, and fails over to the next address after each failure. */
   #writer(part: Part, watch: Deliveries, ledger: Ledger): WritingClient {
     let failures = 0;
     const client = (): EtcdClient => this.#clients[failures % this.#clients.length]!;
@@ -122,13 +122,14 @@ export class EtcdInstance {
     if (!line.startsWith('{"Header"')) return watch.part.fail(line);
     const { CompactRevision, Events } = JSON.parse(line) as WatchLine;
     if (CompactRevision > 0) {
-      this.#compacted.push({ after: this.#watchedUpTo, upTo: CompactRevision });
-      this.#watchedUpTo = CompactRevision;
+      this.#compacted.push({ after: this.#lastWatchedRevision, upTo: CompactRevision });
+      this.#lastWatchedRevision = CompactRevision;
     }
     for (const { kv } of Events ?? []) {
-      if (kv.mod_revision <= this.#watchedUpTo)
-        this.violations.push(`watch: revision ${kv.mod_revision} came after ${this.#watchedUpTo}`);
-      this.#watched.add((this.#watchedUpTo = kv.mod_revision));
+      if (kv.mod_revision <= this.#lastWatchedRevision)
+        this.violations.push(`watch: revision ${kv.mod_revision} came after ${this.#lastWatchedRevision}`);
+      this.#lastWatchedRevision = kv.mod_revision;
+      this.#watched.add(kv.mod_revision);
       watch.arriveUpTo(kv.mod_revision);
     }
   }
@@ -138,12 +139,12 @@ export class EtcdInstance {
 export function etcdctl(
   addresses: readonly string[],
   certificate: string,
-  words: () => readonly string[],
+  args: () => readonly string[],
   output: (line: string) => void,
 ): SupervisedProcess {
   return new SupervisedProcess({
     launch: () => ({
-      command: ["etcdctl", ...clientFlags(addresses, certificate), ...words()],
+      command: ["etcdctl", ...clientFlags(addresses, certificate), ...args()],
       env: { PATH: process.env["PATH"], ETCDCTL_API: "3" },
       output,
     }),

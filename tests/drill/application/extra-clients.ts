@@ -21,14 +21,14 @@ import { Probe, probeLibrary, type ProbeCalls } from "./probe";
 import { note, Progress } from "./progress";
 
 const LIBRARY_CLIENTS = 6;
-/** A lease is renewed every 3.3 s. With this distance between the clients, the fault hits some just before a renewal. */
-const CLIENTS_APART_MS = 540;
-/** The library's default. etcd's clients have none. */
+/** The delay between the starts of two clients. A lease is renewed every 3.3 s, so the fault hits some clients just before a renewal. */
+const CLIENT_STAGGER_MS = 540;
+/** The timeout of a call to etcd's API. It is the client library's default, because etcd's clients have none. */
 const ETCD_CALL_MS = 5000;
 const WAIT = { withinMs: WORKS_WITHIN_MS };
 
 export class ExtraClients implements AsyncDisposable {
-  /** Each client's name has a new number, so that it finds no keys of earlier clients. */
+  /** The number of clients started so far. Each client's name has a new number, so that it finds no keys of earlier clients. */
   static #started = 0;
   readonly #library = new Progress();
   readonly #etcd = new Map<Machine, Progress>();
@@ -39,7 +39,7 @@ export class ExtraClients implements AsyncDisposable {
     private readonly application: Application,
   ) {}
 
-  /** The records of the clients that count. */
+  /** The recorded calls of the clients that are judged. */
   get progress(): Progress[] {
     return [this.#library, ...this.#etcd.values()];
   }
@@ -48,8 +48,8 @@ export class ExtraClients implements AsyncDisposable {
   async start(): Promise<void> {
     const { machines } = this.installation;
     await Promise.all(machines.map((machine) => this.#startEtcdClient(machine)));
-    for (let at = 0; at < LIBRARY_CLIENTS; at += 1)
-      await Promise.all([this.#startLibraryClient(machines[at % machines.length]!), pause(CLIENTS_APART_MS)]);
+    for (let index = 0; index < LIBRARY_CLIENTS; index += 1)
+      await Promise.all([this.#startLibraryClient(machines[index % machines.length]!), pause(CLIENT_STAGGER_MS)]);
     const parts = this.progress.flatMap((progress) => progress.parts);
     checkNone("new clients have never worked", await this.application.stalledParts(parts));
   }
@@ -77,7 +77,7 @@ export class ExtraClients implements AsyncDisposable {
     progress.hold(`the session of ${name}`, await client.session());
   }
 
-  /** The library picks one of its addresses at random. A client with only one address would not be like the application's. */
+  /** Connects again and again until the library, which picks one of its addresses at random, has chosen this machine's broker. A client with only one address would not be like the application's. */
   #connectAt({ name, ip }: Machine): Promise<QuorateClient> {
     const sockets = async (): Promise<string[]> =>
       (await succeed("ss", ["-Htn", "state", "established", "dst", `${ip}:4222`])).match(/\S+:\d+/g) ?? [];
@@ -105,10 +105,10 @@ export class ExtraClients implements AsyncDisposable {
       list: (key) => client.range({ key: Buffer.from(key), rangeEnd: Buffer.from(`${key}~`) }),
     };
     const { key, watched } = this.#running.use(new Probe(name, calls, progress));
-    const run = (words: readonly string[], output: (line: string) => void): void =>
+    const run = (args: readonly string[], output: (line: string) => void): void =>
       this.#running
         .adopt(
-          etcdctl([address], certificate, () => words, output),
+          etcdctl([address], certificate, () => args, output),
           (program) => program.kill(),
         )
         .start();

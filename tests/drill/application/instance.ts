@@ -6,17 +6,14 @@ import { KEYS } from "./keys";
 import type { Ledger } from "./ledger";
 import { Deliveries, type Part, type Progress } from "./progress";
 
-/** The pace of each loop. It leaves the CPU to the cluster. */
+/** The pause between two steps of each loop. It leaves CPU time for the cluster. */
 const STEP_EVERY_MS = 700;
 const ACCOUNTS = 5;
 
-/**
- * One instance of a microservice that uses the client library as the manual shows. It repeats calls that fail, and replaces a lost
- * session. But it never replaces its client, its informer or its worker: the library must carry those through.
- */
+/** One instance of a microservice that uses the client library as the manual shows. It retries calls that fail, and replaces a lost session. But it never replaces its client, its informer or its worker: the library must keep those working through every fault. */
 export class Instance {
   readonly informer: Informer<string>;
-  /** What it has seen that no correct store could show. */
+  /** Observations that no correct store could produce. */
   readonly violations: string[] = [];
   #session: Session | undefined;
 
@@ -50,7 +47,7 @@ export class Instance {
       await this.#record(KEYS.transfers, step, (key) => this.#transfer(step, key));
       receipts.expect(step);
     });
-    this.#repeat("lock", () => this.#countUnderLock());
+    this.#repeat("lock", () => this.#incrementCounter());
   }
 
   #part(name: string): Part {
@@ -79,8 +76,8 @@ export class Instance {
     this.#run(part, loop());
   }
 
-  async #record(below: string, step: number, write: (key: string) => Promise<unknown>): Promise<void> {
-    const key = `${below}${this.name}/${step}`;
+  async #record(keyPrefix: string, step: number, write: (key: string) => Promise<unknown>): Promise<void> {
+    const key = `${keyPrefix}${this.name}/${step}`;
     const calledAt = performance.now();
     await write(key);
     this.ledger.add({ key, calledAt, returnedAt: performance.now() });
@@ -88,15 +85,15 @@ export class Instance {
 
   #transfer(step: number, receipt: string): Promise<void> {
     return this.client.transact(async (tx) => {
-      for (const [at, amount] of [-step, step].entries()) {
-        const account = `${KEYS.accounts}${(step + at) % ACCOUNTS}`;
+      for (const [index, amount] of [-step, step].entries()) {
+        const account = `${KEYS.accounts}${(step + index) % ACCOUNTS}`;
         tx.put(account, `${Number((await tx.get(account))?.text ?? 0) + amount}`);
       }
       tx.put(receipt, "");
     });
   }
 
-  async #countUnderLock(): Promise<void> {
+  async #incrementCounter(): Promise<void> {
     if (this.#session?.lost.aborted !== false)
       this.#session = this.progress.hold(`the session of ${this.name}`, await this.client.session());
     await using lock = await this.#session.mutex(KEYS.lock).lock();

@@ -1,12 +1,12 @@
 /** The keys of the application. Its role allows only `all` and the markers of its user. */
 export const KEYS = {
   all: "app/",
-  /** Each key below is written exactly once. */
+  /** Each key with this prefix is written exactly once. */
   once: "app/once/",
   puts: "app/once/puts/",
   transfers: "app/once/transfers/",
   results: "app/once/results/",
-  /** Their balances add up to zero. */
+  /** The balances of these accounts add up to zero. */
   accounts: "app/accounts/",
   queues: "app/queues/",
   sessions: "app/sessions/",

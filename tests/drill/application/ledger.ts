@@ -1,13 +1,13 @@
-/** A write that leaves a key of its own. Times are those of `performance.now()`. */
+/** An acknowledged write of a key that no other write changes. Times are those of `performance.now()`. */
 export interface Receipt {
   readonly key: string;
   readonly calledAt: number;
   readonly returnedAt: number;
-  /** `transact` and `queue.add` don't tell their revision. */
+  /** Absent for `transact` and `queue.add`, which don't return their revision. */
   readonly revision?: number;
 }
 
-/** What a command has said that it may lose: the writes after a revision, by a cluster that was gone at a time. */
+/** The data loss that a recovery command has announced: the writes after `keptRevision`, in a cluster that was down by the time `goneAt`. */
 export interface AnnouncedLoss {
   readonly keptRevision: number;
   readonly goneAt: number;
@@ -16,7 +16,7 @@ export interface AnnouncedLoss {
 /** The acknowledged writes of the application. */
 export class Ledger {
   #receipts: Receipt[] = [];
-  readonly #excused = new Set<Receipt>();
+  readonly #allowedLosses = new Set<Receipt>();
 
   add(receipt: Receipt): void {
     this.#receipts.push(receipt);
@@ -30,24 +30,24 @@ export class Ledger {
     for (const receipt of earlier) {
       const { revision, returnedAt } = receipt;
       if (revision === undefined ? returnedAt >= keptUntil : revision > keptRevision)
-        this.#excused.add(receipt);
+        this.#allowedLosses.add(receipt);
     }
   }
 
-  /** Returns the writes that had returned at a time, are not stored, and whose loss no command has announced. */
-  missing(stored: { has(key: string): boolean }, at: number): Receipt[] {
-    return this.#gone(stored, at).filter((receipt) => !this.#excused.has(receipt));
+  /** Returns the writes that were acknowledged before `time`, are not stored, and whose loss no command has announced. */
+  missing(stored: { has(key: string): boolean }, time: number): Receipt[] {
+    return this.#lostWrites(stored, time).filter((receipt) => !this.#allowedLosses.has(receipt));
   }
 
   /** Forgets the lost writes and the announcements, so that the next event is judged by itself. @returns The number of lost writes. */
-  settle(stored: { has(key: string): boolean }, at: number): number {
-    const gone = new Set(this.#gone(stored, at));
-    this.#receipts = this.#receipts.filter((receipt) => !gone.has(receipt));
-    this.#excused.clear();
-    return gone.size;
+  settle(stored: { has(key: string): boolean }, time: number): number {
+    const lost = new Set(this.#lostWrites(stored, time));
+    this.#receipts = this.#receipts.filter((receipt) => !lost.has(receipt));
+    this.#allowedLosses.clear();
+    return lost.size;
   }
 
-  #gone(stored: { has(key: string): boolean }, at: number): Receipt[] {
-    return this.#receipts.filter(({ key, returnedAt }) => returnedAt < at && !stored.has(key));
+  #lostWrites(stored: { has(key: string): boolean }, time: number): Receipt[] {
+    return this.#receipts.filter(({ key, returnedAt }) => returnedAt < time && !stored.has(key));
   }
 }

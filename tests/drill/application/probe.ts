@@ -3,7 +3,7 @@ import { prefix, type QuorateClient } from "@quorate/client";
 import { KEYS } from "./keys";
 import { Deliveries, type Progress } from "./progress";
 
-/** The pace of a probe. A wait that ends with a failed call is measured up to so much too long. */
+/** The interval between a probe's calls. A wait that ends with a failed call is overestimated by up to this much. */
 const CALL_EVERY_MS = 250;
 
 /** All probes call at the same moment, so that the cluster can batch their calls. A whole cluster shares the CPU with them. */
@@ -12,7 +12,7 @@ setInterval(() => steps.forEach((step) => step()), CALL_EVERY_MS).unref();
 
 export interface ProbeCalls {
   readonly put: (key: string, value: string) => Promise<unknown>;
-  /** Both are linearizable. A gateway sends the read of a key to the leader, and that of a prefix to its home member. */
+  /** `get` and `list` are both linearizable. A gateway sends the read of a key to the leader, and that of a prefix to its home member. */
   readonly get: (key: string) => Promise<unknown>;
   readonly list: (keyPrefix: string) => Promise<unknown>;
 }
@@ -27,13 +27,15 @@ export class Probe implements Disposable {
   readonly #step: () => void;
 
   constructor(name: string, { put, get, list }: ProbeCalls, progress: Progress) {
-    const key = (this.key = KEYS.probes + name);
+    const key = KEYS.probes + name;
+    this.key = key;
     const writes = progress.add(`writes of ${name}`);
     const reads = progress.add(`reads of ${name}`);
     this.watched = new Deliveries(progress.add(`watch of ${name}`));
     let count = 0;
     this.#step = () => {
-      const step = (count += 1);
+      count += 1;
+      const step = count;
       void Promise.allSettled([
         writes.attempt(() => put(key, `${step}`)).then(() => this.watched.expect(step)),
         reads.attempt(() => (step % 2 === 0 ? get(key) : list(key))),

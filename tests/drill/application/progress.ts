@@ -1,20 +1,20 @@
 import { messageOf } from "@quorate/base";
 
-/** A call, a step of a loop, or the way of an event to its watcher. Times are those of `performance.now()`. */
+/** A call, a step of a loop, or the delivery of an event to its watcher. Times are those of `performance.now()`. */
 export interface Call {
   readonly beganAt: number;
-  /** `undefined` while it waits. */
+  /** `undefined` while the call is in progress. */
   endedAt?: number;
   hasFailed?: boolean;
 }
 
-/** What each part of the application has begun, and how it has ended. */
+/** Records the calls of each part of the application, and the locks, sessions and jobs that it has lost. */
 export class Progress {
   readonly parts: Part[] = [];
   /** The locks, sessions and jobs that were lost while a client held them. */
   readonly losses: { readonly what: string; readonly at: number }[] = [];
 
-  /** Its clients are being closed, which ends their locks, sessions and jobs. That is no loss. */
+  /** True while the clients are being closed. That ends their locks, sessions and jobs, which is no loss. */
   isClosing = false;
 
   add(name: string): Part {
@@ -36,8 +36,9 @@ export class Progress {
   }
 }
 
+/** One activity of the application, such as a writer, a watcher or a worker, with its recorded calls. */
 export class Part {
-  /** In the order in which they began, except for those of {@link Deliveries}, which never fail. */
+  /** The calls in the order in which they began, except for those of {@link Deliveries}, which never fail. */
   readonly calls: Call[] = [];
   readonly successes: number[] = [];
   lastError = "";
@@ -90,14 +91,14 @@ export class Deliveries {
     this.#awaited.set(write, { beganAt: performance.now() });
   }
 
-  /** For a worker, whose jobs may finish in any order. */
+  /** Records the delivery of one write. It is for a worker, whose jobs may finish in any order. */
   arrive(write: number): void {
     this.#arrived.add(write);
     this.#record(write);
     this.part.succeed();
   }
 
-  /** For a watcher. After a compaction it sees only the newest write, which stands for the earlier ones. */
+  /** Records the delivery of all writes up to this one. It is for a watcher, which after a compaction sees only the newest write. */
   arriveUpTo(write: number): void {
     this.#arrivedUpTo = Math.max(this.#arrivedUpTo, write);
     for (const awaited of this.#awaited.keys()) if (awaited <= write) this.#record(awaited);
@@ -112,7 +113,7 @@ export class Deliveries {
   }
 }
 
-/** Writes a line of the journal. */
+/** Writes a line with a timestamp to the drill's journal, which is its standard output. */
 export function note(text: string): void {
   process.stdout.write(`${new Date().toISOString()} ${text}\n`);
 }

@@ -1,4 +1,4 @@
-/** The bundled code of libs/page. */
+/** The bundled code of libs/web-ui. */
 export interface PageCode {
   readonly script: string;
   readonly style: string;
