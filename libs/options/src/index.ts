@@ -21,6 +21,7 @@ export {
 export { dnsSearchNames } from "./dns-search";
 export { parseDurationMs } from "./duration";
 export { fileSystemAdvice, fileSystemOf, freeSpaceAdvice, mebibytes, namesIn } from "./file-system";
+export { failure, ok, warning, type Finding } from "./finding";
 export {
   isEncryptedUrl,
   isLocalUrl,

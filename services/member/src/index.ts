@@ -3,7 +3,6 @@ export { isUsableUrl } from "./broker/peer-keeper";
 export { validityFinding } from "./check/certificates";
 export { planOfGateway, planOfMember, planOfNode, planOfService, type CheckPlan } from "./check/check-plan";
 export { checkClocks } from "./check/clocks";
-export { ok, warning, type Finding, failure } from "./check/finding";
 export { runChecks } from "./check/run-checks";
 export { SHIPPED_VERSIONS, oldProgramAdvice } from "./check/versions";
 export { fenceOffEtcd } from "./folder/etcd-fence";

@@ -5,7 +5,7 @@ import {
   type RangeResult,
   type ResponseHeader,
 } from "@quorate/client";
-import { warning } from "@quorate/member";
+import { warning } from "@quorate/options";
 import { renderFindings } from "./admin/check/check-output";
 import { CommandError } from "./terminal/command-error";
 import { renderLogLine } from "./dev/log-line";

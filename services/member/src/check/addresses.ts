@@ -1,7 +1,6 @@
 import { ensureFree, ListenError } from "@quorate/http-server";
-import { parseListenUrl, socketPathOf } from "@quorate/options";
+import { failure, ok, parseListenUrl, socketPathOf, warning, type Finding } from "@quorate/options";
 import { type PlannedAddress, type OpenAddress, planOfMember } from "./check-plan";
-import { failure, ok, warning, type Finding } from "./finding";
 import { listenerOf } from "./listener";
 import type { MemberOptions } from "../options/member-options";
 

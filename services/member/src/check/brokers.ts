@@ -1,4 +1,5 @@
 import { hideCredentials, messageOf, systemClock } from "@quorate/base";
+import { failure, ok, warning, type Finding } from "@quorate/options";
 import { parseClusterName } from "@quorate/protocol";
 import {
   askBroker,
@@ -10,7 +11,7 @@ import {
 } from "@quorate/transport-nats";
 import { brokerUserOptions, Subjects, type BrokerRole } from "@quorate/wire";
 import type { CheckPlan } from "./check-plan";
-import { failure, ok, warning, type Finding, ANSWER_MS } from "./finding";
+import { ANSWER_MS } from "./finding";
 import { oldProgramAdvice } from "./versions";
 
 /** The largest message is a part of a fragmented one. It has 512 KiB and its headers. */

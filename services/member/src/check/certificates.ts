@@ -1,9 +1,10 @@
 import type { X509Certificate } from "node:crypto";
 import { statSync } from "node:fs";
 import { CERTIFICATE_DAYS_MIN } from "@quorate/inspection";
+import { failure, ok, warning, type Finding } from "@quorate/options";
 import { certificatesIn, isForHost, readTlsFiles, TlsFilesError, trialHandshake } from "@quorate/tls";
 import type { PlannedCertificate } from "./check-plan";
-import { filesFinding, failure, ok, warning, type Finding } from "./finding";
+import { filesFinding } from "./finding";
 
 const DAY_MS = 86_400_000;
 

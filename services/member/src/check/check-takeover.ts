@@ -1,10 +1,9 @@
 import { messageOf } from "@quorate/base";
 import { givenDirectory } from "@quorate/member-folder";
-import { fileSystemOf, mebibytes } from "@quorate/options";
+import { failure, fileSystemOf, mebibytes, ok, warning, type Finding } from "@quorate/options";
 import { storeOptionsOf } from "@quorate/raft-node";
 import { checkAddresses } from "./addresses";
 import { planOfMember } from "./check-plan";
-import { failure, ok, warning, type Finding } from "./finding";
 import { checkPeerFiles } from "./peers";
 import { checkCertificates, checkPrograms, withoutRepeats } from "./run-checks";
 import { checkWritable } from "./data-directory";

@@ -1,4 +1,5 @@
-import { failure, ok, warning, type Finding, ANSWER_MS } from "./finding";
+import { failure, ok, warning, type Finding } from "@quorate/options";
+import { ANSWER_MS } from "./finding";
 
 /** Smaller differences can't be measured well, because HTTP dates have whole seconds. */
 const OFFSET_MS_MAX = 2000;

@@ -1,7 +1,7 @@
-import { brokerCountAdvice, voterCountAdvice } from "@quorate/options";
+import { brokerCountAdvice, ok, voterCountAdvice, warning, type Finding } from "@quorate/options";
 import { independentBrokers } from "@quorate/transport-nats";
 import type { CheckPlan } from "./check-plan";
-import { ok, warning, type Finding, ANSWER_MS } from "./finding";
+import { ANSWER_MS } from "./finding";
 
 /** Checks the numbers of voters and brokers, which decide how many failures the cluster survives. */
 export async function checkClusterShape(

@@ -4,10 +4,19 @@ import { join } from "node:path";
 import { messageOf, hasErrorCode } from "@quorate/base";
 import { FOLDER_CHANGE_TEXTS } from "@quorate/lifecycle";
 import { explainFence, fenceOf, readMember, anchorOf } from "@quorate/member-folder";
-import { fileSystemAdvice, fileSystemOf, freeSpaceAdvice, mebibytes, systemReason } from "@quorate/options";
+import {
+  failure,
+  fileSystemAdvice,
+  fileSystemOf,
+  freeSpaceAdvice,
+  mebibytes,
+  ok,
+  systemReason,
+  warning,
+  type Finding,
+} from "@quorate/options";
 import { problemTextIn, verdictOn, type FolderOptions } from "../takeover/folder-facts";
 import type { PlannedData } from "./check-plan";
-import { failure, ok, warning, type Finding } from "./finding";
 
 const SUBJECT = "data directory";
 

@@ -1,7 +1,8 @@
 import { messageOf } from "@quorate/base";
 import { Greetings, reasonInFiles, reasonForRelay, type PeerOptions } from "@quorate/broker";
+import { ok, warning, type Finding } from "@quorate/options";
 import { TlsFilesError } from "@quorate/tls";
-import { filesFinding, ok, warning, type Finding, ANSWER_MS } from "./finding";
+import { filesFinding, ANSWER_MS } from "./finding";
 
 export interface PlannedPeers {
   /** Peer URLs of the other members. */

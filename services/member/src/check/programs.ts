@@ -1,9 +1,9 @@
 import { existsSync, readFileSync } from "node:fs";
 import { messageOf } from "@quorate/base";
+import { failure, ok, warning, type Finding } from "@quorate/options";
 import { loadEngine, processorLevel } from "@quorate/raft-node";
 import { findNatsServer } from "@quorate/programs";
 import { brokerVersion } from "../broker/broker-version";
-import { failure, ok, warning, type Finding } from "./finding";
 import { isOlder, oldProgramAdvice } from "./versions";
 
 /* eslint-disable quorate/no-blocking-calls -- runs only in a command */

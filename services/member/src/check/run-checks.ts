@@ -1,3 +1,4 @@
+import type { Finding } from "@quorate/options";
 import { checkAddresses, checkOpenAddresses } from "./addresses";
 import { checkBrokerLogin, checkBrokers } from "./brokers";
 import { checkCertificate } from "./certificates";
@@ -5,7 +6,6 @@ import type { CheckPlan } from "./check-plan";
 import { checkClocks } from "./clocks";
 import { checkClusterShape } from "./cluster-shape";
 import { checkDataDirectory } from "./data-directory";
-import type { Finding } from "./finding";
 import { checkOpenFiles, checkBrokerProgram, checkEngine, checkNode, checkProcessor } from "./programs";
 import { checkPeers } from "./peers";
 import { runningMembers } from "./running-cluster";

@@ -2,8 +2,7 @@
 import { closeSync, fdatasyncSync, openSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "@quorate/base";
-import { fileSystemOf } from "@quorate/options";
-import { failure, ok, warning, type Finding } from "./finding";
+import { failure, fileSystemOf, ok, warning, type Finding } from "@quorate/options";
 
 /** Size of each write. etcd's documentation on hardware measures disks with fio and the same size. */
 const BLOCK_BYTES = 2300;

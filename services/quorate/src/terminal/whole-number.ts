@@ -11,3 +11,12 @@ export function wholeNumber(flag: string, text = "0", { min = 0, max = Infinity 
     flag.startsWith("--") ? ToolExit.FAILED : ToolExit.BAD_ARGUMENTS,
   );
 }
+
+export function countOf(flag: string, text: string, max?: number): number {
+  const count = Number(text);
+  if (!/^\d+$/.test(text) || !Number.isSafeInteger(count) || count < 1 || count > (max ?? Infinity))
+    throw usageError(
+      `${flag} needs a whole number ${max === undefined ? "of at least 1" : `from 1 to ${max}`}, not "${text}"`,
+    );
+  return count;
+}

@@ -3,7 +3,7 @@ import type { AgentStatus, BackupSummary } from "@quorate/backup-agent";
 import { hexId } from "@quorate/base";
 import { durationText, sizeText } from "@quorate/inspection";
 import { jsonLine, table, type JsonObject } from "../../output/output-format";
-import { secondText } from "../restore/point-notes";
+import { secondText } from "../../terminal/time-text";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;

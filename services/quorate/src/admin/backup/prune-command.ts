@@ -18,7 +18,7 @@ import { jsonLine, textLine, wantsJson } from "../../output/output-format";
 import { printWarning } from "../../output/print-warning";
 import { CommandError, usageError } from "../../terminal/command-error";
 import { confirm } from "../../terminal/confirm";
-import { secondText } from "../restore/point-notes";
+import { secondText } from "../../terminal/time-text";
 import { historyTable } from "../restore/history-table";
 import { explained, storeCommand, withRepository, type StoreFlags } from "./target-access";
 import { ProgressLine } from "../../terminal/progress-line";

@@ -1,8 +1,11 @@
 import {
   ConfigurationError,
   InformationRequest,
+  ok,
   unknownVariables,
   variableWarnings,
+  warning,
+  type Finding,
   type Parser,
 } from "@quorate/options";
 import { parseGatewayOptions } from "@quorate/kv-gateway";
@@ -18,9 +21,6 @@ import {
   planOfMember,
   planOfNode,
   type CheckPlan,
-  ok,
-  warning,
-  type Finding,
   runChecks,
 } from "@quorate/member";
 import { exitCodeOf, formatOf, renderFindings } from "./check-output";

@@ -1,5 +1,5 @@
 import { exitCodeOf, renderFindings } from "./check-output";
-import { failure, ok, warning } from "@quorate/member";
+import { failure, ok, warning } from "@quorate/options";
 
 const FINE = ok("node", "24.0.0");
 const ODD = warning("members", { text: `two voters ${"and more ".repeat(12)}`.trim(), remedy: "Run three." });

@@ -1,7 +1,7 @@
 import { printable } from "@quorate/base";
 import { jsonLine, table } from "../../output/output-format";
 import { usageError } from "../../terminal/command-error";
-import type { Finding } from "@quorate/member";
+import type { Finding } from "@quorate/options";
 
 /** Returns 1 if the process could not start; warnings don't count. */
 export function exitCodeOf(findings: readonly Finding[]): 0 | 1 {

@@ -1,7 +1,7 @@
 // A broker keeps routing requests to an unresponsive gateway until that gateway has missed its pings. The client library fails over by itself, but a plain NATS client can't. This file checks, as far as a client can see, that the brokers follow the advice in docs/tasks/existing-nats.md.
 import { maxOf } from "@quorate/base";
 import type { GatewayFacts, Overview } from "@quorate/inspection";
-import { ok, warning, type Finding } from "@quorate/member";
+import { ok, warning, type Finding } from "@quorate/options";
 import type { PingInterval } from "@quorate/transport-nats";
 
 export const PING_INTERVAL_MS_MAX = 5000;

@@ -23,8 +23,7 @@ import {
   expiryText,
   minuteText,
 } from "@quorate/inspection";
-import type { Advice } from "@quorate/options";
-import { ok, warning, type Finding } from "@quorate/member";
+import { ok, warning, type Advice, type Finding } from "@quorate/options";
 import { hasVote, isMajority, roleOfLearnerFlag } from "@quorate/quorum";
 import { gatewayChoiceFindings } from "./gateway-choice";
 

@@ -11,7 +11,8 @@ import {
   type Overview,
 } from "@quorate/inspection";
 import type { Command } from "commander";
-import { checkClocks, type Finding } from "@quorate/member";
+import { checkClocks } from "@quorate/member";
+import type { Finding } from "@quorate/options";
 import { BrokerConnection, NoAgentError } from "../backup/broker-connection";
 import { exitCodeOf, renderFindings } from "../check/check-output";
 import { CommandError } from "../../terminal/command-error";

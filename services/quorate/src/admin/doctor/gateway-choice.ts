@@ -1,5 +1,5 @@
 import type { Overview } from "@quorate/inspection";
-import { warning, type Finding } from "@quorate/member";
+import { warning, type Finding } from "@quorate/options";
 
 const SUBJECT = "gateway failover";
 

@@ -2,7 +2,7 @@ import { hexId, messageOf } from "@quorate/base";
 import { QuorateError, type MemberStatus, type QuorateClient } from "@quorate/client";
 import { advised, reserveOf, type Overview, type Problem } from "@quorate/inspection";
 import { compareCopies, isSameCluster, type Relation } from "@quorate/lineage";
-import type { Finding } from "@quorate/member";
+import type { Finding } from "@quorate/options";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { withClient } from "../../connection/connection";
 import { withEtcdctlVariables } from "../../endpoints/endpoint-settings";

@@ -1,6 +1,6 @@
 import type { BackupFacts, GatewayFacts, OpenAddressFacts } from "@quorate/inspection";
-import { isLocalUrl, type Advice } from "@quorate/options";
-import { ok, warning, type Finding, oldProgramAdvice, validityFinding } from "@quorate/member";
+import { isLocalUrl, ok, warning, type Advice, type Finding } from "@quorate/options";
+import { oldProgramAdvice, validityFinding } from "@quorate/member";
 import type { EndpointFlags } from "../../endpoints/endpoint-flags";
 import { shakeHands } from "./handshake";
 

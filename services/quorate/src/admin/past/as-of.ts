@@ -1,5 +1,5 @@
 import { CommandError } from "../../terminal/command-error";
-import { countOf } from "../restore/restore-flags";
+import { countOf } from "../../terminal/whole-number";
 import { STARTED_AT, timeOf, type GivenTime } from "../restore/time-flag";
 
 export type Moment = { readonly revision: number } | GivenTime;

@@ -4,7 +4,7 @@ import type { DeletedKey, QuorateClient } from "@quorate/client";
 import type { RevisionTime } from "@quorate/inspection";
 import { CALL_TIMEOUT_MS, withRetries } from "../../connection/retries";
 import { CommandError } from "../../terminal/command-error";
-import { timeText } from "../restore/point-notes";
+import { timeText } from "../../terminal/time-text";
 import type { BackupChoice } from "../restore/restore-flags";
 import type { Moment } from "./as-of";
 import { backupPages, type KeyPage } from "./backup-pages";

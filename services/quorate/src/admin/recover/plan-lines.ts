@@ -12,7 +12,7 @@ import {
 import { KEEP_GRACE_MS, type Ancestor, type Lineage } from "@quorate/lineage";
 import { isStandby } from "@quorate/quorum";
 import { textLines } from "../../output/output-format";
-import { timeText } from "../restore/point-notes";
+import { timeText } from "../../terminal/time-text";
 import { witnessLines } from "./witness-lines";
 
 export const NEXT_STEPS =

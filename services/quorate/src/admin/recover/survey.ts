@@ -24,8 +24,8 @@ import { answerTo } from "@quorate/transport";
 import { decodeNodeStatus, type NodeStatus } from "@quorate/wire";
 import type { ConnectionFlags } from "../../connection/cluster-address";
 import { withClient } from "../../connection/connection";
+import { timeText } from "../../terminal/time-text";
 import { BrokerConnection } from "../backup/broker-connection";
-import { timeText } from "../restore/point-notes";
 import { runningCopy } from "../running-copy";
 import { readQuarantined, readStopped } from "./stopped-copies";
 

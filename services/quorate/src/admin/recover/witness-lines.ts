@@ -1,7 +1,7 @@
 import { messageOf, systemClock } from "@quorate/base";
 import type { FoundData, Survey, WitnessFinding } from "@quorate/lifecycle";
 import { openWitnessStore, WitnessStores } from "@quorate/witness";
-import { timeText } from "../restore/point-notes";
+import { timeText } from "../../terminal/time-text";
 
 type Chosen = Pick<FoundData, "name" | "revision">;
 

@@ -1,7 +1,7 @@
 import { lastTimeOf, type History, type Manifest } from "@quorate/backup";
 import { textOf } from "@quorate/base";
 import { table } from "../../output/output-format";
-import { secondText } from "./point-notes";
+import { secondText } from "../../terminal/time-text";
 
 /** A table by which a person can tell the histories of one name apart. It has no line break at its end. */
 export function historyTable(histories: readonly History<Manifest>[]): string {

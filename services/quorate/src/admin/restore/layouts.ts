@@ -17,7 +17,8 @@ import {
   foundersOf,
 } from "@quorate/member-folder";
 import { parseClusterName } from "@quorate/protocol";
-import { countOf, type RestoreFlags } from "./restore-flags";
+import { countOf } from "../../terminal/whole-number";
+import type { RestoreFlags } from "./restore-flags";
 import { CLUSTER_DEFAULT } from "../../connection/cluster-file";
 
 /** The contents of a restored data directory. */

@@ -1,4 +1,5 @@
 import { clockJumps, type Manifest, type RestorePoint } from "@quorate/backup";
+import { timeText } from "../../terminal/time-text";
 
 /** Only the newest jumps are listed. They are enough to see the problem. */
 const JUMPS_TOLD_MAX = 3;
@@ -20,13 +21,4 @@ export function jumpNotes(manifests: readonly Manifest[]): string[] {
       ({ before, after }) =>
         `The clock of a backup agent jumped: ${after.id} was made after ${before.id}, but is dated earlier. Times near them may be wrong. Revisions are right.`,
     );
-}
-
-export function timeText(time: number): string {
-  return new Date(time).toISOString();
-}
-
-/** For tables, which need no milliseconds. */
-export function secondText(time: number): string {
-  return timeText(time).replace(/\.\d+/, "");
 }

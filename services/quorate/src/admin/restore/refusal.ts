@@ -2,9 +2,9 @@
 import { HistoryChoiceError, partsOfId, PointUnavailableError, type RestorePlan } from "@quorate/backup";
 import { CommandError } from "../../terminal/command-error";
 import { repeatedCommand } from "../../terminal/repeated-command";
+import { timeText } from "../../terminal/time-text";
 import { givenWords } from "../../terminal/word-bytes";
 import { historyTable } from "./history-table";
-import { timeText } from "./point-notes";
 import { withInstants } from "./time-flag";
 
 /** A state that the user may choose, and the command that takes it. */

@@ -8,6 +8,7 @@ import { checkTarget, fillDirectory, unfinishedRestores } from "@quorate/member-
 import { CommandError } from "../../terminal/command-error";
 import { printWarning } from "../../output/print-warning";
 import { installedMember, type InstalledMember } from "../../connection/installation";
+import { timeText } from "../../terminal/time-text";
 import { expectBulkData } from "../bulk-data";
 import { formerMembers } from "./former-members";
 import {
@@ -19,7 +20,6 @@ import {
 } from "./installed-restore";
 import { completed, withMembers, type GivenRestoreFlags } from "./missing-flags";
 import { nextSteps } from "./next-steps";
-import { timeText } from "./point-notes";
 import { layoutOf, placesIn } from "./layouts";
 import { bumpOf, HISTORY_HELP, jumpsByClock, selectionOf, type RestoreFlags } from "./restore-flags";
 import type { OpenRestorePoint } from "./restore-point";

@@ -1,6 +1,7 @@
 import type { RememberedBackup, RestoreWish, S3Files } from "@quorate/backup";
 import { RESTORED_REVISION_MAX } from "@quorate/restore";
 import { usageError } from "../../terminal/command-error";
+import { countOf } from "../../terminal/whole-number";
 import { timeOf } from "./time-flag";
 
 export const HISTORY_HELP =
@@ -75,13 +76,4 @@ export function bumpOf({ bumpRevision, markCompacted, keepRevisions }: RestoreFl
 
 export function jumpsByClock({ bumpRevision, keepRevisions }: RestoreFlags): boolean {
   return bumpRevision === undefined && keepRevisions !== true;
-}
-
-export function countOf(flag: string, text: string, max?: number): number {
-  const count = Number(text);
-  if (!/^\d+$/.test(text) || !Number.isSafeInteger(count) || count < 1 || count > (max ?? Infinity))
-    throw usageError(
-      `${flag} needs a whole number ${max === undefined ? "of at least 1" : `from 1 to ${max}`}, not "${text}"`,
-    );
-  return count;
 }

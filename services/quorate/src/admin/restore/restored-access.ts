@@ -10,7 +10,7 @@ import {
   type RestoreWish,
 } from "@quorate/backup";
 import { NO_ACCESS, readAccess, type Access } from "@quorate/restore";
-import { timeText } from "./point-notes";
+import { timeText } from "../../terminal/time-text";
 import { commandWith, refusal } from "./refusal";
 import type { RestoreFlags } from "./restore-flags";
 

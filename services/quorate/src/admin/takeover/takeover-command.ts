@@ -1,16 +1,7 @@
 import { constants, getPriority, setPriority } from "node:os";
 import { printable } from "@quorate/base";
-import {
-  becomeUserOfEtcd,
-  checkTakeover,
-  failure,
-  ok,
-  parseMemberOptions,
-  prepareTakeover,
-  warning,
-  type Finding,
-} from "@quorate/member";
-import { ConfigurationError, InformationRequest } from "@quorate/options";
+import { becomeUserOfEtcd, checkTakeover, parseMemberOptions, prepareTakeover } from "@quorate/member";
+import { ConfigurationError, failure, InformationRequest, ok, warning, type Finding } from "@quorate/options";
 import { Command } from "commander";
 import { StoredMemberError } from "@quorate/member-folder";
 import { CommandError, usageError } from "../../terminal/command-error";
