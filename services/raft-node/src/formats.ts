@@ -32,9 +32,9 @@ export const FORMATS = {
   log: LOG_FORMAT,
   /** Rows of `state/`. The row "format" of `meta` holds the format. */
   state: STATE_FORMAT,
-  /** The same row, while an entry is written in steps. After a crash at that time, only a build that can undo them opens the state. */
+  /** The same row, while an entry is written in steps. After a crash at that time, only a build that can undo the steps opens the state. */
   unfinishedState: UNFINISHED_FORMAT,
-  /** The row "membership" of `meta`. It has this format only while a jump of the revision is owed, and else 2. */
+  /** The row "membership" of `meta`. It has this format only while a revision jump is pending, and format 2 otherwise. */
   membership: MEMBERSHIP_FORMAT,
   /** The file `anchor`. Each of its two slots holds its format. */
   anchor: ANCHOR_FORMAT,
@@ -48,16 +48,16 @@ export const FORMATS = {
   timeline: TIMELINE_FORMAT,
   /**
    * `prepared/` of a takeover, which `quorate member` writes: the file `prepared.json` holds the format, also for the rows "loading" of the
-   * state beside it. etcd still has these data, so a build converts anew if it finds another format.
+   * state beside it. etcd still has these data, so a build converts them again if it finds another format.
    */
   prepared: 1,
-  /** The mark that a takeover writes into etcd's `member/snap/db`. Its text stands for the format, so a new format needs another text. */
+  /** The marker that a takeover writes into etcd's `member/snap/db`. Its text stands for the format, so a new format needs another text. */
   staleMark: 1,
   /** The file `member/keep-revisions` of a directory that `etcdutl` has restored. It is empty, and only its presence counts. */
   keepRevisions: 1,
   /** The files `recovery.json` and `recovered.json`, which `quorate recover` writes. */
   recovery: RECOVERY_FORMAT,
-  /** The file `succession.json`, an order of `quorate recover` that is not carried out yet. */
+  /** The file `succession.json`: a recovery intent of `quorate recover` that is not carried out yet. */
   succession: SUCCESSION_FORMAT,
   /** The file `sources.json`, which says where the backups are, and which ones each target has had (`seen`). */
   sources: SOURCES_FORMAT,

@@ -10,6 +10,6 @@ const logger = startLog(loggerOptionsOf("raft-node", options), options.dataDir);
 for (const text of variableWarnings(unknownVariables(process.env, parseNodeOptions.variables)))
   logger.warn(text);
 const tracing = startTracing({ service: "quorate-raft-node", instance: instanceId(name) }, process.env);
-const shortWay = memberDirectWay(options.directConnections, undefined, { logger });
+const directLink = memberDirectWay(options.directConnections, undefined, { logger });
 
-void new NodeProcess(options, { logger, tracing, shortWay }).run();
+void new NodeProcess(options, { logger, tracing, shortWay: directLink }).run();

@@ -10,32 +10,32 @@ export type ReportHandlers = {
   readonly [Kind in NodeReport["kind"]]?: (report: NodeReport & { readonly kind: Kind }) => void;
 };
 
-/** How one part of a raft-node takes part in the node's life. All of it runs on the main thread. */
+/** The lifecycle hooks of one component of a raft-node. All of them run on the main thread. */
 export interface NodePart {
   start?(): void;
-  /** The member begins to answer clients. */
+  /** Called when the member begins to serve clients. */
   serve?(): void;
-  /** The member answers no more clients. It may be called twice, and without `serve`. */
+  /** Called when the member stops serving clients. It may be called twice, and without `serve`. */
   stopServing?(): void;
   stop?(): void;
-  /** Twice a second, for work that is less urgent than Raft. */
+  /** Called twice a second, for work that is less urgent than Raft. */
   tick?(): void;
-  /** At the start of a member with data, and after each change. */
+  /** Called at the start of a member with data, and after each membership change. */
   membershipApplied?(membership: Membership): void;
   readonly reports?: ReportHandlers;
 }
 
-type KindsHeardBy<Part> = Part extends { readonly reports: infer Handlers } ? keyof Handlers : never;
-type Unheard<Parts extends readonly NodePart[]> = Exclude<NodeReport["kind"], KindsHeardBy<Parts[number]>>;
+type KindsHandledBy<Part> = Part extends { readonly reports: infer Handlers } ? keyof Handlers : never;
+type UnhandledKinds<Parts extends readonly NodePart[]> = Exclude<NodeReport["kind"], KindsHandledBy<Parts[number]>>;
 
 /** Lets the compiler name a kind of report for which none of the parts has a handler. */
-export type HearingAllReports<Parts extends readonly NodePart[]> = [Unheard<Parts>] extends [never]
+export type HearingAllReports<Parts extends readonly NodePart[]> = [UnhandledKinds<Parts>] extends [never]
   ? Parts
-  : { readonly unheard: Unheard<Parts> };
+  : { readonly unhandled: UnhandledKinds<Parts> };
 
 /** Calls the parts of a raft-node in their order. They stop in the reverse order. */
 export class NodeParts {
-  /** By kind, because a report comes with each write. */
+  /** The report handlers, indexed by kind because a report comes with each write. */
   readonly #handlers = new Map<string, ((report: NodeReport) => void)[]>();
 
   constructor(private readonly parts: readonly NodePart[]) {
@@ -55,7 +55,7 @@ export class NodeParts {
     for (const part of this.parts) part.stopServing?.();
   }
 
-  /** A request without a response then has an unknown outcome for its sender. */
+  /** Stops all parts. A request without a response then has an unknown outcome for its sender. */
   stop(): void {
     this.stopServing();
     for (const part of this.parts.toReversed()) part.stop?.();
@@ -70,7 +70,7 @@ export class NodeParts {
   }
 
   report(report: LogWriterReport | ApplierReport): void {
-    if (report.kind === "together") return report.reports.forEach((each) => this.report(each));
+    if (report.kind === "together") return report.reports.forEach((inner) => this.report(inner));
     const handlers = this.#handlers.get(report.kind);
     invariant(handlers !== undefined, "some part waits for each report", { kind: report.kind });
     for (const handle of handlers) handle(report);

@@ -34,38 +34,39 @@ export interface StoppableService {
   stop(): Promise<void>;
 }
 
-interface Decided {
+/** The result of the lifecycle: the decision to run, and the host that reached it. */
+interface LifecycleResult {
   readonly host: NodeHost;
   readonly run: Run;
 }
 
 export interface NodeProcessDependencies extends Pick<NodeEnvironment, "quarantined"> {
   /** `quorate member` has run the lifecycle already, to start its broker. Default: this process runs it now. */
-  readonly decided?: Decided;
+  readonly decided?: LifecycleResult;
   readonly logger: Logger;
   readonly tracing: Tracing;
   /** Carries some of the messages without the broker. */
   readonly shortWay?: ShortWay | undefined;
   /** Starts the services that need the node: a member's fan-out and gateway. They stop before the node. An error ends the process. */
   readonly above?: (node: RunningNode) => Promise<StoppableService>;
-  /** A service that the node needs: a member's broker. It runs already, and is stopped last. */
+  /** The broker of `quorate member`, which the node needs. It runs already, and is stopped last. */
   readonly below?: StoppableService;
 }
 
 /** How long a member that has fenced itself may take to tell the others, in milliseconds. */
-const ANNOUNCE_MS = 5000;
+const ANNOUNCE_TIMEOUT_MS = 5000;
 
 /**
  * The process of a member. It stops gracefully on a signal, or when the member must leave. It exits at once when its
  * data or its memory can't be trusted any more. See {@link EXIT}.
  */
 export class NodeProcess {
-  /** Set before the data are opened. */
-  #decided: NodeOptions | undefined;
+  /** The options as the lifecycle has resolved them. Set before the data are opened. */
+  #resolvedOptions: NodeOptions | undefined;
   #running: RunningNode | undefined;
   #scaleIn: ScaleIn | undefined;
-  #above: StoppableService | undefined;
-  #pages: PageServer | undefined;
+  #dependents: StoppableService | undefined;
+  #httpServer: PageServer | undefined;
   #isStopping = false;
   #isFencing = false;
   /** Tells the other members of corruption that is found before the node is up. */
@@ -78,18 +79,17 @@ export class NodeProcess {
 
   async run(): Promise<void> {
     const { options } = this;
-    const { logger, tracing, above, shortWay, quarantined } = this.dependencies;
+    const { logger, tracing, above: startDependents, shortWay: directLink, quarantined } = this.dependencies;
     keepMemoryLimit(options.memoryLimit, logger);
-    const bug = "a bug, or unforeseen corruption";
-    onUnexpectedError((error) => this.#die(bug, error));
+    const crashCause = "a bug, or unforeseen corruption";
+    onUnexpectedError((error) => this.#die(crashCause, error));
     onStopSignals(logger, (signal) => {
       if (!this.#isStopping) logger.info("stopping", { signal });
-      void this.#end(0);
+      void this.#shutDown(0);
     });
     try {
-      // The health and metrics pages come first, so that a supervisor sees that the process is starting. In `quorate member` the
-      // node has no addresses for them, and the gateway serves them.
-      this.#pages = await PageServer.listen(pageServerOptions(options), {
+      // The health and metrics endpoints come first, so that a supervisor sees that the process is starting. In `quorate member` the node has no addresses for them, and the gateway serves them.
+      this.#httpServer = await PageServer.listen(pageServerOptions(options), {
         logger,
         ready: this.#readiness(),
         live: [
@@ -102,25 +102,26 @@ export class NodeProcess {
       });
       loadEngine(); // before the threads, which then neither choose nor compile it
       repairOverlaidData(options.dataDir, logger);
-      const { host, run } = this.dependencies.decided ?? (await this.#decide());
-      const decided = (this.#decided = decidedOptions(options, run));
-      this.#running = await startNode(decided, {
+      const { host, run } = this.dependencies.decided ?? (await this.#runLifecycle());
+      const resolvedOptions = decidedOptions(options, run);
+      this.#resolvedOptions = resolvedOptions;
+      this.#running = await startNode(resolvedOptions, {
         logger,
         tracer: tracing.tracer,
-        shortWay,
+        shortWay: directLink,
         host,
         quarantined,
         failed: (what, error) => {
           if (isDamage(error))
-            this.#damaged({ part: what === "applier" ? "state" : "log", why: error.message });
+            this.#onCorruption({ part: what === "applier" ? "state" : "log", why: error.message });
           else this.#die(`the ${what} thread ended`, error);
         },
         logRead: (announce) => {
           this.#announce = announce;
         },
-        damaged: (damage) => this.#damaged(damage),
-        removed: (why) => void this.#leaveRemoved(why),
-        outdated: (why) => this.#leaveOutdated(why),
+        damaged: (damage) => this.#onCorruption(damage),
+        removed: (why) => void this.#exitAfterRemoval(why),
+        outdated: (why) => this.#exitOutdated(why),
         rolledBack: () => void this.#retire({ state: "rolled-back" }),
         restart: () => {
           if (this.#isStopping) return;
@@ -129,7 +130,7 @@ export class NodeProcess {
         },
         refused: (text) => {
           logger.error(`ending: ${text}`);
-          void this.#end(EXIT.dataDirectory);
+          void this.#shutDown(EXIT.dataDirectory);
         },
         denied: (error) => this.denied(error),
       });
@@ -137,24 +138,24 @@ export class NodeProcess {
       await host[Symbol.asyncDispose](); // from now on the raft-node answers the other initial members
       tuneV8(options.memoryLimit);
       logger.info("member is up", {
-        member: hexId(decided.memberId),
-        cluster: decided.cluster,
+        member: hexId(resolvedOptions.memberId),
+        cluster: resolvedOptions.cluster,
         dataDir: options.dataDir,
         incarnation: this.#running.incarnation,
         formats: FORMATS,
       });
-      this.#advise(decided, this.#running);
+      this.#logAdvice(resolvedOptions, this.#running);
       if (!this.#isStopping) await host.noteRunning(run);
-      if (!this.#isStopping) this.#scaleIn = this.#followScale(this.#running);
-      if (!this.#isStopping) this.#above = await above?.(this.#running);
+      if (!this.#isStopping) this.#scaleIn = this.#startScaleIn(this.#running);
+      if (!this.#isStopping) this.#dependents = await startDependents?.(this.#running);
     } catch (error) {
       if (this.#isFencing) return;
-      return this.#refuse(asError(error));
+      return this.#failStart(asError(error));
     }
     if (this.#isStopping) await this.#stopAll();
   }
 
-  async #decide(): Promise<Decided> {
+  async #runLifecycle(): Promise<LifecycleResult> {
     const host = new NodeHost(this.options, {
       logger: this.dependencies.logger,
       denied: (error) => this.denied(error),
@@ -162,7 +163,7 @@ export class NodeProcess {
     return { host, run: await host.start() };
   }
 
-  #followScale(node: RunningNode): ScaleIn | undefined {
+  #startScaleIn(node: RunningNode): ScaleIn | undefined {
     const { memberFiles, kubernetesAccount: account, autoHeal, name } = this.options;
     if (!autoHeal || memberFiles === undefined) return undefined;
     return new ScaleIn(name, {
@@ -175,29 +176,29 @@ export class NodeProcess {
     });
   }
 
-  /** The member's id for logs and marks. Corruption may be found before the id is known. */
-  get #shownId(): string {
-    const ids = this.#decided ?? this.dependencies.decided?.run.identity ?? this.options.givenIds;
+  /** The member's id for logs and fence markers. Corruption may be found before the id is known. */
+  get #displayId(): string {
+    const ids = this.#resolvedOptions ?? this.dependencies.decided?.run.identity ?? this.options.givenIds;
     return ids === undefined ? "unknown" : hexId(ids.memberId);
   }
 
-  /** Runs in the background, because it sends requests to brokers. */
-  #advise(options: NodeOptions, node: RunningNode): void {
+  /** Logs advice about the setup. It runs in the background, because it sends requests to brokers. */
+  #logAdvice(options: NodeOptions, node: RunningNode): void {
     const { logger } = this.dependencies;
-    void startAdvice(options, node.status()).then((found) => {
-      for (const { text, remedy } of found) logger.warn(text, { remedy });
+    void startAdvice(options, node.status()).then((advice) => {
+      for (const { text, remedy } of advice) logger.warn(text, { remedy });
     });
   }
 
-  /** Also called for other services of this process that log in to the broker. */
+  /** Exits because the broker has denied an operation. Also called for other services of this process that log in to the broker. */
   denied(error: BrokerDeniedError): void {
     if (this.#isStopping) return;
     this.dependencies.logger.error(`ending: ${error.message}`);
-    void this.#end(EXIT.brokerDenied);
+    void this.#shutDown(EXIT.brokerDenied);
   }
 
   /** Stops everything in order, and ends the process. A second call does nothing. */
-  async #end(code: number): Promise<void> {
+  async #shutDown(code: number): Promise<void> {
     if (this.#isStopping) return;
     this.#isStopping = true;
     await this.#stopAll();
@@ -207,11 +208,11 @@ export class NodeProcess {
 
   async #stopAll(): Promise<void> {
     this.#running?.announceStop();
-    await this.#above?.stop();
+    await this.#dependents?.stop();
     await this.#scaleIn?.[Symbol.asyncDispose]();
     await this.#running?.stop();
     await this.dependencies.below?.stop();
-    await this.#pages?.[Symbol.asyncDispose]();
+    await this.#httpServer?.[Symbol.asyncDispose]();
   }
 
   /** Returns the checks of this process, and those of the member once it runs. */
@@ -235,9 +236,9 @@ export class NodeProcess {
   }
 
   /** Ends the process after the removal of this member. One that healing has replaced comes back under a new id. */
-  async #leaveRemoved(why: string): Promise<void> {
+  async #exitAfterRemoval(why: string): Promise<void> {
     if (this.#isStopping) return;
-    const { memberId, clusterId, requestedRole, dataDir, autoHeal } = this.#decided!;
+    const { memberId, clusterId, requestedRole, dataDir, autoHeal } = this.#resolvedOptions!;
     const request = {
       id: randomBytes(8).readBigUInt64BE() | 1n,
       formerId: memberId,
@@ -257,30 +258,32 @@ export class NodeProcess {
         "delete it once you have checked that the other members serve all your data. If the other members are lost, --force-new-cluster can use this directory",
       { member: hexId(memberId), dataDir, why },
     );
-    void this.#end(EXIT.memberRemoved);
+    void this.#shutDown(EXIT.memberRemoved);
   }
 
-  /** Gives up data that are whole, but that this member must not vote with. The next start heals, or tells the operator what to do. */
+  /** Gives up data that are intact, but that this member must not vote with. The next start heals, or tells the operator what to do. */
   async #retire(cause: RetirementCause): Promise<void> {
     if (this.#isFencing) return;
-    this.#isFencing = this.#isStopping = true;
-    const { dataDir, clusterId } = this.#decided!;
+    this.#isFencing = true;
+    this.#isStopping = true;
+    const { dataDir, clusterId } = this.#resolvedOptions!;
     const { logger } = this.dependencies;
     logger.warn(`this member stops voting: ${retirementText(cause)}`);
-    const told = this.#running?.retire(cause.state === "diverged").catch(() => undefined);
+    const announced = this.#running?.retire(cause.state === "diverged").catch(() => undefined);
     try {
       changeRecord(dataDir, (record) => markRetired(record, cause, clusterId));
     } catch (error) {
       logger.error("ending: the record of this member could not be written", { error: asError(error) });
       process.exit(EXIT.storageFailed);
     }
-    await Promise.race([told, pause(ANNOUNCE_MS)]);
+    await Promise.race([announced, pause(ANNOUNCE_TIMEOUT_MS)]);
     await this.#restart();
   }
 
   /** Starts again in the same process. If that is not possible, the process ends with a code after which a supervisor starts it. */
   async #restart(): Promise<never> {
-    this.#isFencing = this.#isStopping = true;
+    this.#isFencing = true;
+    this.#isStopping = true;
     try {
       await this.dependencies.below?.stop();
       restartProcess();
@@ -291,36 +294,33 @@ export class NodeProcess {
   }
 
   /** Ends the process because the cluster has a version that this build can't apply. */
-  #leaveOutdated(why: string): void {
+  #exitOutdated(why: string): void {
     if (this.#isStopping) return;
     this.dependencies.logger.error(`ending: this build is too old for its cluster: ${why}`);
-    void this.#end(EXIT.unsupportedVersion);
+    void this.#shutDown(EXIT.unsupportedVersion);
   }
 
-  /**
-   * The fence is written before anything else, so that after a restart the member neither serves the corrupt data nor
-   * votes with them.
-   */
-  #damaged({ part, why }: FoundDamage): void {
+  /** Fences this member and exits after corruption was found. The fence is written before anything else, so that after a restart the member neither serves the corrupt data nor votes with them. */
+  #onCorruption({ part, why }: FoundDamage): void {
     if (this.#isFencing) return;
     this.#isFencing = true;
     this.#isStopping = true;
-    const mark = this.#fence({ part, why }, this.#running?.isOnlyCopy() ?? false);
+    const marker = this.#fence({ part, why }, this.#running?.isOnlyCopy() ?? false);
     const { dataDir } = this.options;
     const text =
-      this.options.autoHeal && !mark.isOnlyCopy
+      this.options.autoHeal && !marker.isOnlyCopy
         ? `the data are corrupt: ${why}`
-        : `ending: ${explainFence(dataDir, mark)}`;
+        : `ending: ${explainFence(dataDir, marker)}`;
     this.dependencies.logger.error(text, {
-      member: this.#shownId,
+      member: this.#displayId,
       part,
     });
     const announced = this.#running?.leaveDamaged(why) ?? this.#announce?.(why) ?? Promise.resolve();
     const end = (): Promise<never> => this.#healOrExit(EXIT.fenced);
-    Promise.race([announced, pause(ANNOUNCE_MS)]).then(end, end);
+    Promise.race([announced, pause(ANNOUNCE_TIMEOUT_MS)]).then(end, end);
   }
 
-  /** The next start finds the fence, and heals. Without a fence it would only fail in the same way. */
+  /** Restarts with `--auto-heal` if a fence was written, because the next start finds it and heals. Otherwise exits: without a fence a restart would only fail in the same way. */
   async #healOrExit(code: number): Promise<never> {
     const { autoHeal, dataDir } = this.options;
     try {
@@ -334,24 +334,24 @@ export class NodeProcess {
     process.exit(code);
   }
 
-  /** Never throws. The disk that can't store the mark may be the corrupt one, and the process must end in any case. */
+  /** Writes the fence marker. It never throws: the disk that can't store the marker may be the corrupt one, and the process must exit in any case. */
   #fence({ part, why }: FoundDamage, isOnlyCopy: boolean): FenceMark {
     const { dataDir, name } = this.options;
     const at = new Date().toISOString();
-    const mark: FenceMark = { part, why, at, memberName: name, memberId: this.#shownId, isOnlyCopy };
+    const marker: FenceMark = { part, why, at, memberName: name, memberId: this.#displayId, isOnlyCopy };
     try {
-      putFence(dataDir, mark);
+      putFence(dataDir, marker);
     } catch (error) {
       this.dependencies.logger.error(
         "the fence could not be written: check its disk before you start this member again",
         { error: asError(error) },
       );
     }
-    return mark;
+    return marker;
   }
 
   /** Ends the process after a failed start. Logs one clear line. The exit code tells whether a restart makes sense. */
-  async #refuse(error: Error): Promise<never> {
+  async #failStart(error: Error): Promise<never> {
     // A state that can't be opened is fenced like one that fails later. Both can be fetched from another member.
     if (error instanceof DamagedStateError)
       this.#fence({ part: "state", why: error.message }, error.isOnlyCopy);
@@ -362,7 +362,8 @@ export class NodeProcess {
       code: (error as { code?: string }).code,
     });
     if (!isDamage(error)) process.exit(startExitCode(error));
-    this.#isFencing = this.#isStopping = true;
+    this.#isFencing = true;
+    this.#isStopping = true;
     return this.#healOrExit(startExitCode(error));
   }
 
@@ -371,7 +372,7 @@ export class NodeProcess {
     if (this.#isFencing) return; // the process is ending, and must still tell the other members
     if (error instanceof DivergedError)
       return void this.#retire({ state: "diverged", fromIndex: error.fromIndex });
-    if (isDamage(error)) return this.#damaged({ part: "state", why: error.message });
+    if (isDamage(error)) return this.#onCorruption({ part: "state", why: error.message });
     const { logger } = this.dependencies;
     if (isTooOld(error)) {
       logger.error(`ending: this build is too old for its cluster: ${error.message}`);

@@ -15,22 +15,23 @@ import { decodeLeaderNotice, type Subjects } from "@quorate/wire";
 import { askFounding } from "../messages/founding-subject";
 import { decodeHealMessage, type HealMessage, type HealRequest, type SurveyReport } from "./heal-messages";
 
+/** What a process needs to send requests to the members of a cluster. */
 export interface PeerAccess {
-  /** Logged in with the permissions of a raft-node. */
+  /** A transport that is logged in with the permissions of a raft-node. */
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
-  /** Leaders of other clusters are not asked. Default: any is. */
+  /** If set, leaders of other clusters are ignored. Default: any leader is asked. */
   readonly clusterIdentity?: ClusterIdentity | undefined;
 }
 
 /** How long members may take to say who leads, in milliseconds. */
-const NOTICES_MS = 300;
-/** A member sends its notice at once. Gateways listen on the same subject, and don't answer. */
-const FIRST_NOTICE_MS = 300;
-const ANSWER_MS = 5000;
+const COLLECT_NOTICES_MS = 300;
+/** How long to wait for the first leader notice. A member sends its notice at once. Gateways listen on the same subject but don't answer, so the request may time out. */
+const FIRST_NOTICE_TIMEOUT_MS = 300;
+const RESPONSE_TIMEOUT_MS = 5000;
 const RETRY_MS = 200;
-const REPEAT_TEXT_MS = 30_000;
+const LOG_REPEAT_MS = 30_000;
 
 /** Repeats a request until it is granted or refused, and logs why it waits. Changes of the leader do no harm. */
 export async function awaitVerdict(
@@ -40,19 +41,19 @@ export async function awaitVerdict(
 ): Promise<Verdict> {
   const { clock, logger } = dependencies;
   const deadline = clock.now() + withinMs;
-  let logged = { why: "", at: -Infinity };
+  let lastLogged = { why: "", at: -Infinity };
   for (;;) {
     const verdict = await askLeader(request, dependencies);
     if (verdict.kind !== "wait" || clock.now() >= deadline) return verdict;
-    if (verdict.why !== logged.why || clock.now() - logged.at >= REPEAT_TEXT_MS) {
-      logged = { why: verdict.why, at: clock.now() };
+    if (verdict.why !== lastLogged.why || clock.now() - lastLogged.at >= LOG_REPEAT_MS) {
+      lastLogged = { why: verdict.why, at: clock.now() };
       logger.warn(`healing waits: ${verdict.why}`);
     }
     await pause(RETRY_MS, clock);
   }
 }
 
-/** Asks once. Without a response of a leader the verdict is "wait". */
+/** Finds the leader and sends it the request once. If no leader responds, the verdict is "wait". */
 export async function askLeader(request: HealRequest, access: PeerAccess): Promise<Verdict> {
   const leader = findLeader(await collectNotices(access), access.clusterIdentity);
   if (leader.kind !== "leader") return { kind: "wait", why: noLeaderText(leader) };
@@ -64,7 +65,7 @@ export async function askLeaderAt(
   request: HealRequest,
   access: PeerAccess,
 ): Promise<Verdict> {
-  const answer = await askMember(leader.sender, request, ANSWER_MS, access);
+  const answer = await askMember(leader.sender, request, RESPONSE_TIMEOUT_MS, access);
   if (answer !== undefined && (answer.kind === "granted" || "why" in answer)) return answer;
   return { kind: "wait", why: `the leader ${leader.name} does not answer. Its build may be too old to heal` };
 }
@@ -76,7 +77,7 @@ export async function askForPast(
 ): Promise<Answers["past"]> {
   const answers = await Promise.all(
     asked.map((member) =>
-      askMember(member, { kind: "survey", history: clusterIdentity, about: [] }, ANSWER_MS, access),
+      askMember(member, { kind: "survey", history: clusterIdentity, about: [] }, RESPONSE_TIMEOUT_MS, access),
     ),
   );
   return pastOf(
@@ -85,18 +86,22 @@ export async function askForPast(
   );
 }
 
-/** One report of a first start is enough, because a member that lags may not know of it yet. */
+/** Returns what the members' reports say about whether this raft-node has run before. One report of a first start is enough, because a member that lags may not know of it yet. */
 export function pastOf(
   self: bigint,
   reports: readonly Pick<SurveyReport, "hasRun" | "founders">[],
 ): Answers["past"] {
-  const told = reports.map(({ hasRun }) => hasRun[hexId(self)]);
-  if (told.includes(true)) return "has-run";
+  const hasRunByReport = reports.map(({ hasRun }) => hasRun[hexId(self)]);
+  if (hasRunByReport.includes(true)) return "has-run";
   if (reports.some(({ founders }) => founders?.includes(self))) return "has-founded";
-  return told.includes(false) ? "never-ran" : "unknown";
+  return hasRunByReport.includes(false) ? "never-ran" : "unknown";
 }
 
-/** @returns `undefined` if no response comes in time. */
+/**
+ * Sends a healing message to one member.
+ *
+ * @returns Its response, or `undefined` if none comes in time.
+ */
 export function askMember(
   member: bigint,
   message: HealMessage,
@@ -106,10 +111,10 @@ export function askMember(
   return askFounding(access, member, message, decodeHealMessage, timeoutMs);
 }
 
-/** Returns what the members on these brokers say about their leaders. The quickest one may have lost its leader, so all are heard. */
+/** Returns the leader notices of the members on these brokers. It waits for all of them, because the quickest one may have lost its leader. */
 export async function collectNotices({ transport, subjects, clock }: PeerAccess): Promise<Notice[]> {
   const notices = new Map<string, Notice>();
-  const hear = ({ payload }: { readonly payload: Uint8Array }): void => {
+  const onNotice = ({ payload }: { readonly payload: Uint8Array }): void => {
     const notice = payload.length === 0 ? undefined : tryDecode(decodeLeaderNotice, payload);
     if (notice === undefined) return;
     const { sender, term, leader, lineage, member, vacated, rival, sideReport, isUnused } = notice;
@@ -118,18 +123,18 @@ export async function collectNotices({ transport, subjects, clock }: PeerAccess)
     const { name = hexId(sender), peerUrls } = member ?? {};
     notices.set(key, { sender, term, leader, lineage, name, peerUrls, vacated, rival, sideReport, isUnused });
   };
-  // Where no member runs, as before a founding, the broker says so at once.
+  // Where no member runs, as before a bootstrap, the broker reports "no responders" at once.
   await new Promise<void>((resolve) => {
-    transport.request(subjects.leader, EMPTY_BYTES, { timeoutMs: FIRST_NOTICE_MS }, (result) => {
-      if (result.kind === "answer") hear(result);
+    transport.request(subjects.leader, EMPTY_BYTES, { timeoutMs: FIRST_NOTICE_TIMEOUT_MS }, (result) => {
+      if (result.kind === "answer") onNotice(result);
       resolve();
     });
   });
   if (notices.size === 0) return [];
-  // A notice can make a member quarantine its data. Only members may publish to a member's inbox, but all services on the common subject.
-  const inbox = transport.openInbox(hear);
+  // A notice can make a member quarantine its data, so it must be trusted. Only members may publish to a member's inbox, whereas all services may publish on the common subject.
+  const inbox = transport.openInbox(onNotice);
   transport.publish(subjects.leader, EMPTY_BYTES, { reply: inbox.subject });
-  await pause(NOTICES_MS, clock);
+  await pause(COLLECT_NOTICES_MS, clock);
   inbox.unsubscribe();
   return [...notices.values()];
 }

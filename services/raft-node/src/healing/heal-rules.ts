@@ -9,12 +9,12 @@
  * member joins or leaves, or a person changes it. A replacement has these steps:
  *
  * 1. An empty process, the *applicant*, asks for admission with a new id.
- * 2. The leader waits until no member has heard the old member of that name or peer URL for `lostAfterMs`.
- * 3. The applicant is admitted as a learner, with a note of the voter that it `replaces`.
+ * 2. The leader waits until no member has reached the old member of that name or peer URL for `lostAfterMs`.
+ * 3. The applicant is admitted as a learner, with the id of the voter that it `replaces`.
  * 4. When the learner has kept up for `stableAfterMs`, one joint change gives it the vote and removes the old voter. If that voter answers
  *    again before, it stays.
  *
- * A *spare* is a learner that waits to take the place of any voter that stays silent. No step is taken unless a majority of the voters is
+ * A *spare* is a learner that waits to replace any voter that stays unresponsive. No step is taken unless a majority of the voters is
  * healthy and has equal hashes, or half of them with a witness.
  *
  * The rules are pure: the leader tells them what it knows, and proposes the step that they return. The progress of a healing is stored in
@@ -35,33 +35,34 @@ import {
 } from "@quorate/state-machine";
 import type { Applicant, HealRequest, SurveyReport } from "./heal-messages";
 
-/** Times are in milliseconds. */
+/** The time limits and rate limits of healing. Times are in milliseconds. */
 export interface HealLimits {
-  /** How long nobody must have heard a member before a process of its name or at its peer URL may replace it. */
+  /** How long a member must be unresponsive before a process of its name or at its peer URL may replace it. */
   readonly lostAfterMs: number;
-  /** How long nobody must have heard a voter before a spare or a new machine elsewhere takes its place. */
+  /** How long a voter must be unresponsive before a spare, or a new machine elsewhere, replaces it. */
   readonly spareAfterMs: number;
   /** How long a learner must have kept up before it gets a vote. */
   readonly stableAfterMs: number;
   /** How often members of one name may be replaced within an hour. */
   readonly perHourMax: number;
-  /** If set, an applicant is admitted only in place of a member that it was before. Nobody can add itself as a further member. */
+  /** If set, an applicant is admitted only as the replacement of the member that it was before. No process can add itself as a further member. */
   readonly admitsNoOthers?: boolean;
 }
 
 export interface MemberHealth {
-  /** It serves, follows the leader, and has the leader's hash. */
+  /** True if the member serves, follows the leader, and has the leader's hash. */
   readonly isHealthy: boolean;
-  /** How long no member has heard it, or it has answered without being able to take part. `undefined`: it is not silent. */
+  /** How long no member has reached it, or it has answered without being able to take part. `undefined` if it is responsive. */
   readonly silentMs: number | undefined;
   /** How long it has been healthy and kept up, without a restart. */
   readonly stableMs: number;
-  /** Those that it advertises, if it has told them. The list of members may have others. */
+  /** The peer URLs that the member advertises, if it has reported them. The member list may have others. */
   readonly peerUrls?: readonly string[];
-  /** If it has told it. */
+  /** The member's leader priority, if it has reported one. */
   readonly leaderPriority?: number;
 }
 
+/** Everything that the leader knows when it applies the healing rules. */
 export interface Situation {
   readonly membership: Membership;
   /** The leader's own data. */
@@ -69,9 +70,9 @@ export interface Situation {
   readonly healthOf: (member: MemberId) => MemberHealth;
   /** Default: no site is known. */
   readonly siteOf?: (member: MemberId) => string | undefined;
-  /** Members differ, and no majority agrees. */
+  /** True if the members' hashes differ, and no majority agrees. */
   readonly isDisputed: boolean;
-  /** In milliseconds since 1970. */
+  /** The wall-clock time in milliseconds since 1970. */
   readonly now: number;
   readonly limits: HealLimits;
 }
@@ -83,46 +84,42 @@ export interface Step {
   readonly text: string;
 }
 
-type Wait = Extract<Verdict, { kind: "wait" }>;
+type WaitVerdict = Extract<Verdict, { kind: "wait" }>;
 
-/** Each learner costs the leader as much as a voter. */
+/** The most learners that healing admits. Each costs the leader as much as a voter. */
 export const LEARNERS_MAX = 8;
 const HOUR_MS = 3_600_000;
-/** How long a new member may be silent while it starts. The kubelet may take as long to show its file to the leader. */
-const STARTING_MS = 120_000;
+/** How long a new member may be unresponsive while it starts. The kubelet may take as long to show its file to the leader. */
+const STARTUP_GRACE_MS = 120_000;
 
-/**
- * Returns whether a learner gets a vote once it is stable. A spare with `replaces` asked for a vote while that voter was not well. It takes
- * the voter's place like any spare, or becomes one more voter if that comes back.
- */
+/** Returns whether a learner gets a vote once it is stable. A spare with `replaces` asked for a vote while that voter was unhealthy. It replaces the voter like any spare, or becomes one more voter if that voter comes back. */
 export function isJoining({ standing, replaces }: ClusterMember): boolean {
   return standing === "joining" || replaces !== undefined;
 }
 
+/** Returns whether each member has ever started, by its id in hexadecimal. */
 export function whoHasRun({ members }: Membership): SurveyReport["hasRun"] {
   return Object.fromEntries(members.map((member) => [hexId(member.id), hasRun(member)]));
 }
 
+/** Decides on a request to the leader. Returns a verdict for the sender, or a membership change to propose first. */
 export function judgeRequest(request: HealRequest, situation: Situation): Verdict | Step {
-  const settled = settledVerdict(request, situation.membership);
-  if (settled !== undefined) return settled;
-  if (request.kind !== "admit") return judgeLeaving(request, situation);
-  const outcome = judgeApplicant(asListed(request.applicant, situation), situation);
+  const immediate = settledVerdict(request, situation.membership);
+  if (immediate !== undefined) return immediate;
+  if (request.kind !== "admit") return evaluateLeaveRequest(request, situation);
+  const outcome = evaluateApplicant(withListedPeerUrls(request.applicant, situation), situation);
   const isAdmission = outcome.kind === "step" && outcome.change.kind === "admit";
   if (!request.isTrial || !isAdmission) return outcome;
-  const lacksEntry = hasOwnWrites(request.applicant, situation);
+  const lacksEntry = hasEntriesLeaderLacks(request.applicant, situation);
   return { ...granted(situation.membership), ...(lacksEntry && { lacksEntry }) };
 }
 
-/**
- * Two members that have got each other's volumes run at each other's listed peer URLs. If one of them loses its data, the list has its
- * address for the other one. Its successor then inherits the entry of its namesake, so the list keeps one entry for each address.
- */
-function asListed(applicant: Applicant, situation: Situation): Applicant {
-  const last = lastDisplaced(applicant.peerUrls, situation);
-  const namesake = situation.membership.members.find(({ name }) => name === applicant.name);
-  const isSwap = last !== undefined && namesake !== undefined && overlap(last.runsAt, namesake.peerUrls);
-  return isSwap ? { ...applicant, peerUrls: namesake.peerUrls } : applicant;
+/** Returns the applicant with the peer URLs under which it must be listed. Two members that have got each other's volumes run at each other's listed peer URLs. If one of them loses its data, the list has its address for the other one. Its successor then inherits the entry of the member with its name, so the list keeps one entry for each address. */
+function withListedPeerUrls(applicant: Applicant, situation: Situation): Applicant {
+  const last = findLastMovedMember(applicant.peerUrls, situation);
+  const sameNameMember = situation.membership.members.find(({ name }) => name === applicant.name);
+  const isSwap = last !== undefined && sameNameMember !== undefined && overlap(last.runsAt, sameNameMember.peerUrls);
+  return isSwap ? { ...applicant, peerUrls: sameNameMember.peerUrls } : applicant;
 }
 
 /**
@@ -130,25 +127,25 @@ function asListed(applicant: Applicant, situation: Situation): Applicant {
  *
  * @returns The last one of them. No member that runs has its address in the list.
  */
-function lastDisplaced(
+function findLastMovedMember(
   peerUrls: readonly string[],
   { membership: { members }, healthOf }: Situation,
 ): { readonly member: ClusterMember; readonly runsAt: readonly string[] } | undefined {
-  const chain: NonNullable<ReturnType<typeof lastDisplaced>>[] = [];
+  const chain: NonNullable<ReturnType<typeof findLastMovedMember>>[] = [];
   for (;;) {
     const urls = chain.at(-1)?.runsAt ?? peerUrls;
     const member = members.find(
-      (one) => overlap(one.peerUrls, urls) && healthOf(one.id).peerUrls !== undefined,
+      (candidate) => overlap(candidate.peerUrls, urls) && healthOf(candidate.id).peerUrls !== undefined,
     );
     if (member === undefined) return chain.at(-1);
     const runsAt = healthOf(member.id).peerUrls!;
-    if (overlap(runsAt, urls) || chain.some((one) => one.member === member)) return undefined;
+    if (overlap(runsAt, urls) || chain.some((link) => link.member === member)) return undefined;
     chain.push({ member, runsAt });
   }
 }
 
 /** Whether the applicant's old data have committed entries that the leader lacks. */
-function hasOwnWrites({ committed }: Applicant, { copy }: Situation): boolean {
+function hasEntriesLeaderLacks({ committed }: Applicant, { copy }: Situation): boolean {
   if (committed === undefined) return false;
   return ["ahead", "diverged"].includes(
     compareCopies({ lineage: copy.lineage, last: committed, committed }, copy),
@@ -170,128 +167,129 @@ export function settledVerdict(request: HealRequest, membership: Membership): Ve
   if (isMember(id)) return granted(membership);
   if (removed.includes(id)) return expired(id);
   if (clusterVersionMax < membership.clusterVersion) return refused({ kind: "build-too-old" });
-  if (formerId !== undefined && removed.includes(formerId) && !departures.some((one) => one.id === formerId))
+  if (formerId !== undefined && removed.includes(formerId) && !departures.some((departure) => departure.id === formerId))
     return refused({ kind: "removed-by-person", id: formerId });
   return undefined;
 }
 
-/** Returns what the leader does unasked, or waits for. `undefined`: there is nothing to heal. */
-export function nextStep(situation: Situation): Step | Wait | undefined {
+/** Returns the change that the leader makes on its own initiative, or what it waits for. `undefined`: there is nothing to heal. */
+export function nextStep(situation: Situation): Step | WaitVerdict | undefined {
   const { members, configuration } = situation.membership;
   const outcomes = [
-    ...members.filter(isJoining).map((one) => judgeJoining(one, situation)),
+    ...members.filter(isJoining).map((learner) => evaluateJoiningLearner(learner, situation)),
     ...members
       .filter(({ id }) => configuration.incoming.includes(id))
-      .map((one) => judgeVoter(one, situation)),
-    judgeInterimVoter(situation),
+      .map((voter) => evaluateVoter(voter, situation)),
+    evaluateInterimVoter(situation),
   ].filter((outcome) => outcome !== undefined);
   const step = outcomes.find(({ kind }) => kind === "step");
-  return step === undefined ? outcomes[0] : (obstacle(situation) ?? step);
+  return step === undefined ? outcomes[0] : (findBlocker(situation) ?? step);
 }
 
-function judgeApplicant(applicant: Applicant, situation: Situation): Verdict | Step {
+function evaluateApplicant(applicant: Applicant, situation: Situation): Verdict | Step {
   const { membership, healthOf, limits, now } = situation;
   const { id, name, peerUrls, clientUrls } = applicant;
-  // While a successor takes a voter's place, both are voters of one name.
-  if (isJoint(membership.configuration)) return obstacle(situation)!;
-  const selves = formerSelves(applicant, situation);
-  if ("kind" in selves) return refused(selves);
+  // While a successor replaces a voter, both are voters of one name.
+  if (isJoint(membership.configuration)) return findBlocker(situation)!;
+  const formerMembers = findFormerMembers(applicant, situation);
+  if ("kind" in formerMembers) return refused(formerMembers);
   // After an unfinished healing the name has a voter and a learner. The new learner inherits from the old one.
   // Otherwise a voter comes before a learner, so that the voter gets a successor.
   const former =
-    selves.find(({ replaces }) => selves.some((self) => self.id === replaces)) ??
-    selves.find((self) => !isLearner(membership, self.id)) ??
-    selves[0];
-  const place =
-    former === undefined ? newPlace(applicant, situation) : placeOf(former, applicant, membership);
-  if ("kind" in place) return refused(place);
+    formerMembers.find(({ replaces }) => formerMembers.some((member) => member.id === replaces)) ??
+    formerMembers.find((member) => !isLearner(membership, member.id)) ??
+    formerMembers[0];
+  const role =
+    former === undefined ? roleForNewcomer(applicant, situation) : inheritedRole(former, applicant, membership);
+  if ("kind" in role) return refused(role);
   if (former === undefined && limits.admitsNoOthers === true) return refused({ kind: "needs-auto-heal" });
-  for (const self of selves) {
-    const { silentMs, stableMs } = healthOf(self.id);
-    // A member that runs steadily is not lost, so an applicant with its name or peer URL is refused. If the applicant waited instead, it
-    // would take that member's place as soon as the member restarts.
-    const runs = stableMs >= limits.lostAfterMs;
-    if (runs && isStranger(self, name)) return refused(sameUrl(self, situation));
-    if (runs && self.peerUrls.join() !== peerUrls.join())
-      return refused({ kind: "name-taken", holder: self, peerUrls: self.peerUrls });
-    if (silentMs === undefined)
+  for (const member of formerMembers) {
+    const { silentMs: unresponsiveMs, stableMs } = healthOf(member.id);
+    // A member that runs steadily is not lost, so an applicant with its name or peer URL is refused. If the applicant waited instead, it would replace that member as soon as the member restarts.
+    const isRunningSteadily = stableMs >= limits.lostAfterMs;
+    if (isRunningSteadily && hasOtherName(member, name)) return refused(urlConflictRefusal(member, situation));
+    if (isRunningSteadily && member.peerUrls.join() !== peerUrls.join())
+      return refused({ kind: "name-taken", holder: member, peerUrls: member.peerUrls });
+    if (unresponsiveMs === undefined)
       return wait(
-        `${memberLabel(self)} still answers, so it is not replaced. Two processes may have the same name or peer URL`,
+        `${memberLabel(member)} still answers, so it is not replaced. Two processes may have the same name or peer URL`,
       );
-    if (silentMs < limits.lostAfterMs) return wait(`the members make sure that ${memberLabel(self)} is gone`);
+    if (unresponsiveMs < limits.lostAfterMs) return wait(`the members make sure that ${memberLabel(member)} is gone`);
   }
-  const hindrance = obstacle(situation) ?? (former && overLimit(former, ["lost", "silent"], situation));
-  if (hindrance !== undefined) return hindrance;
-  const busy = membership.members.find(
+  const blocker = findBlocker(situation) ?? (former && checkReplacementRate(former, ["lost", "silent"], situation));
+  if (blocker !== undefined) return blocker;
+  const joiningMember = membership.members.find(
     (other) => other.standing === "joining" && healthOf(other.id).silentMs === undefined,
   );
   // A learner whose voter answers again makes no progress, and must not hold up the others.
-  if (busy !== undefined && (busy.replaces === undefined || !answers(busy.replaces, situation)))
-    return wait(`one member joins at a time, and ${memberLabel(busy)} is not a voter yet`);
-  const member = { id, name, peerUrls, clientUrls, ...place };
+  if (joiningMember !== undefined && (joiningMember.replaces === undefined || !isResponsive(joiningMember.replaces, situation)))
+    return wait(`one member joins at a time, and ${memberLabel(joiningMember)} is not a voter yet`);
+  const member = { id, name, peerUrls, clientUrls, ...role };
   return {
     kind: "step",
     change: { kind: "admit", member, ...(former && { former: former.id }), at: now },
-    text: `${memberLabel(member)} joins as ${roleText(member, former, applicant)}`,
+    text: `${memberLabel(member)} joins as ${describeRole(member, former, applicant)}`,
   };
 }
 
-function roleText(member: ClusterMember, former: ClusterMember | undefined, { wish }: Applicant): string {
+function describeRole(member: ClusterMember, former: ClusterMember | undefined, { wish }: Applicant): string {
   const isSpare = member.standing === "spare" && !isJoining(member);
-  const role = isSpare ? "a spare" : isStandby(member) ? "a standby" : "a learner";
+  let role = "a learner";
+  if (isSpare) role = "a spare";
+  else if (isStandby(member)) role = "a standby";
   // After a failover, the former voters return as standbys that have quarantined their data.
   const emptied = isStandby(member) ? "has lost its data or quarantined them" : "has lost its data";
   if (former !== undefined)
-    return `${role}, because ${memberLabel(former)} ${isStranger(former, member.name) ? "is gone from this peer URL" : emptied}`;
+    return `${role}, because ${memberLabel(former)} ${hasOtherName(former, member.name) ? "is gone from this peer URL" : emptied}`;
   return isSpare && wish !== "spare"
     ? `${role}, because a spare has taken its place. \`member promote\` makes it one more voter`
     : role;
 }
 
-/** Returns the members that the applicant was or whose peer URL it takes over, or why that can't be told. */
-function formerSelves(applicant: Applicant, situation: Situation): ClusterMember[] | AdmissionRefusal {
+/** Returns the members that the applicant was before, or whose peer URL it takes over. Returns a refusal if that is ambiguous or forbidden. */
+function findFormerMembers(applicant: Applicant, situation: Situation): ClusterMember[] | AdmissionRefusal {
   const { membership, limits } = situation;
   const { name, peerUrls } = applicant;
   const { members } = membership;
   // A raft-node without peer URLs shows those of its brokers, which all members share.
-  const own = peerUrls.filter((url) => /^(?:https?|unixs?):/.test(url));
-  const namesakes = members.filter((member) => member.name === name);
-  const listed = members.filter((member) => overlap(member.peerUrls, own));
+  const ownUrls = peerUrls.filter((url) => /^(?:https?|unixs?):/.test(url));
+  const sameNameMembers = members.filter((member) => member.name === name);
+  const sameUrlMembers = members.filter((member) => overlap(member.peerUrls, ownUrls));
   // A recovery lists its source at the address where it runs. After a swap of volumes, another member is listed there too.
-  const named = listed.find((member) => member.name === name);
-  const isBystander = (member: ClusterMember): boolean =>
-    named !== undefined &&
-    isStranger(member, name) &&
-    member.peerUrls.every((url) => !own.includes(url) || named.peerUrls.includes(url)) &&
-    (member.replaces ?? member.id) !== (named.replaces ?? named.id);
-  const holders = listed.filter((member) => !isBystander(member));
-  const stranger = holders.find((holder) => isStranger(holder, name));
+  const exactMatch = sameUrlMembers.find((member) => member.name === name);
+  const isUnrelated = (member: ClusterMember): boolean =>
+    exactMatch !== undefined &&
+    hasOtherName(member, name) &&
+    member.peerUrls.every((url) => !ownUrls.includes(url) || exactMatch.peerUrls.includes(url)) &&
+    (member.replaces ?? member.id) !== (exactMatch.replaces ?? exactMatch.id);
+  const urlOwners = sameUrlMembers.filter((member) => !isUnrelated(member));
+  const otherNamedOwner = urlOwners.find((holder) => hasOtherName(holder, name));
   const mayTakeOver =
     mayReplace(applicant) &&
     limits.admitsNoOthers !== true &&
-    namesakes.every((one) => holders.includes(one));
-  if (stranger !== undefined && !mayTakeOver) return sameUrl(stranger, situation);
-  const selves = holders.length > 0 ? holders : namesakes;
-  const places = selves.filter(({ replaces }) => !selves.some(({ id }) => id === replaces));
-  if (places.length <= 1) return selves;
-  const other = places.find((member) => member.name !== name);
-  if (other !== undefined) return sameUrl(other, situation);
+    sameNameMembers.every((member) => urlOwners.includes(member));
+  if (otherNamedOwner !== undefined && !mayTakeOver) return urlConflictRefusal(otherNamedOwner, situation);
+  const formerMembers = urlOwners.length > 0 ? urlOwners : sameNameMembers;
+  const unreplacedMembers = formerMembers.filter(({ replaces }) => !formerMembers.some(({ id }) => id === replaces));
+  if (unreplacedMembers.length <= 1) return formerMembers;
+  const other = unreplacedMembers.find((member) => member.name !== name);
+  if (other !== undefined) return urlConflictRefusal(other, situation);
   // Entries with both its name and its address can only be its own. It inherits from one, and the operator removes the other.
-  return holders.length > 0 ? selves : { kind: "name-ambiguous", name };
+  return urlOwners.length > 0 ? formerMembers : { kind: "name-ambiguous", name };
 }
 
 function mayReplace({ wish, onlyAdds }: Applicant): boolean {
   return wish === "voter" && onlyAdds !== true;
 }
 
-function isStranger(member: ClusterMember, name: string): boolean {
+function hasOtherName(member: ClusterMember, name: string): boolean {
   return member.name !== name && member.name !== "";
 }
 
-function sameUrl(holder: ClusterMember, situation: Situation): AdmissionRefusal {
-  const last = lastDisplaced(holder.peerUrls, situation);
+function urlConflictRefusal(holder: ClusterMember, situation: Situation): AdmissionRefusal {
+  const last = findLastMovedMember(holder.peerUrls, situation);
   return last === undefined
-    ? { kind: "url-taken", holder, isSilent: !answers(holder.id, situation) }
+    ? { kind: "url-taken", holder, isSilent: !isResponsive(holder.id, situation) }
     : { kind: "url-outdated", holder, first: { id: last.member.id, runsAt: last.runsAt } };
 }
 
@@ -299,58 +297,59 @@ function overlap(some: readonly string[], others: readonly string[]): boolean {
   return some.some((url) => others.includes(url));
 }
 
-type Place = Pick<ClusterMember, "standing" | "replaces">;
+/** The role with which an applicant joins as a learner, and the voter that it is to replace. */
+type LearnerRole = Pick<ClusterMember, "standing" | "replaces">;
 
-function placeOf(
+function inheritedRole(
   { id, standing, replaces }: ClusterMember,
   { wish }: Applicant,
   membership: Membership,
-): Place {
+): LearnerRole {
   if (!isLearner(membership, id)) return { standing: "joining", replaces: id };
   if (standing !== undefined) return { standing, ...(replaces !== undefined && { replaces }) };
   if (wish === "return") return {};
   return { standing: wish === "voter" ? "joining" : wish };
 }
 
-/** Returns the place of an applicant that is no member, or why it gets none. */
-function newPlace(applicant: Applicant, situation: Situation): Place | AdmissionRefusal {
+/** Returns the role of an applicant that was not a member before, or why it is refused. */
+function roleForNewcomer(applicant: Applicant, situation: Situation): LearnerRole | AdmissionRefusal {
   const { name, wish } = applicant;
   const { members, departures, configuration } = situation.membership;
   if (configuration.learners.length >= LEARNERS_MAX)
     return { kind: "too-many-learners", learnersMax: LEARNERS_MAX };
   if (wish === "standby") return { standing: "standby" };
-  // If a spare has replaced a silent voter of this name, the applicant returns as a spare. As a voter it would enlarge the cluster.
-  const wasDisplaced = departures?.findLast((one) => one.name === name)?.why === "silent";
+  // If a spare has replaced an unresponsive voter of this name, the applicant returns as a spare. As a voter it would enlarge the cluster.
+  const wasDisplaced = departures?.findLast((departure) => departure.name === name)?.why === "silent";
   if (wasDisplaced || wish === "spare") return { standing: "spare" };
-  const doubtful = mayReplace(applicant) ? doubtfulVoter(situation) : undefined;
-  if (doubtful !== undefined) return { standing: "spare", replaces: doubtful };
+  const suspectedVoter = mayReplace(applicant) ? findSuspectedVoter(situation) : undefined;
+  if (suspectedVoter !== undefined) return { standing: "spare", replaces: suspectedVoter };
   if (wish === "voter") return { standing: "joining" };
   // Disks that went back in time may have lost the entry with its name. Another start under the listed id would only retire again.
-  const listed = members.find((one) => one.id === applicant.formerId && one.name === "");
+  const listed = members.find((member) => member.id === applicant.formerId && member.name === "");
   return listed === undefined ? { kind: "unknown-name", name } : { kind: "unnamed", listed, name };
 }
 
-/** Returns the voter that is most likely dead and has no successor yet. One that has just died is not silent yet, only not healthy. */
-function doubtfulVoter(situation: Situation): MemberId | undefined {
+/** Returns the voter that is most likely dead and has no successor yet. One that has just died doesn't count as unresponsive yet, only as unhealthy. */
+function findSuspectedVoter(situation: Situation): MemberId | undefined {
   const { membership, healthOf } = situation;
   return membership.configuration.incoming
     .filter((voter) => !healthOf(voter).isHealthy)
     .filter(
-      (voter) => !membership.members.some(({ id, replaces }) => replaces === voter && answers(id, situation)),
+      (voter) => !membership.members.some(({ id, replaces }) => replaces === voter && isResponsive(id, situation)),
     )
     .sort((a, b) => (healthOf(b).silentMs ?? -1) - (healthOf(a).silentMs ?? -1))[0];
 }
 
-function judgeJoining(learner: ClusterMember, situation: Situation): Step | Wait | undefined {
+function evaluateJoiningLearner(learner: ClusterMember, situation: Situation): Step | WaitVerdict | undefined {
   const { membership, healthOf, limits } = situation;
   const replaced = membership.members.find(({ id }) => id === learner.replaces);
   const isSpare = learner.standing === "spare";
-  // `judgeVoter` decides when a spare takes the place of a silent voter.
-  if (isSpare && replaced !== undefined && !answers(replaced.id, situation)) return undefined;
+  // `evaluateVoter` decides when a spare replaces an unresponsive voter.
+  if (isSpare && replaced !== undefined && !isResponsive(replaced.id, situation)) return undefined;
   const voter = isSpare ? undefined : replaced;
-  const { stableMs, silentMs = 0 } = healthOf(learner.id);
-  if (voter !== undefined && answers(voter.id, situation)) {
-    if (silentMs < limits.spareAfterMs)
+  const { stableMs, silentMs: unresponsiveMs = 0 } = healthOf(learner.id);
+  if (voter !== undefined && isResponsive(voter.id, situation)) {
+    if (unresponsiveMs < limits.spareAfterMs)
       return wait(`${memberLabel(voter)} answers again, so ${memberLabel(learner)} does not replace it`);
     const text = `${memberLabel(learner)} is removed, because ${memberLabel(voter)} is back with its data`;
     return { kind: "step", change: { kind: "remove", id: learner.id }, text };
@@ -363,43 +362,43 @@ function judgeJoining(learner: ClusterMember, situation: Situation): Step | Wait
       change: { kind: "promote", id: learner.id },
       text: `${memberLabel(learner)} becomes a voter`,
     };
-  if (!isSilentFor(voter.id, limits.lostAfterMs, situation))
+  if (!isUnresponsiveFor(voter.id, limits.lostAfterMs, situation))
     return wait(`the members make sure that ${memberLabel(voter)} is gone`);
   const text = `${memberLabel(learner)} becomes a voter in place of ${memberLabel(voter)}`;
   return { kind: "step", change: { kind: "replace", id: voter.id, by: learner }, text };
 }
 
-/** The source of a failover at another site gives up its vote once all members that answer have theirs. */
-function judgeInterimVoter(situation: Situation): Step | undefined {
+/** After a failover from another site, the source of the data is an interim voter. It gives up its vote once all responsive members have theirs. */
+function evaluateInterimVoter(situation: Situation): Step | undefined {
   const { members, configuration, interimVoter } = situation.membership;
   const source = members.find(({ id }) => id === interimVoter && configuration.incoming.includes(id));
   const voters = configuration.incoming.filter((id) => id !== interimVoter);
-  const isWaiting = members.some((one) => isJoining(one) && answers(one.id, situation));
-  if (source === undefined || isWaiting || withoutMajority(voters, situation) !== undefined) return undefined;
+  const isWaiting = members.some((member) => isJoining(member) && isResponsive(member.id, situation));
+  if (source === undefined || isWaiting || checkHealthyMajority(voters, situation) !== undefined) return undefined;
   const text = `${memberLabel(source)} has passed its data on to the voting site, and becomes a standby`;
   return { kind: "step", change: { kind: "switch", voters }, text };
 }
 
-function judgeVoter(voter: ClusterMember, situation: Situation): Step | Wait | undefined {
+function evaluateVoter(voter: ClusterMember, situation: Situation): Step | WaitVerdict | undefined {
   const { membership, healthOf, limits, now } = situation;
   const successors = membership.members.filter(
-    ({ id, replaces }) => replaces === voter.id && answers(id, situation),
+    ({ id, replaces }) => replaces === voter.id && isResponsive(id, situation),
   );
-  const isComing = successors.some(({ standing }) => standing === "joining");
-  // A machine that has come for this place goes first, so that the spare stays in reserve.
+  const isSuccessorJoining = successors.some(({ standing }) => standing === "joining");
+  // A machine that has joined to replace this voter goes first, so that the spare stays available.
   const spares =
     successors.length > 0
       ? successors
       : membership.members.filter(
-          (one) => one.standing === "spare" && !isJoining(one) && !isDormant(one, situation),
+          (member) => member.standing === "spare" && !isJoining(member) && !isAtStandbySite(member, situation),
         );
-  if (spares.length === 0 || isComing || answers(voter.id, situation)) return undefined;
-  const taker = successors.map(memberLabel)[0] ?? "A spare";
-  if (!isSilentFor(voter.id, limits.spareAfterMs, situation))
+  if (spares.length === 0 || isSuccessorJoining || isResponsive(voter.id, situation)) return undefined;
+  const replacementLabel = successors.map(memberLabel)[0] ?? "A spare";
+  if (!isUnresponsiveFor(voter.id, limits.spareAfterMs, situation))
     return wait(
-      `${memberLabel(voter)} is silent. ${taker} takes its place after ${limits.spareAfterMs / 1000} s`,
+      `${memberLabel(voter)} is silent. ${replacementLabel} takes its place after ${limits.spareAfterMs / 1000} s`,
     );
-  const spare = bySite(spares, voter, situation).find(
+  const spare = sortSparesBySite(spares, voter, situation).find(
     ({ id }) => healthOf(id).stableMs >= limits.stableAfterMs,
   );
   if (spare === undefined) return wait(`${memberLabel(voter)} is silent, and no spare is stable`);
@@ -407,7 +406,7 @@ function judgeVoter(voter: ClusterMember, situation: Situation): Step | Wait | u
   // The hourly limit counts only the earlier replacements by spares. A voter that has lost its disk too often to be healed again must still
   // be replaced by a spare.
   return (
-    overLimit(voter, ["silent"], situation) ?? {
+    checkReplacementRate(voter, ["silent"], situation) ?? {
       kind: "step",
       change: { kind: "displace", id: voter.id, by: spare.id, at: now },
       text,
@@ -415,27 +414,21 @@ function judgeVoter(voter: ClusterMember, situation: Situation): Step | Wait | u
   );
 }
 
-/**
- * A spare at a standby site waits until its site votes. If it replaced a voter of another site, a switch to its own site would give that
- * site one voter more than the operator has chosen.
- */
-function isDormant({ site }: ClusterMember, situation: Situation): boolean {
+/** Whether a spare is at a standby site. Such a spare waits until its site votes. If it replaced a voter of another site, a switch to its own site would give that site one voter more than the operator has chosen. */
+function isAtStandbySite({ site }: ClusterMember, situation: Situation): boolean {
   if (site === undefined) return false;
   const { members, configuration } = situation.membership;
   // A standby that has just returned under a new id has not published its site yet, and may be the only one of this site.
-  const placed = members.map((one) =>
-    one.clusterVersionMax === undefined && isStandby(one) && !isSilentFor(one.id, STARTING_MS, situation)
-      ? { site, ...one }
-      : one,
+  const membersWithSites = members.map((member) =>
+    member.clusterVersionMax === undefined && isStandby(member) && !isUnresponsiveFor(member.id, STARTUP_GRACE_MS, situation)
+      ? { site, ...member }
+      : member,
   );
-  return standbySitesOf(placed, ({ id }) => configuration.incoming.includes(id)).includes(site);
+  return standbySitesOf(membersWithSites, ({ id }) => configuration.incoming.includes(id)).includes(site);
 }
 
-/**
- * Orders the spares for the place of a voter. One at its own site keeps the spread of the voters, so it comes first. One that another silent
- * voter needs for the same reason comes last.
- */
-function bySite(
+/** Sorts the spares that could replace a voter. One at the voter's site keeps the spread of the voters, so it comes first. One that another unresponsive voter needs for the same reason comes last. */
+function sortSparesBySite(
   spares: readonly ClusterMember[],
   voter: ClusterMember,
   situation: Situation,
@@ -445,42 +438,42 @@ function bySite(
     const site = siteOf?.(id);
     if (site === undefined) return 1;
     if (site === siteOf?.(voter.id)) return 0;
-    const isNeeded = (other: MemberId): boolean => siteOf?.(other) === site && !answers(other, situation);
+    const isNeeded = (other: MemberId): boolean => siteOf?.(other) === site && !isResponsive(other, situation);
     return membership.configuration.incoming.some(isNeeded) ? 2 : 1;
   };
-  return spares.toSorted((one, other) => rank(one) - rank(other));
+  return spares.toSorted((a, b) => rank(a) - rank(b));
 }
 
-function judgeLeaving(
+function evaluateLeaveRequest(
   { id, ifSilent }: { readonly id: MemberId; readonly ifSilent?: boolean },
   situation: Situation,
 ): Verdict | Step {
   const { membership, limits, now } = situation;
-  const member = membership.members.find((one) => one.id === id)!;
-  const leaving = memberLabel(member);
-  // A joining member may be silent because it is still starting. It has no vote yet, so waiting longer for it does no harm.
-  const patienceMs = Math.max(limits.lostAfterMs, isJoining(member) ? STARTING_MS : 0);
-  if (ifSilent === true && !isSilentFor(id, patienceMs, situation))
-    return wait(`${leaving} leaves the cluster once it is silent`);
-  const staying = membership.configuration.incoming.filter((voter) => voter !== id);
-  if (staying.length === 0) return refused({ kind: "only-voter" });
-  const hindrance = obstacle(situation) ?? withoutMajority(staying, situation);
-  if (hindrance !== undefined) return hindrance;
-  const text = `${leaving} leaves the cluster`;
+  const member = membership.members.find((candidate) => candidate.id === id)!;
+  const label = memberLabel(member);
+  // A joining member may be unresponsive because it is still starting. It has no vote yet, so waiting longer for it does no harm.
+  const graceMs = Math.max(limits.lostAfterMs, isJoining(member) ? STARTUP_GRACE_MS : 0);
+  if (ifSilent === true && !isUnresponsiveFor(id, graceMs, situation))
+    return wait(`${label} leaves the cluster once it is silent`);
+  const remainingVoters = membership.configuration.incoming.filter((voter) => voter !== id);
+  if (remainingVoters.length === 0) return refused({ kind: "only-voter" });
+  const blocker = findBlocker(situation) ?? checkHealthyMajority(remainingVoters, situation);
+  if (blocker !== undefined) return blocker;
+  const text = `${label} leaves the cluster`;
   return { kind: "step", change: { kind: "leave", id, at: now }, text };
 }
 
 /** Returns why no step at all may be taken now. */
-function obstacle(situation: Situation): Wait | undefined {
+function findBlocker(situation: Situation): WaitVerdict | undefined {
   const { configuration } = situation.membership;
   if (isJoint(configuration)) return wait("another change of the members is not finished");
   if (situation.isDisputed) return wait("the members' data differ, and no majority agrees");
-  // The new voters have no object at first. They need none, because a healthy half and one healthy successor are a majority.
+  // The new voters have no witness key at first. They need none, because a healthy half and one healthy successor are a majority.
   if (couldBeQuorum(configuration, (id) => situation.healthOf(id).isHealthy)) return undefined;
-  return withoutMajority(configuration.incoming, situation);
+  return checkHealthyMajority(configuration.incoming, situation);
 }
 
-function withoutMajority(voters: readonly MemberId[], { healthOf }: Situation): Wait | undefined {
+function checkHealthyMajority(voters: readonly MemberId[], { healthOf }: Situation): WaitVerdict | undefined {
   const healthy = voters.filter((id) => healthOf(id).isHealthy).length;
   if (isMajority(healthy, voters.length)) return undefined;
   return wait(
@@ -488,14 +481,14 @@ function withoutMajority(voters: readonly MemberId[], { healthOf }: Situation): 
   );
 }
 
-function overLimit(
+function checkReplacementRate(
   { name }: ClusterMember,
-  counted: readonly Departure["why"][],
+  countedReasons: readonly Departure["why"][],
   { membership, now, limits }: Situation,
-): Wait | undefined {
+): WaitVerdict | undefined {
   // An earlier leader's clock may have been far ahead.
   const recent = (membership.departures ?? []).filter(
-    (one) => one.name === name && counted.includes(one.why) && Math.abs(now - one.at) < HOUR_MS,
+    (departure) => departure.name === name && countedReasons.includes(departure.why) && Math.abs(now - departure.at) < HOUR_MS,
   );
   if (recent.length < limits.perHourMax) return undefined;
   const until = new Date(recent.at(-limits.perHourMax)!.at + HOUR_MS).toISOString();
@@ -505,11 +498,11 @@ function overLimit(
   );
 }
 
-function answers(member: MemberId, { healthOf }: Situation): boolean {
+function isResponsive(member: MemberId, { healthOf }: Situation): boolean {
   return healthOf(member).silentMs === undefined;
 }
 
-function isSilentFor(member: MemberId, ms: number, { healthOf }: Situation): boolean {
+function isUnresponsiveFor(member: MemberId, ms: number, { healthOf }: Situation): boolean {
   return (healthOf(member).silentMs ?? -1) >= ms;
 }
 
@@ -517,7 +510,7 @@ function granted({ clusterId }: Membership): Extract<Verdict, { kind: "granted" 
   return { kind: "granted", clusterId };
 }
 
-function wait(why: string): Wait {
+function wait(why: string): WaitVerdict {
   return { kind: "wait", why };
 }
 

@@ -35,9 +35,9 @@ export interface HealerOptions extends Pick<HealLimits, "spareAfterMs" | "perHou
   readonly memberId: MemberId;
   readonly clusterIdentity: ClusterIdentity;
   readonly incarnation: number;
-  /** Those that this member advertises. */
+  /** The peer URLs that this member advertises. */
   readonly peerUrls?: readonly string[];
-  /** Those in this member's agreement. */
+  /** The initial members in this member's bootstrap agreement. */
   readonly founders?: readonly bigint[];
   readonly electionTimeoutMs: number;
   readonly placement?: Placement | undefined;
@@ -52,55 +52,51 @@ export interface HealerDependencies {
   /** Returns the milliseconds since 1970. */
   readonly wallClock: () => number;
   readonly logger: Logger;
-  /** As of the applied state. */
+  /** The membership in the applied state at the start. */
   readonly membership: Membership;
   readonly isServing: () => boolean;
   readonly isHeld: () => boolean;
   /** Whether this member's log certainly lacks an entry. */
   readonly lacks: (entry: LogEnd) => boolean;
   readonly timeline?: { healed(text: string): void; healingWaits(why: string): void };
-  /** Whether a member has this one's hash. */
+  /** Whether a member has the same effect hash as this one. */
   readonly agrees: (member: MemberId) => boolean;
 }
 
-interface OpenRequest {
+interface PendingHealRequest {
   readonly request: HealRequest;
   readonly answer: (message: HealMessage) => void;
 }
 
-/** In election timeouts. */
-const LOST_TIMEOUTS = 3;
-const STABLE_TIMEOUTS = 5;
-/** How long a member may take for a sign of life, in milliseconds. */
-const SIGN_MS = 500;
-const SURVEY_MS = 2 * SIGN_MS;
-/** A member that Raft hears gets longer. It waits for the signs of the quiet ones first, and its machine may be slow. */
-const REPORT_MS = 5 * SIGN_MS;
+/** After how many election timeouts an unresponsive member counts as lost, and a learner that keeps up as stable. */
+const LOST_AFTER_ELECTION_TIMEOUTS = 3;
+const STABLE_AFTER_ELECTION_TIMEOUTS = 5;
+/** How long a member may take to answer a ping. */
+const PING_TIMEOUT_MS = 500;
+const INACTIVE_SURVEY_TIMEOUT_MS = 2 * PING_TIMEOUT_MS;
+/** A member that is active in Raft gets longer for its report. It pings the inactive members first, and its machine may be slow. */
+const ACTIVE_SURVEY_TIMEOUT_MS = 5 * PING_TIMEOUT_MS;
 /** Surveys go on for this long after a request, because the applicant will ask again. */
-const ASKED_MS = 3000;
-const GAP_MS_MAX = 2000;
+const SURVEY_AFTER_REQUEST_MS = 3000;
+const SURVEY_GAP_MS_MAX = 2000;
 /** A cluster with a spare is surveyed at least this often, because only its report tells that a member is held. */
-const ROUTINE_MS = 10_000;
-/** Further requests get no response, and are repeated. */
+const ROUTINE_SURVEY_MS = 10_000;
+/** The most requests that may wait for a survey. Further ones get no response, and their senders repeat them. */
 const REQUESTS_MAX = 64;
 
-/**
- * Runs the rules of healing while this member leads, and answers surveys at all times. The same surveys tell when to hand over to a
- * preferred leader. Without spares, sites and priorities it sends nothing while there is nothing to heal. All that healing needs beyond one
- * leader is in the membership.
- */
+/** Runs the rules of healing while this member leads, and answers surveys at all times. The same surveys tell when to transfer the leadership to a preferred leader. Without spares, sites and priorities it sends nothing while there is nothing to heal. All state that must outlive a leader is in the replicated membership. */
 export class Healer {
-  readonly #record = new HealthRecord(GAP_MS_MAX);
+  readonly #health = new HealthRecord(SURVEY_GAP_MS_MAX);
   readonly #stalls: LogStalls;
   readonly #limits: HealLimits;
   readonly #placements: Placements;
-  readonly #preferred: PreferredLeader;
+  readonly #preferredLeader: PreferredLeader;
   #membership: Membership;
   #subscription: Subscription | undefined;
-  #requests: OpenRequest[] = [];
-  #askedAt = -Infinity;
+  #requests: PendingHealRequest[] = [];
+  #lastRequestAt = -Infinity;
   #surveyedAt = -Infinity;
-  #leadsTerm: Term | undefined;
+  #leaderTerm: Term | undefined;
   #isSurveying = false;
   #isProposing = false;
   #status: string | undefined;
@@ -110,18 +106,18 @@ export class Healer {
     private readonly dependencies: HealerDependencies,
   ) {
     const { spareAfterMs, perHourMax, admitsNoOthers = false, electionTimeoutMs } = options;
-    const lostAfterMs = LOST_TIMEOUTS * electionTimeoutMs;
+    const lostAfterMs = LOST_AFTER_ELECTION_TIMEOUTS * electionTimeoutMs;
     this.#limits = {
       spareAfterMs,
       perHourMax,
       admitsNoOthers,
       lostAfterMs,
-      stableAfterMs: STABLE_TIMEOUTS * electionTimeoutMs,
+      stableAfterMs: STABLE_AFTER_ELECTION_TIMEOUTS * electionTimeoutMs,
     };
     this.#stalls = new LogStalls(electionTimeoutMs);
     const { memberId, placement = { leaderPriority: DEFAULT_LEADER_PRIORITY } } = options;
     this.#placements = new Placements(memberId, placement);
-    this.#preferred = new PreferredLeader(placement.leaderPriority, this.#limits.stableAfterMs);
+    this.#preferredLeader = new PreferredLeader(placement.leaderPriority, this.#limits.stableAfterMs);
     this.#membership = dependencies.membership;
   }
 
@@ -130,17 +126,17 @@ export class Healer {
     return this.#status;
   }
 
-  /** Their ids, in hexadecimal. */
+  /** The ids of the spares, in hexadecimal. */
   get spares(): string[] {
     return this.#membership.members
-      .filter((one) => one.standing === "spare" && !isJoining(one))
+      .filter((member) => member.standing === "spare" && !isJoining(member))
       .map(({ id }) => hexId(id));
   }
 
   /** The members that would acknowledge no write of this leader now, by their ids in hexadecimal. */
   get absences(): Record<string, Absence> {
     const absences: Record<string, Absence> = {};
-    for (const { member, active, state } of this.#leading()?.peers ?? []) {
+    for (const { member, active, state } of this.#statusIfLeader()?.peers ?? []) {
       if (!active) absences[hexId(member)] = "unheard";
       else if (state === "snapshot") absences[hexId(member)] = "snapshot";
       else if (this.#stalls.has(member)) absences[hexId(member)] = "stalled";
@@ -148,17 +144,17 @@ export class Healer {
     return absences;
   }
 
-  /** See {@link Placements.sites}. */
+  /** The known sites of the members. See {@link Placements.sites}. */
   get sites(): Record<string, string> {
     return this.#placements.sites;
   }
 
   /** An operator moves the leadership to `id`. It stays there until the next election, whatever the priorities say. */
   leaderChosen(id: MemberId): void {
-    const status = this.#leading();
+    const status = this.#statusIfLeader();
     if (status === undefined) return;
     this.#placements.choose({ id, term: status.term + Number(id !== status.memberId) });
-    this.#introduce(status);
+    this.#announcePlacement(status);
   }
 
   open(): void {
@@ -174,27 +170,27 @@ export class Healer {
   applied(membership: Membership): void {
     this.#membership = membership;
     this.#placements.membersChanged(membership);
-    if (this.#subscription !== undefined) this.#introduce(this.dependencies.view().raft);
+    if (this.#subscription !== undefined) this.#announcePlacement(this.dependencies.view().raft);
   }
 
   tick(): void {
     const { raft } = this.dependencies.view();
     this.#stalls.note(raft, this.dependencies.clock.now());
-    this.#introduce(raft);
-    const status = this.#leading();
+    this.#announcePlacement(raft);
+    const status = this.#statusIfLeader();
     if (status === undefined || this.#isSurveying) return;
     if (this.#hasWork(status) || this.#betterLeaders(status).length > 0) void this.#survey(status);
     else this.#status = undefined;
   }
 
   /** Returns Raft's status if this member leads. Forgets what it knew in another term. */
-  #leading(): RaftStatus | undefined {
+  #statusIfLeader(): RaftStatus | undefined {
     const { raft } = this.dependencies.view();
     const leads = raft.role === "leader" && raft.established && this.#subscription !== undefined;
     const term = leads ? raft.term : undefined;
-    if (term !== this.#leadsTerm) {
-      this.#leadsTerm = term;
-      this.#record.forget();
+    if (term !== this.#leaderTerm) {
+      this.#leaderTerm = term;
+      this.#health.forget();
       this.#isProposing = false;
       this.#status = undefined;
       for (const { answer } of this.#requests.splice(0))
@@ -206,23 +202,24 @@ export class Healer {
   #hasWork({ peers, configuration }: RaftStatus): boolean {
     const { members, interimVoter } = this.#membership;
     if (
-      this.#isAsked() ||
+      this.#hasRecentRequest() ||
       members.some(isJoining) ||
       configuration.incoming.some((id) => id === interimVoter)
     )
       return true;
     const hasSpare = members.some(({ standing }) => standing === "spare");
-    if (hasSpare && this.dependencies.clock.now() - this.#surveyedAt >= ROUTINE_MS) return true;
-    const isVoterQuiet = peers.some(
+    if (hasSpare && this.dependencies.clock.now() - this.#surveyedAt >= ROUTINE_SURVEY_MS) return true;
+    const isVoterSuspected = peers.some(
       ({ member, active }) =>
         configuration.incoming.includes(member) &&
-        (!active || this.#stalls.has(member) || this.#record.healthOf(member).silentMs !== undefined),
+        (!active || this.#stalls.has(member) || this.#health.healthOf(member).silentMs !== undefined),
     );
-    // Silence counts only during surveys. So they begin before a new machine asks for the voter's place.
-    return isVoterQuiet && (hasSpare || this.#limits.admitsNoOthers !== true);
+    // Unresponsiveness is measured only while surveys run. So they begin before a new machine asks to replace the voter.
+    return isVoterSuspected && (hasSpare || this.#limits.admitsNoOthers !== true);
   }
 
-  #introduce({ memberId, term }: RaftStatus): void {
+  /** Sends this member's site and leader priority to the other members, if that is due. */
+  #announcePlacement({ memberId, term }: RaftStatus): void {
     const { transport, subjects, clock } = this.dependencies;
     const introduction = this.#placements.takeIntroduction(term, clock.now());
     if (introduction === undefined) return;
@@ -241,21 +238,21 @@ export class Healer {
       .filter((member) => this.#placements.priorityOf(member, now) > this.#placements.own.leaderPriority);
   }
 
-  #handOverIfDue(status: RaftStatus): void {
+  #transferLeadershipIfDue(status: RaftStatus): void {
     const { raft, clock, logger } = this.dependencies;
     const voters = this.#betterLeaders(status).map((id) => {
-      const { stableMs, leaderPriority: priority = DEFAULT_LEADER_PRIORITY } = this.#record.healthOf(id);
+      const { stableMs, leaderPriority: priority = DEFAULT_LEADER_PRIORITY } = this.#health.healthOf(id);
       return { id, priority, stableMs };
     });
-    const successor = this.#preferred.takeSuccessor(voters, clock.now());
+    const successor = this.#preferredLeader.takeSuccessor(voters, clock.now());
     if (successor === undefined) return;
     const { id, priority } = successor;
     logger.info("handing the leadership to a member with a higher priority", { to: hexId(id), priority });
     raft.tell({ kind: "hand-over", to: id, settled: () => undefined });
   }
 
-  #isAsked(): boolean {
-    return this.#requests.length > 0 || this.dependencies.clock.now() - this.#askedAt < ASKED_MS;
+  #hasRecentRequest(): boolean {
+    return this.#requests.length > 0 || this.dependencies.clock.now() - this.#lastRequestAt < SURVEY_AFTER_REQUEST_MS;
   }
 
   #isOfThisCluster({ history: clusterIdentity }: OfCluster): boolean {
@@ -266,19 +263,19 @@ export class Healer {
     if (message.kind === "introduction" && this.#isOfThisCluster(message))
       return this.#placements.heard(message, this.dependencies.clock.now());
     if (message.kind === "survey" && this.#isOfThisCluster(message))
-      return void this.#report(message.about).then(answer);
+      return void this.#buildReport(message.about).then(answer);
     if (message.kind !== "admit" && message.kind !== "leave" && message.kind !== "check") return;
-    if (this.#leading() === undefined) return answer({ kind: "wait", why: "the leader has changed" });
-    const settled = settledVerdict(message, this.#membership);
-    if (settled !== undefined) return answer(settled);
-    this.#askedAt = this.dependencies.clock.now();
+    if (this.#statusIfLeader() === undefined) return answer({ kind: "wait", why: "the leader has changed" });
+    const immediate = settledVerdict(message, this.#membership);
+    if (immediate !== undefined) return answer(immediate);
+    this.#lastRequestAt = this.dependencies.clock.now();
     if (this.#requests.length < REQUESTS_MAX) this.#requests.push({ request: message, answer });
   };
 
-  async #report(about: readonly MemberId[]): Promise<SurveyReport> {
+  async #buildReport(about: readonly MemberId[]): Promise<SurveyReport> {
     const { view, isServing, isHeld } = this.dependencies;
-    const signs = await Promise.all(about.map((member) => this.#ask(member, [], SIGN_MS)));
-    const answering = about.filter((_, at) => signs[at] !== undefined);
+    const pings = await Promise.all(about.map((member) => this.#requestReport(member, [], PING_TIMEOUT_MS)));
+    const answering = about.filter((_, index) => pings[index] !== undefined);
     const { memberId, clusterIdentity, incarnation, peerUrls, founders } = this.options;
     const isStuck = isHeld() || this.#stalls.has(memberId);
     const applied = view().position.index;
@@ -298,41 +295,41 @@ export class Healer {
     };
   }
 
-  async #ask(
+  async #requestReport(
     member: MemberId,
     about: readonly MemberId[],
     withinMs: number,
   ): Promise<SurveyReport | undefined> {
-    if (member === this.options.memberId) return this.#report([]);
+    if (member === this.options.memberId) return this.#buildReport([]);
     const survey = { kind: "survey", history: this.options.clusterIdentity, about } as const;
     const answer = await askMember(member, survey, withinMs, this.dependencies);
     return answer?.kind === "report" && this.#isOfThisCluster(answer) ? answer : undefined;
   }
 
-  /** Asks all members how they are, and whether they hear those that this one doesn't. Then applies the rules. */
+  /** Asks all members for their health, and whether they reach those that are inactive for this leader. Then applies the rules. */
   async #survey({ term, peers, applied }: RaftStatus): Promise<void> {
     const { clock } = this.dependencies;
     const membership = this.#membership;
     const members = membership.members.map(({ id }) => id);
-    const quiet = peers.filter(({ active }) => !active).map(({ member }) => member);
+    const inactive = peers.filter(({ active }) => !active).map(({ member }) => member);
     const beganAt = clock.now();
     this.#surveyedAt = beganAt;
     this.#isSurveying = true;
     const reports = await Promise.all(
       members.map((id) =>
-        quiet.includes(id) ? this.#ask(id, [], SURVEY_MS) : this.#ask(id, quiet, REPORT_MS),
+        inactive.includes(id) ? this.#requestReport(id, [], INACTIVE_SURVEY_TIMEOUT_MS) : this.#requestReport(id, inactive, ACTIVE_SURVEY_TIMEOUT_MS),
       ),
     );
     this.#isSurveying = false;
-    const status = this.#leading();
+    const status = this.#statusIfLeader();
     if (status?.term !== term) return;
-    const sightings = members.map((id, at) => this.#sighting(id, reports[at], !quiet.includes(id), status));
-    this.#record.note({ sightings, beganAt, endedAt: clock.now(), applied });
+    const observations = members.map((id, index) => this.#observe(id, reports[index], !inactive.includes(id), status));
+    this.#health.note({ sightings: observations, beganAt, endedAt: clock.now(), applied });
     if (!this.#isProposing && membership === this.#membership) this.#decide();
-    if (!this.#isProposing) this.#handOverIfDue(status);
+    if (!this.#isProposing) this.#transferLeadershipIfDue(status);
   }
 
-  #sighting(
+  #observe(
     member: MemberId,
     report: SurveyReport | undefined,
     isActive: boolean,
@@ -341,31 +338,31 @@ export class Healer {
     const { agrees } = this.dependencies;
     const isSelf = member === this.options.memberId;
     const follows = peers.some((peer) => peer.member === member && peer.state !== "snapshot");
-    const isSound = !this.#isAlarmed(member) && (isSelf || (follows && agrees(member)));
-    return { member, report, isActive, isStalled: this.#stalls.has(member), isSound };
+    const isConsistent = !this.#hasCorruptAlarm(member) && (isSelf || (follows && agrees(member)));
+    return { member, report, isActive, isStalled: this.#stalls.has(member), isSound: isConsistent };
   }
 
-  /** The alarm names member 0 if no majority agrees. */
-  #isAlarmed(member: bigint): boolean {
+  /** Whether a CORRUPT alarm names the member. It names member 0 if no majority agrees. */
+  #hasCorruptAlarm(member: bigint): boolean {
     const { alarms } = this.dependencies.view().condition;
     return alarms.some(({ type, memberId }) => type === "corrupt" && memberId === member);
   }
 
-  /** Takes one step at most. A request that is not answered stays for the next survey. */
+  /** Applies the healing rules, and proposes one change at most. A request that is not answered stays for the next survey. */
   #decide(): void {
     const { view, lacks } = this.dependencies;
     const situation: Situation = {
       membership: this.#membership,
       copy: { lineage: { ...this.options.clusterIdentity, ancestors: [] }, last: view().raft.last, lacks },
-      healthOf: (member) => this.#record.healthOf(member),
+      healthOf: (member) => this.#health.healthOf(member),
       siteOf: (member) => this.#placements.siteOf(member),
-      isDisputed: this.#isAlarmed(0n),
+      isDisputed: this.#hasCorruptAlarm(0n),
       now: this.dependencies.wallClock(),
       limits: this.#limits,
     };
-    const own = nextStep(situation);
-    let step = own?.kind === "step" ? own : undefined;
-    let why = own?.kind === "wait" ? own.why : undefined;
+    const ownOutcome = nextStep(situation);
+    let step = ownOutcome?.kind === "step" ? ownOutcome : undefined;
+    let why = ownOutcome?.kind === "wait" ? ownOutcome.why : undefined;
     this.#requests = this.#requests.filter(({ request, answer }) => {
       const outcome = judgeRequest(request, situation);
       if (outcome.kind === "step") step ??= outcome;
@@ -374,7 +371,7 @@ export class Healer {
       return outcome.kind === "step";
     });
     if (step !== undefined) return this.#propose(step);
-    if (why === undefined && !this.#isAsked()) this.#status = undefined;
+    if (why === undefined && !this.#hasRecentRequest()) this.#status = undefined;
     if (why === undefined || `waits: ${why}` === this.#status) return;
     this.#status = `waits: ${why}`;
     this.dependencies.logger.info(`healing ${this.#status}`);

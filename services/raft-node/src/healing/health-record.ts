@@ -5,13 +5,13 @@ import type { MemberHealth } from "./heal-rules";
 /** What the leader has learned about one member in a survey. */
 export interface Sighting {
   readonly member: MemberId;
-  /** `undefined`: it has not answered the survey. */
+  /** The member's report, or `undefined` if it has not answered the survey. */
   readonly report: SurveyReport | undefined;
-  /** Raft on the leader hears it. */
+  /** True if the leader's Raft has recently received messages from the member. */
   readonly isActive: boolean;
-  /** It answers Raft's heartbeats, but stores no new entries. */
+  /** True if the member answers Raft's heartbeats, but stores no new entries. */
   readonly isStalled?: boolean | undefined;
-  /** It needs no snapshot, has the leader's hash, and no alarm names it. */
+  /** True if the member needs no snapshot, has the leader's hash, and no alarm names it. */
   readonly isSound: boolean;
 }
 
@@ -23,7 +23,7 @@ export interface SurveyResult {
   readonly applied: number;
 }
 
-interface Course {
+interface HealthHistory {
   readonly health: MemberHealth;
   readonly silentSince: number | undefined;
   readonly stableSince: number | undefined;
@@ -32,52 +32,52 @@ interface Course {
 
 const UNKNOWN: MemberHealth = { isHealthy: false, silentMs: undefined, stableMs: 0 };
 
-/** Turns an unbroken run of surveys into the health of each member. Time in which nobody asked counts for nothing. */
+/** Derives the health of each member from an unbroken run of surveys. Time without surveys counts neither as stable nor as unresponsive. */
 export class HealthRecord {
-  #courses = new Map<MemberId, Course>();
-  #last: SurveyResult | undefined;
+  #histories = new Map<MemberId, HealthHistory>();
+  #lastSurvey: SurveyResult | undefined;
 
   /** @param gapMsMax A longer pause between two surveys begins a new run. */
   constructor(private readonly gapMsMax: number) {}
 
   healthOf(member: MemberId): MemberHealth {
-    return this.#courses.get(member)?.health ?? UNKNOWN;
+    return this.#histories.get(member)?.health ?? UNKNOWN;
   }
 
   note(survey: SurveyResult): void {
-    const { sightings, beganAt, endedAt } = survey;
+    const { sightings: observations, beganAt, endedAt } = survey;
     const last =
-      this.#last !== undefined && beganAt - this.#last.endedAt <= this.gapMsMax ? this.#last : undefined;
-    const heard = new Set(sightings.flatMap(({ report }) => report?.answering ?? []));
-    const courses = sightings.map(({ member, report, isActive, isStalled, isSound }) => {
-      const before = last && this.#courses.get(member);
-      const isUnheard = report === undefined && !isActive && !heard.has(member);
-      // Its report proves that the network works. So if Raft doesn't hear it, its messages are dropped.
-      const isLeftOut = report !== undefined && (!isActive || isStalled === true || report.isStuck);
-      const isSilent = isUnheard || isLeftOut;
-      const isHealthy = report?.isServing === true && !isSilent && isSound;
+      this.#lastSurvey !== undefined && beganAt - this.#lastSurvey.endedAt <= this.gapMsMax ? this.#lastSurvey : undefined;
+    const reachedByPeers = new Set(observations.flatMap(({ report }) => report?.answering ?? []));
+    const histories = observations.map(({ member, report, isActive, isStalled, isSound: isConsistent }) => {
+      const before = last && this.#histories.get(member);
+      const isUnreachable = report === undefined && !isActive && !reachedByPeers.has(member);
+      // Its report proves that the network works. So if it is inactive in Raft, its Raft messages are being dropped.
+      const cannotParticipate = report !== undefined && (!isActive || isStalled === true || report.isStuck);
+      const isUnresponsive = isUnreachable || cannotParticipate;
+      const isHealthy = report?.isServing === true && !isUnresponsive && isConsistent;
       // Under load nobody is ever level with the leader. It is enough to be where the leader was one survey ago.
       const keepsUp = isHealthy && report.applied >= (last ?? survey).applied;
       const isSameStart = before?.incarnation === report?.incarnation;
-      const silentSince = isSilent ? (before?.silentSince ?? endedAt) : undefined;
+      const unresponsiveSince = isUnresponsive ? (before?.silentSince ?? endedAt) : undefined;
       const stableSince = keepsUp ? ((isSameStart ? before?.stableSince : undefined) ?? endedAt) : undefined;
       const health = {
         isHealthy,
-        silentMs: silentSince === undefined ? undefined : Math.max(0, beganAt - silentSince),
+        silentMs: unresponsiveSince === undefined ? undefined : Math.max(0, beganAt - unresponsiveSince),
         stableMs: Math.max(0, beganAt - (stableSince ?? beganAt)),
         ...(report?.peerUrls && { peerUrls: report.peerUrls }),
         ...(report && { leaderPriority: report.leaderPriority }),
       };
-      return [member, { health, silentSince, stableSince, incarnation: report?.incarnation }] as const;
+      return [member, { health, silentSince: unresponsiveSince, stableSince, incarnation: report?.incarnation }] as const;
     });
-    this.#courses = new Map(courses);
-    this.#last = survey;
+    this.#histories = new Map(histories);
+    this.#lastSurvey = survey;
   }
 
   /** Called when a leadership begins or ends. */
   forget(): void {
-    this.#last = undefined;
-    this.#courses.clear();
+    this.#lastSurvey = undefined;
+    this.#histories.clear();
   }
 }
 
@@ -89,7 +89,7 @@ export class LogStalls {
   /** @param stallMs How long a log may stand still. */
   constructor(private readonly stallMs: number) {}
 
-  /** Every member knows its own log, and a leader also those of the others. A snapshot may take long, so its receiver is left out. */
+  /** Records the progress of the logs. Every member knows its own log, and a leader also those of the others. A snapshot may take long, so its receiver is left out. */
   note(
     { memberId, durable, last, peers }: Pick<RaftStatus, "memberId" | "durable" | "last" | "peers">,
     now: number,

@@ -1,15 +1,15 @@
 import type { MemberId } from "@quorate/raft";
 import { askLeader, type PeerAccess } from "./ask-leader";
 
-/** How long a member follows no leader before it asks, in milliseconds. */
-const ALONE_MS = 10_000;
+/** How long a member receives nothing from a leader before it asks whether it was removed. */
+const LEADERLESS_MS = 10_000;
 
 /**
  * Finds out that healing has removed this member while it was away. Raft doesn't tell a learner, which never campaigns, nor a voter
  * whose peers have other ids by now.
  */
 export class RemovalCheck {
-  #since: number;
+  #lastContactAt: number;
   #receivedBytes = 0;
   #isClosed = false;
 
@@ -21,7 +21,7 @@ export class RemovalCheck {
       readonly retire: (why: string) => void;
     },
   ) {
-    this.#since = dependencies.clock.now();
+    this.#lastContactAt = dependencies.clock.now();
   }
 
   tick(): void {
@@ -29,18 +29,18 @@ export class RemovalCheck {
     const leader = this.dependencies.leader();
     const receivedBytes =
       leader === undefined || leader === this.options.memberId ? undefined : receivedBytesOf(leader);
-    if (leader !== undefined && receivedBytes !== this.#receivedBytes) this.#since = clock.now();
+    if (leader !== undefined && receivedBytes !== this.#receivedBytes) this.#lastContactAt = clock.now();
     this.#receivedBytes = receivedBytes ?? 0;
-    if (clock.now() - this.#since < ALONE_MS) return;
-    this.#since = clock.now();
-    void this.#ask();
+    if (clock.now() - this.#lastContactAt < LEADERLESS_MS) return;
+    this.#lastContactAt = clock.now();
+    void this.#queryLeader();
   }
 
   close(): void {
     this.#isClosed = true;
   }
 
-  async #ask(): Promise<void> {
+  async #queryLeader(): Promise<void> {
     const { memberId: id, clusterId } = this.options;
     const verdict = await askLeader({ kind: "check", id, clusterId }, this.dependencies);
     if (verdict.kind !== "expired" || this.#isClosed) return;

@@ -8,19 +8,19 @@ import { ownProposal, type NodeView, type RaftMessage } from "../messages/raft-m
 import type { AnswerFailedReport, ApplyFailureReport } from "../messages/applier-messages";
 
 /** How long the leader waits before it repeats a report or a transfer, in milliseconds. */
-const AGAIN_MS = 1000;
+const RETRY_MS = 1000;
 
 /**
  * Handles an entry that the applier can't apply. This member gets its report into the log, and looks for a member that
  * has applied the entry, to get its state. The leader writes the reports of all members to the log.
  */
 export class ApplyFailures {
-  #held: { readonly index: number; readonly report: ApplyReport | undefined } | undefined;
+  #heldEntry: { readonly index: number; readonly report: ApplyReport | undefined } | undefined;
   #voidedRequests = 0;
   /** Reports and transfers that this leader has begun, with the time of the last attempt. */
-  readonly #begun = new Map<string, number>();
+  readonly #lastAttemptAt = new Map<string, number>();
   /** The voters that have applied the entry, in the order in which this leader will try them. */
-  readonly #successors = new Set<MemberId>();
+  readonly #transferTargets = new Set<MemberId>();
   #isTransferring = false;
 
   constructor(
@@ -36,17 +36,14 @@ export class ApplyFailures {
 
   /** The entry at which this member is held. 0: none. */
   get heldIndex(): number {
-    return this.#held?.index ?? 0;
+    return this.#heldEntry?.index ?? 0;
   }
 
   get voidedRequests(): number {
     return this.#voidedRequests;
   }
 
-  /**
-   * A member that is held can't activate an alarm in the log. It shows the alarm only in its own status, until it
-   * applies entries again.
-   */
+  /** Returns the active alarms, with CORRUPT for this member while it is held. A held member can't activate an alarm in the log, so it shows the alarm only in its own status, until it applies entries again. */
   alarms(active: readonly Alarm[]): readonly Alarm[] {
     const { memberId } = this.options;
     const isShown = active.some((alarm) => alarm.type === "corrupt" && alarm.memberId === memberId);
@@ -59,8 +56,8 @@ export class ApplyFailures {
    * applied the entry.
    */
   get note(): IntegrityNote {
-    if (this.#held === undefined) return {};
-    const { index, report } = this.#held;
+    if (this.#heldEntry === undefined) return {};
+    const { index, report } = this.#heldEntry;
     return { effectsWanted: index, ...(report === undefined ? {} : { applyReport: report }) };
   }
 
@@ -68,10 +65,10 @@ export class ApplyFailures {
     const { logger } = this.dependencies;
     switch (report.kind) {
       case "apply-held":
-        this.#held = report;
+        this.#heldEntry = report;
         return this.tick();
       case "apply-resumed":
-        this.#held = undefined;
+        this.#heldEntry = undefined;
         return;
       case "apply-retried":
         return logger.error("applying an entry failed, and worked after all cached state was read again", {
@@ -96,22 +93,22 @@ export class ApplyFailures {
   }
 
   stateReplaced(): void {
-    this.#held = undefined;
+    this.#heldEntry = undefined;
   }
 
   heard(from: MemberId, { applyReport, effects }: IntegrityNote): void {
-    if (applyReport !== undefined && this.#leads) this.#write(applyReport);
-    if (effects !== undefined && this.#held !== undefined && effects.index >= this.#held.index)
+    if (applyReport !== undefined && this.#isLeader) this.#proposeReport(applyReport);
+    if (effects !== undefined && this.#heldEntry !== undefined && effects.index >= this.#heldEntry.index)
       this.#appliedElsewhere(from);
   }
 
   tick(): void {
-    if (!this.#leads || this.#held === undefined) this.#successors.clear();
-    if (!this.#leads) this.#begun.clear();
-    else if (this.#held?.report !== undefined) this.#write(this.#held.report);
+    if (!this.#isLeader || this.#heldEntry === undefined) this.#transferTargets.clear();
+    if (!this.#isLeader) this.#lastAttemptAt.clear();
+    else if (this.#heldEntry?.report !== undefined) this.#proposeReport(this.#heldEntry.report);
   }
 
-  get #leads(): boolean {
+  get #isLeader(): boolean {
     return this.dependencies.view().raft.role === "leader";
   }
 
@@ -123,31 +120,31 @@ export class ApplyFailures {
     const { raft, view } = this.dependencies;
     const { leader, configuration } = view().raft;
     // Until its report is in the log, this member doesn't know whether the entry is decided already.
-    if (this.#held?.report?.memberId === this.options.memberId) return;
-    if (!this.#leads) {
+    if (this.#heldEntry?.report?.memberId === this.options.memberId) return;
+    if (!this.#isLeader) {
       if (member === leader) raft.tell({ kind: "snapshot-wanted" });
       return;
     }
     if (!votersOf(configuration).includes(member)) return;
-    this.#successors.add(member);
+    this.#transferTargets.add(member);
     this.#transferToNext();
   }
 
   /** The voters take turns, because an entry that this leader can't apply yet may have removed some of them. Those don't campaign. */
   #transferToNext(): void {
     const { raft, logger } = this.dependencies;
-    const [to] = this.#successors;
+    const [to] = this.#transferTargets;
     if (to === undefined || this.#isTransferring || !this.#isDue(`transfer to ${to}`)) return;
     this.#isTransferring = true;
     logger.warn("transferring the leadership to a member that has applied the entry", { to: hexId(to) });
     const settled = (): void => {
       this.#isTransferring = false;
-      this.#successors.delete(to); // its next heartbeat response puts it at the end
+      this.#transferTargets.delete(to); // its next heartbeat response puts it at the end
     };
     raft.tell({ kind: "hand-over", to, settled });
   }
 
-  #write(report: ApplyReport): void {
+  #proposeReport(report: ApplyReport): void {
     const { memberId, index, attempt } = report;
     const { raft, view } = this.dependencies;
     if (!this.#isDue(`report ${memberId} ${index} ${attempt}`)) return;
@@ -156,10 +153,10 @@ export class ApplyFailures {
     raft.tell({ ...proposal, passesBacklog: true });
   }
 
-  #isDue(what: string): boolean {
+  #isDue(action: string): boolean {
     const now = this.dependencies.clock.now();
-    if (now - (this.#begun.get(what) ?? -Infinity) < AGAIN_MS) return false;
-    this.#begun.set(what, now);
+    if (now - (this.#lastAttemptAt.get(action) ?? -Infinity) < RETRY_MS) return false;
+    this.#lastAttemptAt.set(action, now);
     return true;
   }
 }

@@ -24,39 +24,32 @@ export interface CorruptionMonitorDependencies {
   readonly view: () => NodeView;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Other members have found that this member's state is wrong: it must fence itself. */
+  /** Called when other members have found that this member's state is wrong. It must then fence itself. */
   readonly damaged: (why: string) => void;
 }
 
 /** How long members may differ without a majority before writes are stopped. Long enough for several heartbeats. */
 const UNDECIDED_MS = 3000;
 /** The member id in an alarm when no majority agrees. */
-const NOBODY = 0n;
+const NO_MEMBER = 0n;
 
-/**
- * Knows which members are corrupt. A leader learns it by comparing effect hashes. Corrupt members also report it
- * themselves before they end. The leader tells corrupt members that don't know it yet, and keeps the CORRUPT alarms in
- * the log up to date.
- */
+/** Tracks which members are corrupt. A leader learns it by comparing effect hashes. Corrupt members also report it themselves before they exit. The leader notifies corrupt members that don't know it yet, and keeps the CORRUPT alarms in the log up to date. */
 export class CorruptionMonitor {
   readonly #history = new EffectHistory();
   readonly #comparison: EffectComparison;
-  readonly #damaged = new Map<MemberId, Damage>();
+  readonly #corruptMembers = new Map<MemberId, Damage>();
   /** The newest start of each member from which a message has come. */
   readonly #incarnations = new Map<MemberId, number>();
-  /** Members that agreed with this one since it became leader. */
-  readonly #sound = new Set<MemberId>();
-  #leadsTerm: Term | undefined;
-  /**
-   * "stopped": no majority agrees. "raised": the alarm for that is proposed or active, or an operator has disarmed it,
-   * which must be respected. "settled": a majority agrees.
-   */
-  #decision: "none" | "stopped" | "raised" | "settled" = "none";
+  /** The members whose hash has equalled this member's since it became leader. */
+  readonly #consistentMembers = new Set<MemberId>();
+  #leaderTerm: Term | undefined;
+  /** The state of a hash mismatch. "stopped": no majority agrees, so writes must stop. "raised": the alarm for that is proposed or active, or an operator has disarmed it, which must be respected. "settled": a majority agrees. */
+  #mismatchState: "none" | "stopped" | "raised" | "settled" = "none";
   #removed: readonly MemberId[] = [];
   /** The members that the alarms named at the last tick. */
   #alarmed: readonly bigint[] = [];
   /** A proposal about alarms has no response yet. */
-  #proposing = false;
+  #isProposing = false;
 
   constructor(
     private readonly options: CorruptionMonitorOptions,
@@ -65,14 +58,14 @@ export class CorruptionMonitor {
     this.#comparison = new EffectComparison(options, { history: this.#history });
   }
 
-  /** Sent with heartbeat responses. `undefined` while the state is incomplete. */
+  /** The applied index and its effect hash, which are sent with heartbeat responses. `undefined` while the state is incomplete. */
   get digest(): EffectDigest | undefined {
     return this.dependencies.view().raft.stateIsWhole ? this.#history.newest : undefined;
   }
 
   /** On the leader: whether the last hash that `member` has reported equals this member's. */
   agrees(member: MemberId): boolean {
-    return this.#sound.has(member);
+    return this.#consistentMembers.has(member);
   }
 
   /** Called with the hashes of the entries up to `position`. */
@@ -86,12 +79,12 @@ export class CorruptionMonitor {
     this.#history.restart({ index, hash: effectHash });
   }
 
-  heard(from: MemberId, incarnation: number, note: IntegrityNote): void {
+  heard(from: MemberId, incarnation: number, report: IntegrityNote): void {
     this.#incarnations.set(from, incarnation);
-    const { effects, effectsWanted, receiverDamaged, senderDamaged } = note;
+    const { effects, effectsWanted, receiverDamaged, senderDamaged } = report;
     if (effects !== undefined) this.#compare(from, effects);
-    if (effectsWanted !== undefined) this.#answer(from, effectsWanted);
-    if (senderDamaged !== undefined) this.#isDamaged(from, senderDamaged);
+    if (effectsWanted !== undefined) this.#sendEffectHash(from, effectsWanted);
+    if (senderDamaged !== undefined) this.#recordCorruption(from, senderDamaged);
     if (receiverDamaged?.incarnation === this.options.incarnation) {
       this.dependencies.damaged(`member ${hexId(from)} has found that ${receiverDamaged.why}`);
     }
@@ -100,23 +93,23 @@ export class CorruptionMonitor {
   /** @param removed Removed members. They never come back under these ids. */
   membershipApplied(removed: readonly MemberId[]): void {
     this.#removed = removed;
-    for (const member of removed) this.#damaged.delete(member);
+    for (const member of removed) this.#corruptMembers.delete(member);
   }
 
   /** Handles the result of a comparison of all members, on the leader. */
   judged(verdict: HashVerdict, why: string): void {
-    if (verdict.kind === "undecided") this.#stop(why);
+    if (verdict.kind === "undecided") this.#stopWrites(why);
     if (verdict.kind !== "minority") return;
-    this.#decision = "settled";
+    this.#mismatchState = "settled";
     for (const member of verdict.members) {
       const incarnation = this.#incarnations.get(member) ?? 0;
       if (member === this.options.memberId) this.dependencies.damaged(why);
-      else this.#isDamaged(member, { incarnation, why });
+      else this.#recordCorruption(member, { incarnation, why });
     }
-    this.#tellDamaged();
+    this.#notifyCorruptMembers();
   }
 
-  /** Tells the other members that this one is about to end, so that the leader raises the alarm. */
+  /** Notifies the other members that this one is corrupt and about to exit, so that the leader raises the alarm. */
   announce(why: string): void {
     const { memberId, incarnation } = this.options;
     const senderDamaged = { incarnation, why };
@@ -128,24 +121,24 @@ export class CorruptionMonitor {
   tick(): void {
     const { raft } = this.dependencies.view();
     const leads = raft.role === "leader" && raft.established;
-    this.#noteAlarms();
-    if (!leads || raft.term !== this.#leadsTerm) this.#begin(leads ? raft.term : undefined);
+    this.#trackClearedAlarms();
+    if (!leads || raft.term !== this.#leaderTerm) this.#resetForTerm(leads ? raft.term : undefined);
     if (!leads) return;
     this.#resolveDispute(raft, true);
-    this.#tellDamaged();
+    this.#notifyCorruptMembers();
     this.#adjustAlarms(raft);
   }
 
-  /** Another leader has cleared the alarm of a healthy member. If this member leads next, it must not raise the alarm again. */
-  #noteAlarms(): void {
+  /** On a follower, forgets a corruption whose alarm another leader has cleared. If this member leads next, it must not raise that alarm again. */
+  #trackClearedAlarms(): void {
     const active = this.#corruptAlarms();
-    if (this.#leadsTerm === undefined) {
-      for (const id of this.#alarmed) if (!active.includes(id)) this.#damaged.delete(id as MemberId);
+    if (this.#leaderTerm === undefined) {
+      for (const id of this.#alarmed) if (!active.includes(id)) this.#corruptMembers.delete(id as MemberId);
     }
     this.#alarmed = active;
   }
 
-  /** Their alarms refuse no writes, but stay until the leader or an operator disarms them. */
+  /** Returns the removed members that still have a CORRUPT alarm. Such an alarm refuses no writes, but stays until the leader or an operator disarms it. */
   removedWithAlarm(): bigint[] {
     return this.#corruptAlarms().filter((id) => this.#removed.includes(id as MemberId));
   }
@@ -155,37 +148,37 @@ export class CorruptionMonitor {
     return alarms.filter(({ type }) => type === "corrupt").map(({ memberId }) => memberId);
   }
 
-  #begin(term: Term | undefined): void {
-    this.#leadsTerm = term;
-    this.#sound.clear();
+  #resetForTerm(term: Term | undefined): void {
+    this.#leaderTerm = term;
+    this.#consistentMembers.clear();
     this.#comparison.reset();
-    this.#proposing = false;
-    this.#decision = "none";
+    this.#isProposing = false;
+    this.#mismatchState = "none";
   }
 
   #compare(from: MemberId, digest: EffectDigest): void {
-    if (this.#leadsTerm === undefined) return;
+    if (this.#leaderTerm === undefined) return;
     // A member that has applied other entries is not corrupt. It may hold writes that this leader lacks, and Raft finds that out.
     if (this.#history.at(digest.index)?.hash !== digest.hash && this.#isUnmatched(from, digest.index)) return;
     const agrees = this.#comparison.heard(from, digest, this.dependencies.clock.now());
     if (agrees === undefined) return;
     this.#resolveDispute(this.dependencies.view().raft, !agrees);
     if (!agrees) {
-      this.#sound.delete(from);
+      this.#consistentMembers.delete(from);
       return;
     }
-    const damage = this.#damaged.get(from);
+    const damage = this.#corruptMembers.get(from);
     // Equal hashes prove nothing until the member has restarted: the corruption may be elsewhere in its data.
     if (damage !== undefined && (this.#incarnations.get(from) ?? 0) <= damage.incarnation) return;
-    this.#damaged.delete(from);
-    this.#sound.add(from);
+    this.#corruptMembers.delete(from);
+    this.#consistentMembers.add(from);
   }
 
   #isUnmatched(member: MemberId, index: number): boolean {
     return this.dependencies.view().raft.peers.some((peer) => peer.member === member && peer.match < index);
   }
 
-  #resolveDispute({ configuration }: RaftStatus, asks: boolean): void {
+  #resolveDispute({ configuration }: RaftStatus, shouldQuery: boolean): void {
     const since = this.#comparison.disputedSince;
     if (since === undefined) return;
     const { peers, clock } = this.dependencies;
@@ -197,81 +190,81 @@ export class CorruptionMonitor {
       this.#comparison.close();
       return this.judged(verdict, why);
     }
-    if (!asks) return;
+    if (!shouldQuery) return;
     for (const [member, effectsWanted] of this.#comparison.questions(voters)) {
       peers.note(member, { effectsWanted });
     }
   }
 
-  #answer(to: MemberId, index: number): void {
+  #sendEffectHash(to: MemberId, index: number): void {
     // A member that can't apply an entry asks whether this one has, however long ago that was.
     const newest = this.digest;
-    const isPast = newest !== undefined && newest.index >= index;
-    const effects =
-      newest === undefined ? undefined : (this.#history.at(index) ?? (isPast ? newest : undefined));
+    const hasApplied = newest !== undefined && newest.index >= index;
+    if (newest === undefined) return;
+    const effects = this.#history.at(index) ?? (hasApplied ? newest : undefined);
     if (effects !== undefined) this.dependencies.peers.note(to, { effects });
   }
 
-  #isDamaged(member: MemberId, damage: Damage): void {
-    const known = this.#damaged.get(member);
+  #recordCorruption(member: MemberId, damage: Damage): void {
+    const known = this.#corruptMembers.get(member);
     if (known !== undefined && known.incarnation >= damage.incarnation) return;
-    this.#damaged.set(member, damage);
-    this.#sound.delete(member);
+    this.#corruptMembers.set(member, damage);
+    this.#consistentMembers.delete(member);
     this.dependencies.logger.error("the data of a member are corrupt: it must stop", {
       member: hexId(member),
       why: damage.why,
     });
   }
 
-  #stop(why: string): void {
-    if (this.#decision === "stopped" || this.#decision === "raised") return;
-    this.#decision = "stopped";
+  #stopWrites(why: string): void {
+    if (this.#mismatchState === "stopped" || this.#mismatchState === "raised") return;
+    this.#mismatchState = "stopped";
     this.dependencies.logger.error("members differ, and no majority agrees: writes are stopped", { why });
   }
 
-  /** Repeated until the member has ended, or has restarted. */
-  #tellDamaged(): void {
-    for (const [member, damage] of this.#damaged) {
+  /** Notifies the corrupt members. This is repeated until such a member has exited or restarted. */
+  #notifyCorruptMembers(): void {
+    for (const [member, damage] of this.#corruptMembers) {
       if (this.#incarnations.get(member) === damage.incarnation)
         this.dependencies.peers.note(member, { receiverDamaged: damage });
     }
   }
 
   #adjustAlarms(raft: RaftStatus): void {
-    if (this.#proposing) return;
+    if (this.#isProposing) return;
     const members = membersOf(raft.configuration);
     const active = this.#corruptAlarms();
-    const wanted: bigint[] = [...this.#damaged.keys()].filter((id) => members.includes(id));
-    if (this.#decision === "stopped") wanted.push(NOBODY);
+    const neededAlarms: bigint[] = [...this.#corruptMembers.keys()].filter((id) => members.includes(id));
+    if (this.#mismatchState === "stopped") neededAlarms.push(NO_MEMBER);
     const requests = [
-      ...wanted.filter((id) => !active.includes(id)).map((id) => request("activate", id)),
-      ...active.filter((id) => this.#isOver(id, raft)).map((id) => request("deactivate", id)),
+      ...neededAlarms.filter((id) => !active.includes(id)).map((id) => alarmRequest("activate", id)),
+      ...active.filter((id) => this.#isAlarmObsolete(id, raft)).map((id) => alarmRequest("deactivate", id)),
     ];
     if (requests.length === 0) return;
-    if (this.#decision === "stopped") this.#decision = "raised";
+    if (this.#mismatchState === "stopped") this.#mismatchState = "raised";
     this.#propose(raft.term, requests);
   }
 
   /** Whether an alarm is no longer true. An alarm that was raised for another reason is left to the client that raised it. */
-  #isOver(id: bigint, { configuration }: RaftStatus): boolean {
+  #isAlarmObsolete(id: bigint, { configuration }: RaftStatus): boolean {
     if (this.options.alarmClearing === "manual") return false;
-    if (id === NOBODY) return this.#decision === "settled";
+    if (id === NO_MEMBER) return this.#mismatchState === "settled";
     if (this.#removed.includes(id as MemberId)) return true;
-    if (id !== this.options.memberId) return this.#sound.has(id as MemberId);
-    const agreeing = configuration.incoming.filter((voter) => this.#sound.has(voter)).length + 1;
+    if (id !== this.options.memberId) return this.#consistentMembers.has(id as MemberId);
+    const agreeing = configuration.incoming.filter((voter) => this.#consistentMembers.has(voter)).length + 1;
     return configuration.incoming.length > 1 && isMajority(agreeing, configuration.incoming.length);
   }
 
   #propose(term: Term, requests: readonly AlarmRequest[]): void {
-    this.#proposing = true;
+    this.#isProposing = true;
     const answer = (): void => {
-      this.#proposing = false;
+      this.#isProposing = false;
     };
-    const commands = requests.map((each) => ({ kind: "alarm", bytes: encodeAlarmRequest(each) }) as const);
+    const commands = requests.map((alarm) => ({ kind: "alarm", bytes: encodeAlarmRequest(alarm) }) as const);
     this.dependencies.raft.tell(ownProposal(term, commands, answer));
   }
 }
 
-function request(action: AlarmRequest["action"], memberId: bigint): AlarmRequest {
+function alarmRequest(action: AlarmRequest["action"], memberId: bigint): AlarmRequest {
   return { action, type: "corrupt", memberId };
 }

@@ -38,7 +38,11 @@ export class EffectComparison {
     return this.#dispute?.index;
   }
 
-  /** @returns Whether the two members agree. `undefined` if that can't be decided, or not yet. */
+  /**
+   * Compares a member's hash with this member's hash at the same index.
+   *
+   * @returns Whether the two members agree. `undefined` if that can't be decided, or not yet.
+   */
   heard(from: MemberId, digest: EffectDigest, now: number): boolean | undefined {
     const { history } = this.dependencies;
     const own = history.at(digest.index);
@@ -56,7 +60,7 @@ export class EffectComparison {
 
   /**
    * Returns the reports of members that were ahead, once this member has applied as much. The caller must pass them to
-   * `heard` again.
+   * `compare` again.
    */
   takeComparable(): readonly (readonly [MemberId, EffectDigest])[] {
     if (this.#ahead.size === 0) return [];
@@ -91,7 +95,7 @@ export class EffectComparison {
   }
 }
 
-/** The number of indexes that are kept. Members that answer heartbeats are much closer together. A power of two. */
+/** How many of the newest effect hashes are kept, a power of two. Members that answer heartbeats are much closer together than this. */
 const HASHES_KEPT = 16_384;
 
 /** The effect hashes of the newest applied entries, to compare with those of other members. */
@@ -114,16 +118,16 @@ export class EffectHistory {
   applied(last: number, hashes: readonly number[]): void {
     const first = last - hashes.length + 1;
     if (first !== this.#last + 1) this.#first = first;
-    hashes.forEach((hash, at) => (this.#hashes[(first + at) % HASHES_KEPT] = hash));
+    hashes.forEach((hash, offset) => (this.#hashes[(first + offset) % HASHES_KEPT] = hash));
     this.#last = last;
     this.#first = Math.max(this.#first, last - HASHES_KEPT + 1);
   }
 
   /** Called after the state was replaced. The hashes before it are unknown. */
-  restart(at: EffectDigest): void {
-    this.#first = at.index;
-    this.#last = at.index;
-    this.#hashes[at.index % HASHES_KEPT] = at.hash;
+  restart(digest: EffectDigest): void {
+    this.#first = digest.index;
+    this.#last = digest.index;
+    this.#hashes[digest.index % HASHES_KEPT] = digest.hash;
   }
 
   at(index: number): EffectDigest | undefined {

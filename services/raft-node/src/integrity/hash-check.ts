@@ -21,21 +21,21 @@ export interface HashCheckOptions {
 
 /** How long a member may take for a hash in the background. Gigabytes take minutes. */
 const HASH_TIMEOUT_MS = 15 * 60_000;
-/** A starting member must not let its clients wait for members that don't answer. */
+/** The hash timeout of the check at startup. A starting member must not let its clients wait for members that don't answer. */
 const INITIAL_TIMEOUT_MS = 10_000;
 const INITIAL_RETRY_MS = 2000;
-const NOTHING_COMPARED = "the corruption check compared nothing: fewer than two members gave a hash";
+const NOTHING_COMPARED_MESSAGE = "the corruption check compared nothing: fewer than two members gave a hash";
 
 /**
  * Compares the stored data of the members. This finds rows that have changed on disk after they were written, which the
  * effect hash can't show. Every member hashes its key-values up to one revision in the background.
  */
 export class HashCheck {
-  #next: number;
+  #nextCheckAt: number;
   #isRunning = false;
   #rounds = 0;
   /** The position of the store at the last check. Members that keep up have applied it by now. */
-  #place: HashPlace | undefined;
+  #lastPosition: HashPlace | undefined;
 
   constructor(
     private readonly options: HashCheckOptions,
@@ -49,7 +49,7 @@ export class HashCheck {
       readonly judged: (verdict: HashVerdict, why: string) => void;
     },
   ) {
-    this.#next = dependencies.clock.now() + (options.everyMs ?? Infinity);
+    this.#nextCheckAt = dependencies.clock.now() + (options.everyMs ?? Infinity);
   }
 
   /** Comparisons that were completed since the start. */
@@ -60,14 +60,14 @@ export class HashCheck {
   tick(): void {
     const { clock, view } = this.dependencies;
     const { raft, position } = view();
-    const place = this.#place;
-    this.#place = position;
-    if (raft.role !== "leader" || !raft.established || place === undefined) return;
+    const range = this.#lastPosition;
+    this.#lastPosition = position;
+    if (raft.role !== "leader" || !raft.established || range === undefined) return;
     const isUsable =
-      place.compactRevision === position.compactRevision && raft.configuration.incoming.length > 1;
-    if (this.#isRunning || !isUsable || clock.now() < this.#next) return;
-    this.#next = clock.now() + (this.options.everyMs ?? Infinity);
-    this.#begin(place);
+      range.compactRevision === position.compactRevision && raft.configuration.incoming.length > 1;
+    if (this.#isRunning || !isUsable || clock.now() < this.#nextCheckAt) return;
+    this.#nextCheckAt = clock.now() + (this.options.everyMs ?? Infinity);
+    this.#startCheck(range);
   }
 
   /**
@@ -82,39 +82,39 @@ export class HashCheck {
     const { memberId } = this.options;
     const members = [...new Set([...raft.configuration.incoming, memberId])];
     this.#compare(members, position, INITIAL_TIMEOUT_MS, ({ verdict, unchecked, isCompared }) => {
-      const facts = { revision: position.revision, unchecked: unchecked.map(hexId).join(" ") };
+      const logFields = { revision: position.revision, unchecked: unchecked.map(hexId).join(" ") };
       if (isCompared)
         logger.info("compared the state with the other members before serving", {
-          ...facts,
+          ...logFields,
           verdict: verdict.kind,
         });
-      else logger.info(NOTHING_COMPARED, facts);
+      else logger.info(NOTHING_COMPARED_MESSAGE, logFields);
       if (verdict.kind === "undecided") {
         clock.setTimer(INITIAL_RETRY_MS, () => this.initially(done));
         return;
       }
       const isWrong = verdict.kind === "minority" && verdict.members.includes(memberId);
-      done(isWrong ? differenceAt(position) : undefined);
+      done(isWrong ? describeMismatch(position) : undefined);
     });
   }
 
-  #begin(place: HashPlace): void {
+  #startCheck(range: HashPlace): void {
     const { logger, view, judged } = this.dependencies;
     const { incoming, learners } = view().raft.configuration;
     this.#isRunning = true;
     this.#compare(
       [...incoming, ...learners],
-      place,
+      range,
       HASH_TIMEOUT_MS,
       ({ verdict, unchecked, isCompared }) => {
         this.#isRunning = false;
         this.#rounds += 1;
-        const facts = { revision: place.revision, unchecked: unchecked.map(hexId).join(" ") };
-        if (!isCompared) return logger.info(NOTHING_COMPARED, facts);
+        const logFields = { revision: range.revision, unchecked: unchecked.map(hexId).join(" ") };
+        if (!isCompared) return logger.info(NOTHING_COMPARED_MESSAGE, logFields);
         if (verdict.kind === "equal")
-          return logger.info("all compared members hold the same key-values", facts);
-        logger.error("members hold different key-values", { ...facts, verdict: verdict.kind });
-        if (view().raft.role === "leader") judged(verdict, differenceAt(place)); // a new leader compares again
+          return logger.info("all compared members hold the same key-values", logFields);
+        logger.error("members hold different key-values", { ...logFields, verdict: verdict.kind });
+        if (view().raft.role === "leader") judged(verdict, describeMismatch(range)); // a new leader compares again
       },
     );
   }
@@ -122,16 +122,16 @@ export class HashCheck {
   /** Compares the current key-values. If they are equal, it also compares the history before them. */
   #compare(
     members: readonly MemberId[],
-    place: HashPlace,
+    range: HashPlace,
     timeoutMs: number,
     done: (comparison: Comparison) => void,
   ): void {
     let isCompared = false;
-    const compare = (kind: HashKind, compared: (comparison: Comparison) => void): void => {
-      askHashes(members, kind, place, this.dependencies, timeoutMs, (hashes) => {
+    const compare = (kind: HashKind, onCompared: (comparison: Comparison) => void): void => {
+      askHashes(members, kind, range, this.dependencies, timeoutMs, (hashes) => {
         const verdict = judgeHashes(this.dependencies.view().raft.configuration.incoming, hashes);
         isCompared ||= hashes.size > 1;
-        compared({ verdict, unchecked: members.filter((member) => !hashes.has(member)), isCompared });
+        onCompared({ verdict, unchecked: members.filter((member) => !hashes.has(member)), isCompared });
       });
     };
     compare("hash-state", (state) => {
@@ -148,7 +148,7 @@ interface Comparison {
   readonly isCompared: boolean;
 }
 
-function differenceAt({ revision }: HashPlace): string {
+function describeMismatch({ revision }: HashPlace): string {
   return `key-values differ at revision ${revision}: their hashes are not equal`;
 }
 
@@ -163,35 +163,34 @@ export interface HashPlace {
 export type HashKind = "hash-kv" | "hash-state";
 
 /**
- * Asks members for the hash of one range, each on its maintenance subject.
+ * Requests the hash of one range from members, each on its maintenance subject.
  *
- * @param done Called once, with the hashes of this very range. A member without one is unchecked: it can't be reached,
- *   is not there yet, or has compacted further.
+ * @param done Called once, with the hashes of exactly this range. A member without one is unchecked: it is unreachable, hasn't applied the revision yet, or has compacted further.
  */
 export function askHashes(
   members: readonly MemberId[],
   kind: HashKind,
-  place: HashPlace,
+  range: HashPlace,
   dependencies: { readonly transport: Transport; readonly subjects: Subjects },
   timeoutMs: number,
   done: (hashes: ReadonlyMap<MemberId, number>) => void,
 ): void {
   const { transport, subjects } = dependencies;
-  const { revision } = place;
+  const { revision } = range;
   const query: RawMaintenanceQuery =
     kind === "hash-state"
       ? { kind, revision }
       : { kind, bytes: etcdserverpb.HashKVRequest.encode({ revision }).finish() };
   const payload = encodeMaintenanceRequest(query, timeoutMs);
   const hashes = new Map<MemberId, number>();
-  let open = members.length;
+  let outstanding = members.length;
   for (const member of members) {
     transport.request(subjects.node(member, "maintenance"), payload, { timeoutMs }, (result) => {
-      const told = result.kind === "answer" ? tryDecode(decodeHashAnswer, result.payload) : undefined;
-      const hasSameHistory = kind === "hash-state" || told?.compactRevision === place.compactRevision;
-      if (told?.revision === revision && hasSameHistory) hashes.set(member, told.hash);
-      open -= 1;
-      if (open === 0) done(hashes);
+      const reported = result.kind === "answer" ? tryDecode(decodeHashAnswer, result.payload) : undefined;
+      const hasSameHistory = kind === "hash-state" || reported?.compactRevision === range.compactRevision;
+      if (reported?.revision === revision && hasSameHistory) hashes.set(member, reported.hash);
+      outstanding -= 1;
+      if (outstanding === 0) done(hashes);
     });
   }
 }

@@ -20,7 +20,7 @@ export function judgeHashes(voters: readonly MemberId[], hashes: ReadonlyMap<Mem
     const hash = hashes.get(voter);
     if (hash !== undefined) votes.set(hash, (votes.get(hash) ?? 0) + 1);
   }
-  const chosen = [...votes].find(([, count]) => isMajority(count, voters.length))?.[0];
-  if (chosen === undefined) return { kind: "undecided" };
-  return { kind: "minority", members: [...hashes.keys()].filter((member) => hashes.get(member) !== chosen) };
+  const majorityHash = [...votes].find(([, count]) => isMajority(count, voters.length))?.[0];
+  if (majorityHash === undefined) return { kind: "undecided" };
+  return { kind: "minority", members: [...hashes.keys()].filter((member) => hashes.get(member) !== majorityHash) };
 }

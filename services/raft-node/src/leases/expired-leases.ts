@@ -1,7 +1,7 @@
 import type { AppliedPosition, LeaseChange } from "@quorate/state-machine";
 import type { ExpiredLease, ExpiredLeaseList } from "@quorate/wire";
 
-/** Expired leases that a member remembers. Gateways with an audit log ask every second. */
+/** How many expired leases a member remembers. Gateways with an audit log poll them every second. */
 const REMEMBERED_MAX = 10_000;
 
 /** The last leases that expired. No request tells a gateway of their end, but its audit log must. */
@@ -15,7 +15,7 @@ export class ExpiredLeases {
       this.#leases.push({ id: change.id, revision: change.expiredAt, index });
     }
     if (this.#leases.length <= REMEMBERED_MAX) return;
-    // Half of them at once, so that a flood of expiries doesn't move the rest each time.
+    // Drop half of them at once, so that a flood of expiries doesn't shift the array each time.
     const forgotten = this.#leases.splice(0, this.#leases.length - REMEMBERED_MAX / 2);
     this.#forgottenUpTo = forgotten.at(-1)!.index;
   }

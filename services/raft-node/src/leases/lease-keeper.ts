@@ -55,7 +55,7 @@ export type LessorMessage =
   | { readonly kind: "tick" }
   /** Queries of a gateway. */
   | { readonly kind: "query"; readonly queries: readonly LeaseQuery[]; readonly requester: Requester }
-  /** Sent before any other actor is told. `commit`: the current commit index. */
+  /** The leadership has changed. This is sent before any other actor is notified. `commit` is the current commit index. */
   | { readonly kind: "leadership"; readonly leadership: LeadershipChange; readonly commit: LogIndex }
   /** These entries are handed to the applier. */
   | { readonly kind: "committed"; readonly entries: readonly Entry[] }
@@ -69,7 +69,7 @@ export interface LeaseKeeperOptions {
   readonly electionTimeoutMs: number;
   /** How often the remaining TTL of a long lease is written to the log, in milliseconds. Default: once a minute. */
   readonly checkpointEveryMs?: number | undefined;
-  /** See `lossIndexOf`. Default: no write was lost. */
+  /** The log index after which a recovery may have lost writes. See `lossIndexOf`. Default: no write was lost. */
   readonly lossIndex?: number | undefined;
 }
 
@@ -87,20 +87,20 @@ export interface LeaseKeeperDependencies {
 
 /** Batches of queries that may wait at once. Further ones are refused as overloaded. */
 const BATCHES_MAX = 10_000;
-/** As in etcd. */
+/** The most leases that expire in one scan, as in etcd. */
 const EXPIRIES_PER_SCAN_MAX = 500;
 /** Leases that expire with one log entry, which takes about ten milliseconds to apply. Writes of clients pass between the entries. */
 const EXPIRIES_PER_ENTRY_MAX = 100;
 const CHECKPOINTS_PER_SCAN_MAX = 1000;
 
-/** How long renewals wait for the applier before they pass the entries that don't concern them, in milliseconds. */
+/** How long renewals wait for the applier before they bypass the unapplied entries that don't concern them. */
 export const RENEWAL_WAIT_MS = 20;
 
 /** Encoded `keys` of a LeaseTimeToLiveResponse. */
-type Keys = Extract<ApplierReport, { kind: "lease-keys" }>["keys"];
+type EncodedLeaseKeys = Extract<ApplierReport, { kind: "lease-keys" }>["keys"];
 
 /** A renewal that waits until an entry has cleared the checkpoint of the lease. */
-interface Reset {
+interface CheckpointReset {
   readonly proposedAt: number;
   readonly waiters: LeaseWaiter[];
 }
@@ -111,21 +111,21 @@ export class LeaseKeeper {
   readonly #encoder: ResponseEncoder;
   #view: LeadershipView = { term: 0 as Term, leader: undefined };
   /** The term that this member leads. */
-  #leading: Term | undefined;
-  #listWanted = false;
+  #leaderTerm: Term | undefined;
+  #hasRequestedLeaseList = false;
   #position: AppliedPosition;
   readonly #batches = new Set<LeaseQueryBatch>();
   /** Batches whose leadership is confirmed. They wait until their index is applied, or until the leases are loaded. */
   #waiting: LeaseQueryBatch[] = [];
   readonly #unapplied = new UnappliedEntries();
-  #isPassingDue = false;
+  #isBypassScheduled = false;
   /** Leases whose expiry is proposed. Until it is applied or refused, they are neither renewed nor proposed again. */
   readonly #expiring = new Set<LeaseId>();
   /** Renewals that came too late. They are answered once the lease has been deleted. */
-  readonly #late = new Map<LeaseId, LeaseWaiter[]>();
-  readonly #resets = new Map<LeaseId, Reset>();
-  readonly #keyQueries = new Map<number, (keys: Keys) => void>();
-  #nextKeyQuery = 1;
+  readonly #lateRenewals = new Map<LeaseId, LeaseWaiter[]>();
+  readonly #checkpointResets = new Map<LeaseId, CheckpointReset>();
+  readonly #keyQueries = new Map<number, (keys: EncodedLeaseKeys) => void>();
+  #nextKeyQueryId = 1;
 
   constructor(
     private readonly options: LeaseKeeperOptions,
@@ -168,23 +168,23 @@ export class LeaseKeeper {
 
   #leadershipChanged({ role, term, leader, established }: LeadershipChange, commit: LogIndex): void {
     this.#view = { term, leader };
-    const leads = role === "leader" ? term : undefined;
-    if (leads !== this.#leading) this.#demote();
-    this.#leading = leads;
-    if (leads === undefined || !established || this.#listWanted) return;
+    const leaderTerm = role === "leader" ? term : undefined;
+    if (leaderTerm !== this.#leaderTerm) this.#demote();
+    this.#leaderTerm = leaderTerm;
+    if (leaderTerm === undefined || !established || this.#hasRequestedLeaseList) return;
     // An entry of the current term is committed, and so are all entries of earlier leaders. So the list of leases is
     // complete.
-    this.#listWanted = true;
+    this.#hasRequestedLeaseList = true;
     this.dependencies.applier.tell({ kind: "lease-list", term, minIndex: commit });
   }
 
   #demote(): void {
     this.#lessor.demote();
-    this.#listWanted = false;
+    this.#hasRequestedLeaseList = false;
     this.#waiting = [];
     this.#expiring.clear();
-    this.#late.clear();
-    this.#resets.clear();
+    this.#lateRenewals.clear();
+    this.#checkpointResets.clear();
     this.#keyQueries.clear();
     for (const batch of [...this.#batches]) this.#refuse(batch, "not-confirmed");
   }
@@ -194,46 +194,50 @@ export class LeaseKeeper {
    * changes come with `applied`.
    */
   #promote(term: Term, leases: readonly LeaseRecord[]): void {
-    if (term !== this.#leading || this.#lessor.primary) return;
+    if (term !== this.#leaderTerm || this.#lessor.primary) return;
     this.#lessor.promote(leases, this.dependencies.clock.now());
-    this.#answerWaiting();
+    this.#serveWaitingBatches();
   }
 
   #query(queries: readonly LeaseQuery[], requester: Requester): void {
     const batch = new LeaseQueryBatch(queries, this.dependencies.clock.now(), requester);
-    if (this.#leading === undefined) return batch.refuse("not-leader", this.#view);
+    if (this.#leaderTerm === undefined) return batch.refuse("not-leader", this.#view);
     if (this.#batches.size >= BATCHES_MAX) return batch.refuse("overloaded", this.#view);
     this.#batches.add(batch);
-    this.#confirm(this.#leading, (index) => {
+    this.#confirmLeadership(this.#leaderTerm, (index) => {
       if (!this.#batches.has(batch)) return;
       if (index === undefined) return this.#refuse(batch, "not-confirmed");
       batch.index = index;
       this.#waiting.push(batch);
-      this.#answerWaiting();
+      this.#serveWaitingBatches();
     });
   }
 
-  #confirm(term: Term, settled: (index: LogIndex | undefined) => void): void {
+  #confirmLeadership(term: Term, settled: (index: LogIndex | undefined) => void): void {
     this.dependencies.raft.tell({ kind: "confirm", term, settled });
   }
 
-  /** @param mayPass Renewals may pass unapplied entries. */
-  #answerWaiting(mayPass = false): void {
+  /**
+   * Answers the batches whose read index is applied.
+   *
+   * @param mayBypass Renewals may bypass unapplied entries.
+   */
+  #serveWaitingBatches(mayBypass = false): void {
     if (!this.#lessor.primary) return;
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const batch of waiting) {
       if (!this.#batches.has(batch)) continue;
-      if (!this.#isFresh(batch.arrivedAt)) this.#refuse(batch, "not-confirmed");
-      else if (batch.index! > this.#position.index && !(mayPass && this.#canPass(batch)))
+      if (!this.#isWithinElectionTimeout(batch.arrivedAt)) this.#refuse(batch, "not-confirmed");
+      else if (batch.index! > this.#position.index && !(mayBypass && this.#canBypass(batch)))
         this.#waiting.push(batch);
-      else batch.queries.forEach((query, at) => this.#answer({ batch, at }, query));
+      else batch.queries.forEach((query, position) => this.#serveQuery({ batch, at: position }, query));
     }
-    if (this.#waiting.length === 0 || this.#isPassingDue) return;
-    this.#isPassingDue = true;
+    if (this.#waiting.length === 0 || this.#isBypassScheduled) return;
+    this.#isBypassScheduled = true;
     this.dependencies.clock.setTimer(RENEWAL_WAIT_MS, () => {
-      this.#isPassingDue = false;
-      this.#answerWaiting(true);
+      this.#isBypassScheduled = false;
+      this.#serveWaitingBatches(true);
     });
   }
 
@@ -241,7 +245,7 @@ export class LeaseKeeper {
    * Whether a batch may be answered ahead of the unapplied entries. A query for an unknown lease must wait, because one of these entries
    * may grant it. So must a query for the keys of a lease, because the entries may change them.
    */
-  #canPass({ queries, index }: LeaseQueryBatch): boolean {
+  #canBypass({ queries, index }: LeaseQueryBatch): boolean {
     return queries.every(
       (query) =>
         !(query.kind === "time-to-live" && query.keys) &&
@@ -250,7 +254,7 @@ export class LeaseKeeper {
     );
   }
 
-  #answer(waiter: LeaseWaiter, query: LeaseQuery): void {
+  #serveQuery(waiter: LeaseWaiter, query: LeaseQuery): void {
     if (query.isUnchecked && this.dependencies.isAuthEnabled())
       return this.#settle(waiter, { ok: false, failure: { code: "user-name-empty", detail: "" } });
     switch (query.kind) {
@@ -271,21 +275,21 @@ export class LeaseKeeper {
       return this.#settleRenewal(waiter, id, 0);
     if (this.#expiring.has(id) || lease.deadline <= waiter.batch.arrivedAt) {
       // The keys of the lease still exist. It counts as expired only after they are deleted.
-      waitersOf(this.#late, id).push(waiter);
+      waitersOf(this.#lateRenewals, id).push(waiter);
       // The round that confirmed this query began after the deadline.
       if (!this.#expiring.has(id)) this.#proposeExpiries([lease]);
       return;
     }
     const now = this.dependencies.clock.now();
     this.#lessor.renew(id, now);
-    if (lease.checkpointed) return this.#resetFirst(waiter, lease, now);
+    if (lease.checkpointed) return this.#clearCheckpointFirst(waiter, lease, now);
     this.#settleRenewal(waiter, id, lease.ttlSeconds);
   }
 
   #timeToLive(waiter: LeaseWaiter, id: LeaseId, keysWanted: boolean): void {
     const lease = this.#lessor.find(id);
     const leftMs = lease === undefined ? 0 : lease.deadline - this.dependencies.clock.now();
-    const settle = (keys: Keys | undefined): void => {
+    const settle = (keys: EncodedLeaseKeys | undefined): void => {
       const { revision } = this.#position;
       const remainingSeconds = lease === undefined ? -1 : Math.trunc(leftMs / 1000);
       const result = { revision, id, remainingSeconds, grantedSeconds: lease?.ttlSeconds ?? 0 };
@@ -294,8 +298,8 @@ export class LeaseKeeper {
       else this.#settle(waiter, { ...keys, bytes: Buffer.concat([bytes, keys.bytes]) });
     };
     if (lease === undefined || !keysWanted) return settle(undefined);
-    const query = this.#nextKeyQuery;
-    this.#nextKeyQuery += 1;
+    const query = this.#nextKeyQueryId;
+    this.#nextKeyQueryId += 1;
     this.#keyQueries.set(query, settle);
 
     const minIndex = 0 as LogIndex;
@@ -306,22 +310,22 @@ export class LeaseKeeper {
    * Clears the checkpoint before the renewal is confirmed. Otherwise the next leader would start from the old
    * checkpoint, and could end the lease too early.
    */
-  #resetFirst(waiter: LeaseWaiter, { id, sequence }: LeaseView, now: number): void {
-    const known = this.#resets.get(id);
-    if (known !== undefined) return void known.waiters.push(waiter);
-    const reset: Reset = { proposedAt: now, waiters: [waiter] };
-    this.#resets.set(id, reset);
-    const term = this.#leading!;
+  #clearCheckpointFirst(waiter: LeaseWaiter, { id, sequence }: LeaseView, now: number): void {
+    const pendingReset = this.#checkpointResets.get(id);
+    if (pendingReset !== undefined) return void pendingReset.waiters.push(waiter);
+    const reset: CheckpointReset = { proposedAt: now, waiters: [waiter] };
+    this.#checkpointResets.set(id, reset);
+    const term = this.#leaderTerm!;
     const bytes = encodeLeaseCheckpoint({ term, checkpoints: [{ id, sequence, remainingSeconds: 0 }] });
     this.#propose(term, [{ kind: "lease-checkpoint", bytes }], (hasFailed) => {
-      if (!hasFailed || this.#resets.get(id) !== reset) return;
-      this.#resets.delete(id);
+      if (!hasFailed || this.#checkpointResets.get(id) !== reset) return;
+      this.#checkpointResets.delete(id);
       for (const { batch } of reset.waiters) this.#refuse(batch, "not-confirmed");
     });
   }
 
   #scan(): void {
-    const term = this.#leading;
+    const term = this.#leaderTerm;
     if (term === undefined || !this.#lessor.primary) return;
     const now = this.dependencies.clock.now();
     this.#findExpired(term, EXPIRIES_PER_SCAN_MAX);
@@ -329,7 +333,7 @@ export class LeaseKeeper {
     // order.
     const checkpoints = this.#lessor
       .takeCheckpoints(now, CHECKPOINTS_PER_SCAN_MAX)
-      .filter(({ id }) => !this.#resets.has(id));
+      .filter(({ id }) => !this.#checkpointResets.has(id));
     if (checkpoints.length === 0) return;
     this.#propose(term, [{ kind: "lease-checkpoint", bytes: encodeLeaseCheckpoint({ term, checkpoints }) }]);
   }
@@ -340,9 +344,9 @@ export class LeaseKeeper {
     const expired = this.#lessor.takeExpired(now, Math.min(countMax, EXPIRIES_PER_ENTRY_MAX));
     if (expired.length === 0) return;
     const isFull = expired.length === EXPIRIES_PER_ENTRY_MAX;
-    const goOn = (): void => this.#findExpired(term, isFull ? countMax - expired.length : 0);
-    this.#confirm(term, (index) => {
-      if (term === this.#leading) this.#expire(expired, now, index !== undefined, goOn);
+    const findMore = (): void => this.#findExpired(term, isFull ? countMax - expired.length : 0);
+    this.#confirmLeadership(term, (index) => {
+      if (term === this.#leaderTerm) this.#expire(expired, now, index !== undefined, findMore);
     });
   }
 
@@ -360,7 +364,7 @@ export class LeaseKeeper {
   }
 
   #proposeExpiries(leases: readonly LeaseView[], applied?: () => void): void {
-    const term = this.#leading!;
+    const term = this.#leaderTerm!;
     const commands = leases.map(({ id, sequence }): RawCommand => {
       this.#expiring.add(id);
       return { kind: "lease-expire", bytes: encodeLeaseExpire({ id, sequence, term }) };
@@ -380,7 +384,7 @@ export class LeaseKeeper {
     span?: RequestSpan,
   ): void {
     const answer = (bytes: Uint8Array): void => {
-      if (term === this.#leading) settled?.(isFailure(decodeNodeAnswer(bytes)));
+      if (term === this.#leaderTerm) settled?.(isFailure(decodeNodeAnswer(bytes)));
     };
     this.dependencies.raft.tell(ownProposal(term, commands, answer, span));
   }
@@ -390,7 +394,7 @@ export class LeaseKeeper {
     this.#unapplied.applied(position.index);
     if (!this.#lessor.primary) return;
     for (const change of changes) this.#changed(change);
-    if (this.#waiting.length > 0) this.#answerWaiting();
+    if (this.#waiting.length > 0) this.#serveWaitingBatches();
   }
 
   #changed(change: LeaseChange): void {
@@ -401,37 +405,37 @@ export class LeaseKeeper {
       case "ended": {
         this.#lessor.end(id);
         this.#expiring.delete(id);
-        const waiters = [...(this.#late.get(id) ?? []), ...(this.#resets.get(id)?.waiters ?? [])];
-        this.#late.delete(id);
-        this.#resets.delete(id);
+        const waiters = [...(this.#lateRenewals.get(id) ?? []), ...(this.#checkpointResets.get(id)?.waiters ?? [])];
+        this.#lateRenewals.delete(id);
+        this.#checkpointResets.delete(id);
         for (const waiter of waiters) this.#settleRenewal(waiter, id, 0);
         return;
       }
       case "checkpointed":
-        if (change.remainingSeconds === 0) this.#resetApplied(id);
+        if (change.remainingSeconds === 0) this.#checkpointCleared(id);
         return;
       default:
         return assertNever(change);
     }
   }
 
-  #resetApplied(id: LeaseId): void {
-    const reset = this.#resets.get(id);
+  #checkpointCleared(id: LeaseId): void {
+    const reset = this.#checkpointResets.get(id);
     const lease = this.#lessor.find(id);
     if (reset === undefined || lease === undefined) return;
-    this.#resets.delete(id);
+    this.#checkpointResets.delete(id);
     this.#lessor.checkpointCleared(id);
-    if (this.#expiring.has(id)) return pushAll(waitersOf(this.#late, id), reset.waiters);
+    if (this.#expiring.has(id)) return pushAll(waitersOf(this.#lateRenewals, id), reset.waiters);
     this.#lessor.renew(id, this.dependencies.clock.now());
     for (const waiter of reset.waiters) {
       // The committed entry confirms the leadership at the time of its proposal.
-      if (this.#isFresh(Math.max(reset.proposedAt, waiter.batch.arrivedAt))) {
+      if (this.#isWithinElectionTimeout(Math.max(reset.proposedAt, waiter.batch.arrivedAt))) {
         this.#settleRenewal(waiter, id, lease.ttlSeconds);
       } else this.#refuse(waiter.batch, "not-confirmed");
     }
   }
 
-  #isFresh(since: number): boolean {
+  #isWithinElectionTimeout(since: number): boolean {
     return this.dependencies.clock.now() - since <= this.options.electionTimeoutMs;
   }
 
@@ -445,8 +449,8 @@ export class LeaseKeeper {
     return this.#encoder.as(batch.answerAs);
   }
 
-  #settle({ batch, at }: LeaseWaiter, result: Result): void {
-    if (this.#batches.has(batch) && batch.settle(at, result)) this.#batches.delete(batch);
+  #settle({ batch, at: position }: LeaseWaiter, result: Result): void {
+    if (this.#batches.has(batch) && batch.settle(position, result)) this.#batches.delete(batch);
   }
 
   #refuse(batch: LeaseQueryBatch, reason: RefusalReason): void {

@@ -1,9 +1,9 @@
 import type { Logger } from "@quorate/telemetry";
 
 export interface LeaseLimitOptions {
-  /** The leases that fit into the memory limit. More are allowed with a warning, because the process survives them. */
+  /** How many leases fit into the memory limit. More are allowed with a warning, because the process survives them. */
   readonly advised: number;
-  /** The leases that fit into the container or machine. */
+  /** How many leases fit into the memory of the container or machine. */
   readonly max: number;
 }
 
@@ -23,8 +23,12 @@ export class LeaseLimit {
   /** Called at each tick of the lessor. Gateways forget a notice that isn't repeated, so a lost one does no lasting harm. */
   check(leases: number): void {
     const { advised, max } = this.options;
-    const { logger, tell } = this.dependencies;
-    if (this.#isFull || leases >= max) tell((this.#isFull = leases >= max));
+    const { logger, tell: notifyGateways } = this.dependencies;
+    const isFull = leases >= max;
+    if (this.#isFull || isFull) {
+      this.#isFull = isFull;
+      notifyGateways(isFull);
+    }
     if (leases < advised / 2) this.#hasWarned = false;
     if (this.#hasWarned || leases < 0.75 * advised) return;
     this.#hasWarned = true;

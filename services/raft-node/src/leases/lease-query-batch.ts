@@ -3,10 +3,10 @@ import type { AnswerAs, LeaseQuery, RefusalReason, Result } from "@quorate/wire"
 import type { Requester, LeadershipView } from "../messages/raft-messages";
 import { answerWith, refusal } from "../messages/node-answers";
 
-/** A gateway's queries about leases, which get one common answer. */
+/** A gateway's queries about leases, which get one common response. */
 export class LeaseQueryBatch {
   readonly #results: Result[];
-  #missing: number;
+  #missingResults: number;
   /** The index that must be applied before the response. `undefined` until a quorum has confirmed the leadership. */
   index: LogIndex | undefined;
 
@@ -16,7 +16,7 @@ export class LeaseQueryBatch {
     private readonly requester: Requester,
   ) {
     this.#results = new Array<Result>(queries.length);
-    this.#missing = queries.length;
+    this.#missingResults = queries.length;
   }
 
   /** The member id for the header of the response. */
@@ -25,10 +25,10 @@ export class LeaseQueryBatch {
   }
 
   /** Sets the result of one query. @returns Whether it was the last one, so that the response was sent. */
-  settle(at: number, result: Result): boolean {
-    this.#results[at] = result;
-    this.#missing -= 1;
-    if (this.#missing > 0) return false;
+  settle(position: number, result: Result): boolean {
+    this.#results[position] = result;
+    this.#missingResults -= 1;
+    if (this.#missingResults > 0) return false;
     this.requester.span?.end(undefined);
     this.requester.answer(answerWith(this.#results));
     return true;

@@ -9,7 +9,7 @@ import { decodeCommand, decodeRawCommandBatch } from "@quorate/wire";
  * somebody asks, and only once.
  */
 export class UnappliedEntries {
-  readonly #unread = new Deque<readonly Entry[]>();
+  readonly #undecoded = new Deque<readonly Entry[]>();
   #lastIndex = 0;
   #appliedIndex = 0;
   /** The last entry that revokes each lease. */
@@ -19,13 +19,13 @@ export class UnappliedEntries {
 
   /** Must be called with all entries that are handed to the applier. */
   add(entries: readonly Entry[]): void {
-    this.#unread.push(entries);
+    this.#undecoded.push(entries);
     this.#lastIndex = Math.max(this.#lastIndex, entries.at(-1)!.index);
   }
 
   applied(index: number): void {
     this.#appliedIndex = index;
-    while (this.#unread.size > 0 && this.#unread.peek()!.at(-1)!.index <= index) this.#unread.shift();
+    while (this.#undecoded.size > 0 && this.#undecoded.peek()!.at(-1)!.index <= index) this.#undecoded.shift();
     if (this.#revokedAt.size === 0) return;
     for (const [id, revokedAt] of this.#revokedAt) if (revokedAt <= index) this.#revokedAt.delete(id);
   }
@@ -33,11 +33,11 @@ export class UnappliedEntries {
   /** True if no entry up to `index` can revoke the lease or forbid its renewal. Expiries don't count: the lessor knows its own. */
   spare(id: LeaseId, index: number): boolean {
     if (index > this.#lastIndex) return false;
-    for (const entries of this.#unread.drain()) for (const entry of entries) this.#read(entry);
+    for (const entries of this.#undecoded.drain()) for (const entry of entries) this.#decode(entry);
     return this.#barrierAt <= this.#appliedIndex && !this.#revokedAt.has(id);
   }
 
-  #read({ index, type, data }: Entry): void {
+  #decode({ index, type, data }: Entry): void {
     if (type !== "command" || index <= this.#appliedIndex) return;
     try {
       for (const raw of decodeRawCommandBatch(data)) {

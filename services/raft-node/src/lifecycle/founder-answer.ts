@@ -5,8 +5,9 @@ import * as z from "zod";
 import { AGREEMENT } from "@quorate/member-folder";
 import { parsedJson } from "../messages/parsed-json";
 
+/** The query that an initial member sends to the others during bootstrap. */
 export const QUESTION = z.object({ asker: ID, hasBegun: z.boolean() });
-const COPY = z.object({
+const COPY_SUMMARY = z.object({
   clusterId: ID,
   mark: z.number().optional(),
   hasLeader: z.boolean(),
@@ -14,7 +15,7 @@ const COPY = z.object({
   lastIndex: z.number(),
   appliedIndex: z.number(),
 });
-const ANSWER = z.discriminatedUnion("state", [
+const BOOTSTRAP_RESPONSE = z.discriminatedUnion("state", [
   z.object({
     state: z.literal("empty"),
     directoryId: z.string(),
@@ -22,7 +23,7 @@ const ANSWER = z.discriminatedUnion("state", [
     hasInitialBackup: z.boolean().optional(),
     awaitsTarget: z.boolean().optional(),
   }),
-  AGREEMENT.partial().extend({ state: z.literal("begun"), copy: COPY.optional() }),
+  AGREEMENT.partial().extend({ state: z.literal("begun"), copy: COPY_SUMMARY.optional() }),
 ]);
 
 export function encodeAnswer(answer: FounderAnswer): Uint8Array {
@@ -40,14 +41,14 @@ export function encodeAnswer(answer: FounderAnswer): Uint8Array {
 
 /** @returns `undefined` if the response is malformed. */
 export function decodeAnswer(payload: Uint8Array): FounderAnswer | undefined {
-  const given = parsedJson(payload, ANSWER);
-  if (given === undefined) return undefined;
-  const { hasInitialBackup } = given;
-  if (given.state === "empty") {
-    const { directoryId, without, awaitsTarget } = given;
+  const parsed = parsedJson(payload, BOOTSTRAP_RESPONSE);
+  if (parsed === undefined) return undefined;
+  const { hasInitialBackup } = parsed;
+  if (parsed.state === "empty") {
+    const { directoryId, without, awaitsTarget } = parsed;
     return { kind: "empty", directoryId, without, hasInitialBackup, awaitsTarget };
   }
-  const { clusterId, directories = new Map<bigint, string>(), copy } = given;
+  const { clusterId, directories = new Map<bigint, string>(), copy } = parsed;
   return {
     kind: "begun",
     agreement: clusterId === undefined ? undefined : { clusterId, directories, hasInitialBackup },

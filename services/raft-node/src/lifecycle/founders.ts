@@ -9,19 +9,19 @@ export interface FoundersOptions {
   readonly self: bigint;
   /** Returns the initial members to ask now. */
   readonly others: () => readonly { readonly id: bigint; readonly name: string }[];
-  /** Returns the current answer of this initial member. */
+  /** Returns this initial member's current response to bootstrap queries. */
   readonly answer: () => FounderAnswer;
 }
 
-const ANSWER_MS = 500;
+const RESPONSE_TIMEOUT_MS = 500;
 const PAUSE_MS = 300;
 
-/** The connection between the initial members of a cluster over the broker. From its creation on it answers the other initial members. */
+/** Exchanges bootstrap queries with the other initial members, over the broker. It answers their queries from its creation on. */
 export class Founders implements Disposable {
-  readonly #answering: Subscription;
+  readonly #subscription: Subscription;
   /** The kind of the last response of each initial member. */
-  readonly #heard = new Map<bigint, FounderAnswer["kind"] | undefined>();
-  #hasHeard = false;
+  readonly #lastStates = new Map<bigint, FounderAnswer["kind"] | undefined>();
+  #hasPeerChanged = false;
   #pause: { readonly timer: Timer; readonly end: () => void } | undefined;
 
   constructor(
@@ -32,16 +32,16 @@ export class Founders implements Disposable {
       readonly clock: Clock;
     },
   ) {
-    this.#answering = serveFounding(
+    this.#subscription = serveFounding(
       dependencies,
       options.self,
       ["founders", QUESTION],
       (question, answer) => {
         answer(encodeAnswer(options.answer()));
         const kind = question.hasBegun ? "begun" : "empty";
-        if (this.#heard.get(question.asker) === kind) return;
-        this.#heard.set(question.asker, kind);
-        this.#hasHeard = true;
+        if (this.#lastStates.get(question.asker) === kind) return;
+        this.#lastStates.set(question.asker, kind);
+        this.#hasPeerChanged = true;
         this.#pause?.end();
       },
     );
@@ -49,13 +49,13 @@ export class Founders implements Disposable {
 
   /** Asks all other initial members at once, and waits for half a second at most. */
   async ask(): Promise<AskedFounder[]> {
-    this.#hasHeard = false;
-    return Promise.all(this.options.others().map((other) => this.#askOne(other)));
+    this.#hasPeerChanged = false;
+    return Promise.all(this.options.others().map((other) => this.#queryMember(other)));
   }
 
-  /** A short pause before the next question. It ends early when another initial member appears or begins. */
+  /** Waits briefly before the next query. It returns early when another initial member appears or begins the bootstrap. */
   async pause(): Promise<void> {
-    if (this.#hasHeard) return;
+    if (this.#hasPeerChanged) return;
     await new Promise<void>((resolve) => {
       const end = (): void => {
         this.#pause?.timer.cancel();
@@ -67,13 +67,13 @@ export class Founders implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#answering.unsubscribe();
+    this.#subscription.unsubscribe();
   }
 
-  async #askOne({ id, name }: { readonly id: bigint; readonly name: string }): Promise<AskedFounder> {
+  async #queryMember({ id, name }: { readonly id: bigint; readonly name: string }): Promise<AskedFounder> {
     const question = { asker: this.options.self, hasBegun: this.options.answer().kind === "begun" };
-    const answer = await askFounding(this.dependencies, id, question, decodeAnswer, ANSWER_MS);
-    this.#heard.set(id, answer?.kind);
+    const answer = await askFounding(this.dependencies, id, question, decodeAnswer, RESPONSE_TIMEOUT_MS);
+    this.#lastStates.set(id, answer?.kind);
     return { id, name, answer };
   }
 }

@@ -4,38 +4,38 @@ import type { Clock } from "@quorate/base";
 import type { KeptWrites } from "@quorate/lifecycle";
 import { readRecord, RECORD_FILE } from "@quorate/member-folder";
 
-const LOOK_MS = 2000;
+const CHECK_EVERY_MS = 2000;
 
-/** The data that a member has quarantined with writes that its cluster lacks. They are reported until an operator removes them. */
+/** The directories that a member has quarantined with writes that its cluster lacks. They are reported until an operator removes them. */
 export class KeptDirectories {
-  #kept: readonly KeptWrites[];
-  #lookAt = -Infinity;
+  #quarantined: readonly KeptWrites[];
+  #nextCheckAt = -Infinity;
 
-  /** @param directories Of raft-nodes. The record in each says what it holds. */
+  /** @param directories Quarantined raft-node directories. The lifecycle record in each says which writes it has. */
   constructor(
     directories: readonly string[],
     private readonly clock: Pick<Clock, "now">,
   ) {
-    this.#kept = directories.flatMap((path) => {
-      const kept = keptIn(path);
-      return kept === undefined ? [] : [{ ...kept, path }];
+    this.#quarantined = directories.flatMap((path) => {
+      const writes = readExtraWrites(path);
+      return writes === undefined ? [] : [{ ...writes, path }];
     });
   }
 
-  /** A removal shows at a later call, because a hanging disk must not block the thread. */
+  /** The quarantined writes. A removed directory disappears only at a later call: the check is asynchronous, because a hanging disk must not block the thread. */
   get writes(): readonly KeptWrites[] {
-    if (this.clock.now() < this.#lookAt) return this.#kept;
-    this.#lookAt = this.clock.now() + LOOK_MS;
-    for (const kept of this.#kept)
-      access(join(kept.path, RECORD_FILE)).catch(
-        () => (this.#kept = this.#kept.filter((other) => other !== kept)),
+    if (this.clock.now() < this.#nextCheckAt) return this.#quarantined;
+    this.#nextCheckAt = this.clock.now() + CHECK_EVERY_MS;
+    for (const entry of this.#quarantined)
+      access(join(entry.path, RECORD_FILE)).catch(
+        () => (this.#quarantined = this.#quarantined.filter((other) => other !== entry)),
       );
-    return this.#kept;
+    return this.#quarantined;
   }
 }
 
-/** Old data that can't be read must not keep a member from starting. */
-function keptIn(path: string): Omit<KeptWrites, "path"> | undefined {
+/** Returns the writes in a quarantined directory that the cluster lacks. Errors are ignored: old data that can't be read must not keep a member from starting. */
+function readExtraWrites(path: string): Omit<KeptWrites, "path"> | undefined {
   try {
     const { retirement } = readRecord(path);
     if (retirement.state === "none" || retirement.extraWrites === undefined) return undefined;

@@ -33,7 +33,11 @@ export async function measureOwnData(
   }
 }
 
-/** @param copy Read with `fork`, or else with {@link LOG_START}. */
+/**
+ * Summarizes a copy's data for the lifecycle: its position, and when it last had a leader and a write.
+ *
+ * @param copy Read with `fork`, or else with {@link LOG_START}.
+ */
 export function measuredOf(
   copy: CopyContents,
   fork: OwnData["fork"],
@@ -47,10 +51,10 @@ export function measuredOf(
   const { earliest, latest = 0, isCovered } = newestWrite(timeline.spans ?? [], position.revision);
   // The timeline is saved only after some seconds. The anchor follows each write, but also changes at each start and election.
   const isTimed = isCovered && writes !== "without-revision";
-  const atLatest = isTimed ? latest : Math.max(latest, anchoredAt);
+  const upperBound = isTimed ? latest : Math.max(latest, anchoredAt);
   // This member's clock may be behind the leader's.
-  const beforeStart = Math.max(earliest, (lastWrite && writtenBy(logTimes, lastWrite)) ?? Infinity);
-  const wroteAt = Math.min(atLatest, beforeStart);
+  const boundFromStarts = Math.max(earliest, (lastWrite && writtenBy(logTimes, lastWrite)) ?? Infinity);
+  const wroteAt = Math.min(upperBound, boundFromStarts);
   return {
     last,
     committed,
@@ -61,18 +65,18 @@ export function measuredOf(
     lacksFork,
     // A state that names another cluster has nothing of its own cluster yet.
     isUnused: membership.isUnused === true || membership.clusterId !== identity.clusterId,
-    ledAt: lastLeadership(timeline, now),
+    ledAt: lastLeadershipTime(timeline, now),
     wroteAt: writes && wroteAt,
   };
 }
 
-/** Returns when the leader wrote the newest revision of a stopped member, as far as that member has heard. */
+/** Returns when the leader wrote the newest revision of a stopped member, as far as that member knows. */
 export function writtenAtIn(path: string, { identity, position }: MemberCopy): number | undefined {
   const { spans = [] } = readTimeline({ ...identity, dataDir: path }, position.revision);
   return newestWrite(spans, position.revision).latest;
 }
 
-/** Opens only the log, because the state may be corrupted and must stay as it is. */
+/** Reads the owner and the end of a stopped member's log. It opens only the log, because the state may be corrupt and must stay as it is. */
 export async function readLogEnd(path: string): Promise<Answers["log"]> {
   try {
     await using log = await RocksLogStorage.open({ directory: join(path, LOG_DIRECTORY) });
@@ -100,8 +104,8 @@ export async function storedVoters(path: string): Promise<Voter[]> {
   }
 }
 
-/** The times of revisions are saved only after some seconds, but an election is saved at once. */
-function lastLeadership({ events = [], spans = [] }: TimelineContents, now: number): number {
+/** Returns the last time at which the member knew a leader. Elections count as well as revisions, because the times of revisions are saved only after some seconds, but an election is saved at once. */
+function lastLeadershipTime({ events = [], spans = [] }: TimelineContents, now: number): number {
   const elections = events.filter((event) => event?.kind === "leader-elected").map(({ time }) => time);
   const times = [0, ...elections, ...spans.map(([, , , latest]) => latest)];
   // A time that has not come yet is from a leader whose clock was wrong.

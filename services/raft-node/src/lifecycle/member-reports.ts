@@ -4,28 +4,28 @@ import { answerTo } from "@quorate/transport";
 import { decodeLeaderNotice, decodeNodeStatus, encodeNodeQuestion, type NodeStatus } from "@quorate/wire";
 import type { PeerAccess } from "../healing/ask-leader";
 
-type Access = Pick<PeerAccess, "transport" | "subjects">;
+type BrokerAccess = Pick<PeerAccess, "transport" | "subjects">;
 
-const ANSWER_MS = 1500;
+const RESPONSE_TIMEOUT_MS = 1500;
 
 /**
  * Asks the running members for their lists of members.
  *
- * @param known Members to ask in any case. The first one that answers may have no data yet, and so know no others.
+ * @param knownMembers Members to ask in any case. The first one that answers may have no data yet, and so know no others.
  */
-export async function askForReports(access: Access, known: readonly bigint[] = []): Promise<MemberReport[]> {
-  const notice = await answerTo(access.transport, access.subjects.leader, EMPTY_BYTES, ANSWER_MS);
+export async function askForReports(access: BrokerAccess, knownMembers: readonly bigint[] = []): Promise<MemberReport[]> {
+  const notice = await answerTo(access.transport, access.subjects.leader, EMPTY_BYTES, RESPONSE_TIMEOUT_MS);
   const first = notice && (await askForStatus(decodeLeaderNotice(notice).sender, access));
-  const ids = new Set([...(first?.members ?? []).map(({ id }) => id), ...known]);
+  const ids = new Set([...(first?.members ?? []).map(({ id }) => id), ...knownMembers]);
   const answers = await Promise.all([...ids].map((id) => askForStatus(id, access)));
   return answers.filter((status) => status !== undefined);
 }
 
 export async function askForStatus(
   member: bigint,
-  { transport, subjects }: Access,
+  { transport, subjects }: BrokerAccess,
 ): Promise<NodeStatus | undefined> {
   const question = encodeNodeQuestion({ kind: "status" });
-  const status = await answerTo(transport, subjects.node(member, "status"), question, ANSWER_MS);
+  const status = await answerTo(transport, subjects.node(member, "status"), question, RESPONSE_TIMEOUT_MS);
   return status && decodeNodeStatus(status);
 }

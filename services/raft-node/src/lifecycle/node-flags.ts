@@ -6,8 +6,8 @@ import { parseClusterName } from "@quorate/protocol";
 import type { MemberId } from "@quorate/raft";
 import type { GivenNodeOptions, NodeOptions } from "../options";
 
-/** With `--auto-heal` nobody watches the start of the only initial member. So it gives members that joined later the time to appear. */
-const HEALING_LONE_WAIT_MS = 3500;
+/** How long the only initial member waits for other members before it bootstraps, with `--auto-heal`. No operator watches such a start, so members that joined later get time to appear. */
+const SOLE_MEMBER_WAIT_MS = 3500;
 
 /** Returns the options of a raft-node in the terms of the lifecycle. A member adds what concerns its broker. */
 export function nodeFlagsOf(options: GivenNodeOptions): Flags {
@@ -27,13 +27,13 @@ export function nodeFlagsOf(options: GivenNodeOptions): Flags {
     givenCluster: cluster,
     givenPeers: [],
     hasOwnBroker: false,
-    callWaitMs: autoHeal && givenIds === undefined && founders.length === 1 ? HEALING_LONE_WAIT_MS : 0,
+    callWaitMs: autoHeal && givenIds === undefined && founders.length === 1 ? SOLE_MEMBER_WAIT_MS : 0,
     isSeparateNode: options.isInMember !== true,
     peerUrls: givenIds === undefined ? peerUrls : [],
-    whenEmpty: meaningOfEmpty(options),
+    whenEmpty: interpretEmptyDirectory(options),
     without: founders.filter((founder) => without.includes(founder.name)).map(({ id }) => id),
     hasInitialBackup: options.initialBackup !== undefined,
-    // The backups in the store of `--initial-backup` are judged with it.
+    // Backups in the store of `--initial-backup` are checked together with that backup.
     backupTarget: restoresFromTarget(options) ? undefined : backupTarget,
     ignoreBackupsUntil: ignoreBackupsUntil === undefined ? undefined : Date.parse(ignoreBackupsUntil),
     joinWaitMs: options.brokerWaitMs,
@@ -47,11 +47,11 @@ export function restoresFromTarget({
   initialBackupFrom: from,
   backupTarget: target,
 }: Pick<GivenNodeOptions, "initialBackupFrom" | "backupTarget">): boolean {
-  return from !== undefined && target !== undefined && normalized(from) === normalized(target);
+  return from !== undefined && target !== undefined && canonicalStoreAddress(from) === canonicalStoreAddress(target);
 }
 
-/** `locateBlobStore` would load the SDK of S3 and read its files, which a member with data has no need of. */
-function normalized(address: string): string {
+/** Returns a canonical form of a blob store's address, for comparison. It avoids `locateBlobStore`, which would load the S3 SDK and read its files although a member with data needs neither. */
+function canonicalStoreAddress(address: string): string {
   const url = URL.parse(address);
   if (url?.protocol !== "s3:")
     return resolve(url?.protocol === "file:" && url.host === "" ? fileURLToPath(url) : address);
@@ -64,6 +64,7 @@ export function decidedOptions(options: GivenNodeOptions, { identity, lineage, d
   const { clusterId, origin } = identity;
   const memberId = identity.memberId as MemberId;
   const isFounder = origin === "founder" && options.initialCluster.some(({ id }) => id === memberId);
+  const stateOnCreate = isFounder ? "new" : "join";
   return {
     ...options,
     clusterId,
@@ -72,12 +73,12 @@ export function decidedOptions(options: GivenNodeOptions, { identity, lineage, d
     forceNewCluster: data === "force",
     cluster: parseClusterName(identity.cluster),
     initialCluster: isFounder ? options.initialCluster : [],
-    initialClusterState: data !== "create" ? "existing" : isFounder ? "new" : "join",
+    initialClusterState: data === "create" ? stateOnCreate : "existing",
   };
 }
 
-/** "existing" is etcd's word for a member that was just added. Beside `--member-id` it has always meant one that has run. */
-function meaningOfEmpty({ initialClusterState: state, givenIds }: GivenNodeOptions): Flags["whenEmpty"] {
+/** Returns what an empty data directory means under these options. "existing" is etcd's word for a member that was just added. Together with `--member-id` it means a member that has run before. */
+function interpretEmptyDirectory({ initialClusterState: state, givenIds }: GivenNodeOptions): Flags["whenEmpty"] {
   if (state === "new") return "found";
   return state === "existing" && givenIds !== undefined ? "lost" : "added";
 }

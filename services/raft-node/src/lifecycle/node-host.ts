@@ -62,30 +62,27 @@ export interface NodeHostDependencies {
 }
 
 const RETRY_MS = 200;
-/** `quorate recover` holds the lock of the log for a moment. A process that holds it for longer runs as this member. */
-const LOCKED_MS_MAX = 30_000;
+/** How long a start waits for the log's lock. `quorate recover` holds it for a moment, but a process that holds it for longer runs as this member. */
+const LOCK_WAIT_MS_MAX = 30_000;
 
-/**
- * Does the work of the steps of `runLifecycle`: reads and changes the raft-node's directory, and asks the other raft-nodes.
- * `quorate member` extends it by its broker, and by the directory around that directory, which may have been etcd's.
- */
+/** Performs the steps of `runLifecycle`: reads and changes the raft-node's directory, and queries the other raft-nodes. `quorate member` extends this class with its broker, and with the parent data directory, which may have been etcd's. */
 export class NodeHost implements LifecycleHost, AsyncDisposable {
   network: Network | undefined;
-  readonly #given: GivenNodeOptions;
+  readonly #options: GivenNodeOptions;
   readonly #dependencies: NodeHostDependencies;
-  /** By the member id under which they have logged in. */
+  /** The broker connections, by the member id under which they have logged in. */
   readonly #connections = new Map<bigint | undefined, PeerAccess>();
-  #founders: Founders | undefined;
-  #lookout: TargetLookout | undefined;
+  #bootstrapPeers: Founders | undefined;
+  #backupTargetLister: TargetLookout | undefined;
   #initialBackup: Answers["initialBackup"] | undefined;
 
-  constructor(given: GivenNodeOptions, dependencies: NodeHostDependencies) {
-    this.#given = given;
+  constructor(options: GivenNodeOptions, dependencies: NodeHostDependencies) {
+    this.#options = options;
     this.#dependencies = dependencies;
   }
 
   get options(): GivenNodeOptions {
-    return this.#given;
+    return this.#options;
   }
 
   /**
@@ -105,11 +102,11 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
         await claimMember(id as MemberId, access);
       throw error;
     } finally {
-      this.#lookout?.[Symbol.dispose]();
+      this.#backupTargetLister?.[Symbol.dispose]();
     }
   }
 
-  /** Notes that the member runs, so that missing data count as lost from now on. Ids from the flags are not stored. */
+  /** Records that the member runs, so that missing data count as lost from now on. Ids from the flags are not stored. */
   async noteRunning({ identity }: Run): Promise<void> {
     const { givenIds, peerUrls } = this.flags();
     if (givenIds !== undefined) return;
@@ -120,7 +117,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     return nodeFlagsOf(this.options);
   }
 
-  /** `--data-dir`. */
+  /** The value of `--data-dir`. */
   get givenDir(): string {
     return this.options.dataDir;
   }
@@ -143,17 +140,17 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     const { dataDir, autoHealLimit: perHourMax } = this.options;
     switch (question.about) {
       case "founders":
-        return { founders: await (await this.#foundersAs(question.self)).ask() };
+        return { founders: await (await this.#bootstrapPeersFor(question.self)).ask() };
       case "notices":
-        return { notices: await collectNotices(await this.#access(undefined)) };
+        return { notices: await collectNotices(await this.#connectionFor(undefined)) };
       case "past":
-        return { past: await askForPast(question, await this.#access(undefined)) };
+        return { past: await askForPast(question, await this.#connectionFor(undefined)) };
       case "admission":
       case "dryRun": {
         const { about, leader, request } = question;
         const applicant = applicantOf(this.options, request);
         // A broker that forbids the new id says so now, before the leader has admitted it.
-        const access = await this.#access(request.id);
+        const access = await this.#connectionFor(request.id);
         const verdict = await askLeaderAt(
           leader,
           { kind: "admit", applicant, isTrial: about === "dryRun" },
@@ -172,11 +169,11 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
           room: { hindrance: hindranceOnDisk(dataDir, question.part, { perHourMax, now: Date.now() }) },
         };
       case "reports":
-        return { reports: await askForReports(await this.#access(undefined), question.known) };
+        return { reports: await askForReports(await this.#connectionFor(undefined), question.known) };
       case "backups": {
         const { backupTarget: target = "", cluster } = this.flags();
-        this.#lookout ??= new TargetLookout({ target, cluster }, systemClock);
-        return { backups: await this.#lookout.look() };
+        this.#backupTargetLister ??= new TargetLookout({ target, cluster }, systemClock);
+        return { backups: await this.#backupTargetLister.look() };
       }
       case "initialBackup": {
         using _variables = this.#useInitialBackupVariables();
@@ -214,7 +211,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     }
   }
 
-  /** The flags name the brokers, and a question opens its connection. */
+  /** Only records the network: the flags name the brokers, and each query opens its connection when it needs it. */
   connect(network: Network): Promise<void> {
     this.network = network;
     return Promise.resolve();
@@ -230,7 +227,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
 
   async write(record: MemberRecord): Promise<void> {
     await this.store(record);
-    if (record.agreement !== undefined) void this.#founders?.ask(); // tells the others at once that this initial member has agreed
+    if (record.agreement !== undefined) void this.#bootstrapPeers?.ask(); // lets the others know at once that this initial member has agreed
   }
 
   quarantine(part: QuarantinedPart): Promise<string | undefined> {
@@ -239,33 +236,37 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
   }
 
   pause({ ms }: Wait): Promise<void> {
-    return ms === undefined && this.#founders !== undefined
-      ? this.#founders.pause()
+    return ms === undefined && this.#bootstrapPeers !== undefined
+      ? this.#bootstrapPeers.pause()
       : pause(ms ?? RETRY_MS, systemClock);
   }
 
-  /** Closes the connections. Until then this process answers the other initial members, so call it once the raft-node does. */
+  /** Closes the connections. Until then this object answers the other initial members, so call it only once the raft-node answers them itself. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#founders?.[Symbol.dispose]();
-    this.#founders = undefined;
+    this.#bootstrapPeers?.[Symbol.dispose]();
+    this.#bootstrapPeers = undefined;
     const connections = [...this.#connections.values()];
     this.#connections.clear();
     for (const { transport } of connections) await transport[Symbol.asyncDispose]();
   }
 
-  /** Connects with the permissions of a raft-node. @param as `undefined`: under the id that it knows so far, if any. */
-  protected async logIn(as?: bigint): Promise<PeerAccess> {
+  /**
+   * Connects to the broker with the permissions of a raft-node.
+   *
+   * @param loginId The member id to log in with. Default: the id that it knows so far, if any.
+   */
+  protected async logIn(loginId?: bigint): Promise<PeerAccess> {
     const { options } = this;
-    const memberId = as ?? (options.givenIds ?? this.record().identity)?.memberId;
-    const waiting = { ...this.#dependencies, waitMs: options.brokerWaitMs, purpose: "start" };
-    const transport = await connectToBroker({ ...options, memberId }, waiting);
+    const memberId = loginId ?? (options.givenIds ?? this.record().identity)?.memberId;
+    const connectOptions = { ...this.#dependencies, waitMs: options.brokerWaitMs, purpose: "start" };
+    const transport = await connectToBroker({ ...options, memberId }, connectOptions);
     return { transport, subjects: new Subjects(options.cluster), clock: systemClock };
   }
 
   /** Restores `--initial-backup` into `directory`. @returns False if a volume with data has been mounted meanwhile. */
   protected async stageBackup(directory: string): Promise<boolean> {
     const options = { ...this.options, givenPeers: this.flags().givenPeers };
-    this.#lookout?.[Symbol.dispose]();
+    this.#backupTargetLister?.[Symbol.dispose]();
     using _variables = this.#useInitialBackupVariables();
     await stageInitialBackup(directory, options, this.record(), this.#dependencies.logger);
     return !hasBegun(options.dataDir);
@@ -279,7 +280,7 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     };
     let outcome = await recoverInPlace(records);
     for (let ms = 0; outcome === "locked"; ms += RETRY_MS) {
-      if (ms >= LOCKED_MS_MAX)
+      if (ms >= LOCK_WAIT_MS_MAX)
         throw new StorageLockedError(
           `A member runs already in ${dataDir}. Stop it first, or give another --data-dir.`,
         );
@@ -287,13 +288,13 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
       outcome = await recoverInPlace(records);
     }
     if (outcome === undefined) return;
-    const { order, obstacle } = outcome;
-    const what = order.lineage.ancestors[0]!.isFailover === true ? "failover" : "recovery";
+    const { order: intent, obstacle } = outcome;
+    const operation = intent.lineage.ancestors[0]!.isFailover === true ? "failover" : "recovery";
     this.#dependencies.logger.warn(
       obstacle === undefined
-        ? `${what}: this member ${order.isSource ? "begins" : "follows"} the new cluster with its data`
-        : `the ${what} is dropped, and this member goes on as it was: ${OBSTACLE_TEXTS[obstacle]}`,
-      { clusterId: hexId(order.lineage.clusterId) },
+        ? `${operation}: this member ${intent.isSource ? "begins" : "follows"} the new cluster with its data`
+        : `the ${operation} is dropped, and this member goes on as it was: ${OBSTACLE_TEXTS[obstacle]}`,
+      { clusterId: hexId(intent.lineage.clusterId) },
     );
   }
 
@@ -301,30 +302,30 @@ export class NodeHost implements LifecycleHost, AsyncDisposable {
     return Promise.resolve(writeRecord(this.options.dataDir, record));
   }
 
-  /** The target's variables count for the initial backup too, if that is in the target. */
+  /** Applies the backup target's environment variables to the initial backup too, if that is stored in the target. */
   #useInitialBackupVariables(): Disposable | undefined {
     return restoresFromTarget(this.options) ? useTargetVariables(process.env) : undefined;
   }
 
-  async #access(id: bigint | undefined): Promise<PeerAccess> {
-    // Only the user of a raft-node may be limited to one id.
-    const as = this.flags().isSeparateNode ? id : undefined;
-    const access = this.#connections.get(as) ?? (await this.logIn(as));
-    this.#connections.set(as, access);
+  async #connectionFor(id: bigint | undefined): Promise<PeerAccess> {
+    // Only the broker user of a separate raft-node may be restricted to one id.
+    const loginId = this.flags().isSeparateNode ? id : undefined;
+    const access = this.#connections.get(loginId) ?? (await this.logIn(loginId));
+    this.#connections.set(loginId, access);
     return access;
   }
 
-  async #foundersAs(self: bigint): Promise<Founders> {
+  async #bootstrapPeersFor(self: bigint): Promise<Founders> {
     const { founders } = this.flags();
     const others = founders.filter(({ id }) => id !== self);
     const answer = (): ReturnType<typeof founderAnswer> =>
       founderAnswer(this.record(), this.flags(), {
-        backups: this.#lookout?.last,
+        backups: this.#backupTargetLister?.last,
         initialBackup: this.#initialBackup,
       });
-    return (this.#founders ??= new Founders(
+    return (this.#bootstrapPeers ??= new Founders(
       { self, others: () => others, answer },
-      await this.#access(undefined),
+      await this.#connectionFor(undefined),
     ));
   }
 }

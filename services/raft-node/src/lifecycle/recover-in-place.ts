@@ -25,7 +25,7 @@ import { reanchor } from "../startup/force-new-cluster/force-new-cluster";
 import { planInPlaceRecovery } from "../startup/force-new-cluster/plan-new-cluster";
 import { ownerAndEndOf } from "./measure-data";
 
-/** `obstacle` says why the order was dropped. */
+/** The outcome of an in-place recovery. If `obstacle` is set, it says why the recovery intent was dropped. */
 export type InPlaceOutcome = { readonly order: InPlaceOrder; readonly obstacle: Obstacle | undefined };
 
 /** The files beside the log and the record. The simulation keeps them in memory. */
@@ -38,10 +38,9 @@ export interface InPlaceFiles {
 }
 
 /**
- * Gives the data of a stopped member to the cluster that a recovery makes. The member's start and `quorate recover` may both try it, and the
- * lock of the log lets one of them go first. The order stays on disk until all steps are, and each step may be repeated.
+ * Moves the data of a stopped member into the cluster that a recovery creates. The member's start and `quorate recover` may both try it, and the lock of the log lets one of them go first. The recovery intent stays on disk until all steps are durable, and each step may be repeated.
  *
- * @returns "locked": another process has the log open. `undefined`: there is no order any more.
+ * @returns "locked": another process has the log open. `undefined`: there is no recovery intent any more.
  */
 export async function recoverInPlace(
   records: Pick<DataPlace, "nodeDir" | "read" | "write">,
@@ -52,18 +51,22 @@ export async function recoverInPlace(
     (error: unknown) => void (failure = error),
   );
   if (failure instanceof StorageLockedError) return "locked";
-  // Corruption is left to the start, which reports it. After any other failure, such as a full disk, the order must stay.
+  // Corruption is left to the start, which reports it. After any other failure, such as a full disk, the recovery intent must stay.
   if (log === undefined && !isDamage(failure)) throw failure;
   return await continueLog(log, records, {
     readOrder: () => readInPlaceOrder(nodeDir),
     removeOrder: () => removeInPlaceOrder(nodeDir),
     corruption: () => readNodeFolder(nodeDir).corruption,
     logEnd: ownerAndEndOf,
-    reanchor: (...what) => reanchor(nodeDir, ...what),
+    reanchor: (...args) => reanchor(nodeDir, ...args),
   });
 }
 
-/** Takes the steps of {@link recoverInPlace}. @param log `undefined`: it is corrupt. */
+/**
+ * Performs the steps of {@link recoverInPlace} on an open log.
+ *
+ * @param log `undefined` if the log is corrupt.
+ */
 export async function continueLog(
   log: LogStorage | undefined,
   records: Pick<DataPlace, "read" | "write">,
@@ -71,20 +74,20 @@ export async function continueLog(
   tokenKey = drawTokenKey(),
 ): Promise<InPlaceOutcome | undefined> {
   let record = records.read();
-  // The record comes first, because its order may be half done.
-  const stored = storedOrderOf(record);
-  const order = stored ?? files.readOrder();
-  if (order === undefined) return undefined;
-  const found = log === undefined ? "unreadable" : files.logEnd(log.start);
-  const obstacle = findObstacle(order, { record, corruption: files.corruption() }, found);
+  // An intent in the record comes first, because it may be half carried out.
+  const storedIntent = storedOrderOf(record);
+  const intent = storedIntent ?? files.readOrder();
+  if (intent === undefined) return undefined;
+  const logEnd = log === undefined ? "unreadable" : files.logEnd(log.start);
+  const obstacle = findObstacle(intent, { record, corruption: files.corruption() }, logEnd);
   if (log !== undefined && obstacle === undefined) {
-    const plan = planInPlaceRecovery(log.start, order, tokenKey);
+    const plan = planInPlaceRecovery(log.start, intent, tokenKey);
     if (plan !== undefined) log.refound(plan.identity, plan.write);
     files.reanchor(log, plan?.identity ?? log.start.identity, plan?.write.hardState ?? log.start.hardState);
-    record = afterRecovery(record, order);
+    record = afterRecovery(record, intent);
     await records.write(record);
   }
-  if (stored === undefined) files.removeOrder();
+  if (storedIntent === undefined) files.removeOrder();
   else await records.write(withoutOrder(record));
-  return { order, obstacle };
+  return { order: intent, obstacle };
 }

@@ -39,14 +39,14 @@ import { StartRefusedError, type LifecycleHost } from "./run-lifecycle";
 /** What a running member needs of its host. */
 export interface WatchedHost extends Pick<LifecycleHost, "flags" | "write"> {
   record(): MemberRecord;
-  /** `--data-dir`. */
+  /** The value of `--data-dir`. */
   readonly givenDir: string;
-  /** Whether `quorate recover` has left an order. A hanging disk must not block the thread. */
+  /** Whether `quorate recover` has left a recovery intent. It is asynchronous because a hanging disk must not block the thread. */
   hasOrder(): Promise<boolean>;
-  /** The brokers of other clusters that have called lately. */
+  /** Returns the brokers of other clusters that have recently tried to connect to this member's broker. */
   callers?(): Answers["callers"];
   /**
-   * Listens to the brokers at the peer URLs of other members.
+   * Probes the brokers at the peer URLs of other members, and returns their server info.
    *
    * @param connected The peer URLs of the members that have just answered over the open connections. They need no new connection.
    */
@@ -54,11 +54,11 @@ export interface WatchedHost extends Pick<LifecycleHost, "flags" | "write"> {
     peerUrls: readonly string[],
     connected?: readonly string[],
   ): Promise<Pick<RunningFacts["heard"], "greetings" | "callers" | "sideReports">>;
-  /** Lets the broker call these peer URLs too. */
+  /** Lets this member's broker connect to these peer URLs too. */
   call?(peerUrls: readonly string[]): void;
   /** Tells the member at this peer URL that a clone of its cluster runs. */
   announceClone?(peerUrl: string): void;
-  /** Whether a clone has said that lately. */
+  /** Whether a clone has announced itself recently. */
   isCalledByClone?(): boolean;
   /** Sends a report to the member of another cluster at this peer URL. */
   tell?(peerUrl: string, report: SideReport): void;
@@ -74,50 +74,50 @@ export interface RivalClusterMonitorDependencies extends PeerAccess {
   readonly host: WatchedHost;
   readonly clock: Clock;
   readonly logger: Pick<Logger, "warn" | "error">;
-  /** Before the node runs, this is what it has found on its disk. */
+  /** Returns the member's status. Before the node runs, this is what it has read from its disk. */
   readonly status: () => Pick<NodeStatus, "revision" | "lastIndex" | "appliedIndex" | "leader" | "members">;
   readonly writes: () => RunningFacts["writes"];
   /** Returns the site of a standby that answers. */
   readonly standbySite: () => string | undefined;
   /** Called at each check, to answer `quorate recover`. */
   readonly answerSurvey?: () => Promise<void>;
-  /** Raft may run, although the member has started fenced. */
+  /** Lifts the fence: Raft may run, although the member has started fenced. */
   readonly release: () => void;
-  /** Whether members that this one doesn't hear may have failed over. Default: no. */
+  /** Whether members that this one can't reach may have failed over. Default: no. */
   readonly mayBeReplaced?: () => boolean;
   /** Whether a restore has listed members that have not taken part yet. Default: no. */
   readonly lacksRestored?: () => boolean;
-  /** The process must start again, and decide anew. */
+  /** Called when the process must restart and run its lifecycle again. */
   readonly restart: () => void;
-  /** The process must end. The text is for the operator. */
+  /** Called when the process must exit. The text is for the operator. */
   readonly refused: (text: string) => void;
 }
 
 const CHECK_MS = 1000;
-/** A member with a leader looks around at every tenth check, and at the first ones, while the brokers find each other. */
-const LED_CHECKS = 10;
-const FIRST_CHECKS = 3;
-/** It also does at so many first checks while members are missing after a restore. They may start with another restore point. */
-const RESTORED_CHECKS = 600;
-/** Much longer than an election takes. */
+/** A member with a leader probes for other clusters only at every tenth check, and at the first few, while the brokers find each other. */
+const CHECKS_PER_ROUTINE_PROBE = 10;
+const STARTUP_CHECKS = 3;
+/** While members are missing after a restore, it probes at each of this many first checks. They may start with another restore point. */
+const STARTUP_CHECKS_AFTER_RESTORE = 600;
+/** How long a member must be without a leader before it reports quorum loss. Much longer than an election takes. */
 const LEADERLESS_MS = 10_000;
-/** A predecessor with a leader looks around within this time, and sends its report. */
-const REPORT_MS = (LED_CHECKS + 3) * CHECK_MS;
-const REPEAT_TEXT_MS = 60_000;
+/** How long a successor waits for its predecessor's report. A predecessor with a leader probes and sends it within this time. */
+const PREDECESSOR_REPORT_WAIT_MS = (CHECKS_PER_ROUTINE_PROBE + 3) * CHECK_MS;
+const LOG_REPEAT_MS = 60_000;
 
-/** Carries out `review` while a member runs, and answers the initial members that ask about its data. */
+/** Watches for other clusters of the same name while a member runs: a successor, a clone or a split brain. It collects the input for the lifecycle's `review`, and carries out the result. It also answers the initial members that ask about this member's data. */
 export class RivalClusterMonitor implements Disposable {
   /** What the operator can do. Set while this member has been without a leader for longer than an election takes. */
   quorumLoss: Extract<Remedy, { kind: "restore-majority" }> | undefined;
-  readonly #founders: Founders;
+  readonly #bootstrapPeers: Founders;
   #lastReview: Review = {};
   /** Set while an unused successor waits for its predecessor's report before it serves. */
   #waitsUntil: number | undefined;
   #record: MemberRecord;
   #isDisposed = false;
-  #metSince: number | undefined;
-  #leaderlessLogAt: number;
-  #otherLogAt = -Infinity;
+  #otherBrokersSeenSince: number | undefined;
+  #nextLeaderlessLogAt: number;
+  #nextOtherClusterLogAt = -Infinity;
 
   constructor(
     private readonly options: RivalClusterMonitorOptions,
@@ -125,15 +125,15 @@ export class RivalClusterMonitor implements Disposable {
   ) {
     const { host, status, clock } = dependencies;
     this.#record = host.record();
-    this.#leaderlessLogAt = clock.now() + LEADERLESS_MS;
-    this.#founders = new Founders(
+    this.#nextLeaderlessLogAt = clock.now() + LEADERLESS_MS;
+    this.#bootstrapPeers = new Founders(
       {
         self: options.memberId,
         others: () =>
           status()
             .members.filter((member) => hasVote(member) && member.id !== options.memberId)
             .map(({ id, name }) => ({ id, name: name || hexId(id) })),
-        answer: () => ({ kind: "begun", agreement: this.#record.agreement, copy: this.#own() }),
+        answer: () => ({ kind: "begun", agreement: this.#record.agreement, copy: this.#ownCopyStatus() }),
       },
       dependencies,
     );
@@ -156,7 +156,7 @@ export class RivalClusterMonitor implements Disposable {
     return { writes: this.dependencies.writes(), record: this.#record };
   }
 
-  /** What the cluster has outlived changes while the member runs. */
+  /** The current lineage. Its `outlived` field comes from the record, because it changes while the member runs. */
   get #lineage(): Lineage {
     const { lineage } = this.options;
     const stored = this.#record.lineage;
@@ -176,12 +176,12 @@ export class RivalClusterMonitor implements Disposable {
   async checkVoters(): Promise<void> {
     const { host, restart } = this.dependencies;
     const [founders, notices] = await Promise.all([
-      this.#founders.ask(),
+      this.#bootstrapPeers.ask(),
       host.flags().hasOwnBroker ? [] : collectNotices(this.dependencies),
     ]);
-    // A peer whose machine is off makes greetings slow, so they are asked for only if another cluster has called.
+    // A peer whose machine is off makes probing the brokers slow, so they are probed only if another cluster has connected.
     const brokers = host.callers?.().length ? await host.hearBrokers?.(this.#peerUrls()) : undefined;
-    const { refusal, restarts, changes = [] } = review(this.#facts({ founders, notices, ...brokers }));
+    const { refusal, restarts, changes = [] } = review(this.#reviewInput({ founders, notices, ...brokers }));
     if (refusal !== undefined) throw new StartRefusedError(refusal.reason, host.flags(), host.givenDir);
     if (restarts !== true) return;
     await this.#store(changes);
@@ -189,19 +189,16 @@ export class RivalClusterMonitor implements Disposable {
     throw new Error("a failover or quorate recover has replaced this member's cluster");
   }
 
-  /**
-   * Fences an unused successor for a moment while its predecessor runs, which may have served on. A single write of a client that knows the addresses
-   * of both would turn a recovery that cancels itself into a split brain.
-   */
+  /** Fences an unused successor for a moment if its predecessor still runs, and so may have kept serving. A single write of a client that knows the addresses of both would turn a recovery that cancels itself into a split brain. */
   async awaitPredecessor(): Promise<void> {
     const { host, clock } = this.dependencies;
     if (!knowsNoWrite(this.#writesAndRecord)) return;
     const brokers = await host.hearBrokers?.(this.#peerUrls());
     const notices = host.flags().hasOwnBroker ? [] : await collectNotices(this.dependencies);
-    if (hearsPredecessor(this.#facts({ notices, ...brokers }))) this.#waitsUntil = clock.now() + REPORT_MS;
+    if (hearsPredecessor(this.#reviewInput({ notices, ...brokers }))) this.#waitsUntil = clock.now() + PREDECESSOR_REPORT_WAIT_MS;
   }
 
-  /** Looks around until it is disposed. */
+  /** Runs the periodic checks until the monitor is disposed. */
   async run(): Promise<void> {
     for (let checks = 1; ; checks += 1) {
       await pause(CHECK_MS, this.dependencies.clock);
@@ -213,69 +210,69 @@ export class RivalClusterMonitor implements Disposable {
 
   [Symbol.dispose](): void {
     this.#isDisposed = true;
-    this.#founders[Symbol.dispose]();
+    this.#bootstrapPeers[Symbol.dispose]();
   }
 
-  async #check(checks: number): Promise<void> {
+  async #check(checkNumber: number): Promise<void> {
     const { host, clock } = this.dependencies;
-    if (await host.hasOrder()) return await this.#act({ ...this.#facts({}), hasOrder: true });
+    if (await host.hasOrder()) return await this.#reviewAndAct({ ...this.#reviewInput({}), hasOrder: true });
     await this.dependencies.answerSurvey?.();
-    const { hasLeader } = this.#own();
+    const { hasLeader } = this.#ownCopyStatus();
     if (hasLeader || this.isFenced) {
-      this.#leaderlessLogAt = clock.now() + LEADERLESS_MS;
+      this.#nextLeaderlessLogAt = clock.now() + LEADERLESS_MS;
       this.quorumLoss = undefined;
     }
-    const isMeeting =
-      this.otherCluster !== undefined || this.#metSince !== undefined || (host.callers?.().length ?? 0) > 0;
-    const isCalm =
+    const seesOtherCluster =
+      this.otherCluster !== undefined || this.#otherBrokersSeenSince !== undefined || (host.callers?.().length ?? 0) > 0;
+    const isSteady =
       hasLeader &&
-      !isMeeting &&
+      !seesOtherCluster &&
       host.isCalledByClone?.() !== true &&
       this.dependencies.mayBeReplaced?.() !== true;
-    const lacksRestored = this.dependencies.lacksRestored?.() === true;
-    const isRoutine = isCalm && checks > (lacksRestored ? RESTORED_CHECKS : FIRST_CHECKS);
-    if (isRoutine && checks % LED_CHECKS !== 0) return;
-    const asksVoters = clock.now() >= this.#leaderlessLogAt;
-    const collected = collectNotices(this.dependencies);
-    // A greeting costs both members a TLS handshake. So a routine look first finds out who answers over the open connections.
-    const connected = isRoutine ? advertisedPeerUrls(this.#facts({ notices: await collected })) : [];
+    const isMissingRestoredMembers = this.dependencies.lacksRestored?.() === true;
+    const isRoutine = isSteady && checkNumber > (isMissingRestoredMembers ? STARTUP_CHECKS_AFTER_RESTORE : STARTUP_CHECKS);
+    if (isRoutine && checkNumber % CHECKS_PER_ROUTINE_PROBE !== 0) return;
+    const shouldQueryVoters = clock.now() >= this.#nextLeaderlessLogAt;
+    const pendingNotices = collectNotices(this.dependencies);
+    // Reading a broker's server info costs both members a TLS handshake. So a routine probe first finds out who answers over the open connections.
+    const connected = isRoutine ? advertisedPeerUrls(this.#reviewInput({ notices: await pendingNotices })) : [];
     const [notices, brokers, founders] = await Promise.all([
-      collected,
+      pendingNotices,
       host.hearBrokers?.(this.#peerUrls(), connected),
-      asksVoters ? this.#founders.ask() : undefined,
+      shouldQueryVoters ? this.#bootstrapPeers.ask() : undefined,
     ]);
     if (this.#isDisposed) return;
-    const facts = this.#facts({ notices, ...brokers, ...(founders && { founders }) });
-    await this.#act(facts);
-    if (asksVoters && !this.#isDisposed) this.#logLeaderless(facts);
+    const input = this.#reviewInput({ notices, ...brokers, ...(founders && { founders }) });
+    await this.#reviewAndAct(input);
+    if (shouldQueryVoters && !this.#isDisposed) this.#logLeaderless(input);
   }
 
-  async #act(facts: RunningFacts): Promise<void> {
+  async #reviewAndAct(input: RunningFacts): Promise<void> {
     const { host, clock, logger, restart, refused } = this.dependencies;
-    const result = review(facts);
+    const result = review(input);
     const { changes = [], restarts, refusal, otherCluster, meetsOtherBrokers, calls = [], tells } = result;
     const now = clock.now();
-    this.#metSince = meetsOtherBrokers === true ? (this.#metSince ?? now) : undefined;
+    this.#otherBrokersSeenSince = meetsOtherBrokers === true ? (this.#otherBrokersSeenSince ?? now) : undefined;
     await this.#store(changes);
     if (restarts === true || refusal !== undefined) {
       this[Symbol.dispose]();
-      return refusal ? refused(describeRefusal(refusal.reason, facts.flags, host.givenDir).text) : restart();
+      return refusal ? refused(describeRefusal(refusal.reason, input.flags, host.givenDir).text) : restart();
     }
     const before = this.otherCluster;
     this.#lastReview = result;
     for (const url of tells?.urls ?? []) host.tell?.(url, tells!.report);
     const waits =
-      now < (this.#waitsUntil ?? 0) && otherCluster?.split === undefined && hearsPredecessor(facts);
+      now < (this.#waitsUntil ?? 0) && otherCluster?.split === undefined && hearsPredecessor(input);
     if (!waits) this.#waitsUntil = undefined;
     if (!this.isFenced) this.dependencies.release();
     if (calls.length > 0) host.call?.(calls);
     if (otherCluster?.twin === "original") host.announceClone?.(otherCluster.url);
-    if (otherCluster === undefined || otherCluster.split !== before?.split) this.#otherLogAt = -Infinity;
-    if (otherCluster === undefined || now < this.#otherLogAt) return;
-    this.#otherLogAt = now + REPEAT_TEXT_MS;
+    if (otherCluster === undefined || otherCluster.split !== before?.split) this.#nextOtherClusterLogAt = -Infinity;
+    if (otherCluster === undefined || now < this.#nextOtherClusterLogAt) return;
+    this.#nextOtherClusterLogAt = now + LOG_REPEAT_MS;
     logger.error(`TWO CLUSTERS: ${otherClusterText(otherCluster)}`, {
       other: otherCluster.url,
-      remedy: remedyText(remedyFor(otherCluster, { name: facts.flags.name, dataDir: host.givenDir })),
+      remedy: remedyText(remedyFor(otherCluster, { name: input.flags.name, dataDir: host.givenDir })),
     });
   }
 
@@ -288,24 +285,24 @@ export class RivalClusterMonitor implements Disposable {
     this.#record = record;
   }
 
-  #logLeaderless(facts: RunningFacts): void {
+  #logLeaderless(input: RunningFacts): void {
     const { logger, status, clock, host, standbySite } = this.dependencies;
-    this.#leaderlessLogAt = clock.now() + REPEAT_TEXT_MS;
-    const { empty, silent, copies } = observeVoters(facts);
+    this.#nextLeaderlessLogAt = clock.now() + LOG_REPEAT_MS;
+    const { empty, silent, copies } = observeVoters(input);
     // The advice for a quorum loss is wrong here: empty members do bring the first majority.
-    if (isUnledRestore(facts)) {
+    if (isUnledRestore(input)) {
       const remedy = remedyText({ kind: "start-after-restore", members: silent });
       if (this.otherCluster === undefined)
         logger.warn("this member was restored, and waits for a majority", { remedy });
       return;
     }
-    const at = { name: facts.flags.name, dataDir: host.givenDir };
+    const location = { name: input.flags.name, dataDir: host.givenDir };
     this.quorumLoss = {
       kind: "restore-majority",
-      at,
+      at: location,
       standbySite: standbySite(),
       // A member that waits for the source of a recovery still lists the voters of the replaced cluster.
-      silent: facts.writes.isUnused ? undefined : silent,
+      silent: input.writes.isUnused ? undefined : silent,
     };
     const unstarted = unstartedVoterProblem(
       status()
@@ -319,7 +316,7 @@ export class RivalClusterMonitor implements Disposable {
     logger.warn(
       unstarted?.text ?? "this member sees no leader: a majority of the voters must run with their data",
       {
-        data: copiesText([{ name: facts.flags.name, copy: facts.own }, ...copies]),
+        data: copiesText([{ name: input.flags.name, copy: input.own }, ...copies]),
         ...(empty.length > 0 && { emptyDisks: empty.join(", ") }),
         ...(silent.length > 0 && { noAnswer: silent.join(", ") }),
         remedy: unstarted?.remedy ?? remedyText(this.quorumLoss),
@@ -327,20 +324,20 @@ export class RivalClusterMonitor implements Disposable {
     );
   }
 
-  #facts(heard: RunningFacts["heard"]): RunningFacts {
+  #reviewInput(observed: RunningFacts["heard"]): RunningFacts {
     const { host, status, clock } = this.dependencies;
     return {
       ...this.options,
-      heard,
+      heard: observed,
       flags: host.flags(),
       record: this.#record,
-      own: this.#own(),
+      own: this.#ownCopyStatus(),
       lineage: this.#lineage,
       writes: this.dependencies.writes(),
       members: status().members,
       isCalledByClone: host.isCalledByClone?.(),
       otherRestores: this.#lastReview.otherRestores,
-      metMs: clock.now() - (this.#metSince ?? clock.now()),
+      metMs: clock.now() - (this.#otherBrokersSeenSince ?? clock.now()),
     };
   }
 
@@ -348,7 +345,7 @@ export class RivalClusterMonitor implements Disposable {
     return watchedUrls({ record: this.#record, members: this.dependencies.status().members });
   }
 
-  #own(): CopyStatus {
+  #ownCopyStatus(): CopyStatus {
     const { clusterId, mark } = this.options.lineage;
     const { revision, lastIndex, appliedIndex, leader } = this.dependencies.status();
     return { clusterId, mark, revision, lastIndex, appliedIndex, hasLeader: leader !== undefined };

@@ -28,11 +28,11 @@ import type { Logger } from "@quorate/telemetry";
 /** The disk and the network of a starting member. `NodeHost` is the real one, and the simulation has another. */
 export interface LifecycleHost {
   flags(): Flags;
-  /** Reads the disk, and changes nothing. */
+  /** Reads the state of the data directory, and changes nothing. */
   folder(): Folder;
-  /** Returns new random values, such as ids. `decide` is pure and can't draw them itself. */
+  /** Returns new random values, such as ids. `decide` is pure and can't generate them itself. */
   draw(): Drawn;
-  /** Returns an object with the response, under the name of the question. */
+  /** Performs a query of `decide`. Returns an object with the response under the query's name. */
   ask(question: Question): Promise<Partial<Answers>>;
   finish(work: UnfinishedWork): Promise<void>;
   connect(network: Network): Promise<void>;
@@ -41,7 +41,7 @@ export interface LifecycleHost {
   /** @returns The new path of the data. */
   quarantine(part: QuarantinedPart): Promise<string | undefined>;
   takeOver(step: Extract<Step, { kind: "take-over" }>): Promise<TakeoverOutcome>;
-  /** May end early if another initial member appears. */
+  /** Waits before the next step. It may return early if another initial member appears. */
   pause(wait: Wait): Promise<void>;
   /** The brokers of the last `connect`. `undefined` before, and after a step that had to stop the broker. */
   readonly network: Network | undefined;
@@ -64,15 +64,14 @@ export class StartRefusedError extends Error {
   }
 }
 
-/** Neither a usual wait nor advice is logged before this. */
-const SILENT_MS = 10_000;
-const REPEAT_TEXT_MS = 30_000;
+/** How long a start waits before it logs a usual wait, or any advice. */
+const QUIET_PERIOD_MS = 10_000;
+const LOG_REPEAT_MS = 30_000;
 /** The pause between two log lines with different texts. */
-const NEW_TEXT_MS = 1000;
+const LOG_INTERVAL_MS_MIN = 1000;
 
 /**
- * Carries out the steps that `decide` returns, until the member may run. The disk is read anew before each step, so a start goes on
- * wherever a killed start has ended. It also notices a volume that is mounted late, or an order of `quorate recover`.
+ * Carries out the steps that `decide` returns, until the member may run. The disk is read again before each step, so a start continues wherever a killed start has ended. It also notices a volume that is mounted late, or a recovery intent of `quorate recover`.
  *
  * @throws {StartRefusedError}
  */
@@ -82,19 +81,19 @@ export async function runLifecycle(
 ): Promise<Run> {
   const startedAt = clock.now();
   let connectedAt = startedAt;
-  let heard: Facts["heard"] = {};
-  const met = new Set<string>();
+  let responses: Facts["heard"] = {};
+  const seenMemberNames = new Set<string>();
   let takeover: Facts["takeover"];
-  let drawn = host.draw();
-  let logged = { line: "", at: -Infinity };
+  let randomValues = host.draw();
+  let lastLogged = { line: "", at: -Infinity };
   const logWait = ({ text, remedy, isUsual }: WaitDescription, elapsedMs: number): void => {
-    const isLong = elapsedMs >= SILENT_MS;
+    const isLong = elapsedMs >= QUIET_PERIOD_MS;
     if (isUsual === true && !isLong) return;
     // Advice such as `quorate recover` is wrong while the others only elect a leader.
     const advice = remedy && isLong ? { remedy: remedyText(remedy) } : undefined;
     const line = `${text} ${advice?.remedy}`;
-    if (elapsedMs - logged.at < (line === logged.line ? REPEAT_TEXT_MS : NEW_TEXT_MS)) return;
-    logged = { line, at: elapsedMs };
+    if (elapsedMs - lastLogged.at < (line === lastLogged.line ? LOG_REPEAT_MS : LOG_INTERVAL_MS_MIN)) return;
+    lastLogged = { line, at: elapsedMs };
     logger.warn(text, advice);
   };
   for (;;) {
@@ -105,46 +104,46 @@ export async function runLifecycle(
       flags,
       folder,
       network: host.network,
-      heard,
-      met: [...met],
+      heard: responses,
+      met: [...seenMemberNames],
       takeover,
       elapsedMs,
       connectedMs: clock.now() - connectedAt,
-      drawn,
+      drawn: randomValues,
     });
     switch (step.kind) {
       case "ask":
-        heard = { ...heard, ...(await host.ask(step.question)) };
-        for (const { name } of heard.notices ?? []) met.add(name);
+        responses = { ...responses, ...(await host.ask(step.question)) };
+        for (const { name } of responses.notices ?? []) seenMemberNames.add(name);
         break;
       case "write":
         await host.write(step.record);
-        drawn = host.draw();
+        randomValues = host.draw();
         if (step.note !== undefined) logger.warn(noteText(step.note));
         break;
       case "connect":
         await host.connect(step.network);
         connectedAt = clock.now();
-        // Greetings don't come through the brokers, and a peer whose machine is off makes them slow.
-        heard = heard.greetings === undefined ? {} : { greetings: heard.greetings };
+        // Keep the brokers' server info: it doesn't depend on this connection, and a peer whose machine is off makes it slow to get.
+        responses = responses.greetings === undefined ? {} : { greetings: responses.greetings };
         break;
       case "finish":
         await host.finish(step.work);
-        heard = {};
+        responses = {};
         break;
       case "quarantine":
         logger.warn(noteText(step.note), { path: await host.quarantine(step.part) });
-        heard = {};
+        responses = {};
         break;
       case "take-over":
         takeover = await host.takeOver(step);
-        heard = {};
+        responses = {};
         break;
       case "wait":
         if (step.reason !== undefined) logWait(describeWait(step.reason), elapsedMs);
         await host.pause(step);
-        // Measuring the data takes a copy of them, and they don't change meanwhile.
-        heard = heard.ownData === undefined ? {} : { ownData: heard.ownData };
+        // Keep the measurement of the data: it takes a copy of them, and they don't change meanwhile.
+        responses = responses.ownData === undefined ? {} : { ownData: responses.ownData };
         break;
       case "refuse":
         if (step.record !== undefined) await host.write(step.record);

@@ -18,7 +18,11 @@ export type StoppedAnswer = SurveyAnswer & {
   readonly memberId: bigint;
 };
 
-/** @param record That of the asked directory. Its broker reaches only members of its own cluster. */
+/**
+ * Converts the status of a running member into its survey response.
+ *
+ * @param record The record of the queried directory. Its broker reaches only members of its own cluster.
+ */
 export function answerOfStatus(
   status: NodeStatus,
   record: MemberRecord,
@@ -51,17 +55,18 @@ export function answerOfStatus(
   };
 }
 
+/** Converts the data of a stopped member into its survey response. */
 export function answerOfCopy(
   copy: CopyContents,
   record: MemberRecord,
-  place: Pick<FoundData, "where" | "folder" | "writtenAt">,
+  location: Pick<FoundData, "where" | "folder" | "writtenAt">,
 ): StoppedAnswer {
   const { identity, last, committed, position, membership } = copy;
   const { configuration } = membership;
   return {
     copy: {
       name: identity.memberName,
-      ...place,
+      ...location,
       last,
       committed,
       revision: position.revision,

@@ -11,8 +11,8 @@ import { replaceFileAsync } from "@quorate/files";
 import { decodeNodeStatus, encodeNodeStatus, type NodeStatus } from "@quorate/wire";
 import * as z from "zod";
 
-const QUESTION = "survey.ask";
-const ANSWER = "survey.json";
+const REQUEST_FILE = "survey.ask";
+const RESPONSE_FILE = "survey.json";
 const POLL_MS = 100;
 const SURVEY = z.object({
   statuses: z.array(z.base64()),
@@ -20,13 +20,13 @@ const SURVEY = z.object({
 });
 
 export interface RunningSurvey {
-  /** Of the asked member first, and then of all that answer it. */
+  /** The status of the queried member first, and then those of all members that answer it. */
   readonly statuses: readonly NodeStatus[];
-  /** See `FoundData`. */
+  /** When the member's newest revision was written. */
   readonly writtenAt?: number | undefined;
 }
 
-/** A hanging disk doesn't block the thread. */
+/** Checks whether a path exists. It is asynchronous, so that a hanging disk doesn't block the thread. */
 export function existsSoon(path: string): Promise<boolean> {
   return access(path).then(
     () => true,
@@ -35,26 +35,30 @@ export function existsSoon(path: string): Promise<boolean> {
 }
 
 export async function answerSurvey(nodeDir: string, survey: () => Promise<RunningSurvey>): Promise<void> {
-  if (!(await existsSoon(join(nodeDir, QUESTION)))) return;
+  if (!(await existsSoon(join(nodeDir, REQUEST_FILE)))) return;
   const { statuses, ...rest } = await survey();
   const encoded = statuses.map((status) => Buffer.from(encodeNodeStatus(status)).toString("base64"));
-  await replaceFileAsync(join(nodeDir, ANSWER), JSON.stringify({ ...rest, statuses: encoded }));
-  await rm(join(nodeDir, QUESTION), { force: true });
+  await replaceFileAsync(join(nodeDir, RESPONSE_FILE), JSON.stringify({ ...rest, statuses: encoded }));
+  await rm(join(nodeDir, REQUEST_FILE), { force: true });
 }
 
-/** @returns `undefined` without a response. */
+/**
+ * Asks the raft-node that runs in `nodeDir` for a survey.
+ *
+ * @returns `undefined` if it doesn't respond in time.
+ */
 export async function askForSurvey(nodeDir: string, withinMs: number): Promise<RunningSurvey | undefined> {
-  const question = join(nodeDir, QUESTION);
-  const answer = join(nodeDir, ANSWER);
-  for (const path of [question, answer]) await rm(path, { force: true });
+  const requestPath = join(nodeDir, REQUEST_FILE);
+  const responsePath = join(nodeDir, RESPONSE_FILE);
+  for (const path of [requestPath, responsePath]) await rm(path, { force: true });
   // Root may run this in a directory of another user, and must not follow a symbolic link.
-  await writeFile(question, "", { flag: "wx" });
+  await writeFile(requestPath, "", { flag: "wx" });
   try {
-    for (let ms = 0; ms < withinMs && (await existsSoon(question)); ms += POLL_MS) await pause(POLL_MS);
-    if (!(await existsSoon(answer))) return undefined;
-    const { statuses, ...rest } = SURVEY.parse(JSON.parse(await readFile(answer, "utf8")));
+    for (let ms = 0; ms < withinMs && (await existsSoon(requestPath)); ms += POLL_MS) await pause(POLL_MS);
+    if (!(await existsSoon(responsePath))) return undefined;
+    const { statuses, ...rest } = SURVEY.parse(JSON.parse(await readFile(responsePath, "utf8")));
     return { ...rest, statuses: statuses.map((text) => decodeNodeStatus(Buffer.from(text, "base64"))) };
   } finally {
-    for (const path of [question, answer]) await rm(path, { force: true });
+    for (const path of [requestPath, responsePath]) await rm(path, { force: true });
   }
 }

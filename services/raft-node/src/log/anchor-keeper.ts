@@ -17,10 +17,10 @@ export interface AnchorKeeperOptions {
  * restart.
  */
 export class AnchorKeeper {
-  #beginning: AnchorBeginning | undefined;
+  #initial: AnchorBeginning | undefined;
   #term = 0 as Term;
   #vote: MemberId | undefined;
-  #promised: AnchorBeginning["promised"];
+  #repairTarget: AnchorBeginning["promised"];
   /** Entries and truncations since the last write of the anchor. */
   #lag = 0;
   #timer: Timer | undefined;
@@ -37,29 +37,29 @@ export class AnchorKeeper {
   /** Must be called once, before the first write and the first response. */
   begin(beginning: AnchorBeginning): void {
     const { storage } = this.dependencies;
-    this.#beginning = beginning;
+    this.#initial = beginning;
     this.#term = beginning.term;
     this.#vote = beginning.vote;
-    this.#promised = beginning.promised;
+    this.#repairTarget = beginning.promised;
     this.#write();
-    // A log that has lost a start counts too few ever after. Then both slots get the count, so that the loss of one repeats no incarnation.
+    // A log that has lost a start has too low an incarnation from then on. Then both slots get the right number, so that the loss of one slot repeats no incarnation.
     if (beginning.incarnation > storage.start.incarnation) this.#write();
     if (!storage.start.anchored) storage.markAnchored();
   }
 
-  /** The log lacks entries that it once held, up to `at`. */
+  /** Records that the log has lost entries up to `at`. The anchor keeps naming that entry until it is back. */
   promise(at: EntryId): void {
-    this.#promised = { at, chain: undefined };
+    this.#repairTarget = { at, chain: undefined };
     this.#write();
   }
 
   /**
-   * `writes` are durable, but not acknowledged yet.
+   * Called when `writes` are durable, but not acknowledged yet. Writes the anchor if it must not lag behind them.
    *
    * @throws {StorageWriteError}
    */
   synced(writes: readonly LogWrite[]): void {
-    invariant(this.#beginning !== undefined, "a start begins before it writes");
+    invariant(this.#initial !== undefined, "a start begins before it writes");
     let isDue = this.options.strict;
     for (const { hardState, restart, truncateFrom, entries } of writes) {
       this.#lag += entries.length + (truncateFrom === undefined ? 0 : 1);
@@ -74,7 +74,7 @@ export class AnchorKeeper {
     if (isDue) this.#write();
   }
 
-  /** The writes were acknowledged. */
+  /** Called after the writes were acknowledged. Writes the anchor if it lags too far, and else schedules that. */
   acknowledged(): void {
     if (this.#lag === 0) return;
     if (this.#lag >= this.options.lagEntriesMax) return this.#write();
@@ -93,13 +93,13 @@ export class AnchorKeeper {
     this.#timer = undefined;
     this.#lag = 0;
     const { clusterId, memberId } = storage.start.identity;
-    const { incarnation } = this.#beginning!;
+    const { incarnation } = this.#initial!;
     const { at, chain } = this.#position(storage.last);
     anchor.write({ clusterId, memberId, incarnation, term: this.#term, vote: this.#vote, last: at, chain });
   }
 
   #position(last: LogPosition): NonNullable<AnchorBeginning["promised"]> {
-    if (this.#promised !== undefined && isAtLeast(last.at, this.#promised.at)) this.#promised = undefined;
-    return this.#promised ?? last;
+    if (this.#repairTarget !== undefined && isAtLeast(last.at, this.#repairTarget.at)) this.#repairTarget = undefined;
+    return this.#repairTarget ?? last;
   }
 }

@@ -12,13 +12,11 @@ import type {
 } from "../messages/log-writer-messages";
 
 export interface LogWriterOptions {
-  /**
-   * Limit of entries that one step of compaction removes, and the pause between steps in milliseconds. Writes go on in
-   * the pause.
-   */
+  /** The most entries that one step of log compaction removes. */
   readonly compactionEntriesMax: number;
+  /** The pause between two steps of log compaction. Writes go on meanwhile. */
   readonly compactionPauseMs: number;
-  /** Every entry is read once within this many milliseconds. `undefined`: entries are read only when needed. */
+  /** The scrub reads every entry once within this many milliseconds, to detect corruption. `undefined` turns it off. */
   readonly scrubIntervalMs?: number | undefined;
 }
 
@@ -32,7 +30,7 @@ export class LogWriterActor implements Actor<LogWriterMessage> {
   #writes: LogWrite[] = [];
   #lastId = 0;
   #compaction: Extract<LogWriterMessage, { kind: "compact" }> | undefined;
-  #compacting = false;
+  #isCompactionScheduled = false;
 
   constructor(
     private readonly options: LogWriterOptions,
@@ -41,7 +39,7 @@ export class LogWriterActor implements Actor<LogWriterMessage> {
       readonly anchor: AnchorKeeper;
       readonly reports: ActorRef<LogWriterReport | LogWriterBegun>;
       readonly clock: Clock;
-      /** Default: nobody reads the measurements. */
+      /** Collects this thread's metrics. Default: none are collected. */
       readonly meters?: Pick<ThreadMeters, "synced">;
     },
   ) {
@@ -69,7 +67,7 @@ export class LogWriterActor implements Actor<LogWriterMessage> {
         return this.#read(message.from, message.to, message.bytesMax);
       case "compact":
         this.#compaction = message;
-        return this.#compactLater();
+        return this.#scheduleCompaction();
       default:
         return assertNever(message);
     }
@@ -82,8 +80,8 @@ export class LogWriterActor implements Actor<LogWriterMessage> {
   #begin({ hardState, ...beginning }: LogWriterBegin): void {
     const { storage, anchor, reports } = this.dependencies;
     const { term, vote } = hardState;
-    const { hardState: held } = storage.start;
-    if (term !== held.term || vote !== held.vote)
+    const { hardState: stored } = storage.start;
+    if (term !== stored.term || vote !== stored.vote)
       storage.append([{ truncateFrom: undefined, entries: [], hardState }]);
     anchor.begin({ ...beginning, term, vote });
     reports.tell({ kind: "begun" });
@@ -96,7 +94,7 @@ export class LogWriterActor implements Actor<LogWriterMessage> {
     const { storage, anchor, reports, clock, meters } = this.dependencies;
     const startedAt = clock.now();
     storage.append(writes);
-    meters?.synced(bytesOf(writes), clock.now() - startedAt);
+    meters?.synced(totalEntryBytes(writes), clock.now() - startedAt);
     anchor.synced(writes);
     reports.tell({ kind: "persisted", id: this.#lastId });
     anchor.acknowledged();
@@ -107,11 +105,11 @@ export class LogWriterActor implements Actor<LogWriterMessage> {
     this.dependencies.reports.tell({ kind: "fetched", from, entries });
   }
 
-  #compactLater(): void {
-    if (this.#compacting) return;
-    this.#compacting = true;
+  #scheduleCompaction(): void {
+    if (this.#isCompactionScheduled) return;
+    this.#isCompactionScheduled = true;
     this.dependencies.clock.setTimer(this.options.compactionPauseMs, () => {
-      this.#compacting = false;
+      this.#isCompactionScheduled = false;
       this.#compact();
     });
   }
@@ -122,12 +120,12 @@ export class LogWriterActor implements Actor<LogWriterMessage> {
     const { storage, reports } = this.dependencies;
     const compacted = storage.compact(upTo, configuration, this.options.compactionEntriesMax);
     reports.tell({ kind: "compacted", ...compacted });
-    if (compacted.at.index < upTo) this.#compactLater();
+    if (compacted.at.index < upTo) this.#scheduleCompaction();
     else this.#compaction = undefined;
   }
 }
 
-function bytesOf(writes: readonly LogWrite[]): number {
+function totalEntryBytes(writes: readonly LogWrite[]): number {
   let bytes = 0;
   for (const { entries } of writes) for (const { data } of entries) bytes += data.length;
   return bytes;

@@ -3,10 +3,10 @@ import { isPublished, type Membership, type MembershipChange } from "@quorate/st
 import type { Transport } from "@quorate/transport";
 import { encodeMembershipOrder, type NodeMember, type Subjects } from "@quorate/wire";
 
-type Publication = Extract<MembershipChange, { kind: "publish" }>;
+type PublishChange = Extract<MembershipChange, { kind: "publish" }>;
 
 /** How long the leader may take to answer, in milliseconds. A repeated request does no harm. */
-const ANSWER_MS = 2000;
+const RESPONSE_TIMEOUT_MS = 2000;
 
 /**
  * Gets the attributes of this member into the log after a start: its name, its client URLs and the cluster version that
@@ -16,13 +16,13 @@ const ANSWER_MS = 2000;
 export class AttributePublisher {
   #isDue = false;
   /** The leaders whose responses are awaited. A dead one must not delay the request to its successor. */
-  readonly #asked = new Set<MemberId>();
+  readonly #awaitedLeaders = new Set<MemberId>();
 
   constructor(
     private readonly options: {
       readonly self: NodeMember;
       readonly clusterVersionMax: number;
-      readonly placement?: Pick<Publication, "site" | "isStandby"> | undefined;
+      readonly placement?: Pick<PublishChange, "site" | "isStandby"> | undefined;
     },
     private readonly dependencies: {
       readonly transport: Transport;
@@ -42,19 +42,19 @@ export class AttributePublisher {
   tick(): void {
     const { transport, subjects } = this.dependencies;
     const leader = this.#isDue ? this.dependencies.leader() : undefined;
-    if (leader === undefined || this.#asked.has(leader)) return;
+    if (leader === undefined || this.#awaitedLeaders.has(leader)) return;
     const change = this.#publication;
     const payload = encodeMembershipOrder({
       order: { kind: "change", request: { changeId: 0n, change } },
       skipHealthCheck: false,
     });
-    this.#asked.add(leader);
-    transport.request(subjects.node(leader, "membership"), payload, { timeoutMs: ANSWER_MS }, () => {
-      this.#asked.delete(leader);
+    this.#awaitedLeaders.add(leader);
+    transport.request(subjects.node(leader, "membership"), payload, { timeoutMs: RESPONSE_TIMEOUT_MS }, () => {
+      this.#awaitedLeaders.delete(leader);
     });
   }
 
-  get #publication(): Publication {
+  get #publication(): PublishChange {
     const { self, clusterVersionMax, placement } = this.options;
     const { id, name, clientUrls } = self;
     return {

@@ -31,7 +31,7 @@ export class ClusterVersionRaise {
       readonly status: () => LeaderStatus;
       /** Returns the version that the newest start of a member can apply. `undefined` if no message of it has come yet. */
       readonly heard: (member: MemberId) => number | undefined;
-      /** As of the applied state. */
+      /** The membership in the applied state at the start. */
       readonly membership: Membership;
     },
   ) {
@@ -42,24 +42,24 @@ export class ClusterVersionRaise {
     this.#membership = membership;
   }
 
-  /** Raft refuses the proposal during another change. The next tick repeats it. */
+  /** Proposes the raise if it is due. Raft refuses the proposal during another change, and the next tick then repeats it. */
   tick(): void {
     const { raft, status } = this.dependencies;
     const { clusterVersion, configuration } = this.#membership;
-    const wanted = this.options.clusterVersionMax;
-    if (isOldVersion(clusterVersion) || clusterVersion >= wanted) return;
+    const ownVersionMax = this.options.clusterVersionMax;
+    if (isOldVersion(clusterVersion) || clusterVersion >= ownVersionMax) return;
     const { role, established, peers } = status();
     if (role !== "leader" || !established) return;
-    const answering = new Set(peers.filter(({ active }) => active).map(({ member }) => member));
-    const versions = membersOf(configuration).map((member) => this.#versionOf(member, answering));
-    const version = minOf([wanted, ...versions]);
+    const activeMembers = new Set(peers.filter(({ active }) => active).map(({ member }) => member));
+    const versions = membersOf(configuration).map((member) => this.#versionOf(member, activeMembers));
+    const version = minOf([ownVersionMax, ...versions]);
     if (version > clusterVersion) raft.tell({ kind: "raise-cluster-version", version });
   }
 
-  #versionOf(member: MemberId, answering: ReadonlySet<MemberId>): number {
+  #versionOf(member: MemberId, activeMembers: ReadonlySet<MemberId>): number {
     const { memberId, clusterVersionMax } = this.options;
     if (member === memberId) return clusterVersionMax;
-    if (answering.has(member)) return this.dependencies.heard(member) ?? 0;
+    if (activeMembers.has(member)) return this.dependencies.heard(member) ?? 0;
     const isUnstarted = this.#membership.members.some(({ id, name }) => id === member && name === "");
     return isUnstarted ? clusterVersionMax : 0;
   }

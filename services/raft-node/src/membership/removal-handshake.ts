@@ -17,9 +17,9 @@ export class RemovalHandshake {
   constructor(
     options: { readonly memberId: MemberId },
     private readonly dependencies: {
-      /** Asks a member whether it has applied the removal of this one. The response comes as `told`. */
+      /** Asks a member whether it has applied the removal of this one. The response arrives through `confirm`. */
       readonly ask: (member: MemberId) => void;
-      /** No election needs the vote of this member any more. Called once at most. */
+      /** Called when no election needs the vote of this member any more, once at most. */
       readonly retire: (why: string) => void;
     },
   ) {
@@ -33,7 +33,7 @@ export class RemovalHandshake {
     this.tick();
   }
 
-  /** `by` has applied the removal of this member. */
+  /** Records that the member `by` has applied the removal of this member. */
   told(by: MemberId): void {
     this.#confirmedBy.add(by);
     const confirmed = this.#voters.filter((id) => this.#confirmedBy.has(id)).length;

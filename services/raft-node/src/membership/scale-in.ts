@@ -8,7 +8,7 @@ type Member = Pick<NodeMember, "id" | "name">;
 
 export interface ScaleInDependencies {
   readonly status: () => Pick<NodeStatus, "memberId" | "leader"> & { readonly members: readonly Member[] };
-  /** The names in the directory of `--member-files`. */
+  /** Returns the file names in the directory of `--member-files`. */
   readonly files: () => Promise<readonly string[]>;
   /** Asks Kubernetes how many pods the StatefulSet shall have. `undefined`: the member has no account there. */
   readonly replicas: (() => Promise<number>) | undefined;
@@ -20,24 +20,22 @@ export interface ScaleInDependencies {
 
 const CHECK_MS = 1000;
 /** How often the leader asks Kubernetes. */
-const REPLICAS_MS = 10_000;
+const REPLICAS_POLL_MS = 10_000;
 /** How long a stopping member waits for its removal. The chart's grace period is a little longer. */
-const LEAVE_MS = 100_000;
+const LEAVE_TIMEOUT_MS = 100_000;
 
 /**
  * Removes the members of pods that a StatefulSet no longer runs.
  *
- * A member that stops asks Kubernetes whether its pod will come back. If not, it keeps voting until it is removed, so the majority is
- * never at risk. The leader removes those that ended without leaving. If Kubernetes doesn't answer, the leader goes by the files. A new pod
- * may run before the leader knows of it, so the leader removes only silent members.
+ * A member that stops asks Kubernetes whether its pod will come back. If not, it keeps voting until it is removed, so the majority is never at risk. The leader removes those that exited without leaving. If Kubernetes doesn't answer, the leader uses the member files instead. A new pod may run before the leader knows of it, so the leader removes only unresponsive members.
  */
 export class ScaleIn implements AsyncDisposable {
   #isDisposed = false;
-  /** The last response of Kubernetes. */
+  /** The last replica count that Kubernetes has reported. */
   #replicas = 0;
-  #asked = { at: -Infinity, hasFailed: false };
+  #lastQuery = { at: -Infinity, hasFailed: false };
 
-  /** @param name Of this member: that of the StatefulSet, and a number. */
+  /** @param name This member's name: the StatefulSet's name, followed by an ordinal. */
   constructor(
     private readonly name: string,
     private readonly dependencies: ScaleInDependencies,
@@ -50,13 +48,13 @@ export class ScaleIn implements AsyncDisposable {
     this.#isDisposed = true;
     const { status, remove, clock, logger } = this.dependencies;
     const { memberId: id } = status();
-    const deadline = clock.now() + LEAVE_MS;
+    const deadline = clock.now() + LEAVE_TIMEOUT_MS;
     // The response of the leader may be lost, because the others disconnect from a member that they have removed.
     const isMember = (): boolean => status().members.some((member) => member.id === id);
     // The operator may scale up again while this member waits. A response from before the stop may be out of date.
     this.#replicas = 0;
     while (isMember()) {
-      await this.#askKubernetes();
+      await this.#refreshReplicas();
       if (!isSurplus(this.name, this.#replicas)) return;
       const verdict = await remove({ id, ifSilent: false });
       if (verdict.kind === "granted") return;
@@ -70,7 +68,7 @@ export class ScaleIn implements AsyncDisposable {
     const { remove, clock, logger } = this.dependencies;
     for (let hasWarned = false; !this.#isDisposed; await pause(CHECK_MS, clock)) {
       try {
-        await Promise.all((await this.#withoutPod()).map(({ id }) => remove({ id, ifSilent: true })));
+        await Promise.all((await this.#findMembersWithoutPod()).map(({ id }) => remove({ id, ifSilent: true })));
         hasWarned = false;
       } catch (error) {
         if (!hasWarned) logger.warn("cannot compare the members with --member-files", { error });
@@ -79,15 +77,15 @@ export class ScaleIn implements AsyncDisposable {
     }
   }
 
-  async #withoutPod(): Promise<readonly Member[]> {
+  async #findMembersWithoutPod(): Promise<readonly Member[]> {
     const { memberId, leader, members } = this.dependencies.status();
     if (leader !== memberId) return [];
     // Members with other names than the StatefulSet's pods were added by hand, and stay.
     const pods = members.filter(
       ({ name }) => podOf(name).set === podOf(this.name).set && podOf(name).ordinal >= 0,
     );
-    if (this.dependencies.clock.now() - this.#asked.at >= REPLICAS_MS) await this.#askKubernetes();
-    if (!this.#asked.hasFailed) return pods.filter(({ name }) => isSurplus(name, this.#replicas));
+    if (this.dependencies.clock.now() - this.#lastQuery.at >= REPLICAS_POLL_MS) await this.#refreshReplicas();
+    if (!this.#lastQuery.hasFailed) return pods.filter(({ name }) => isSurplus(name, this.#replicas));
     const files = await this.dependencies.files();
     const hasFile = (name: string): boolean => files.includes(`${name}.yaml`);
     // The directory may be the wrong one, or not mounted.
@@ -96,10 +94,10 @@ export class ScaleIn implements AsyncDisposable {
     return pods.filter(({ name }) => !hasFile(name) && podOf(name).ordinal >= this.#replicas);
   }
 
-  async #askKubernetes(): Promise<void> {
+  async #refreshReplicas(): Promise<void> {
     const { clock, logger } = this.dependencies;
     const replicas = await this.dependencies.replicas?.().catch((error: unknown) => {
-      if (!this.#asked.hasFailed)
+      if (!this.#lastQuery.hasFailed)
         logger.warn(
           "cannot read the scale of the StatefulSet, so members don't leave before their pods end",
           {
@@ -109,11 +107,11 @@ export class ScaleIn implements AsyncDisposable {
       return undefined;
     });
     this.#replicas = replicas ?? this.#replicas;
-    this.#asked = { at: clock.now(), hasFailed: replicas === undefined };
+    this.#lastQuery = { at: clock.now(), hasFailed: replicas === undefined };
   }
 }
 
-/** A StatefulSet that is scaled to 0 only pauses, and keeps all its members. */
+/** Whether a pod's ordinal is beyond the replica count. A StatefulSet that is scaled to 0 only pauses, and keeps all its members. */
 function isSurplus(pod: string, replicas: number): boolean {
   return replicas > 0 && podOf(pod).ordinal >= replicas;
 }

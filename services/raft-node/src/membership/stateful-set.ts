@@ -7,10 +7,10 @@ import { pause, systemClock } from "@quorate/base";
 import type { Environment } from "@quorate/options";
 
 /** A member that stops waits this long for the API server, in milliseconds. */
-const ANSWER_MS = 5000;
+const API_TIMEOUT_MS = 5000;
 const RETRY_MS = 500;
 /** The failures of an API server that is busy or restarts. The next attempt may reach another one. */
-const PASSING = [429, 500, 502, 503, 504, "ECONNREFUSED", "ECONNRESET"];
+const TRANSIENT_ERRORS = [429, 500, 502, 503, 504, "ECONNREFUSED", "ECONNRESET"];
 
 /** The API server of Kubernetes did not say how many pods a StatefulSet has. */
 export class ScaleUnknownError extends Error {
@@ -36,7 +36,7 @@ export async function readReplicas(set: string, account: string, env: Environmen
   const [token, ca, namespace] = await Promise.all([read("token"), read("ca.crt"), read("namespace")]);
   const path = `/apis/apps/v1/namespaces/${namespace}/statefulsets/${set}/scale`;
   const headers = { authorization: `Bearer ${token}` };
-  const signal = AbortSignal.timeout(ANSWER_MS);
+  const signal = AbortSignal.timeout(API_TIMEOUT_MS);
   for (; ; await pause(RETRY_MS, systemClock)) {
     const answer = await new Promise<IncomingMessage | NodeJS.ErrnoException>((resolve) => {
       // Go trusts an intermediate CA without its root, and so Kubernetes may give only that.
@@ -46,13 +46,13 @@ export async function readReplicas(set: string, account: string, env: Environmen
       );
     });
     if (!("headers" in answer)) {
-      if (!PASSING.includes(answer.code ?? "")) throw answer;
+      if (!TRANSIENT_ERRORS.includes(answer.code ?? "")) throw answer;
     } else if (answer.statusCode === 200) {
       const { spec } = (await json(answer)) as { readonly spec: { readonly replicas?: number } };
       return spec.replicas ?? 0; // the API server leaves out a 0
     } else {
       answer.destroy();
-      if (!PASSING.includes(answer.statusCode ?? 0))
+      if (!TRANSIENT_ERRORS.includes(answer.statusCode ?? 0))
         throw new ScaleUnknownError(`the API server answers GET ${path} with ${answer.statusCode}`);
     }
   }

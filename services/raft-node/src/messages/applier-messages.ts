@@ -15,7 +15,7 @@ import type { ScrubReport } from "./log-writer-messages";
 import type { SnapshotMessage, SnapshotReport } from "./snapshot-messages";
 
 export type ApplierMessage =
-  /** `answered` lists the entries that this member must answer. For the others no response is encoded. */
+  /** Committed entries to apply. `awaited` lists those that this member must answer. For the others no response is encoded. */
   | {
       readonly kind: "apply";
       readonly raftTerm: Term;
@@ -40,7 +40,7 @@ export type ApplierMessage =
       readonly minIndex: LogIndex;
     }
   | AnswerPartsMessage
-  /** Returns the memory of a large response, which is sent. */
+  /** Gives the buffer of a large response back to the applier's pool, after the response was sent. */
   | { readonly kind: "memory"; readonly memory: ArrayBuffer }
   /** Sets how applied events are reported as "feed" from now on. */
   | { readonly kind: "feed"; readonly mode: FeedMode }
@@ -48,7 +48,7 @@ export type ApplierMessage =
   | { readonly kind: "keep-history"; readonly from: Revision | undefined }
   /** An encoded HistoryRequest. */
   | { readonly kind: "history"; readonly id: number; readonly request: Uint8Array }
-  /** Shows the state at the start of the work, and is answered at its end. */
+  /** A maintenance query, such as a hash. It sees the state at the start of the work, and is answered at its end. */
   | {
       readonly kind: "maintenance";
       readonly id: number;
@@ -69,7 +69,7 @@ export interface Answer {
 export type ApplierReport =
   /** Several reports in one message, in order, because each message wakes up a thread. */
   | { readonly kind: "together"; readonly reports: readonly ApplierReport[] }
-  /** `leases`: the changes of leases since the last report. */
+  /** A batch was applied. `leases` has the changes of leases since the last report. */
   | {
       readonly kind: "applied";
       readonly position: AppliedPosition;
@@ -86,7 +86,7 @@ export type ApplierReport =
   /** Everything up to `index` survives a power loss. */
   | { readonly kind: "applied-durably"; readonly index: LogIndex }
   | { readonly kind: "answers"; readonly answers: readonly Answer[] }
-  /** The memory of `bytes` belongs to nobody else. It may be larger. */
+  /** The response to a read. Nothing else uses the buffer of `bytes`, which may be larger than the response. */
   | {
       readonly kind: "read-answer";
       readonly id: number;
@@ -94,7 +94,7 @@ export type ApplierReport =
       /** The last entry that the state of this response includes. */
       readonly index: number;
     }
-  /** Matches the `applied` report before it. */
+  /** All leases, as of the `applied` report before this one. */
   | { readonly kind: "lease-list"; readonly term: Term; readonly leases: readonly LeaseRecord[] }
   | ApplyFailureReport
   | AnswerFailedReport
@@ -122,7 +122,7 @@ export interface MaintenanceReport {
   readonly bytes: Uint8Array;
 }
 
-/** "bare": only the revision of the store, without events. "events": without previous key-values. */
+/** How much the applier reports of applied events. "off": nothing. "bare": only the store's revision. "events": events without previous key-values. "full": events with them. */
 export type FeedMode = "off" | "bare" | "events" | "full";
 
 /** Events for watchers. A batch is reported before the "applied" report that includes it. */
@@ -133,7 +133,7 @@ export type FeedReport =
       readonly span: FeedSpan;
       readonly batch: Uint8Array | undefined;
       readonly withoutPrevious: boolean;
-      /** Those of `batch`. Fan-outs without watchers get them too, since a watcher may come and read these events as history. */
+      /** The traces of the revisions in `batch`. Fan-outs without watchers get them too, since a watcher may come and read these events as history. */
       readonly traces?: RevisionTraces | undefined;
     }
   | { readonly kind: "history-answer"; readonly id: number; readonly bytes: Uint8Array };
@@ -148,7 +148,7 @@ export interface PendingAnswer {
 
 export type ApplyMessage = Extract<ApplierMessage, { kind: "apply" }>;
 
-/** Asks for the first `wanted` parts of a large response. 0: a gateway will ask later. `undefined`: the response is dropped. */
+/** Asks for the first `wantedParts` parts of a large response. 0: a gateway will ask later. `undefined`: the response is dropped. */
 export interface AnswerPartsMessage {
   readonly kind: "answer-parts";
   readonly id: bigint;
@@ -168,10 +168,10 @@ export interface AnswerPartsReport {
   readonly complete: boolean;
 }
 
-/** An exception ended one answer. Everything else goes on. */
+/** An exception has failed one response. Everything else goes on. */
 export interface AnswerFailedReport {
   readonly kind: "answer-failed";
-  /** The request that has no response. */
+  /** A description of the request that got no response. */
   readonly what: string;
   readonly why: string;
 }

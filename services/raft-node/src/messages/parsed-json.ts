@@ -1,7 +1,11 @@
 import { textOf } from "@quorate/base";
 import type * as z from "zod";
 
-/** @returns `undefined` if the message is malformed. */
+/**
+ * Parses and validates a JSON message.
+ *
+ * @returns `undefined` if the message is malformed.
+ */
 export function parsedJson<T>(payload: Uint8Array, schema: z.ZodType<T>): T | undefined {
   try {
     return schema.parse(JSON.parse(textOf(payload)));

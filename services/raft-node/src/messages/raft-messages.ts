@@ -30,10 +30,10 @@ export type RaftMessage =
   | { readonly kind: "leader-lost"; readonly leader: MemberId; readonly term: Term }
   | { readonly kind: "campaign"; readonly term: Term }
   | Extract<RaftInput, { kind: "witness-answered" | "member-stops" }>
-  /** `data` becomes the payload of a log entry, so it must not share memory with the receive buffer. */
+  /** A proposal. `data` becomes the payload of a log entry, so it must not share memory with the receive buffer. */
   | {
       readonly kind: "propose";
-      /** Accepted although too many entries wait to be applied, because they may be waiting for this one. */
+      /** If set, the proposal is accepted although too many entries wait to be applied, because they may be waiting for this one. */
       readonly passesBacklog?: true;
       readonly expectedTerm: Term;
       readonly data: Uint8Array;
@@ -91,7 +91,7 @@ export interface LeadershipChange {
   readonly established: boolean;
 }
 
-/** The sender of a request. `answer` is called once at most, and never if the outcome is not known here. */
+/** The sender of a request. Its callback is called once at most, and never if the outcome is not known here. */
 export interface Requester {
   readonly answer: (bytes: Uint8Array) => void;
   readonly span: RequestSteps | undefined;
@@ -115,7 +115,7 @@ export function ownProposal(
   };
 }
 
-/** Part of a refusal, so that the gateway can find the leader. */
+/** The term and leader that this member knows. They are part of a refusal, so that the gateway can find the leader. */
 export interface LeadershipView {
   readonly term: Term;
   readonly leader: MemberId | undefined;
@@ -129,7 +129,7 @@ export interface NodeView {
   readonly condition: StoreCondition;
 }
 
-/** Returns the message that proposes a change of the membership for this member itself. `settled` is called like `Requester.answer`. */
+/** Returns the message with which this member itself proposes a membership change. `settled` is called once at most, and never if the outcome is not known here. */
 export function ownChange(
   change: MembershipChange,
   settled: (isApplied: boolean, answer: Uint8Array) => void,
@@ -138,9 +138,9 @@ export function ownChange(
     const result = decodeNodeAnswer(bytes);
     settled(result.kind === "results" && result.results[0]?.ok === true, bytes);
   };
-  const order = {
+  const request = {
     order: { kind: "change", request: { changeId: 0n, change } },
     skipHealthCheck: false,
   } as const;
-  return { kind: "membership", order, requester: { answer, span: undefined } };
+  return { kind: "membership", order: request, requester: { answer, span: undefined } };
 }

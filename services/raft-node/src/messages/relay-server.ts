@@ -2,7 +2,7 @@ import type { Headers, InboundMessage, Subscription, Transport } from "@quorate/
 
 /** Passes the requests on one subject to the applier, and sends its responses back. */
 export class RelayServer {
-  /** The waiting requests. */
+  /** The reply subjects of the requests that wait for the applier, by id. */
   readonly #replies = new Map<
     number,
     { readonly reply: string; readonly headers: (() => Headers) | undefined }
@@ -27,7 +27,9 @@ export class RelayServer {
   }
 
   /**
-   * @param headers Makes the headers of the response.
+   * Registers a request.
+   *
+   * @param headers Creates the headers of the response.
    * @returns The id under which the applier must answer. `undefined`: too many requests wait, or nobody wants the response.
    */
   admit(reply: string | undefined, headers?: () => Headers): number | undefined {

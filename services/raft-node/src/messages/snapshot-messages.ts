@@ -6,7 +6,7 @@ import type { PartRange } from "@quorate/wire";
 export type SnapshotMessage =
   | { readonly kind: "snapshot-open"; readonly to: MemberId; readonly transfer: number }
   | { readonly kind: "snapshot-close"; readonly to: MemberId; readonly transfer: number }
-  /** Asks for the chunk `sequence` of the view that is held for `to`. It is reported under `id`. */
+  /** Asks for the chunk `sequence` of the state view that is open for `to`. It is reported under `id`. */
   | {
       readonly kind: "snapshot-read";
       readonly id: number;
@@ -41,7 +41,7 @@ export type SnapshotReport =
       readonly to: MemberId;
       readonly transfer: number;
       readonly position: AppliedPosition;
-      /** As of `position`, like the whole view. */
+      /** The membership at `position`, like the rest of the view. */
       readonly membership: Membership;
     }
   | { readonly kind: "snapshot-closed"; readonly to: MemberId; readonly transfer: number }
@@ -54,7 +54,7 @@ export type SnapshotReport =
   | { readonly kind: "snapshot-staged"; readonly transfer: number }
   /** A chunk was not as announced. */
   | { readonly kind: "snapshot-rejected"; readonly transfer: number; readonly why: string }
-  /** The values that the new state holds. */
+  /** A snapshot has replaced the state. The fields describe the new state. */
   | {
       readonly kind: "snapshot-installed";
       readonly position: AppliedPosition;

@@ -1,11 +1,8 @@
 import type { Clock, Instant, Scheduler, Timer } from "@quorate/base";
 
-/** A nudge brings a tick from this share of the interval on. */
-const NEARLY_DUE = 0.9;
-/**
- * How many intervals the timer waits for the next nudge. Half an interval more than usual makes up for the tick that came with the last
- * one. It is also when a follower checks whether a heartbeat is late, so both need one wake-up.
- */
+/** A nudge fires the tick early once this fraction of the interval has passed. */
+const NEARLY_DUE_FRACTION = 0.9;
+/** How many intervals the timer waits after a nudge. The extra half interval makes up for the tick that came early with that nudge. It is also when a follower checks whether a heartbeat is late, so both share one wake-up. */
 const NUDGED_INTERVALS = 1.5;
 
 /**
@@ -43,7 +40,7 @@ export class Ticker implements Disposable {
   nudge(): void {
     this.#isNudged = true;
     const elapsedMs = this.dependencies.clock.now() - this.#startedAt;
-    if (this.#timer !== undefined && elapsedMs >= NEARLY_DUE * this.options.intervalMs) this.#post();
+    if (this.#timer !== undefined && elapsedMs >= NEARLY_DUE_FRACTION * this.options.intervalMs) this.#post();
   }
 
   #post(): void {

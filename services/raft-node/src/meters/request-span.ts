@@ -5,7 +5,7 @@ import type { Headers } from "@quorate/transport";
 /** The first step of a request. It ends when a proposal is committed, or when a quorum has confirmed a read. */
 export type AgreementStep = "replicate" | "confirm";
 
-/** Is told of each step of a request through this node. */
+/** An observer that is notified of each step of a request through this node. */
 export interface RequestSteps extends Pick<
   RequestSpan,
   "appended" | "syncBegins" | "synced" | "committed" | "end"
@@ -40,7 +40,7 @@ export class RequestSpan {
     this.whole.setAttribute("raft.index", index);
   }
 
-  /** The log writer has got the write that holds the entry. */
+  /** Called when the log writer receives the write with the entry. */
   syncBegins(): void {
     this.#sync = this.tracer.startSpan("fsync", this.whole.context);
   }

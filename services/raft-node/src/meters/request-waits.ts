@@ -12,22 +12,23 @@ export function waitHistograms(): WaitHistograms {
   return Object.fromEntries(entries) as WaitHistograms;
 }
 
-/** Faster answers don't tell their waits, because headers cost time on each hop. */
-const TOLD_FROM_MS = 25;
+/** Only a response that took at least this long reports its waits in headers, because headers cost time on each hop. */
+const REPORT_WAITS_FROM_MS = 25;
 
 /** Measures where a batch of requests waits in this member. It passes each step on to the trace, if there is one. */
 export class RequestWaits implements RequestSteps {
   readonly #waits: MemberWaits = {};
   readonly #startedAt: number;
   #step: MemberStep | undefined;
-  #stepFrom: number;
+  #stepStartedAt: number;
 
   constructor(
     private readonly kind: "write" | "read",
     private readonly span: RequestSteps | undefined,
     private readonly dependencies: { readonly clock: Clock; readonly waits: WaitHistograms },
   ) {
-    this.#startedAt = this.#stepFrom = dependencies.clock.now();
+    this.#stepStartedAt = dependencies.clock.now();
+    this.#startedAt = this.#stepStartedAt;
     this.#step = kind === "write" ? "disk" : "majority";
   }
 
@@ -37,12 +38,12 @@ export class RequestWaits implements RequestSteps {
 
   /** The headers for the response. */
   get headers(): Headers | undefined {
-    return this.#stepFrom - this.#startedAt < TOLD_FROM_MS ? undefined : waitHeaders(this.#waits);
+    return this.#stepStartedAt - this.#startedAt < REPORT_WAITS_FROM_MS ? undefined : waitHeaders(this.#waits);
   }
 
   /** The time from the arrival of a write until it was applied. `undefined`: it wasn't. */
   get appliedAfterMs(): number | undefined {
-    return this.#waits.apply === undefined ? undefined : this.#stepFrom - this.#startedAt;
+    return this.#waits.apply === undefined ? undefined : this.#stepStartedAt - this.#startedAt;
   }
 
   appended(index: LogIndex): void {
@@ -54,12 +55,12 @@ export class RequestWaits implements RequestSteps {
   }
 
   synced(): void {
-    if (this.#step === "disk") this.#begin("majority");
+    if (this.#step === "disk") this.#advanceTo("majority");
     this.span?.synced();
   }
 
   committed(): void {
-    this.#begin(this.kind === "write" ? "apply" : "read");
+    this.#advanceTo(this.kind === "write" ? "apply" : "read");
     this.span?.committed();
   }
 
@@ -67,17 +68,17 @@ export class RequestWaits implements RequestSteps {
     // A serializable read is answered without a majority.
     if (this.kind === "read") this.#step = "read";
     if (error !== undefined) this.#step = undefined;
-    this.#begin(undefined);
+    this.#advanceTo(undefined);
     this.span?.end(error);
   }
 
-  #begin(next: MemberStep | undefined): void {
+  #advanceTo(next: MemberStep | undefined): void {
     if (this.#step === undefined) return;
     const { clock, waits } = this.dependencies;
     const now = clock.now();
-    this.#waits[this.#step] = now - this.#stepFrom;
-    waits[this.#step].observe((now - this.#stepFrom) / 1000);
+    this.#waits[this.#step] = now - this.#stepStartedAt;
+    waits[this.#step].observe((now - this.#stepStartedAt) / 1000);
     this.#step = next;
-    this.#stepFrom = now;
+    this.#stepStartedAt = now;
   }
 }

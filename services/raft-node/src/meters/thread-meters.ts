@@ -11,7 +11,7 @@ const COUNTS = [
   "slowBatches",
   /** Not a count, but the present number of keys. -1 until they are counted. */
   "keys",
-  /** The same for the bytes of the keys and their current values. */
+  /** The present bytes of the keys and their current values. -1 until they are counted. */
   "liveBytes",
 ] as const;
 
@@ -20,7 +20,7 @@ export type AppliedCount = (typeof COUNTS)[number];
 export type CountedKeys = Pick<StateMachine, "keyCount" | "liveBytes">;
 
 const HISTOGRAM_CELLS = Histogram.cellsFor(DISK_SECONDS);
-/** The median of this many syncs follows a change of the disk soon, and ignores single slow ones. */
+/** The median of this many syncs follows a change of the disk's speed soon, and ignores single slow ones. */
 const RECENT_SYNCS = 15;
 const CELLS = 2 * HISTOGRAM_CELLS + COUNTS.length + 1 + RECENT_SYNCS;
 /** etcd's default for `--warning-apply-duration`. */
@@ -41,10 +41,10 @@ export class ThreadMeters {
   #syncs = 0;
 
   constructor(readonly memory = new SharedArrayBuffer(CELLS * Float64Array.BYTES_PER_ELEMENT)) {
-    let at = 0;
+    let byteOffset = 0;
     const take = (count: number): Float64Array<SharedArrayBuffer> => {
-      const cells = new Float64Array(memory, at, count);
-      at += cells.byteLength;
+      const cells = new Float64Array(memory, byteOffset, count);
+      byteOffset += cells.byteLength;
       return cells;
     };
     this.syncSeconds = new Histogram(DISK_SECONDS, take(HISTOGRAM_CELLS));

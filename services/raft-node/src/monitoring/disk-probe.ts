@@ -4,14 +4,14 @@ import type { Clock } from "@quorate/base";
 import type { HealthVerdict } from "@quorate/http-server";
 
 const PROBE_FILE = "disk-probe";
-/** Three election timeouts by default. A member with such a disk can't help to commit. */
+/** A probe that takes longer than this means that the disk hangs. It is three default election timeouts, and a member with such a disk can't help to commit. */
 const HANG_MS = 3000;
-/** Errors that tell of the disk. A full one has its alarm, and a lack of descriptors passes. */
+/** Error codes that mean a failing disk. A full disk has its own alarm, and a lack of file descriptors is transient. */
 const DISK_ERRORS = ["EIO", "EROFS"];
 
 /** Writes and syncs a byte when asked. An idle member touches its disk for nothing else, and would not notice that it hangs. */
 export class DiskProbe {
-  /** Those who wait for the running probe. A disk that hangs gets only one, because each blocks a thread of Node's pool. */
+  /** The callbacks that wait for the running probe. A disk that hangs gets only one probe, because each blocks a thread of Node's pool. */
   #waiting: HealthVerdict[] | undefined;
   #hangs = false;
 
@@ -22,20 +22,21 @@ export class DiskProbe {
   ) {}
 
   check(verdict: HealthVerdict): void {
-    const hanging = `the disk has not synced a write within ${HANG_MS / 1000} s`;
-    if (this.#hangs) return verdict(hanging);
+    const hangMessage = `the disk has not synced a write within ${HANG_MS / 1000} s`;
+    if (this.#hangs) return verdict(hangMessage);
     if (this.#waiting !== undefined) return void this.#waiting.push(verdict);
-    const waiting = (this.#waiting = [verdict]);
-    const tell = (fault: string | undefined): void => waiting.splice(0).forEach((each) => each(fault));
+    const waiting = [verdict];
+    this.#waiting = waiting;
+    const notifyAll = (fault: string | undefined): void => waiting.splice(0).forEach((callback) => callback(fault));
     const timer = this.clock.setTimer(HANG_MS, () => {
       this.#hangs = true;
-      tell(hanging);
+      notifyAll(hangMessage);
     });
     const end = (error?: NodeJS.ErrnoException): void => {
       timer.cancel();
       this.#waiting = undefined;
       this.#hangs = false;
-      tell(DISK_ERRORS.includes(error?.code ?? "") ? `the disk fails: ${error!.code}` : undefined);
+      notifyAll(DISK_ERRORS.includes(error?.code ?? "") ? `the disk fails: ${error!.code}` : undefined);
     };
     this.write(join(this.directory, PROBE_FILE)).then(() => end(), end);
   }

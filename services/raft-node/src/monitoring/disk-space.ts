@@ -6,7 +6,7 @@ const MEASURE_MS = 2000;
 
 /** Measures the disk of a directory in the background, so that nobody who asks waits for a disk that hangs. */
 export class DiskSpace implements Disposable {
-  /** `undefined` if the file system doesn't tell its size. */
+  /** The last measurement. `undefined` if the file system doesn't report its size. */
   last: MachineFacts["disk"];
   #timer: Timer | undefined;
   #isDisposed = false;

@@ -19,27 +19,27 @@ export function machineFacts(
   return {
     time: Date.now(),
     memoryBytes: residentBytes(),
-    memory: memoryFacts(),
+    memory: collectMemoryStatus(),
     disk,
     syncMs: meters.recentSyncMs,
     settings: {
       quota: Number.isFinite(quotaBytes) ? sizeText(quotaBytes) : "no limit",
       "election timeout": `${electionTimeoutMs} ms`,
-      [COMPACTION_SETTING]: retentionText(autoCompaction),
+      [COMPACTION_SETTING]: describeRetention(autoCompaction),
       "clearing of alarms": alarmClear,
       [HEALING_SETTING]: options.autoHeal ? "on" : "off",
     },
   };
 }
 
-function memoryFacts(): MemoryFacts | undefined {
+function collectMemoryStatus(): MemoryFacts | undefined {
   const memory = processMemory();
   if (memory === undefined) return undefined;
   const { bytes, availableBytes } = memory.budget.limit;
   return { limitBytes: bytes, availableBytes, uses: { ...memory.uses() }, wasShort: memory.wasShort };
 }
 
-function retentionText(compaction: NodeOptions["autoCompaction"]): string {
+function describeRetention(compaction: NodeOptions["autoCompaction"]): string {
   if (compaction === undefined) return NO_COMPACTION;
   if (compaction.mode === "space") return `what fits, and ${compaction.keptMs / 1000} s at least`;
   return compaction.mode === "periodic"

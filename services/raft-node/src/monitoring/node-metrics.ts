@@ -17,7 +17,7 @@ export interface NodeMetricsDependencies {
   readonly standbys: () => SiteOrders["standbys"];
   readonly witness: () => WitnessFacts | undefined;
   readonly keptWrites: () => readonly KeptWrites[];
-  /** `command` ends a quorum loss, if there is one. */
+  /** Returns the state of a recovery. During quorum loss, `command` is the command line that ends it. */
   readonly recovery: () => { readonly command: string | undefined; readonly missingVoters: number } & Pick<
     OtherCluster,
     "split"
@@ -81,14 +81,14 @@ export function registerNodeMetrics(
     "Time to write a batch of changes to the database. Some batches are synced.",
     meters.commitSeconds,
   );
-  const applied = (name: string, count: AppliedCount, help: string): void =>
+  const registerApplyCounter = (name: string, count: AppliedCount, help: string): void =>
     registry.observe("counter", name, help, () => meters.count(count));
-  applied("etcd_mvcc_put_total", "puts", "Keys that were put.");
-  applied("etcd_mvcc_delete_total", "deletes", "Keys that were deleted.");
-  applied("etcd_mvcc_txn_total", "transactions", "Transactions that were applied.");
-  applied("etcd_debugging_lease_granted_total", "leasesGranted", "Leases that were granted.");
-  applied("etcd_debugging_lease_revoked_total", "leasesEnded", "Leases that were revoked or have expired.");
-  applied(
+  registerApplyCounter("etcd_mvcc_put_total", "puts", "Keys that were put.");
+  registerApplyCounter("etcd_mvcc_delete_total", "deletes", "Keys that were deleted.");
+  registerApplyCounter("etcd_mvcc_txn_total", "transactions", "Transactions that were applied.");
+  registerApplyCounter("etcd_debugging_lease_granted_total", "leasesGranted", "Leases that were granted.");
+  registerApplyCounter("etcd_debugging_lease_revoked_total", "leasesEnded", "Leases that were revoked or have expired.");
+  registerApplyCounter(
     "etcd_server_slow_apply_total",
     "slowBatches",
     "Batches of entries that took more than 100 ms to apply.",
@@ -124,7 +124,7 @@ export function registerNodeMetrics(
     () => counts().traffic.heartbeatFailures,
   );
 
-  const peers = (label: "To" | "From", read: (counts: PeerCounts) => number) => (): readonly Sample[] =>
+  const peerSamples = (label: "To" | "From", read: (counts: PeerCounts) => number) => (): readonly Sample[] =>
     [...counts().traffic.peers].map(([peer, counted]) => ({
       labels: { [label]: peer.toString(16) },
       value: read(counted),
@@ -133,20 +133,20 @@ export function registerNodeMetrics(
     "counter",
     "etcd_network_peer_sent_bytes_total",
     "Bytes of the messages to another member.",
-    peers("To", ({ sentBytes }) => sentBytes),
+    peerSamples("To", ({ sentBytes }) => sentBytes),
   );
   registry.observe(
     "counter",
     "etcd_network_peer_received_bytes_total",
     "Bytes of the messages from another member.",
-    peers("From", ({ receivedBytes }) => receivedBytes),
+    peerSamples("From", ({ receivedBytes }) => receivedBytes),
   );
   registry.observe(
     "counter",
     "etcd_network_peer_sent_failures_total",
     "Messages that did not reach another member, and probes that it did not answer.",
     () =>
-      peers("To", ({ failures }) => failures)().map(({ labels, value }) => ({
+      peerSamples("To", ({ failures }) => failures)().map(({ labels, value }) => ({
         labels: labels!,
         value: value + roundTrips.failuresTo(labels!["To"]!),
       })),
@@ -190,21 +190,21 @@ export function registerNodeMetrics(
     "Revisions that a standby has not stored. Only the leader has it. Infinite while it is unknown.",
     lags("revisions"),
   );
-  const ofWitness = (holds: (facts: WitnessFacts) => boolean) => (): number | undefined => {
-    const facts = witness();
-    return facts === undefined || facts.state === "idle" ? undefined : Number(holds(facts));
+  const witnessGauge = (predicate: (status: WitnessFacts) => boolean) => (): number | undefined => {
+    const status = witness();
+    return status === undefined || status.state === "idle" ? undefined : Number(predicate(status));
   };
   registry.observe(
     "gauge",
     "quorate_witness_claimed",
     "1 in degraded mode: half of the voters serve alone, so that new writes may be only on their disks. Only with a witness.",
-    ofWitness(({ state }) => state === "claimed"),
+    witnessGauge(({ state }) => state === "claimed"),
   );
   registry.observe(
     "gauge",
     "quorate_witness_available",
     "1 if the voters can read and write their object of the witness. Only with a witness.",
-    ofWitness(
+    witnessGauge(
       ({ state, failure }) => failure === undefined && ["open", "changing", "claimed"].includes(state),
     ),
   );

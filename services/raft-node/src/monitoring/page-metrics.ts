@@ -11,7 +11,7 @@ export interface MeasuredNode {
 }
 
 /**
- * The metrics on the member's own page. Gateways show most of them too, but know for themselves who leads.
+ * Creates the metrics for the raft-node's own `/metrics` endpoint. Gateways show most of them too, but know for themselves who leads.
  *
  * @param node `undefined` until the member runs.
  */
@@ -23,16 +23,16 @@ export function pageMetrics(node: () => MeasuredNode | undefined): MetricRegistr
     flag(status()?.leader !== undefined),
   );
   registry.observe("gauge", "etcd_server_is_leader", "1 if the member leads.", () => {
-    const known = status();
-    return known && flag(known.leader === known.memberId);
+    const current = status();
+    return current && flag(current.leader === current.memberId);
   });
   registry.observe("gauge", "etcd_server_is_learner", "1 if the member is a learner.", () => {
-    const known = status();
-    return known && flag(known.members.some(({ id, role }) => id === known.memberId && isLearnerRole(role)));
+    const current = status();
+    return current && flag(current.members.some(({ id, role }) => id === current.memberId && isLearnerRole(role)));
   });
   registry.observe("gauge", "etcd_server_id", "The member's id, in hex.", () => {
-    const known = status();
-    return known && [{ labels: { server_id: known.memberId.toString(16) }, value: 1 }];
+    const current = status();
+    return current && [{ labels: { server_id: current.memberId.toString(16) }, value: 1 }];
   });
   registry.observe(
     "counter",

@@ -6,9 +6,9 @@ import type { Subjects } from "@quorate/wire";
 
 export interface RoundTripsOptions {
   readonly memberId: MemberId;
-  /** How often a member that answers is asked, in milliseconds. */
+  /** How often a responsive member is probed, in milliseconds. */
   readonly everyMs: number;
-  /** How long a response may take. A member that doesn't answer is asked as often. */
+  /** How long a response may take. An unresponsive member is probed at this interval. */
   readonly answerMs: number;
 }
 
@@ -25,19 +25,19 @@ interface Peer {
   failures: number;
   /** The requests that have failed since the last response. */
   misses: number;
-  /** The times of the last answers, in milliseconds. */
+  /** The last round-trip times, in milliseconds. */
   recentMs: readonly number[];
   askedAt: number;
 }
 
-/** One request may fail because a machine is busy. */
-const MISSES_UNREACHED = 2;
-/** The shortest of so many times is that of the network, without a pause of a process. */
+/** After this many failed probes in a row a member counts as unreachable. A single probe may fail because a machine is busy. */
+const MISSES_UNTIL_UNREACHABLE = 2;
+/** How many round-trip times are kept. The shortest of them is that of the network, without a pause of a process. */
 const RECENT_TIMES = 3;
 
 /** Sends the other members a request now and then, as etcd's members probe each other, and measures how long the response takes. */
 export class RoundTrips implements Disposable {
-  /** By the member's id in hexadecimal. */
+  /** The probe results, by the member's id in hexadecimal. */
   readonly #peers = new Map<string, Peer>();
   #registry: MetricRegistry | undefined;
   readonly #timer: Timer;
@@ -46,7 +46,7 @@ export class RoundTrips implements Disposable {
     private readonly options: RoundTripsOptions,
     private readonly dependencies: RoundTripsDependencies,
   ) {
-    this.#timer = everyBeat(dependencies.clock, options.answerMs, () => this.#askAll());
+    this.#timer = everyBeat(dependencies.clock, options.answerMs, () => this.#probeAll());
   }
 
   /** The current members that answered the last request. */
@@ -58,14 +58,14 @@ export class RoundTrips implements Disposable {
   get members(): readonly { readonly id: string; readonly name: string; readonly answers: boolean }[] {
     return this.dependencies.members().flatMap(({ id, name = "" }) => {
       const peer = this.#peers.get(id.toString(16));
-      return peer === undefined ? [] : [{ id: id.toString(16), name, answers: isAnswering(peer) }];
+      return peer === undefined ? [] : [{ id: id.toString(16), name, answers: isPeerResponsive(peer) }];
     });
   }
 
   /** The current members that this one can't reach. */
   get unreached(): string[] {
     return this.members
-      .filter(({ id }) => this.#peers.get(id)!.misses >= MISSES_UNREACHED)
+      .filter(({ id }) => this.#peers.get(id)!.misses >= MISSES_UNTIL_UNREACHABLE)
       .map(({ id }) => id);
   }
 
@@ -78,7 +78,7 @@ export class RoundTrips implements Disposable {
     return this.#peers.get(peer)?.failures ?? 0;
   }
 
-  /** Adds a histogram for each member once it is asked. */
+  /** Sets the registry that gets a histogram for each member once it is probed. */
   showIn(registry: MetricRegistry): void {
     this.#registry = registry;
   }
@@ -87,23 +87,23 @@ export class RoundTrips implements Disposable {
     this.#timer.cancel();
   }
 
-  #askAll(): void {
+  #probeAll(): void {
     const others = this.dependencies.members().filter(({ id }) => id !== this.options.memberId);
-    for (const { id } of others) this.#ask(id);
+    for (const { id } of others) this.#probe(id);
   }
 
-  #ask(member: MemberId): void {
+  #probe(member: MemberId): void {
     const { transport, subjects, clock } = this.dependencies;
     const { everyMs, answerMs: timeoutMs } = this.options;
     const peer = this.#peerOf(member.toString(16));
-    const askedAt = clock.now();
-    if (isAnswering(peer) && askedAt - peer.askedAt < everyMs) return;
-    peer.askedAt = askedAt;
-    // Brokers let nodes send each other maintenance requests. An empty one is refused at once, which is answer enough.
+    const probedAt = clock.now();
+    if (isPeerResponsive(peer) && probedAt - peer.askedAt < everyMs) return;
+    peer.askedAt = probedAt;
+    // Brokers let nodes send each other maintenance requests. An empty one is refused at once, which is enough for a probe.
     transport.request(subjects.node(member, "maintenance"), new Uint8Array(0), { timeoutMs }, ({ kind }) => {
       peer.misses = kind === "answer" ? 0 : peer.misses + 1;
       if (peer.misses > 0) return void (peer.failures += 1);
-      const tookMs = clock.now() - askedAt;
+      const tookMs = clock.now() - probedAt;
       peer.seconds.observe(tookMs / 1000);
       peer.recentMs = [...peer.recentMs, tookMs].slice(-RECENT_TIMES);
     });
@@ -131,6 +131,6 @@ export class RoundTrips implements Disposable {
   }
 }
 
-function isAnswering({ misses, recentMs }: Peer): boolean {
+function isPeerResponsive({ misses, recentMs }: Peer): boolean {
   return misses === 0 && recentMs.length > 0;
 }
