@@ -23,7 +23,7 @@ const CODES = [
 ] as const;
 
 /**
- * What a failed call tells, by the names of the gRPC status codes:
+ * The error code of a failed call. The names are those of the gRPC status codes:
  *
  * - `INVALID_ARGUMENT`: a key, value, range or option can't be used. Correct the program.
  * - `ALREADY_EXISTS`: `create` found the key. See {@link KeyConflictError}.
@@ -56,7 +56,7 @@ export type Outcome = "definite" | "unknown";
  */
 export class QuorateError extends JsonError {
   override readonly name = "QuorateError";
-  /** The cause by its name. If a call has timed out while it was being repeated, this is why it was repeated. `undefined`: `code` says all. */
+  /** The name of the cause. If a call timed out while it was being retried, this is the reason for the retry. `undefined` if there is no more detail than `code`. */
   readonly failure: Failure | undefined;
 
   constructor(

@@ -1,6 +1,6 @@
 import { failureWithText, type FailureName } from "@quorate/protocol";
 
-/** The cluster's failures that the library calls otherwise. Most have the text of another one, so etcd could not tell them apart. */
+/** Maps the cluster's failure names to those that the library reports instead. Most share their message with another failure, so a client of etcd could not tell them apart. */
 const RENAMED = {
   "authentication-failed": "invalid-password",
   "empty-operation": "key-not-found",
@@ -20,13 +20,17 @@ const RENAMED = {
 export type Failure =
   Exclude<FailureName, keyof typeof RENAMED | "deadline-exceeded"> | "invalid-password" | "answers-lost";
 
-/** @param name What the server calls the failure. etcd sends no name, and then its exact text decides. */
+/**
+ * Returns the library's name for a server's failure.
+ *
+ * @param name The server's name for the failure. etcd sends none, and then its exact text decides.
+ */
 export function failureNamed(name: string | undefined, text: string): Failure | undefined {
-  const known = name ?? failureWithText(text);
-  if (known === "deadline-exceeded") return undefined; // the code says that, wherever the deadline was noticed
-  return known !== undefined && Object.hasOwn(RENAMED, known)
-    ? RENAMED[known as keyof typeof RENAMED]
-    : (known as Failure | undefined);
+  const serverName = name ?? failureWithText(text);
+  if (serverName === "deadline-exceeded") return undefined; // the code DEADLINE_EXCEEDED says that already
+  return serverName !== undefined && Object.hasOwn(RENAMED, serverName)
+    ? RENAMED[serverName as keyof typeof RENAMED]
+    : (serverName as Failure | undefined);
 }
 
 /**
@@ -34,7 +38,7 @@ export function failureNamed(name: string | undefined, text: string): Failure | 
  * that etcd doesn't have.
  */
 export function failureOf(message: string): Failure | undefined {
-  // The library may say before or after etcd's text what it was doing.
+  // The library may add context before or after etcd's text, so try each part of the message.
   const parts = [...message.matchAll(/: | \(/g)].flatMap(({ index }) => [
     message.slice(index + 2),
     message.slice(0, index),

@@ -30,7 +30,7 @@ const TO_JSON: PropertyDescriptor = {
   configurable: true,
 };
 
-/** Gives a result a hidden `toJSON`. It stays a plain object, so it still equals one in a user's test. */
+/** Adds a non-enumerable `toJSON` to a result. It stays a plain object, so it still equals an object literal in a user's test. */
 export function withJson<T extends object>(result: T): T {
   return Object.defineProperty(result, "toJSON", TO_JSON);
 }

@@ -47,7 +47,7 @@ export interface PendingCallOptions<T> extends CallKind {
   /** Whether the call may change something. If so, it is sent once, and its outcome may be unknown after a failure. */
   readonly writes: boolean;
   readonly timeoutMs: number;
-  /** After how many milliseconds an internal step counts as lost, so that it can be retried. See `step` in policy/retries.ts. */
+  /** After how many milliseconds an internal step counts as lost, so that it can be retried. See `stepOptions` in policy/retries.ts. */
   readonly lostAfterMs?: number | undefined;
   readonly signal: AbortSignal | undefined;
   readonly decode: (payload: Uint8Array) => T;

@@ -17,11 +17,11 @@ export class UnknownClusterError extends QuorateError {
   }
 }
 
-/** The longest wait for the broker. After it, the cluster is taken to be there. */
+/** The timeout of a probe for subscribers. After it, the cluster is assumed to exist. */
 const PROBE_TIMEOUT_MS = 1000;
-/** Nobody tells how many services will answer, so a round of listening lasts this long. */
+/** How long one round of service discovery collects responses. The number of responders is unknown. */
 const LISTEN_MS = 250;
-/** Rounds while nobody is heard. A client without a name can't go on, so it waits longer for a busy gateway. */
+/** How many discovery rounds to try while nothing responds. Without a cluster name the client can't continue, so it waits longer for a busy gateway. */
 const DISCOVERY_ROUNDS = { named: 2, nameless: 12 };
 /** A fan-out shows that its cluster exists, also before a gateway is up. */
 const SERVICES = [SERVICE_NAME.gateway, SERVICE_NAME.fanout];
@@ -81,25 +81,25 @@ class ClusterSearch {
   async only(): Promise<string> {
     const clusters = await this.#discoverWithoutName();
     if (clusters.length === 1) return clusters[0]!;
-    const { brokerError } = this.connected.denials;
-    const why =
-      clusters.length > 1
-        ? `the broker has several: ${clusters.join(", ")}`
-        : brokerError !== undefined
-          ? `the search for clusters has failed with the broker's error "${brokerError}"`
-          : this.#denied.size > 0
-            ? "the broker doesn't let this connection ask for its clusters"
-            : this.#hasGateway
-              ? "answers from another account of the broker arrive only with the cluster's name"
-              : "no cluster answers on the broker";
     throw new UnknownClusterError(
       "INVALID_ARGUMENT",
-      `connect needs the option cluster, because ${why}`,
+      `connect needs the option cluster, because ${this.#explainNoSingleCluster(clusters)}`,
       clusters,
     );
   }
 
-  /** Returns `cluster`, unless the name is wrong or no response of it could arrive. */
+  #explainNoSingleCluster(clusters: readonly string[]): string {
+    const { brokerError } = this.connected.denials;
+    if (clusters.length > 1) return `the broker has several: ${clusters.join(", ")}`;
+    if (brokerError !== undefined)
+      return `the search for clusters has failed with the broker's error "${brokerError}"`;
+    if (this.#denied.size > 0) return "the broker doesn't let this connection ask for its clusters";
+    if (this.#hasGateway)
+      return "answers from another account of the broker arrive only with the cluster's name";
+    return "no cluster answers on the broker";
+  }
+
+  /** Checks a configured cluster name, and returns it. Throws if the name is wrong, or if the cluster's responses could not reach this connection. */
   async confirmed(cluster: string, { credentials, checkCluster }: AnyConnectOptions): Promise<string> {
     const batchSubject = new PublicSubjects(parseClusterName(cluster)).api("kv", "batch");
     if ((await this.#mayHaveSubscriber(batchSubject)) && !this.isInboxDenied) return cluster;
@@ -131,7 +131,7 @@ class ClusterSearch {
     return any === true && own === false;
   }
 
-  /** A client with a login may have guessed its inbox from the greeting, at a broker that only looks like that of a member. */
+  /** Discovers clusters when no name is configured. A logged-in client may have guessed its inbox wrongly from the server info, at a broker that only looks like a member's. So the default inbox is tried too. */
   async #discoverWithoutName(): Promise<string[]> {
     const defaultInbox = this.connected.inboxPrefixIn(undefined);
     if (defaultInbox !== this.connected.inboxPrefix) {

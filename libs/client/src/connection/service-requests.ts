@@ -11,23 +11,20 @@ import { SUBSCRIPTION_REFUSED, type Requests } from "../calls/transport-failure"
 import { warnOnce } from "../warnings";
 import type { Connected } from "./connect";
 
-/** After this time without a gateway, a call learns that it was not sent. It then tries again. If it times out, its outcome is definite. */
-const HOLD_MS = 1000;
+/** How long a request is buffered while no gateway responds. The call is then told that it was not sent, and retries. So if it times out, its outcome is definite. */
+const BUFFER_MS = 1000;
 
 /**
- * Sends a client's requests to a gateway or fan-out that answers, and explains why there is none.
+ * Routes a client's requests to a responsive gateway or fan-out, and explains the failure if there is none.
  *
- * Between accounts and over a leaf node, each direction has its own permissions, and no broker reports a message that it doesn't pass
- * on. So a write could take effect although its caller hears nothing. That can't happen here, because a request waits until a probe has
- * been answered. The client doesn't try other inboxes, because other users may hear those. Nor does `connect` fail, because a gateway that
- * hangs for a while is just as silent.
+ * Between NATS accounts and over a leaf node, each direction has its own permissions, and no broker reports a message that it drops. So a write could take effect although its caller never gets the response. To prevent that, a request waits until a probe has received a response. The client doesn't try other inboxes, because other users may subscribe to those. Nor does `connect` fail, because a gateway that hangs for a while looks the same.
  */
 export class ServiceRequests implements Requests {
   readonly #instances: InstanceChoice;
   readonly #requests: Pick<Transport, "request">;
-  /** The inbox that a response has reached. The next login may have another one. */
-  #provenInbox: string | undefined;
-  #hasWaitedInVain = false;
+  /** The inbox prefix at which a response has arrived. The next login may use another one. */
+  #verifiedInbox: string | undefined;
+  #hasBufferTimedOut = false;
   /** True if the last probe has come through a service import. */
   #isImportedAsService = false;
 
@@ -37,7 +34,7 @@ export class ServiceRequests implements Requests {
     clock: Clock,
   ) {
     const { transport, denials } = connected;
-    const options = { holdMs: HOLD_MS, resultOfHeld: this.#resultOfHeld, probed: this.#probed };
+    const options = { holdMs: BUFFER_MS, resultOfHeld: this.#bufferTimeoutResult, probed: this.#onProbeResponse };
     this.#instances = new InstanceChoice(options, transport, clock);
     this.#requests = denials.guard(this.#instances);
     transport.onStatus((status) => {
@@ -46,11 +43,11 @@ export class ServiceRequests implements Requests {
     denials.takenByProbe = (subject) => this.#instances.handleDenial(subject);
   }
 
-  /** Looks for a gateway, and gives the process a warning if none answers. */
+  /** Probes for a gateway, and emits a process warning if none responds. */
   warnIfSilent(): Promise<void> {
     return new Promise((resolve) =>
-      this.#instances.prepare(this.subjects.api("kv", "batch"), 2 * HOLD_MS, (result) => {
-        if (result.kind === "not-sent" && result.reason !== undefined && !this.#isInboxProven)
+      this.#instances.prepare(this.subjects.api("kv", "batch"), 2 * BUFFER_MS, (result) => {
+        if (result.kind === "not-sent" && result.reason !== undefined && !this.#isInboxVerified)
           warnOnce("QUORATE_NO_ANSWERS", `Calls will fail, because ${result.reason}.`);
         resolve();
       }),
@@ -72,25 +69,25 @@ export class ServiceRequests implements Requests {
   request(...[subject, payload, options, callback]: Parameters<Transport["request"]>): void {
     const reason = this.connected.denials.whyLoginFails;
     if (reason === undefined)
-      this.#requests.request(subject, payload, options, (result) => callback(this.#explained(result)));
+      this.#requests.request(subject, payload, options, (result) => callback(this.#withBrokerError(result)));
     else queueMicrotask(() => callback({ kind: "not-sent", reason }));
   }
 
-  /** Sends the requests that wait and all later ones, unless answers are known to be missing. The connection is about to be closed. */
+  /** Sends the buffered requests and all later ones without a probe, unless responses are known to get lost. Called before the connection is closed. */
   stopChecking(): void {
-    if (this.#isInboxProven || !this.#hasWaitedInVain) this.#instances.stop();
+    if (this.#isInboxVerified || !this.#hasBufferTimedOut) this.#instances.stop();
   }
 
   get #inboxPrefix(): string {
     return this.connected.transport.inboxPrefix?.() ?? this.connected.inboxPrefix;
   }
 
-  get #isInboxProven(): boolean {
-    return this.#provenInbox === this.#inboxPrefix;
+  get #isInboxVerified(): boolean {
+    return this.#verifiedInbox === this.#inboxPrefix;
   }
 
   /** Adds the broker's last error to a failure. The broker doesn't say which message it has refused, so the outcome stays as it is. */
-  #explained(result: RequestResult): RequestResult {
+  #withBrokerError(result: RequestResult): RequestResult {
     const { denials } = this.connected;
     if (result.kind === "answer") denials.brokerError = undefined;
     if (denials.brokerError === undefined || result.kind === "answer" || result.kind === "no-responders")
@@ -98,17 +95,17 @@ export class ServiceRequests implements Requests {
     return { ...result, brokerError: denials.brokerError };
   }
 
-  readonly #probed = (headers: Headers | undefined): void => {
-    this.#provenInbox = this.#inboxPrefix;
+  readonly #onProbeResponse = (headers: Headers | undefined): void => {
+    this.#verifiedInbox = this.#inboxPrefix;
     this.#isImportedAsService = headers?.[IMPORTED_HEADER] !== undefined;
   };
 
-  readonly #resultOfHeld = (subject: string): RequestResult => {
-    this.#hasWaitedInVain = true;
+  readonly #bufferTimeoutResult = (subject: string): RequestResult => {
+    this.#hasBufferTimedOut = true;
     const service = subject === this.subjects.api("watch", "create") ? "watch-fanout" : "gateway";
-    if (!this.#isInboxProven && this.refusedSubscriptions > 0)
+    if (!this.#isInboxVerified && this.refusedSubscriptions > 0)
       return { kind: "not-sent", reason: `no ${service}'s answer arrives, and ${SUBSCRIPTION_REFUSED}` };
-    const reason = this.#isInboxProven
+    const reason = this.#isInboxVerified
       ? `no ${service} answers: all of them hang or are cut off, or the broker hangs`
       : `no ${service}'s answer arrives at the inbox ${this.#inboxPrefix}.>, although the broker takes the requests. ` +
         "Another NATS account must import this inbox as a stream (quorate broker-config --importers), and the user of a leaf node must be " +
@@ -116,8 +113,8 @@ export class ServiceRequests implements Requests {
     return {
       kind: "not-sent",
       reason,
-      isHeld: this.#isInboxProven,
-      ...(!this.#isInboxProven && { name: "answers-lost" }),
+      isHeld: this.#isInboxVerified,
+      ...(!this.#isInboxVerified && { name: "answers-lost" }),
     };
   };
 }

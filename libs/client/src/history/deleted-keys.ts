@@ -20,14 +20,14 @@ export interface DeletedKey {
   readonly key: Uint8Array;
   /** The revision of its last deletion. */
   readonly revision: number;
-  /** About when that was. Only with the option `times`, and if it is known. */
+  /** The approximate time of the deletion. Only with the option `times`, and if it is known. */
   readonly time?: RevisionTime;
   /** The key-value before the deletion. `undefined`: it was compacted, or the call had `keysOnly`. */
   readonly previous: KeyValue | undefined;
 }
 
 export interface DeletedKeys {
-  /** Last deleted first; keys of the same deletion in their order. */
+  /** The most recently deleted keys first. Keys of the same deletion are in key order. */
   readonly keys: readonly DeletedKey[];
   /** The revision of the last deletion in the range, even if its keys exist again, or 0. */
   readonly lastRevision: number;
@@ -37,28 +37,28 @@ export interface DeletedKeys {
   readonly more: boolean;
 }
 
-const LIMIT = 10_000;
-/** Keys that are looked up at once. */
-const LOOKUPS = 1000;
+const DEFAULT_LIMIT = 10_000;
+/** How many keys are looked up concurrently. */
+const CONCURRENT_LOOKUPS_MAX = 1000;
 
-/** See `QuorateClient.deletedKeys`. */
+/** Implements `QuorateClient.deletedKeys`. */
 export async function deletedKeysOf(
-  wanted: KeyRange,
-  { limit = LIMIT, keysOnly = false, after = 0, ...options }: DeletedKeysOptions,
+  keyRange: KeyRange,
+  { limit = DEFAULT_LIMIT, keysOnly = false, after = 0, ...options }: DeletedKeysOptions,
   { read, range }: HistorySource,
 ): Promise<DeletedKeys> {
-  /** In the order of the last deletions. */
-  const found = new Map<string, DeletedKey>();
-  /** One iterator for all removals: a new one would pass the places of all removed keys again. */
+  /** The deleted keys, ordered by their last deletion. */
+  const deletions = new Map<string, DeletedKey>();
+  /** One iterator for all evictions, because a new one would have to skip the slots of all removed keys again. */
   let oldest: Iterator<string, undefined> | undefined;
   let lastRevision = 0;
   let compactRevision = 0;
   let more = false;
-  const last = after > 0 && (await range(wanted, { signal: options.signal, countOnly: true })).revision;
-  const past = read(
+  const currentRevision = after > 0 && (await range(keyRange, { signal: options.signal, countOnly: true })).revision;
+  const reader = read(
     {
-      range: wanted,
-      ...(last && { revisions: { first: after + 1, last } }),
+      range: keyRange,
+      ...(currentRevision && { revisions: { first: after + 1, last: currentRevision } }),
       previous: !keysOnly,
       without: "puts",
       ...options,
@@ -66,16 +66,16 @@ export async function deletedKeysOf(
     {
       event: ({ revision, keyValue: { key }, previous }) => {
         const name = binaryString(key);
-        found.delete(name);
-        found.set(name, withJson({ key, revision, previous }));
+        deletions.delete(name);
+        deletions.set(name, withJson({ key, revision, previous }));
         lastRevision = revision;
-        if (found.size <= limit) return;
-        oldest ??= found.keys();
-        found.delete(oldest.next().value!);
+        if (deletions.size <= limit) return;
+        oldest ??= deletions.keys();
+        deletions.delete(oldest.next().value!);
         more = true;
       },
       compacted: (revision) => {
-        found.clear();
+        deletions.clear();
         more = false;
         lastRevision = 0;
         compactRevision = revision;
@@ -83,26 +83,30 @@ export async function deletedKeysOf(
       },
     },
   );
-  await past.revision;
-  const deleted = [...found.values()].sort((a, b) => compareBytes(a.key, b.key));
+  await reader.revision;
+  const deleted = [...deletions.values()].sort((a, b) => compareBytes(a.key, b.key));
   const keys: DeletedKey[] = [];
-  for (let at = 0; at < deleted.length; at += LOOKUPS) {
-    const some = deleted.slice(at, at + LOOKUPS);
-    pushAll(keys, await stillMissing(some, range));
+  for (let offset = 0; offset < deleted.length; offset += CONCURRENT_LOOKUPS_MAX) {
+    const batch = deleted.slice(offset, offset + CONCURRENT_LOOKUPS_MAX);
+    pushAll(keys, await filterStillDeleted(batch, range));
   }
   // Sorting is stable, so keys of one deletion keep their order.
   return { keys: keys.sort((a, b) => b.revision - a.revision), lastRevision, compactRevision, more };
 }
 
-/** @param keys In their order. */
-async function stillMissing(
+/**
+ * Returns those keys that have not been created again.
+ *
+ * @param keys Sorted by key.
+ */
+async function filterStillDeleted(
   keys: readonly DeletedKey[],
   range: HistorySource["range"],
 ): Promise<readonly DeletedKey[]> {
-  const countIn = async (part: KeyRange): Promise<number> => (await range(part, { countOnly: true })).count;
-  // After the deletion of a range, one request tells that all its keys are still gone.
-  if (keys.length > 1 && (await countIn(between(keys[0]!.key, successorOf(keys.at(-1)!.key)))) === 0)
+  const countKeys = async (part: KeyRange): Promise<number> => (await range(part, { countOnly: true })).count;
+  // After a range delete, one request can show that all its keys are still absent.
+  if (keys.length > 1 && (await countKeys(between(keys[0]!.key, successorOf(keys.at(-1)!.key)))) === 0)
     return keys;
-  const counts = await Promise.all(keys.map(({ key }) => countIn(exactly(key))));
-  return keys.filter((_, at) => counts[at] === 0);
+  const counts = await Promise.all(keys.map(({ key }) => countKeys(exactly(key))));
+  return keys.filter((_, index) => counts[index] === 0);
 }

@@ -21,11 +21,11 @@ export async function* eventBatches(
   { read }: HistorySource,
 ): AsyncGenerator<readonly WatchEvent[], void> {
   let events: WatchEvent[] = [];
-  let deliveries: (() => void)[] = [];
+  let pendingAcks: (() => void)[] = [];
   let wake = (): void => undefined;
   // The events of the compacted revision itself can be watched, but lack their previous values. So the watch begins one revision early.
   const revisions = { first: after, last: until };
-  await using past = read(
+  await using reader = read(
     { range, revisions, previous: true, signal, timeoutMs: Number.MAX_SAFE_INTEGER },
     {
       event: (event) => {
@@ -33,24 +33,24 @@ export async function* eventBatches(
       },
       compacted: (revision) => Promise.reject(new WatchCompactedError(revision)),
       delivered: (consumed) => {
-        deliveries.push(consumed);
+        pendingAcks.push(consumed);
         wake();
       },
     },
   );
-  past.revision.then(
+  reader.revision.then(
     () => wake(),
     () => wake(),
   );
-  while (!past.isEnded || events.length > 0) {
-    if (deliveries.length === 0 && events.length === 0)
+  while (!reader.isEnded || events.length > 0) {
+    if (pendingAcks.length === 0 && events.length === 0)
       await new Promise<void>((resolve) => (wake = resolve));
     const batch = events;
-    const taken = deliveries;
+    const acks = pendingAcks;
     events = [];
-    deliveries = [];
+    pendingAcks = [];
     if (batch.length > 0) yield batch;
-    if (!past.isEnded) for (const consumed of taken) consumed();
+    if (!reader.isEnded) for (const consumed of acks) consumed();
   }
-  await past.revision;
+  await reader.revision;
 }

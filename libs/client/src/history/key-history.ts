@@ -13,7 +13,7 @@ import { BOOLEAN, LIMIT as ANY_LIMIT, MILLISECONDS, SIGNAL, type OptionsOf } fro
 export const HISTORY_OPTIONS = {
   /** The most versions to return: the newest ones. Default: 1000. */
   limit: ANY_LIMIT,
-  /** Whether each change shall have its `time`, as far as the cluster knows it. Default: false. */
+  /** Whether to add `time` to each change, if the cluster knows it. Default: false. */
   times: BOOLEAN,
   /** Milliseconds until the call fails with DEADLINE_EXCEEDED. Default: 30,000. */
   timeoutMs: MILLISECONDS,
@@ -40,21 +40,21 @@ export interface KeyHistory {
   readonly more: boolean;
 }
 
-/** The parts of the client that read what has happened. */
+/** The client's functions that history queries use. */
 export interface HistorySource extends Pick<PastEventsDependencies, "range"> {
   /** Starts to read events. */
   readonly read: (options: PastEventsOptions, receiver: PastEventsReceiver) => PastEvents;
 }
 
-const LIMIT = 1000;
+const DEFAULT_LIMIT = 1000;
 
-/** See `QuorateClient.history`. */
+/** Implements `QuorateClient.history`. */
 export async function historyOf(
   key: Bytes,
-  { limit = LIMIT, ...options }: HistoryOptions,
+  { limit = DEFAULT_LIMIT, ...options }: HistoryOptions,
   { read, range }: HistorySource,
 ): Promise<KeyHistory> {
-  const wanted = exactly(key);
+  const keyRange = exactly(key);
   let versions: KeyVersion[] = [];
   let more = false;
   let compactRevision = 0;
@@ -64,16 +64,16 @@ export async function historyOf(
     versions.shift();
     more = true;
   };
-  const past = read(
-    { range: wanted, ...options },
+  const reader = read(
+    { range: keyRange, ...options },
     {
       event: add,
-      // The history begins with the version that the key had then.
+      // After a compaction, the history starts with the version that the key had at the compacted revision.
       compacted: async (revision, signal) => {
         versions = [];
         more = false;
         compactRevision = revision;
-        const { keyValues } = await range(wanted, { revision, signal });
+        const { keyValues } = await range(keyRange, { revision, signal });
         for (const keyValue of keyValues) {
           const { modRevision, createRevision } = keyValue;
           add({ type: "put", revision: modRevision, keyValue, isNew: createRevision === modRevision });
@@ -81,6 +81,6 @@ export async function historyOf(
       },
     },
   );
-  const revision = await past.revision;
+  const revision = await reader.revision;
   return { versions: versions.reverse(), revision, compactRevision, more };
 }

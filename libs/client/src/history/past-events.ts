@@ -14,7 +14,7 @@ export interface PastEventsOptions extends Pick<WatchOptions, "previous" | "with
   readonly range: KeyRange;
   /** The revisions to read, from the first to the last. Default: all that exist when the read begins. */
   readonly revisions?: { readonly first: number; readonly last: number };
-  /** Default: 30,000. */
+  /** The timeout of the whole read in milliseconds. Default: 30,000. */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -25,10 +25,10 @@ export interface PastEventsDependencies extends WatchPorts {
 }
 
 export interface PastEventsReceiver {
-  /** The events come in order. */
+  /** Called for each event, in revision order. */
   readonly event: (event: WatchEvent) => void;
   /**
-   * The history up to this revision was compacted. The events begin again behind it. May be called several times.
+   * Called when the history up to this revision was compacted. The events restart after it. May be called several times.
    *
    * @param signal Ends requests when the read ends.
    */
@@ -39,24 +39,21 @@ export interface PastEventsReceiver {
 
 /** The revision of the first change in a store. */
 const FIRST_REVISION = 2;
-const TIMEOUT_MS = 30_000;
-/** The interval of progress requests. They tell that no more events of the range will come. */
-const PROGRESS_MS = 100;
+const DEFAULT_TIMEOUT_MS = 30_000;
+/** The interval of progress requests. A progress notification proves that no more events of the range will come. */
+const PROGRESS_INTERVAL_MS = 100;
 
-/**
- * Reads the events of a range that are still kept. There is no request for it, so it watches the range from the oldest revision that is
- * kept until the current one.
- */
+/** Reads the uncompacted events of a range. etcd's API has no request for that, so this class watches the range from the oldest available revision up to the current one. */
 export class PastEvents implements AsyncDisposable {
   /** Resolves after the last event, with the store's revision when the read began, or a later one up to which history was compacted. */
   readonly revision: Promise<number>;
   readonly #done = Promise.withResolvers<number>();
   readonly #connection: WatchStream;
-  readonly #over = new AbortController();
+  readonly #ended = new AbortController();
   readonly #timeout: Timer;
   #progressTimer: Timer | undefined;
   #watcher: WatcherNumber | undefined;
-  #revision = 0;
+  #lastRevision = 0;
 
   constructor(
     private readonly options: PastEventsOptions,
@@ -67,7 +64,7 @@ export class PastEvents implements AsyncDisposable {
     this.#connection = newWatchConnection(dependencies, {
       needsReliableProgress: true,
       receive: (items, delivery) => {
-        for (const item of items) this.#take(item);
+        for (const item of items) this.#handleItem(item);
         const consumed = (): void => this.#connection.consumed(delivery);
         if (receiver.delivered === undefined) consumed();
         else receiver.delivered(consumed);
@@ -76,7 +73,7 @@ export class PastEvents implements AsyncDisposable {
       restored: () =>
         this.#fail(new QuorateError("ABORTED", "the store was restored: read again", "definite")),
     });
-    this.#timeout = dependencies.clock.setTimer(options.timeoutMs ?? TIMEOUT_MS, () =>
+    this.#timeout = dependencies.clock.setTimer(options.timeoutMs ?? DEFAULT_TIMEOUT_MS, () =>
       this.#fail(new QuorateError("DEADLINE_EXCEEDED", "context deadline exceeded", "definite")),
     );
     options.signal?.addEventListener("abort", this.#abort, { once: true });
@@ -85,7 +82,7 @@ export class PastEvents implements AsyncDisposable {
   }
 
   get isEnded(): boolean {
-    return this.#over.signal.aborted;
+    return this.#ended.signal.aborted;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -100,12 +97,12 @@ export class PastEvents implements AsyncDisposable {
 
   async #begin(): Promise<void> {
     try {
-      const { signal } = this.#over;
+      const { signal } = this.#ended;
       const { range, revisions } = this.options;
-      this.#revision =
+      this.#lastRevision =
         revisions?.last ?? (await this.dependencies.range(range, { countOnly: true, signal })).revision;
       this.#watch(revisions?.first ?? FIRST_REVISION);
-      this.#askProgress();
+      this.#requestProgress();
     } catch (error) {
       this.#fail(error);
     }
@@ -113,54 +110,54 @@ export class PastEvents implements AsyncDisposable {
 
   #watch(from: number): void {
     if (this.isEnded) return;
-    if (from > this.#revision) return this.#finish();
+    if (from > this.#lastRevision) return this.#finish();
     const { range, previous = false, without } = this.options;
     const { start: key, end: rangeEnd } = this.dependencies.keys.range(range);
-    const left = { noPut: without === "puts", noDelete: without === "deletes" };
+    const filters = { noPut: without === "puts", noDelete: without === "deletes" };
     this.#watcher = this.#connection.create(
-      { range: { key, rangeEnd }, prevKv: previous, ...left },
+      { range: { key, rangeEnd }, prevKv: previous, ...filters },
       from as Revision,
     );
   }
 
-  #take(item: WatchItem): void {
+  #handleItem(item: WatchItem): void {
     if (this.isEnded) return;
     if (item.kind === "events") {
       for (const bytes of item.events) {
         const event = watchEvent(bytes, this.dependencies.keys);
-        if (event.revision <= this.#revision) this.receiver.event(event);
+        if (event.revision <= this.#lastRevision) this.receiver.event(event);
       }
-      if (item.next > this.#revision) this.#finish();
+      if (item.next > this.#lastRevision) this.#finish();
     } else if (item.kind === "progress") {
       const isOwn = this.#watcher !== undefined && item.watchers.includes(this.#watcher);
-      if (isOwn && item.revision >= this.#revision) this.#finish();
+      if (isOwn && item.revision >= this.#lastRevision) this.#finish();
     } else if (item.kind === "compacted") {
       this.#watcher = undefined;
-      void this.#beginAfter(item.compactRevision);
+      void this.#restartAfterCompaction(item.compactRevision);
     }
   }
 
-  async #beginAfter(compactRevision: number): Promise<void> {
-    this.#revision = Math.max(this.#revision, compactRevision);
+  async #restartAfterCompaction(compactRevision: number): Promise<void> {
+    this.#lastRevision = Math.max(this.#lastRevision, compactRevision);
     try {
-      await this.receiver.compacted(compactRevision, this.#over.signal);
+      await this.receiver.compacted(compactRevision, this.#ended.signal);
     } catch (error) {
-      // It was compacted once more, and the watch will tell up to where.
+      // OUT_OF_RANGE means another compaction. The new watcher will report its revision.
       if (!(error instanceof QuorateError && error.code === "OUT_OF_RANGE")) return this.#fail(error);
     }
     this.#watch(compactRevision + 1);
   }
 
-  /** Asks repeatedly, because a fan-out that is gone or behind doesn't answer. */
-  #askProgress(): void {
+  /** Requests progress periodically, because a fan-out that is down or lagging doesn't respond. */
+  #requestProgress(): void {
     if (this.isEnded) return;
     if (this.#watcher !== undefined && !this.#connection.hasUnsentCommands)
       this.#connection.progress([this.#watcher]);
-    this.#progressTimer = this.dependencies.clock.setTimer(PROGRESS_MS, () => this.#askProgress());
+    this.#progressTimer = this.dependencies.clock.setTimer(PROGRESS_INTERVAL_MS, () => this.#requestProgress());
   }
 
   #finish(): void {
-    this.#done.resolve(this.#revision);
+    this.#done.resolve(this.#lastRevision);
     this.#end();
   }
 
@@ -171,7 +168,7 @@ export class PastEvents implements AsyncDisposable {
 
   #end(): void {
     if (this.isEnded) return;
-    this.#over.abort();
+    this.#ended.abort();
     this.#connection.close();
     this.#timeout.cancel();
     this.#progressTimer?.cancel();

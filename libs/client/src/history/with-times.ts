@@ -3,10 +3,10 @@ import type { ClusterInspection } from "../admin/cluster-inspection";
 import { QuorateError } from "../errors";
 import { withJson } from "../json";
 
-/** A gateway waits a second for a member that hangs. */
-const ANSWER_MS = 3000;
+/** The timeout for reading the times. It allows for the second that a gateway waits for a member that hangs. */
+const REVISION_TIMES_TIMEOUT_MS = 3000;
 
-/** Adds the times that are known. A history is worth having without them, so a cluster that can't tell is no error. */
+/** Adds the time to each change, where it is known. A history is useful without times, so a failure to read them is ignored. */
 export async function withTimes<T extends { readonly revision: number; readonly time?: RevisionTime }>(
   changes: readonly T[],
   inspection: Pick<ClusterInspection, "revisionTimes">,
@@ -14,7 +14,7 @@ export async function withTimes<T extends { readonly revision: number; readonly 
 ): Promise<readonly T[]> {
   const revisions = [...new Set(changes.map(({ revision }) => revision))];
   try {
-    const times = await inspection.revisionTimes(revisions, { timeoutMs: ANSWER_MS, signal });
+    const times = await inspection.revisionTimes(revisions, { timeoutMs: REVISION_TIMES_TIMEOUT_MS, signal });
     return changes.map((change) => {
       const time = times.get(change.revision);
       return time === undefined ? change : withJson({ ...change, time });

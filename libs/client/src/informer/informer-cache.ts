@@ -10,7 +10,7 @@ export type Decode<T> = (keyValue: KeyValue) => T;
 /** The decoded keys of a range at one revision. It is indexed by binary strings, which take less memory than byte arrays. */
 export class InformerCache<T> {
   #entries = new Map<string, AnyEntry<T>>();
-  #isTrusted = true;
+  #canCompareRevisions = true;
 
   constructor(private readonly decode: Decode<T>) {}
 
@@ -30,7 +30,7 @@ export class InformerCache<T> {
     const { key, modRevision: revision } = keyValue;
     const id = binaryString(key);
     const before = this.#entries.get(id);
-    const after = this.#entryOf(keyValue);
+    const after = this.#decodeEntry(keyValue);
     this.#entries.set(id, after);
     return { key, before, after, revision };
   }
@@ -44,7 +44,7 @@ export class InformerCache<T> {
 
   /** Called after a restore. Until the next `replace`, a key with the same revision may have another value. */
   distrust(): void {
-    this.#isTrusted = false;
+    this.#canCompareRevisions = false;
   }
 
   /**
@@ -60,12 +60,12 @@ export class InformerCache<T> {
     }
     for (const [id, after] of listed) {
       const before = this.#entries.get(id);
-      if (before?.modRevision === after.modRevision && (this.#isTrusted || isDeepStrictEqual(before, after)))
+      if (before?.modRevision === after.modRevision && (this.#canCompareRevisions || isDeepStrictEqual(before, after)))
         continue;
       changes.push({ key: after.key, before, after, revision: after.modRevision });
     }
     this.#entries = new Map(listed);
-    this.#isTrusted = true;
+    this.#canCompareRevisions = true;
     return changes;
   }
 
@@ -73,12 +73,12 @@ export class InformerCache<T> {
   collect(keyValues: readonly KeyValue[], listed: Map<string, AnyEntry<T>>): void {
     for (const keyValue of keyValues) {
       const id = binaryString(keyValue.key);
-      const held = this.#isTrusted ? this.#entries.get(id) : undefined;
-      listed.set(id, held?.modRevision === keyValue.modRevision ? held : this.#entryOf(keyValue));
+      const cached = this.#canCompareRevisions ? this.#entries.get(id) : undefined;
+      listed.set(id, cached?.modRevision === keyValue.modRevision ? cached : this.#decodeEntry(keyValue));
     }
   }
 
-  #entryOf(keyValue: KeyValue): AnyEntry<T> {
+  #decodeEntry(keyValue: KeyValue): AnyEntry<T> {
     try {
       return new InformerEntry(keyValue, this.decode(keyValue));
     } catch (error) {

@@ -39,25 +39,25 @@ export interface Change<T> extends Traced {
 
 /** Returns the events of a change: none without a difference, and two if the key was deleted and created again. */
 export function eventsOf<T>(change: Change<T>): InformerEvent<T>[] {
-  return differencesOf(change).map(withJson);
+  return diffToEvents(change).map(withJson);
 }
 
-function differencesOf<T>({ key, before, after, revision, traceparent }: Change<T>): InformerEvent<T>[] {
+function diffToEvents<T>({ key, before, after, revision, traceparent }: Change<T>): InformerEvent<T>[] {
   const head = { key, keyText: textOf(key), ...(traceparent !== undefined && { traceparent }) };
   const old = before?.isValid === true ? before : undefined;
   if (after === undefined) {
     return before === undefined ? [] : [{ ...head, revision, type: "deleted", old }];
   }
-  if (before === undefined) return [arrivalOf(undefined, after, { ...head, revision })];
+  if (before === undefined) return [putEvent(undefined, after, { ...head, revision })];
   if (before === after) return [];
-  if (before.createRevision === after.createRevision) return [arrivalOf(old, after, { ...head, revision })];
+  if (before.createRevision === after.createRevision) return [putEvent(old, after, { ...head, revision })];
   return [
     { ...head, revision: after.createRevision - 1, type: "deleted", old },
-    arrivalOf(undefined, after, { ...head, revision }),
+    putEvent(undefined, after, { ...head, revision }),
   ];
 }
 
-function arrivalOf<T>(
+function putEvent<T>(
   old: InformerEntry<T> | undefined,
   after: AnyEntry<T>,
   head: EventHead,

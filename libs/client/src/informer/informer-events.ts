@@ -4,24 +4,23 @@ import { eventsOf, type Change, type InformerEvent } from "./informer-event";
 import { EventReader } from "../calls/event-reader";
 
 export interface InformerEventsOptions {
-  /** Changes that may wait one by one. Above it, changes of the same key are joined. */
+  /** The most changes that are buffered individually. Beyond that, changes of the same key are coalesced. */
   readonly pendingMax: number;
 }
 
 /**
  * The events for one listener: `for await (const event of informer.events())`.
  *
- * A slow listener delays neither the cache nor other listeners. Up to `pendingMax` changes wait one by one. Above it, the
- * changes of a key are joined to one, so that at most one more change waits for each key.
+ * A slow listener delays neither the cache nor other listeners. Up to `pendingMax` changes are buffered individually. Beyond that, the changes of a key are coalesced into one, so that at most one more change is buffered for each key.
  */
 export class InformerEvents<T>
   implements AsyncIterable<InformerEvent<T>>, AsyncIterator<InformerEvent<T>, undefined>, AsyncDisposable
 {
   readonly #changes = new Deque<Change<T>>();
-  readonly #joined = new Map<string, Change<T>>();
+  readonly #coalesced = new Map<string, Change<T>>();
   /** The remaining events of the last change taken. */
   readonly #events = new Deque<InformerEvent<T>>();
-  readonly #reader = new EventReader<InformerEvent<T>>(() => this.#take());
+  readonly #reader = new EventReader<InformerEvent<T>>(() => this.#nextEvent());
 
   constructor(
     private readonly options: InformerEventsOptions,
@@ -37,16 +36,16 @@ export class InformerEvents<T>
     return this.#reader.next();
   }
 
-  /** Calls `handler` for one event after the other, in the trace of its write. Resolves at the end. If the handler throws, that is the end. */
+  /** Calls `handler` for one event after the other, in the trace of the event's write. Resolves when the events end. If the handler throws, they end. */
   forEach(handler: (event: InformerEvent<T>) => unknown): Promise<void>;
   forEach(handler: (event: InformerEvent<T>) => unknown, extra?: unknown): Promise<void> {
     return handleEach(this, handler, extra);
   }
 
-  /** Ends the events. A loop calls it when it is left. */
+  /** Ends the events. `for await` calls it when the loop exits. */
   return(): Promise<IteratorResult<InformerEvent<T>, undefined>> {
     this.#changes.drain();
-    this.#joined.clear();
+    this.#coalesced.clear();
     this.#events.drain();
     this.finish(undefined);
     return Promise.resolve({ done: true, value: undefined });
@@ -59,8 +58,8 @@ export class InformerEvents<T>
   /** Adds a change. Only for the informer. */
   push(change: Change<T>): void {
     if (this.#reader.isEnded) return;
-    const isBehind = this.#joined.size > 0 || this.#changes.size >= this.options.pendingMax;
-    if (isBehind) this.#join(change);
+    const isBehind = this.#coalesced.size > 0 || this.#changes.size >= this.options.pendingMax;
+    if (isBehind) this.#coalesce(change);
     else this.#changes.push(change);
     this.#reader.wake();
   }
@@ -72,26 +71,26 @@ export class InformerEvents<T>
     this.dependencies.ended(this);
   }
 
-  #join(change: Change<T>): void {
+  #coalesce(change: Change<T>): void {
     const id = binaryString(change.key);
-    const before = (this.#joined.get(id) ?? change).before;
+    const before = (this.#coalesced.get(id) ?? change).before;
     // The key was created and deleted before the listener saw it, so there is no change.
-    if (before === undefined && change.after === undefined) this.#joined.delete(id);
-    else this.#joined.set(id, { ...change, before });
+    if (before === undefined && change.after === undefined) this.#coalesced.delete(id);
+    else this.#coalesced.set(id, { ...change, before });
   }
 
-  #take(): InformerEvent<T> | undefined {
+  #nextEvent(): InformerEvent<T> | undefined {
     while (this.#events.size === 0) {
-      const change = this.#changes.shift() ?? this.#firstJoined();
+      const change = this.#changes.shift() ?? this.#shiftCoalesced();
       if (change === undefined) return undefined;
       for (const event of eventsOf(change)) this.#events.push(event);
     }
     return this.#events.shift();
   }
 
-  #firstJoined(): Change<T> | undefined {
-    for (const [id, change] of this.#joined) {
-      this.#joined.delete(id);
+  #shiftCoalesced(): Change<T> | undefined {
+    for (const [id, change] of this.#coalesced) {
+      this.#coalesced.delete(id);
       return change;
     }
     return undefined;

@@ -30,18 +30,18 @@ import {
   type OptionsOf,
 } from "../calls/options";
 
-const DECODE = {
+const DECODE_OPTION = {
   ...callback<Decode<unknown>>(),
   mustBe: "a function, such as (keyValue) => keyValue.json()",
 };
 
 export const INFORMER_OPTIONS = {
-  decode: required(DECODE),
-  /** Key-values read at once. Default: 500. It is halved after a timeout, down to 16. */
+  decode: required(DECODE_OPTION),
+  /** The page size for reading the range, in keys. Default: 500. It is halved after a timeout, down to 16. */
   pageKeys: AMOUNT,
   /** The most keys to cache. More end the informer with {@link InformerFullError}. Default: 1,000,000. */
   keysMax: AMOUNT,
-  /** Changes that may wait for a listener one by one. Above it, changes of the same key are joined. Default: 10,000. */
+  /** The most changes that are buffered individually for a listener. Beyond that, changes of the same key are coalesced. Default: 10,000. */
   pendingMax: AMOUNT,
   /** Ends the informer as `close` does. */
   signal: SIGNAL,
@@ -50,9 +50,9 @@ export type InformerOptions<T> = {
   /** Decodes the value of a key. If it throws, only that key becomes invalid, see {@link InformerEvent}. */
   readonly decode: Decode<T>;
 } & Omit<OptionsOf<typeof INFORMER_OPTIONS>, "decode">;
-const INFORMER = new CallDeclaration("informer", INFORMER_OPTIONS, READ_ADVICE);
+const INFORMER_CALL = new CallDeclaration("informer", INFORMER_OPTIONS, READ_ADVICE);
 const checkEventsOptions = withoutOptions("informer.events", { signal: "Give it to informer." });
-const WAIT_FOR = new CallDeclaration("waitFor", WAIT_OPTIONS);
+const WAIT_FOR_CALL = new CallDeclaration("waitFor", WAIT_OPTIONS);
 
 /** The range holds more keys than the informer may cache. */
 export class InformerFullError extends JsonError {
@@ -70,11 +70,11 @@ export interface InformerDependencies extends WatchPorts {
   readonly ended: (informer: AsyncDisposable) => void;
 }
 
-const PAGE_KEYS = 500;
-const KEYS_MAX = 1_000_000;
-const PENDING_MAX = 10_000;
+const DEFAULT_PAGE_KEYS = 500;
+const DEFAULT_KEYS_MAX = 1_000_000;
+const DEFAULT_PENDING_MAX = 10_000;
 /** The interval of progress requests while a caller waits for a revision. */
-const PROGRESS_MS = 100;
+const PROGRESS_INTERVAL_MS = 100;
 
 /**
  * Caches the decoded keys of a range and keeps them up to date. It reads the range once and then watches it. If the history
@@ -102,12 +102,12 @@ export class Informer<T> implements AsyncDisposable {
   readonly #listeners = new Set<InformerEvents<T>>();
   readonly #closing = new AbortController();
   #watcher: WatcherNumber | undefined;
-  /** Events of an incomplete revision. */
-  #received: Uint8Array[] = [];
+  /** The events of a revision that has not fully arrived yet. */
+  #pendingEvents: Uint8Array[] = [];
   /** The traces of those events. */
   #traces: RevisionTraces | undefined;
   #revision = 0;
-  /** Counts the restores. A list that began before one is of no use. */
+  /** Counts the restores of the store. The result of a list that started before a restore is discarded. */
   #restores = 0;
   #progressTimer: Timer | undefined;
   /** The error that ended the informer, if it wasn't closed. */
@@ -123,11 +123,11 @@ export class Informer<T> implements AsyncDisposable {
     this.#cache = new InformerCache(options?.decode);
     try {
       dependencies.mustBeOpen();
-      INFORMER.check(options);
+      INFORMER_CALL.check(options);
       this.#watched = rangeOf(watched);
       this.#connection = this.#connect();
     } catch (error) {
-      // Like every failure it is thrown where the caller waits.
+      // Like every other failure, this one is thrown where the caller awaits the informer.
       this.#watched = everyKey();
       this.#connection = NO_STREAM;
       this.#finish(error as Error);
@@ -150,7 +150,7 @@ export class Informer<T> implements AsyncDisposable {
 
   /** The number of keys, including invalid ones. */
   get size(): number {
-    return this.#readable.size;
+    return this.#checkedCache.size;
   }
 
   /** Returns `undefined` if the key doesn't exist or is invalid. */
@@ -161,17 +161,17 @@ export class Informer<T> implements AsyncDisposable {
 
   /** Like {@link get}, but also returns invalid keys. */
   look(key: Bytes): InformerEntry<T> | InvalidEntry | undefined {
-    return this.#readable.get(bytesOf(key, "key"));
+    return this.#checkedCache.get(bytesOf(key, "key"));
   }
 
   /** Yields the valid keys in any order. Changes during the iteration may be visible or not. */
   *entries(): IterableIterator<InformerEntry<T>> {
-    for (const entry of this.#readable.values()) if (entry.isValid) yield entry;
+    for (const entry of this.#checkedCache.values()) if (entry.isValid) yield entry;
   }
 
   /** Yields the keys whose value couldn't be decoded. */
   *invalid(): IterableIterator<InvalidEntry> {
-    for (const entry of this.#readable.values()) if (!entry.isValid) yield entry;
+    for (const entry of this.#checkedCache.values()) if (!entry.isValid) yield entry;
   }
 
   /** Starts a listener, which first gets an `added` event for each cached key. There may be any number of listeners. */
@@ -179,7 +179,7 @@ export class Informer<T> implements AsyncDisposable {
   events(extra?: unknown): InformerEvents<T> {
     checkEventsOptions(extra);
     const listener = new InformerEvents<T>(
-      { pendingMax: this.options.pendingMax ?? PENDING_MAX },
+      { pendingMax: this.options.pendingMax ?? DEFAULT_PENDING_MAX },
       { ended: (events) => void this.#listeners.delete(events) },
     );
     for (const entry of this.#failure === undefined ? this.#cache.values() : []) {
@@ -198,13 +198,13 @@ export class Informer<T> implements AsyncDisposable {
    */
   async waitFor(revision: number, options: WaitOptions = {}): Promise<void> {
     givenWholeNumber("revision", revision);
-    WAIT_FOR.check(options);
+    WAIT_FOR_CALL.check(options);
     if (this.#failure !== undefined) throw this.#failure;
     if (revision <= this.#revision) return;
     if (this.isEnded) throw closedError();
     return withDeadline(options, this.dependencies, (signal) => {
       const waiting = this.#waiters.wait(revision, signal);
-      if (this.#progressTimer === undefined) this.#askProgress();
+      if (this.#progressTimer === undefined) this.#requestProgress();
       return waiting;
     });
   }
@@ -221,14 +221,14 @@ export class Informer<T> implements AsyncDisposable {
 
   readonly #abort = (): void => void this.close();
 
-  /** Nothing keeps the cache of a failed informer up to date. */
-  get #readable(): InformerCache<T> {
+  /** The cache, for reads. Throws if the informer has failed, because the cache is then stale. */
+  get #checkedCache(): InformerCache<T> {
     if (this.#failure !== undefined) throw this.#failure;
     return this.#cache;
   }
 
   get #keysMax(): number {
-    return this.options.keysMax ?? KEYS_MAX;
+    return this.options.keysMax ?? DEFAULT_KEYS_MAX;
   }
 
   #connect(): WatchStream {
@@ -240,20 +240,20 @@ export class Informer<T> implements AsyncDisposable {
         this.#revision = 0;
         this.#cache.distrust();
         this.#connection = this.#connect();
-        this.#listAgain();
+        this.#relist();
       },
     });
   }
 
-  #listAgain(): void {
+  #relist(): void {
     this.#watcher = undefined;
-    this.#received = [];
+    this.#pendingEvents = [];
     void this.#list();
   }
 
   async #list(): Promise<void> {
     const restores = this.#restores;
-    const { pageKeys = PAGE_KEYS } = this.options;
+    const { pageKeys = DEFAULT_PAGE_KEYS } = this.options;
     const { clock } = this.dependencies;
     const { signal } = this.#closing;
     try {
@@ -276,7 +276,7 @@ export class Informer<T> implements AsyncDisposable {
     if (this.isEnded || restores !== this.#restores) return;
     this.#notify(this.#cache.replace(listed, revision));
     this.#watch((revision + 1) as Revision);
-    this.#reached(revision);
+    this.#advanceRevision(revision);
     this.#synced.resolve();
   }
 
@@ -287,28 +287,28 @@ export class Informer<T> implements AsyncDisposable {
   }
 
   #receive(items: readonly WatchItem[], delivery: number, traces: RevisionTraces | undefined): void {
-    for (const item of items) this.#take(item, traces);
+    for (const item of items) this.#handleItem(item, traces);
     this.#connection.consumed(delivery);
   }
 
   /** Applies a revision synchronously, so that no caller sees a part of it. */
-  #take(item: WatchItem, traces: RevisionTraces | undefined): void {
+  #handleItem(item: WatchItem, traces: RevisionTraces | undefined): void {
     switch (item.kind) {
       case "created":
         return;
       case "events":
-        for (const event of item.events) this.#received.push(event);
+        for (const event of item.events) this.#pendingEvents.push(event);
         if (traces !== undefined) this.#traces = new Map([...(this.#traces ?? []), ...traces]);
         if (item.nextSub !== undefined) return; // the rest of the revision follows
-        this.#notify(this.#received.splice(0).map((bytes) => this.#apply(bytes)));
+        this.#notify(this.#pendingEvents.splice(0).map((bytes) => this.#apply(bytes)));
         this.#traces = undefined;
         if (this.#cache.size > this.#keysMax) return this.#finish(new InformerFullError(this.#keysMax));
-        return this.#reached(item.next - 1);
+        return this.#advanceRevision(item.next - 1);
       case "progress":
-        if (item.watchers.some((watcher) => watcher === this.#watcher)) this.#reached(item.revision);
+        if (item.watchers.some((watcher) => watcher === this.#watcher)) this.#advanceRevision(item.revision);
         return;
       case "compacted":
-        return this.#listAgain();
+        return this.#relist();
       default:
         return assertNever(item);
     }
@@ -325,19 +325,19 @@ export class Informer<T> implements AsyncDisposable {
     for (const listener of [...this.#listeners]) for (const change of changes) listener.push(change);
   }
 
-  #reached(revision: number): void {
+  #advanceRevision(revision: number): void {
     if (revision <= this.#revision) return;
     this.#revision = revision;
     this.#waiters.reached(revision);
   }
 
-  /** Requests progress repeatedly while a caller waits, because a fan-out that is gone or behind doesn't answer. */
-  #askProgress(): void {
+  /** Requests progress periodically while a caller waits, because a fan-out that is down or lagging doesn't respond. */
+  #requestProgress(): void {
     this.#progressTimer = undefined;
     if (this.#waiters.size === 0 || this.isEnded) return;
     const isPending = this.#connection.hasUnsentCommands;
     if (this.#watcher !== undefined && !isPending) this.#connection.progress([this.#watcher]);
-    this.#progressTimer = this.dependencies.clock.setTimer(PROGRESS_MS, () => this.#askProgress());
+    this.#progressTimer = this.dependencies.clock.setTimer(PROGRESS_INTERVAL_MS, () => this.#requestProgress());
   }
 
   /** @param failure `undefined` if the caller closed the informer. */

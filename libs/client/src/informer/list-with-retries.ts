@@ -14,8 +14,8 @@ export interface RetryOptions {
 /** The smallest page. A page of large values may be too much for the timeout or for one message. */
 const PAGE_KEYS_MIN = 16;
 
-/** Errors that another attempt would have too. */
-const FINAL: ReadonlySet<QuorateErrorCode> = new Set<QuorateErrorCode>([
+/** The error codes that a retry would get again. */
+const NON_RETRYABLE_CODES: ReadonlySet<QuorateErrorCode> = new Set<QuorateErrorCode>([
   "CANCELLED",
   "INVALID_ARGUMENT",
   "PERMISSION_DENIED",
@@ -38,10 +38,10 @@ export async function listWithRetries(
     try {
       return await list(pageKeys);
     } catch (error) {
-      if (!(error instanceof QuorateError) || FINAL.has(error.code)) throw error;
+      if (!(error instanceof QuorateError) || NON_RETRYABLE_CODES.has(error.code)) throw error;
       outage.failed(error);
-      const isLate = error.code === "DEADLINE_EXCEEDED";
-      if (isLate && pageKeys > PAGE_KEYS_MIN) pageKeys = Math.max(PAGE_KEYS_MIN, pageKeys >> 1);
+      const hasTimedOut = error.code === "DEADLINE_EXCEEDED";
+      if (hasTimedOut && pageKeys > PAGE_KEYS_MIN) pageKeys = Math.max(PAGE_KEYS_MIN, pageKeys >> 1);
       await delay(clock, retryDelayMs(attempts), signal);
     }
   }

@@ -12,18 +12,18 @@ export class RevisionWaiters {
     return this.#waiters.size;
   }
 
-  /** Rejects with the signal's reason or the error passed to `reject`. */
+  /** Rejects with the signal's reason or the error passed to `rejectAll`. */
   wait(revision: number, signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
-      const settled = (settle: () => void): void => {
+      const cleanUpAnd = (settle: () => void): void => {
         this.#waiters.delete(waiter);
         signal?.removeEventListener("abort", abort);
         settle();
       };
       const waiter: Waiter = {
         revision,
-        resolve: () => settled(resolve),
-        reject: (error) => settled(() => reject(error as Error)),
+        resolve: () => cleanUpAnd(resolve),
+        reject: (error) => cleanUpAnd(() => reject(error as Error)),
       };
       const abort = (): void => waiter.reject(signal?.reason);
       this.#waiters.add(waiter);

@@ -34,19 +34,19 @@ export function keepsTtl({ keepTtl, ttlSeconds, lease }: TimeToLiveOptions & Lea
   return keepTtl ?? (ttlSeconds === undefined && lease === undefined);
 }
 
-/** The upper half of the id of a shared lease: "QTTL" in ASCII. One in two billion ids that the cluster draws has it too. */
-const SHARED_MARK = 0x5154_544cn;
+/** The upper 32 bits of the id of a shared lease: "QTTL" in ASCII. One in two billion random ids from the cluster has them too. */
+const SHARED_LEASE_ID_PREFIX = 0x5154_544cn;
 
 /** @throws {QuorateError} INVALID_ARGUMENT: the call would also change when other keys with the same TTL expire. */
 export function refuseSharedLease(id: bigint, verb: "renew" | "revoke"): void {
-  if (id >> 32n !== SHARED_MARK) return;
-  const instead = verb === "renew" ? "Write the key again, as touch(key, ttlSeconds) does" : "Delete the key";
+  if (id >> 32n !== SHARED_LEASE_ID_PREFIX) return;
+  const advice = verb === "renew" ? "Write the key again, as touch(key, ttlSeconds) does" : "Delete the key";
   throw invalidArgument(
-    `Cannot ${verb} the lease ${id.toString(16)}: keys that were written with ttlSeconds share it. ${instead}, or give it a lease of its own`,
+    `Cannot ${verb} the lease ${id.toString(16)}: keys that were written with ttlSeconds share it. ${advice}, or give it a lease of its own`,
   );
 }
 
-/** A shared lease may be gone, because it was revoked or this process was frozen. Or it has a key that the user may no longer write. */
+/** Returns whether a put may have failed because of its shared lease. The lease may be gone, because it was revoked or this process was suspended. Or it has a key that the user may no longer write. */
 export function mayBeDueToLease(error: unknown): boolean {
   return (
     (error instanceof QuorateError && error.code === "NOT_FOUND") || isRefusal(error, "permission-denied")
@@ -55,12 +55,12 @@ export function mayBeDueToLease(error: unknown): boolean {
 
 interface SharedLease {
   readonly id: Promise<bigint>;
-  /** The last time at which a key may join, so that it lives for its whole TTL. */
+  /** The latest time at which a key can be attached to this lease and still live for its whole TTL. */
   readonly joinUntil: number;
   keys: number;
 }
 
-/** The cluster deletes the keys of a lease at once, so there shouldn't be too many. */
+/** The most keys per shared lease. The cluster deletes all keys of a lease at once, so there must not be too many. */
 const LEASE_KEYS_MAX = 1000;
 const JOIN_SECONDS_MAX = 60;
 
@@ -92,10 +92,10 @@ export class ExpiringLeases {
   ): Promise<T> {
     refuseLeaseBesideTtl(lease);
     const { timeoutMs = this.timeoutMs, signal } = options;
-    return withDeadline({ timeoutMs, signal }, { clock: this.clock }, async (ended) => {
+    return withDeadline({ timeoutMs, signal }, { clock: this.clock }, async (deadlineSignal) => {
       const attempt = async (): Promise<T> => {
-        const id = await untilAborted(this.leaseFor(ttlSeconds), ended);
-        return write({ ...options, signal: ended, timeoutMs, lease: id });
+        const id = await untilAborted(this.leaseFor(ttlSeconds), deadlineSignal);
+        return write({ ...options, signal: deadlineSignal, timeoutMs, lease: id });
       };
       try {
         return await attempt();
@@ -122,7 +122,7 @@ export class ExpiringLeases {
       return current.id;
     }
     const joinSeconds = Math.min(JOIN_SECONDS_MAX, Math.ceil(ttlSeconds / 10));
-    const id = this.#grantMarked(ttlSeconds + joinSeconds).then(
+    const id = this.#grantSharedLease(ttlSeconds + joinSeconds).then(
       (granted) => granted.id,
       (error: unknown) => {
         if (this.#current.get(ttlSeconds)?.id === id) this.#current.delete(ttlSeconds);
@@ -138,9 +138,9 @@ export class ExpiringLeases {
     return id;
   }
 
-  async #grantMarked(ttlSeconds: number): Promise<LeaseGrant> {
+  async #grantSharedLease(ttlSeconds: number): Promise<LeaseGrant> {
     const grant = (): Promise<LeaseGrant> =>
-      this.grant(ttlSeconds, (SHARED_MARK << 32n) | BigInt.asUintN(32, this.randomId()));
+      this.grant(ttlSeconds, (SHARED_LEASE_ID_PREFIX << 32n) | BigInt.asUintN(32, this.randomId()));
     try {
       return await grant();
     } catch (error) {

@@ -1,4 +1,4 @@
-/** Makes a write depend on a lock, a leadership or a job: its option `guard`. */
+/** The option `guard`, which makes a write conditional on holding a lock, a leadership or a job. */
 import { textOf } from "@quorate/base";
 import type { CallOptions } from "../calls/pending-call";
 import { QuorateError } from "../errors";
@@ -31,32 +31,41 @@ export class GuardError extends QuorateError {
   }
 }
 
-/** A lock or a job may be of another namespace than the write that it guards. */
-const HOMES = new WeakMap<Condition, KeySpace>();
+/** The namespace of each guard. A lock or a job may belong to another namespace than the write that it guards. */
+const GUARD_NAMESPACES = new WeakMap<Condition, KeySpace>();
 
-/** Notes the namespace to which the key of a guard belongs. */
+/** Records the namespace to which the key of a guard belongs, and returns the guard. */
 export function guardIn(keys: KeySpace | undefined, guard: Condition): Condition {
-  if (keys !== undefined) HOMES.set(guard, keys);
+  if (keys !== undefined) GUARD_NAMESPACES.set(guard, keys);
   return guard;
 }
 
-/** Returns a guard with the cluster's name for its key. @param keys The namespace of a condition that the application has made. */
+/**
+ * Returns the guard with its full key, including the namespace prefix.
+ *
+ * @param keys The namespace to use for a condition that the application built itself.
+ */
 export function absoluteGuard(guard: Condition | undefined, keys: KeySpace): Condition | undefined {
   if (guard === undefined) return undefined;
   if (guard.isOutsideNamespace === true) return guard;
-  return { message: (HOMES.get(guard) ?? keys).request(guard.message), isOutsideNamespace: true };
+  return { message: (GUARD_NAMESPACES.get(guard) ?? keys).request(guard.message), isOutsideNamespace: true };
 }
 
-/** Lets the guards of locks and jobs keep their own namespaces among the conditions of a transaction. */
+/** Resolves each guard of a lock or job among a transaction's conditions in the guard's own namespace. */
 export function withAbsoluteGuards(plan: TransactionPlan): TransactionPlan {
-  if (!plan.conditions.some((one) => HOMES.has(one))) return plan;
-  const conditions = plan.conditions.map((one) =>
-    HOMES.has(one) ? absoluteGuard(one, HOMES.get(one)!)! : one,
+  if (!plan.conditions.some((condition) => GUARD_NAMESPACES.has(condition))) return plan;
+  const conditions = plan.conditions.map((condition) =>
+    GUARD_NAMESPACES.has(condition) ? absoluteGuard(condition, GUARD_NAMESPACES.get(condition)!)! : condition,
   );
   return { ...plan, conditions };
 }
 
-/** @param guard From {@link absoluteGuard}. @throws {GuardError} */
+/**
+ * Checks a guard with a transaction of its own.
+ *
+ * @param guard From {@link absoluteGuard}.
+ * @throws {GuardError}
+ */
 export async function checkGuard(
   guard: Condition,
   options: CallOptions,

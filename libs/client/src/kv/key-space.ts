@@ -25,10 +25,9 @@ interface Answer {
 }
 
 /**
- * The keys that a client sees: all keys of the cluster, or those after a prefix, without it.
+ * A namespace: the keys that a client sees. These are all keys of the cluster, or those under a prefix, with the prefix removed.
  *
- * Requests get the prefix just before they are encoded, and answers lose it just after they are decoded. So every call works in
- * a namespace without knowing of it. A range without an upper bound ends with the prefix.
+ * The prefix is added to requests just before they are encoded, and removed from responses just after they are decoded. So every call works in a namespace without knowing of it. A range without an upper bound ends where the prefix ends.
  */
 export class KeySpace {
   /** All keys of the cluster. */
@@ -39,13 +38,19 @@ export class KeySpace {
     this.#end = keysAfter(prefix).end!;
   }
 
-  /** @throws {QuorateError} INVALID_ARGUMENT: the namespace would hold every key, or those of its neighbours. */
+  /**
+   * Returns a nested namespace.
+   *
+   * @throws {QuorateError} INVALID_ARGUMENT: the namespace would hold every key, or those of its neighbours.
+   */
   within(part: Bytes): KeySpace {
     // Bytes may be an id of a fixed length, which needs no separator.
     if (typeof part === "string" && /[\p{L}\p{M}\p{N}]$/u.test(part)) {
-      const [given, neighbour, better] = [part, `${part}0`, `${part}/`].map((one) => JSON.stringify(one));
+      const quoted = JSON.stringify(part);
+      const neighbour = JSON.stringify(`${part}0`);
+      const suggestion = JSON.stringify(`${part}/`);
       throw invalidArgument(
-        `The prefix ${given} would also hold the keys of ${neighbour}. End it with a separator, as in ${better}. For keys that are stored without one, give Buffer.from(${given})`,
+        `The prefix ${quoted} would also hold the keys of ${neighbour}. End it with a separator, as in ${suggestion}. For keys that are stored without one, give Buffer.from(${quoted})`,
       );
     }
     const added = bytesOf(part, "prefix");
@@ -53,16 +58,16 @@ export class KeySpace {
     throw invalidArgument("Cannot make a namespace of an empty prefix: it would hold every key");
   }
 
-  /** Returns the range as the cluster knows it. */
+  /** Adds the prefix to a range. */
   range(range: KeyRange): KeyRange {
     if (this.prefix.length === 0) return range;
     const { start, end } = range;
-    // Watches take an empty key for the first one that there can be.
-    const key = this.#outer(start.length === 0 ? Uint8Array.of(0) : start);
-    return end === undefined ? { start: key } : { start: key, end: this.#outerEnd(end) };
+    // A watch treats an empty key as the lowest possible key.
+    const key = this.#addPrefix(start.length === 0 ? Uint8Array.of(0) : start);
+    return end === undefined ? { start: key } : { start: key, end: this.#prefixRangeEnd(end) };
   }
 
-  /** Returns the part of a range of the cluster that lies here, without the prefix. `undefined`: there is none. */
+  /** Clips an absolute range to this namespace, and removes the prefix. Returns `undefined` if the range lies outside. */
   ownPart(range: KeyRange): KeyRange | undefined {
     if (this.prefix.length === 0) return range;
     const { start, end } = range;
@@ -75,9 +80,9 @@ export class KeySpace {
     return { start: first, end: (isUnbounded(end) ? undefined : this.ownKey(end)) ?? Uint8Array.of(0) };
   }
 
-  /** Returns a key of the cluster without the prefix. `undefined`: it doesn't belong here. */
+  /** Removes the prefix from an absolute key. Returns `undefined` if the key lies outside this namespace. */
   ownKey(key: Uint8Array): Uint8Array | undefined {
-    return this.prefix.every((byte, at) => key[at] === byte) ? key.subarray(this.prefix.length) : undefined;
+    return this.prefix.every((byte, index) => key[index] === byte) ? key.subarray(this.prefix.length) : undefined;
   }
 
   /** Adds the prefix to the keys of a request or of a condition. */
@@ -85,8 +90,8 @@ export class KeySpace {
     const { key, rangeEnd } = request;
     // The cluster refuses a request without a key, whatever the prefix.
     if (this.prefix.length === 0 || key == null || key.length === 0) return request;
-    const outer = { ...request, key: this.#outer(key) };
-    return rangeEnd == null ? outer : { ...outer, rangeEnd: this.#outerEnd(rangeEnd) };
+    const prefixed = { ...request, key: this.#addPrefix(key) };
+    return rangeEnd == null ? prefixed : { ...prefixed, rangeEnd: this.#prefixRangeEnd(rangeEnd) };
   }
 
   /** Adds the prefix to all keys of a transaction, except for those outside of namespaces. */
@@ -94,7 +99,7 @@ export class KeySpace {
     if (this.prefix.length === 0) return plan;
     const operations = (steps: TransactionPlan["then"]): TransactionPlan["then"] =>
       steps.map((step) =>
-        step.isOutsideNamespace === true ? step : { ...step, message: this.#operation(step.message) },
+        step.isOutsideNamespace === true ? step : { ...step, message: this.#prefixOperation(step.message) },
       );
     return {
       conditions: plan.conditions.map((condition) =>
@@ -107,11 +112,11 @@ export class KeySpace {
     };
   }
 
-  /** Removes the prefix from the keys of a decoded answer or event. It changes the message. */
+  /** Removes the prefix from the keys of a decoded response or event, in place. */
   answer<T extends Answer>(answer: T): T {
     if (this.prefix.length === 0) return answer;
-    for (const keyValue of [answer.kv, answer.prevKv]) if (keyValue != null) this.#strip(keyValue);
-    for (const keyValues of [answer.kvs, answer.prevKvs]) keyValues?.forEach((each) => this.#strip(each));
+    for (const keyValue of [answer.kv, answer.prevKv]) if (keyValue != null) this.#stripPrefix(keyValue);
+    for (const keyValues of [answer.kvs, answer.prevKvs]) keyValues?.forEach((each) => this.#stripPrefix(each));
     for (const response of answer.responses ?? []) {
       const { responseRange, responsePut, responseDeleteRange, responseTxn } = response;
       const part = responseRange ?? responsePut ?? responseDeleteRange ?? responseTxn;
@@ -120,14 +125,14 @@ export class KeySpace {
     return answer;
   }
 
-  /** Leaves only those keys of a lease that belong here, without the prefix. */
+  /** Keeps only those keys of a lease that are in this namespace, and removes their prefix. */
   lease(lease: LeaseTimeToLive | undefined): LeaseTimeToLive | undefined {
     if (this.prefix.length === 0 || lease === undefined) return lease;
     const keys = lease.keys.flatMap((key) => this.ownKey(key) ?? []);
     return withJson({ ...lease, keys });
   }
 
-  #operation(step: etcdserverpb.RequestOp.$Properties): etcdserverpb.RequestOp.$Properties {
+  #prefixOperation(step: etcdserverpb.RequestOp.$Properties): etcdserverpb.RequestOp.$Properties {
     const { requestRange, requestPut, requestDeleteRange, requestTxn } = step;
     if (requestRange != null) return { requestRange: this.request(requestRange) };
     if (requestPut != null) return { requestPut: this.request(requestPut) };
@@ -136,21 +141,21 @@ export class KeySpace {
     return {
       requestTxn: {
         compare: (requestTxn.compare ?? []).map((condition) => this.request(condition)),
-        success: (requestTxn.success ?? []).map((inner) => this.#operation(inner)),
-        failure: (requestTxn.failure ?? []).map((inner) => this.#operation(inner)),
+        success: (requestTxn.success ?? []).map((inner) => this.#prefixOperation(inner)),
+        failure: (requestTxn.failure ?? []).map((inner) => this.#prefixOperation(inner)),
       },
     };
   }
 
-  #outer(key: Uint8Array): Uint8Array {
+  #addPrefix(key: Uint8Array): Uint8Array {
     return concatBytes([this.prefix, key]);
   }
 
-  #outerEnd(end: Uint8Array): Uint8Array {
-    return isUnbounded(end) ? this.#end : this.#outer(end);
+  #prefixRangeEnd(end: Uint8Array): Uint8Array {
+    return isUnbounded(end) ? this.#end : this.#addPrefix(end);
   }
 
-  #strip(keyValue: WireKeyValue): void {
+  #stripPrefix(keyValue: WireKeyValue): void {
     keyValue.key = keyValue.key?.subarray(this.prefix.length) ?? null;
   }
 }

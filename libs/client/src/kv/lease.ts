@@ -46,9 +46,9 @@ export class Lease implements AsyncDisposable {
   readonly #clock: Clock;
   readonly #calls: LeaseCalls;
   #aliveUntil: number;
-  #renewing: Timer | undefined;
-  #end: Timer | undefined;
-  #released: Promise<void> | undefined;
+  #renewalTimer: Timer | undefined;
+  #expiryTimer: Timer | undefined;
+  #revocation: Promise<void> | undefined;
 
   constructor(fields: LeaseFields, dependencies: { readonly clock: Clock; readonly calls: LeaseCalls }) {
     this.id = fields.id;
@@ -56,8 +56,8 @@ export class Lease implements AsyncDisposable {
     this.#clock = dependencies.clock;
     this.#calls = dependencies.calls;
     this.#aliveUntil = fields.grantedAt + this.#ttlMs;
-    this.#watchEnd();
-    this.#renewIn(fields.grantedAt + this.#intervalMs - this.#clock.now());
+    this.#scheduleExpiryCheck();
+    this.#scheduleRenewal(fields.grantedAt + this.#intervalMs - this.#clock.now());
   }
 
   /** For `JSON.stringify`. */
@@ -72,16 +72,16 @@ export class Lease implements AsyncDisposable {
 
   /** The milliseconds for which the lease certainly exists without another renewal. 0 after it was lost or revoked. */
   get remainingMs(): number {
-    return this.#isOver ? 0 : Math.max(0, this.#aliveUntil - this.#clock.now());
+    return this.#hasEnded ? 0 : Math.max(0, this.#aliveUntil - this.#clock.now());
   }
 
   /** Revokes the lease and deletes its keys. Idempotent, and does nothing if the lease doesn't exist any more. */
   revoke(): Promise<void> {
     this.#stop();
-    this.#released ??= this.#calls.revoke(this.id).catch((error: unknown) => {
+    this.#revocation ??= this.#calls.revoke(this.id).catch((error: unknown) => {
       if (!(error instanceof QuorateError && error.code === "NOT_FOUND")) throw error;
     });
-    return this.#released;
+    return this.#revocation;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -96,12 +96,12 @@ export class Lease implements AsyncDisposable {
     return this.#ttlMs / 3;
   }
 
-  get #isOver(): boolean {
-    return this.#released !== undefined || this.#lost.signal.aborted;
+  get #hasEnded(): boolean {
+    return this.#revocation !== undefined || this.#lost.signal.aborted;
   }
 
-  #renewIn(delayMs: number): void {
-    this.#renewing = this.#clock.setTimer(Math.max(0, delayMs), () => void this.#renew());
+  #scheduleRenewal(delayMs: number): void {
+    this.#renewalTimer = this.#clock.setTimer(Math.max(0, delayMs), () => void this.#renew());
   }
 
   async #renew(): Promise<void> {
@@ -114,28 +114,28 @@ export class Lease implements AsyncDisposable {
       if (!(error instanceof QuorateError)) throw error;
       if (error.code === "CANCELLED") return this.#lose("the client was closed");
     }
-    if (this.#isOver) return;
-    if (renewal === undefined) return this.#renewIn(Math.min(RETRY_MS_MAX, this.#intervalMs / 3));
+    if (this.#hasEnded) return;
+    if (renewal === undefined) return this.#scheduleRenewal(Math.min(RETRY_MS_MAX, this.#intervalMs / 3));
     if (renewal.ttlSeconds === 0) return this.#lose("it has expired or was revoked");
     this.#aliveUntil = Math.max(this.#aliveUntil, sentAt + renewal.ttlSeconds * 1000);
-    this.#renewIn(sentAt + this.#intervalMs - this.#clock.now());
+    this.#scheduleRenewal(sentAt + this.#intervalMs - this.#clock.now());
   }
 
-  #watchEnd(): void {
-    this.#end = this.#clock.setTimer(this.#aliveUntil - this.#clock.now(), () => {
+  #scheduleExpiryCheck(): void {
+    this.#expiryTimer = this.#clock.setTimer(this.#aliveUntil - this.#clock.now(), () => {
       if (this.#clock.now() >= this.#aliveUntil) this.#lose("no renewal was acknowledged in time");
-      else this.#watchEnd();
+      else this.#scheduleExpiryCheck();
     });
   }
 
   #lose(why: string): void {
-    if (this.#isOver) return;
+    if (this.#hasEnded) return;
     this.#lost.abort(new LeaseLostError(this.id, why));
     this.#stop();
   }
 
   #stop(): void {
-    this.#renewing?.cancel();
-    this.#end?.cancel();
+    this.#renewalTimer?.cancel();
+    this.#expiryTimer?.cancel();
   }
 }

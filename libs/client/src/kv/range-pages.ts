@@ -26,7 +26,7 @@ export const LIST_ADVICE = {
 
 export type RangeCall = (range: KeyRange, options: RangeOptions & CallOptions) => Promise<RangeResult>;
 
-/** Small, because the size of the values isn't known yet. */
+/** The size of the first page. It is small, because the size of the values isn't known yet. */
 const FIRST_PAGE_KEYS = 32;
 const PAGE_KEYS_MAX = 1000;
 const PAGE_BYTES = 1024 * 1024;
@@ -43,28 +43,32 @@ export async function* rangePages(
   { pageKeys, revision = 0, ...options }: ListOptions & CallOptions,
   call: RangeCall,
 ): AsyncGenerator<RangeResult, undefined> {
-  let rest = rangeOf(range);
+  let remainingRange = rangeOf(range);
   let limit = pageKeys ?? FIRST_PAGE_KEYS;
-  for (let at = revision; ;) {
+  for (let readRevision = revision; ;) {
     let page: RangeResult;
     try {
-      page = await call(rest, { ...options, limit, revision: at });
+      page = await call(remainingRange, { ...options, limit, revision: readRevision });
     } catch (error) {
       const isTooLarge = error instanceof QuorateError && error.code === "RESOURCE_EXHAUSTED" && limit > 1;
       if (!isTooLarge || error instanceof QuotaError) throw error;
       limit = Math.ceil(limit / 8);
       continue;
     }
-    if (at === 0) at = page.revision;
-    yield { ...page, revision: at };
+    if (readRevision === 0) readRevision = page.revision;
+    yield { ...page, revision: readRevision };
     const last = page.keyValues.at(-1);
     if (!page.more || last === undefined) return;
-    rest = { ...rest, start: successorOf(last.key) };
-    limit = pageKeys ?? keysFor(page.keyValues);
+    remainingRange = { ...remainingRange, start: successorOf(last.key) };
+    limit = pageKeys ?? estimatePageKeys(page.keyValues);
   }
 }
 
-/** Called if a string has found no key. @throws {QuorateError} INVALID_ARGUMENT: it is the prefix of some keys. */
+/**
+ * Catches the mistake of passing a prefix as a key. Called if a string has matched no key.
+ *
+ * @throws {QuorateError} INVALID_ARGUMENT: it is the prefix of some keys.
+ */
 export async function refuseIfPrefix(
   key: string,
   { revision, timeoutMs, signal }: ListOptions & CallOptions,
@@ -72,12 +76,12 @@ export async function refuseIfPrefix(
 ): Promise<void> {
   const options = { revision, timeoutMs, signal, limit: 1, keysOnly: true };
   // The user may be allowed to read only the one key.
-  const found = await call(prefix(key), options).catch(() => undefined);
-  if (found !== undefined && found.count > 0) throw notOneKey(key);
+  const result = await call(prefix(key), options).catch(() => undefined);
+  if (result !== undefined && result.count > 0) throw notOneKey(key);
 }
 
-/** Returns how many such keys fill a page. */
-function keysFor(keyValues: readonly KeyValue[]): number {
+/** Returns how many keys of this average size fill a page. */
+function estimatePageKeys(keyValues: readonly KeyValue[]): number {
   const bytes = keyValues.reduce((sum, { key, value }) => sum + key.length + value.length, 1);
   return Math.max(1, Math.min(PAGE_KEYS_MAX, Math.floor((PAGE_BYTES * keyValues.length) / bytes)));
 }

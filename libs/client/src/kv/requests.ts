@@ -34,7 +34,7 @@ export const RANGE_OPTIONS = {
   limit: LIMIT,
   keysOnly: BOOLEAN,
   countOnly: BOOLEAN,
-  /** Default: by key, ascending. */
+  /** The field to sort by. Default: by key, ascending. */
   sortBy: oneOf<SortTarget>("key", "version", "create", "mod", "value"),
   order: oneOf("ascending", "descending"),
   /** The bounds are inclusive. Default: none. */
@@ -45,7 +45,7 @@ export const RANGE_OPTIONS = {
 };
 export type RangeOptions = ReadOptions & OptionsOf<typeof RANGE_OPTIONS>;
 
-/** Makes a range a worker's request for jobs. A symbol, because it is no option for applications. */
+/** An internal option that marks a range request as a worker's request for jobs, so that the server offers different jobs to different workers. It is a symbol, so that applications can't set it. */
 export const OFFER = Symbol("offer");
 
 export interface OfferOptions {
@@ -83,7 +83,7 @@ export const IF_REVISION_OPTIONS = {
   revision: EXPECTED_REVISION,
 };
 
-/** What to do in place of an option that a write doesn't have. */
+/** Hints for the error message when a write is given an option that it doesn't have. */
 export const WRITE_ADVICE = {
   ...adviceFor(
     ["revision", "modRevision", "version", "prevValue", "prevExist", "previousSeq", "ifMatch"],
@@ -99,7 +99,7 @@ export type DeleteRangeRequest = etcdserverpb.DeleteRangeRequest.$Properties;
 
 const { SortOrder, SortTarget: Target } = etcdserverpb.RangeRequest;
 
-const TARGETS = {
+const SORT_TARGETS = {
   key: Target.KEY,
   version: Target.VERSION,
   create: Target.CREATE,
@@ -113,7 +113,7 @@ export function rangeRequest(range: Bytes | KeyRange, options: RangeOptions): Ra
     limit: options.limit === Infinity ? 0 : (options.limit ?? 0),
     revision: options.revision ?? 0,
     sortOrder: sortOrderOf(options),
-    sortTarget: TARGETS[options.sortBy ?? "key"],
+    sortTarget: SORT_TARGETS[options.sortBy ?? "key"],
     serializable: options.serializable ?? false,
     keysOnly: options.keysOnly ?? false,
     countOnly: options.countOnly ?? false,
@@ -139,7 +139,7 @@ export function deleteRangeRequest(range: Bytes | KeyRange, options: DeleteOptio
   return { ...keysOf(explicitRangeOf(range, "delete")), prevKv: options.previous ?? false };
 }
 
-/** A present but empty `range_end` means "no upper bound" to etcd, so a single key must leave the field out. */
+/** Converts a range to the key fields of a request. To etcd a present but empty `range_end` means "no upper bound", so a single key must omit the field. */
 export function keysOf(range: Bytes | KeyRange): { key: Uint8Array; rangeEnd?: Uint8Array } {
   const { start, end } = rangeOf(range);
   return end === undefined ? { key: start } : { key: start, rangeEnd: end };

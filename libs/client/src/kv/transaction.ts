@@ -28,7 +28,7 @@ export type CompareOperator = "=" | "!=" | "<" | ">";
  */
 export interface Condition {
   readonly message: etcdserverpb.Compare.$Properties;
-  /** @internal Its key is the cluster's, also in a namespace. */
+  /** @internal True if the key is absolute, so that no namespace prefix is added. */
   readonly isOutsideNamespace?: boolean;
 }
 
@@ -36,7 +36,7 @@ export interface Condition {
 export interface Operation {
   readonly message: etcdserverpb.RequestOp.$Properties;
   readonly writes: boolean;
-  /** @internal Its key is the cluster's, also in a namespace. */
+  /** @internal True if the key is absolute, so that no namespace prefix is added. */
   readonly isOutsideNamespace?: boolean;
 }
 
@@ -85,7 +85,7 @@ export const compare = {
   missing: (key: Bytes): Condition => compare.createRevision(asKey(key), "=", 0),
 } as const;
 
-/** For a call that is only a part of a write, or has conditions of its own. */
+/** Hints for wrong options of a call that is only a part of a transaction, or has conditions of its own. */
 export const PART_ADVICE = { ...WRITE_ADVICE, guard: "Give the guard to transact, or to txn().if." };
 const PUT = new CallDeclaration("operation.put", PUT_OPTIONS, {
   ...PART_ADVICE,
@@ -183,24 +183,24 @@ export function transactionRequest(plan: TransactionPlan): etcdserverpb.TxnReque
 }
 
 /**
- * Refuses what would be left out of the request, such as a condition that is only `true`.
+ * Rejects conditions and operations that encoding would silently drop, such as a condition that is only `true`.
  *
  * @throws {QuorateError} INVALID_ARGUMENT
  */
 export function checkPlan({ conditions, then, otherwise }: TransactionPlan): void {
   if (![conditions, then, otherwise].every(Array.isArray))
     throw invalidArgument("A transaction needs the lists conditions, then and otherwise, which may be empty");
-  for (const each of conditions) {
-    if (each?.message === undefined || "writes" in each)
-      throw invalidArgument(`Cannot use ${described(each)} as a condition: make it with compare`);
+  for (const candidate of conditions) {
+    if (candidate?.message === undefined || "writes" in candidate)
+      throw invalidArgument(`Cannot use ${described(candidate)} as a condition: make it with compare`);
   }
-  for (const each of [...then, ...otherwise]) {
-    if (each?.message === undefined || !("writes" in each))
-      throw invalidArgument(`Cannot use ${described(each)} as an operation: make it with operation`);
+  for (const candidate of [...then, ...otherwise]) {
+    if (candidate?.message === undefined || !("writes" in candidate))
+      throw invalidArgument(`Cannot use ${described(candidate)} as an operation: make it with operation`);
   }
 }
 
-/** Here a string is a key, whatever it ends with. */
+/** Treats a string as exactly one key, even if it ends with a separator. */
 function asKey(key: Bytes): Bytes | KeyRange {
   return typeof key === "string" ? exactly(key) : key;
 }

@@ -16,12 +16,12 @@ import {
 import { isRefusal } from "../calls/refusals";
 import { described } from "../values/bytes";
 
-/** A user of the cluster with the password, or a token that `authenticate` has returned or that you have signed yourself. */
+/** A user name and password for the cluster, or a token that `authenticate` has returned or that you have signed yourself. */
 export type Credentials =
   | {
       readonly user: string;
       readonly password: string;
-      /** Logs in also while there is no leader, but then only for `status` and `inspection.overview`. */
+      /** Allows a login while there is no leader. Such a login is valid only for `status` and `inspection.overview`. */
       readonly healthIsEnough?: boolean | undefined;
     }
   | { readonly token: string };
@@ -29,21 +29,18 @@ export type Credentials =
 /** The credentials, or a function that is called at each login, so that they can be replaced while the client runs. */
 export type CredentialsSource = Credentials | (() => Credentials | Promise<Credentials>);
 
-/** A token travels in a header, which is one line. */
-const TOKEN = /^[ -~]+$/;
+/** A valid token: printable ASCII, because it is sent in a header line. */
+const TOKEN_PATTERN = /^[ -~]+$/;
 
-/**
- * An operator often makes several changes in a row that each end all tokens, such as a new password and a new token key. With JSON Web
- * Tokens, every change of a user or role does. So a new token can end before its first use, and that must not end a watch or a worker.
- */
+/** How many times in a row a request may renew its token. An operator often makes several changes in a row that each invalidate all tokens, such as a new password and a new token key. With JSON Web Tokens, every change of a user or role does. So a new token can become invalid before its first use, and that must not end a watch or a worker. */
 const RENEWALS_MAX = 10;
 
 function hasToken(credentials: Credentials): credentials is { readonly token: string } {
   const { token } = credentials as { readonly token?: unknown };
-  return typeof token === "string" && TOKEN.test(token);
+  return typeof token === "string" && TOKEN_PATTERN.test(token);
 }
 
-/** A simple token has four parts, and begins with its user. A JWT has three, and its user is a claim in the second. */
+/** Returns the user name in a token. A simple token has four parts, and begins with its user. A JWT has three, and its user is a claim in the second. */
 function userOfToken(token: string): string | undefined {
   const parts = token.split(".").map((part) => Buffer.from(part, "base64url").toString());
   if (parts.length === 4) return parts[0];
@@ -56,19 +53,19 @@ function userOfToken(token: string): string | undefined {
 }
 
 /** @throws {QuorateError} INVALID_ARGUMENT. The text never contains the secret. */
-function checkCredentials(given: unknown): asserts given is Credentials {
-  const { user, password, token } = (given ?? {}) as Readonly<Record<string, unknown>>;
+function checkCredentials(value: unknown): asserts value is Credentials {
+  const { user, password, token } = (value ?? {}) as Readonly<Record<string, unknown>>;
   const isUser = typeof user === "string" && user !== "" && typeof password === "string";
-  const isToken = typeof token === "string" && TOKEN.test(token);
+  const isToken = typeof token === "string" && TOKEN_PATTERN.test(token);
   if (isUser !== isToken) return;
   throw invalidArgument(
-    `The option credentials must be { user, password } or { token }, or a function that returns one of them, not ${described(given)}`,
+    `The option credentials must be { user, password } or { token }, or a function that returns one of them, not ${described(value)}`,
   );
 }
 
 /** @throws {QuorateError} INVALID_ARGUMENT */
-export function checkCredentialsSource(given: unknown): void {
-  if (given !== undefined && typeof given !== "function") checkCredentials(given);
+export function checkCredentialsSource(value: unknown): void {
+  if (value !== undefined && typeof value !== "function") checkCredentials(value);
 }
 
 export interface LoginOptions {
@@ -88,7 +85,7 @@ export class Login implements RequestLogin {
   #session = ANONYMOUS;
   #isReady = false;
   #hasWorked = false;
-  #running: Promise<void> | undefined;
+  #pendingLogin: Promise<void> | undefined;
   #call: PendingCall<string> | undefined;
 
   constructor(
@@ -99,7 +96,7 @@ export class Login implements RequestLogin {
   ) {}
 
   get session(): LoginSession {
-    // The connection may have moved to a broker where others listen.
+    // Withhold the token if the connection has moved to a broker where others could read it.
     return this.secrecy?.() === undefined ? this.#session : ANONYMOUS;
   }
 
@@ -113,14 +110,14 @@ export class Login implements RequestLogin {
   }
 
   get whyRepeated(): string | undefined {
-    return this.#repeated?.message;
+    return this.#retryReason?.message;
   }
 
   get nameRepeated(): string | undefined {
-    return this.#repeated?.name;
+    return this.#retryReason?.name;
   }
 
-  get #repeated(): FailureReport | undefined {
+  get #retryReason(): FailureReport | undefined {
     return this.#call?.isDone === false ? this.#call.whyRepeated : undefined;
   }
 
@@ -139,34 +136,34 @@ export class Login implements RequestLogin {
   renew(outdated: LoginSession): Promise<void> {
     if (outdated === this.#session) this.#isReady = false;
     if (this.isReady) return Promise.resolve();
-    this.#running ??= this.#logIn().finally(() => (this.#running = undefined));
-    return this.#running;
+    this.#pendingLogin ??= this.#logIn().finally(() => (this.#pendingLogin = undefined));
+    return this.#pendingLogin;
   }
 
   async #logIn(): Promise<void> {
     const credentials = await this.#credentials();
-    const exposed = this.secrecy?.();
-    if (exposed !== undefined) throw exposed;
-    this.#session = sessionOf(hasToken(credentials) ? credentials.token : await this.#tokenOf(credentials));
+    const privacyError = this.secrecy?.();
+    if (privacyError !== undefined) throw privacyError;
+    this.#session = sessionOf(hasToken(credentials) ? credentials.token : await this.#authenticate(credentials));
     this.#isReady = true;
   }
 
   async #credentials(): Promise<Credentials> {
     const { credentials } = this.options;
     if (typeof credentials !== "function") return credentials;
-    let given: Credentials;
+    let provided: Credentials;
     try {
-      given = await credentials();
+      provided = await credentials();
     } catch (cause) {
       const message = "Cannot log in: the function of the option credentials has failed";
       throw new QuorateError("UNAUTHENTICATED", message, "definite", { cause });
     }
-    checkCredentials(given);
-    return given;
+    checkCredentials(provided);
+    return provided;
   }
 
-  /** Returns a new token, or `undefined` while the cluster wants no users. */
-  async #tokenOf({
+  /** Returns a new token, or `undefined` while authentication is disabled. */
+  async #authenticate({
     user: name,
     password,
     healthIsEnough,
@@ -179,7 +176,7 @@ export class Login implements RequestLogin {
       named,
       traceparent?.(),
     );
-    // Not among the calls that the client counts: all of those may be waiting for this one.
+    // This call bypasses `pendingCallsMax`, because all counted calls may be waiting for it.
     const call = new PendingCall<string>(
       {
         writes: false,

@@ -1,23 +1,21 @@
 /**
- * Limits how many transactions begin at once.
+ * Admission control: limits how many transactions run at once.
  *
- * A transaction reads and then commits. If all began at once under overload, the cluster would spend its time on reads whose commits
- * never get a turn. So a new transaction waits until earlier ones have ended.
+ * A transaction reads and then commits. If all started at once under overload, the cluster would spend its time on reads whose commits are never served. So a new transaction waits for a permit until earlier ones have ended.
  *
- * The function of a transaction may take any time, and may wait for another transaction. So places are taken back while their
- * holders leave the lanes unused. That doesn't hold for the adds of a queue: they wait only for the cluster, and many share one call.
+ * The function of a transaction may take any time, and may wait for another transaction. So permits are reclaimed while their holders leave the concurrency limiters (`Lane`) idle. That doesn't apply to the adds of a queue: they wait only for the cluster, and many share one call.
  */
 import type { Clock, Timer } from "@quorate/base";
 import { cancelled, QuorateError, timedOutUnsent } from "../errors";
 import type { Lane } from "./lane";
 
-/** Gives `transact` a place that its caller has taken. A symbol, because it is no option for applications. */
+/** An internal option that passes `transact` an admission permit that its caller has already acquired. It is a symbol, so that applications can't set it. */
 export const PLACE = Symbol("place");
 
 export interface AdmissionRequest {
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
-  /** True if the transaction runs no code of the application. Its place is never taken back. */
+  /** True if the transaction runs no code of the application. Its permit is never reclaimed. */
   readonly keepsPlace?: boolean;
 }
 
@@ -28,19 +26,20 @@ interface Waiter {
   readonly expire: () => void;
 }
 
-/** A transaction keeps its place for at least this long. */
-const PLACE_MS = 50;
+/** A transaction keeps its permit for at least this long. */
+const PERMIT_HOLD_MS_MIN = 50;
 /** The round trips of a usual transaction, with a margin. */
-const ROUND_TRIPS = 4;
+const ROUND_TRIPS_PER_TRANSACTION = 4;
 
+/** A semaphore for transactions, whose size follows the concurrency limits of reads and writes. */
 export class Admission {
   readonly #waiters = new Set<Waiter>();
-  /** When each was taken, oldest first. */
-  readonly #places = new Map<Disposable, number>();
-  /** The places that are never taken back. */
-  readonly #kept = new Set<Disposable>();
+  /** The permits that can be reclaimed, with the time at which each was acquired, oldest first. */
+  readonly #permits = new Map<Disposable, number>();
+  /** The permits that are never reclaimed. */
+  readonly #pinnedPermits = new Set<Disposable>();
   #timer: Timer | undefined;
-  #isOpen = false;
+  #isUnlimited = false;
 
   constructor(
     private readonly waitersMax: number,
@@ -49,92 +48,98 @@ export class Admission {
   ) {}
 
   /**
-   * Returns a place, at once if one is free. Dispose of it when the transaction ends, or waits for something else than the cluster.
+   * Acquires a permit, synchronously if one is free. Dispose of it when the transaction ends, or waits for something other than the cluster.
    *
    * @throws {QuorateError} The transaction has not begun: its time is over, its signal was aborted, or too many wait.
    */
   enter({ timeoutMs, signal, keepsPlace = false }: AdmissionRequest): Disposable | Promise<Disposable> {
-    if (this.#waiters.size === 0 && this.#hasRoom()) return this.#takePlace(keepsPlace);
+    if (this.#waiters.size === 0 && this.#tryFreePermit()) return this.#acquirePermit(keepsPlace);
     if (signal?.aborted === true) throw cancelled(signal);
     if (this.#waiters.size >= this.waitersMax) {
       const message = `too many calls at once: ${this.#waiters.size} transactions have not begun yet`;
       throw new QuorateError("RESOURCE_EXHAUSTED", message, "definite");
     }
     return new Promise((resolve, reject) => {
-      const leave = (): void => {
+      const stopWaiting = (): void => {
         this.#waiters.delete(waiter);
         timer.cancel();
         signal?.removeEventListener("abort", abort);
       };
-      const abort = (): void => (leave(), reject(cancelled(signal!)));
+      const abort = (): void => {
+        stopWaiting();
+        reject(cancelled(signal!));
+      };
       const expire = (): void => {
-        leave();
+        stopWaiting();
         reject(timedOutUnsent(`context deadline exceeded: ${BEHIND_OTHERS}`));
       };
       const timer = this.clock.setTimer(timeoutMs, expire);
-      const admit = (): void => (leave(), resolve(this.#takePlace(keepsPlace)));
+      const admit = (): void => {
+        stopWaiting();
+        resolve(this.#acquirePermit(keepsPlace));
+      };
       const waiter = { timeoutMs, deadline: this.clock.now() + timeoutMs, admit, expire };
       signal?.addEventListener("abort", abort, { once: true });
       this.#waiters.add(waiter);
-      this.#tickLater();
+      this.#scheduleTick();
     });
   }
 
-  /** Lets all transactions begin. The client is being closed, which they learn from their first call. */
+  /** Removes the limit, because the client is being closed. The admitted transactions learn that from their first call. */
   open(): void {
-    this.#isOpen = true;
+    this.#isUnlimited = true;
     for (const waiter of this.#waiters) waiter.admit();
   }
 
-  get #usualMs(): number {
-    return ROUND_TRIPS * (this.lanes.reads.latencyMs + this.lanes.writes.latencyMs);
+  get #typicalDurationMs(): number {
+    return ROUND_TRIPS_PER_TRANSACTION * (this.lanes.reads.latencyMs + this.lanes.writes.latencyMs);
   }
 
-  /** A transaction has about two calls in flight, so half as many may run. */
-  #hasRoom(): boolean {
+  /** Returns whether a permit is free, and reclaims the oldest one if it is idle. A transaction has about two calls in flight, so the limit is half that of the calls. */
+  #tryFreePermit(): boolean {
     const { reads, writes } = this.lanes;
     const limit = Math.min(reads.limit, writes.limit) / 2;
-    if (this.#isOpen) return true;
+    if (this.#isUnlimited) return true;
     const steps = reads.steps + writes.steps;
     if (steps >= 2 * limit) return false;
-    if (this.#places.size + this.#kept.size < limit) return true;
-    if (this.#kept.size >= limit) return false;
-    const [oldest, takenAt] = this.#places.entries().next().value!;
+    if (this.#permits.size + this.#pinnedPermits.size < limit) return true;
+    if (this.#pinnedPermits.size >= limit) return false;
+    const [oldest, takenAt] = this.#permits.entries().next().value!;
     // Many transactions may wait for one step, such as the grant of a lease that they share.
-    const keptMs = Math.max(PLACE_MS, steps === 0 ? 0 : this.#usualMs);
-    return 2 * steps < limit && this.clock.now() - takenAt >= keptMs && this.#places.delete(oldest);
+    const holdMs = Math.max(PERMIT_HOLD_MS_MIN, steps === 0 ? 0 : this.#typicalDurationMs);
+    return 2 * steps < limit && this.clock.now() - takenAt >= holdMs && this.#permits.delete(oldest);
   }
 
-  #takePlace(isKept: boolean): Disposable {
-    const place: Disposable = {
+  #acquirePermit(isPinned: boolean): Disposable {
+    const permit: Disposable = {
       [Symbol.dispose]: () => {
-        if (this.#places.delete(place) || this.#kept.delete(place)) this.#admitWaiting();
+        if (this.#permits.delete(permit) || this.#pinnedPermits.delete(permit)) this.#admitWaiting();
       },
     };
-    if (isKept) this.#kept.add(place);
-    else this.#places.set(place, this.clock.now());
-    return place;
+    if (isPinned) this.#pinnedPermits.add(permit);
+    else this.#permits.set(permit, this.clock.now());
+    return permit;
   }
 
-  /** Ends those that have too little time left, for the same reason as a lane does. */
+  /** Admits waiting transactions while permits are free. Those with too little time left fail at once, as in `Lane`: otherwise none would succeed under lasting overload. */
   #admitWaiting(): void {
     for (const waiter of this.#waiters) {
-      const neededMs = Math.min(this.#usualMs, waiter.timeoutMs / 2);
+      const neededMs = Math.min(this.#typicalDurationMs, waiter.timeoutMs / 2);
       if (waiter.deadline - this.clock.now() < neededMs) waiter.expire();
-      else if (this.#hasRoom()) waiter.admit();
+      else if (this.#tryFreePermit()) waiter.admit();
       else return;
     }
   }
 
-  #tickLater(): void {
-    this.#timer ??= this.clock.setTimer(PLACE_MS, () => {
+  #scheduleTick(): void {
+    this.#timer ??= this.clock.setTimer(PERMIT_HOLD_MS_MIN, () => {
       this.#timer = undefined;
       this.#admitWaiting();
-      if (this.#waiters.size > 0) this.#tickLater();
+      if (this.#waiters.size > 0) this.#scheduleTick();
     });
   }
 }
 
-/** The end of the message of a call that was never sent. */
+/** The end of the timeout message of a call that was never sent. */
 export const BEHIND_OTHERS =
   "it waited behind other calls of this client, which the cluster has not answered";

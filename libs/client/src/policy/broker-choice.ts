@@ -1,12 +1,9 @@
 /**
  * Decides to which broker the client is connected.
  *
- * A broker that answers pings may still be useless: its member is cut off from the quorum. And a broker that is silent may only pause, so
- * that a reconnect would turn calls that are about to succeed into unknown outcomes. Neither can be told from this one connection. So the
- * client never gives a connection up on suspicion. It opens others beside it, and moves only to one that proves to be better.
+ * A broker that responds to pings may still be useless: its member is partitioned from the quorum. And an unresponsive broker may only be paused, so that a reconnect would turn calls that are about to succeed into unknown outcomes. One connection can't tell these cases apart. So the client never drops a connection on suspicion. It opens others beside it, and moves only to one that proves to be better.
  *
- * The proof is a health check from end to end, which only a leader with a quorum answers. Checks
- * are sent only while calls wait in vain, and one at a time on each connection. So their number doesn't depend on the load.
+ * The proof is an end-to-end health check, to which only a leader with a quorum responds. Checks are sent only while calls go without a response, and one at a time on each connection. So their number doesn't depend on the load.
  */
 import { backOffMs, type Clock, type Timer } from "@quorate/base";
 import type { Transport } from "@quorate/transport";
@@ -15,7 +12,7 @@ import { MovingTransport } from "./moving-transport";
 /** A connection to one broker. It reconnects by itself when its socket breaks. */
 export interface BrokerConnection {
   readonly transport: Transport;
-  /** Sends health checks to a gateway that answers. One that hangs would cast doubt on a healthy broker. */
+  /** Sends health checks to a responsive gateway. A gateway that hangs would make a healthy broker look bad. */
   readonly checks: Pick<Transport, "request">;
   /** Whether a token may be sent there. */
   readonly isPrivate: () => boolean;
@@ -27,19 +24,19 @@ export interface Brokers<Connection extends BrokerConnection> {
   /**
    * Rejects if no suitable broker answers there.
    *
-   * @param isOtherWanted The present broker is of no use. A second connection to it helps only if the first one is dead.
+   * @param isOtherWanted True if the current broker is of no use, so that the address must lead to another. A second connection to the same broker helps only if the first one is dead.
    */
   readonly dial: (address: string, isOtherWanted: boolean) => Promise<Connection>;
 }
 
-/** Calls `done` once. Unless it `waitsForLeader`, it fails at once at a member that knows of none. */
+/** Checks that a leader can be reached through a connection, and calls `done` once. Without `waitsForLeader`, it fails at once at a member that knows of no leader. */
 export type HealthCheck = (
   connection: BrokerConnection,
   options: { readonly timeoutMs: number; readonly waitsForLeader: boolean },
   done: (isServing: boolean) => void,
 ) => void;
 
-/** How to look for a leader, and whom to tell when one can be reached, or the client has moved. */
+/** The health check, and the callbacks for when a leader is reachable again and when the client has moved to another broker. */
 export interface Health {
   readonly check: HealthCheck;
   readonly served: () => void;
@@ -52,8 +49,9 @@ interface Candidate<Connection> {
   readonly since: number;
 }
 
-/** The time from the first doubt until the client is served again, or no call waits any more. */
+/** The state of a search for a better broker. It lasts from the first suspicion until the client is served again, or no call waits any more. */
 interface Search<Connection> {
+  /** When a call last needed the search. */
   wantedAt: number;
   /** When the present broker has answered a ping. Before that, a health check may only be stuck behind large messages. */
   pongAt?: number;
@@ -67,32 +65,32 @@ interface Search<Connection> {
   readonly timers: Set<Timer>;
 }
 
-/** Calls that need a leader may wait so long without any response, before the first health check. */
-const DOUBT_MS = 500;
-/** So long a health check may wait, before other brokers are tried. Most elections are over by then. */
+/** How long calls that need a leader may go without any response before the first health check. */
+const SUSPECT_AFTER_MS = 500;
+/** How long a health check may be pending before other brokers are tried. Most elections are over by then. */
 const SEARCH_AFTER_MS = 1000;
-const CHECK_MS = 1500;
+const HEALTH_CHECK_TIMEOUT_MS = 1500;
 /** One more broker is dialled in each tick. */
 const TICK_MS = 250;
-/** After an outage, all brokers answer at about the same time. This head start keeps the clients from all moving to the fastest. */
-const STAY_MS = 100;
-/** A candidate is dialled anew after these times, because its address may lead to a better broker. */
-const CANDIDATE = { firstMs: 5000, maxMs: 60_000 };
-const REDIAL = { firstMs: 250, maxMs: 5000 };
-/** Longer than a gateway works on a call, so that a call which still waits has renewed the doubt. */
-const UNWANTED_MS = 10_000;
+/** The head start of the current broker over a candidate. After an outage all brokers respond at about the same time, and the clients must not all move to the fastest. */
+const MOVE_DELAY_MS = 100;
+/** How long a candidate connection is kept before it is dialled again, because its address may lead to a better broker. */
+const CANDIDATE_LIFETIME = { firstMs: 5000, maxMs: 60_000 };
+const REDIAL_BACKOFF = { firstMs: 250, maxMs: 5000 };
+/** A search ends when no call has needed it for this long. That is longer than a gateway works on a call, so a call that still waits has renewed the search by then. */
+const SEARCH_IDLE_MS = 10_000;
 /** After a move, the former broker has this time to prove that its writes can still be answered. */
 const DRAIN_MS = 2000;
 
 export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection> {
   readonly transport: MovingTransport;
-  /** Without it, the client leaves only a broker that is silent. */
+  /** The health check. Without it, the client leaves a broker only if that is unresponsive. */
   health: Health | undefined;
   #current: Connection;
   #search: Search<Connection> | undefined;
   /** Since when calls have waited for a leader, without a response to any of them. */
   #waitingSince: number | undefined;
-  #doubtTimer: Timer | undefined;
+  #suspicionTimer: Timer | undefined;
 
   constructor(
     first: Connection,
@@ -103,7 +101,7 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     this.transport = new MovingTransport(first.transport);
     this.transport.onStatus((status) => {
       if (status !== "closed") return;
-      this.#doubtTimer?.cancel();
+      this.#suspicionTimer?.cancel();
       this.#endSearch();
     });
   }
@@ -117,7 +115,7 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     const now = this.clock.now();
     if (this.#search !== undefined) this.#search.wantedAt = now;
     this.#waitingSince ??= now;
-    if (this.#doubtTimer === undefined && this.#search === undefined) this.#doubtIn(DOUBT_MS);
+    if (this.#suspicionTimer === undefined && this.#search === undefined) this.#scheduleSuspicion(SUSPECT_AFTER_MS);
   }
 
   /** Called when a leader has answered through the present broker. */
@@ -132,20 +130,20 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     if (this.health !== undefined) this.#beginSearch();
   }
 
-  /** Called again and again while a broker answers no ping. */
+  /** Called repeatedly while a broker doesn't respond to pings. */
   silent(connection: Connection): void {
     if (connection !== this.#current) return;
     const search = this.#beginSearch();
     if (search !== undefined) search.isSilent = true;
   }
 
-  #doubtIn(delayMs: number): void {
+  #scheduleSuspicion(delayMs: number): void {
     if (this.transport.status === "closed") return;
-    this.#doubtTimer = this.clock.setTimer(delayMs, () => {
-      this.#doubtTimer = undefined;
+    this.#suspicionTimer = this.clock.setTimer(delayMs, () => {
+      this.#suspicionTimer = undefined;
       if (this.#waitingSince === undefined) return;
-      const leftMs = this.#waitingSince + DOUBT_MS - this.clock.now();
-      if (leftMs > 0) this.#doubtIn(leftMs);
+      const remainingMs = this.#waitingSince + SUSPECT_AFTER_MS - this.clock.now();
+      if (remainingMs > 0) this.#scheduleSuspicion(remainingMs);
       else this.doubt();
     });
   }
@@ -163,7 +161,7 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
       checked: new Set(),
       timers: new Set(),
     });
-    this.#after(search, 0, () => this.#tick(search));
+    this.#setSearchTimer(search, 0, () => this.#tick(search));
     return search;
   }
 
@@ -171,10 +169,10 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     const search = this.#search;
     this.#search = this.#waitingSince = undefined;
     for (const timer of search?.timers ?? []) timer.cancel();
-    for (const address of search?.candidates.keys() ?? []) this.#drop(search!, address);
+    for (const address of search?.candidates.keys() ?? []) this.#dropCandidate(search!, address);
   }
 
-  #after(search: Search<Connection>, delayMs: number, task: () => void): void {
+  #setSearchTimer(search: Search<Connection>, delayMs: number, task: () => void): void {
     const timer = this.clock.setTimer(delayMs, () => {
       search.timers.delete(timer);
       task();
@@ -184,18 +182,18 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
 
   #tick(search: Search<Connection>): void {
     const now = this.clock.now();
-    if (now - search.wantedAt >= UNWANTED_MS) return this.#endSearch();
-    this.#after(search, TICK_MS, () => this.#tick(search));
+    if (now - search.wantedAt >= SEARCH_IDLE_MS) return this.#endSearch();
+    this.#setSearchTimer(search, TICK_MS, () => this.#tick(search));
     this.#checkOnce(search, this.#current, () => this.served());
     if (search.pongAt === undefined || search.isSilent) this.#ping(search);
     for (const [address, { connection, since }] of search.candidates) {
       if (connection === undefined) continue;
-      if (now - since >= backOffMs(CANDIDATE, 1 + (search.failures.get(address)?.count ?? 0)))
-        this.#drop(search, address);
-      else this.#examine(search, address, connection);
+      if (now - since >= backOffMs(CANDIDATE_LIFETIME, 1 + (search.failures.get(address)?.count ?? 0)))
+        this.#dropCandidate(search, address);
+      else this.#evaluateCandidate(search, address, connection);
     }
     const isStalled = search.isSilent || now - (search.pongAt ?? now) >= SEARCH_AFTER_MS;
-    // A connection that is broken already tries all brokers by itself.
+    // A broken connection already tries all brokers by itself.
     if (isStalled && this.transport.status === "connected") this.#dialNext(search);
   }
 
@@ -213,8 +211,8 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     const retryAt = (address: string): number => search.failures.get(address)?.retryAt ?? -Infinity;
     const [address] = this.brokers
       .addresses()
-      .filter((one) => !search.candidates.has(one) && retryAt(one) <= now)
-      .sort((one, other) => retryAt(one) - retryAt(other) || 0);
+      .filter((address) => !search.candidates.has(address) && retryAt(address) <= now)
+      .sort((a, b) => retryAt(a) - retryAt(b) || 0);
     if (address === undefined) return;
     const candidate: Candidate<Connection> = { since: now };
     search.candidates.set(address, candidate);
@@ -222,28 +220,28 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
       (connection) => {
         if (search !== this.#search) return void connection.transport[Symbol.asyncDispose]();
         candidate.connection = connection;
-        this.#examine(search, address, connection);
+        this.#evaluateCandidate(search, address, connection);
       },
-      () => this.#drop(search, address),
+      () => this.#dropCandidate(search, address),
     );
   }
 
-  /** Any broker is better than a silent one, because serializable reads and diagnosis need no leader. */
-  #examine(search: Search<Connection>, address: string, connection: Connection): void {
+  /** Moves to a candidate if it is better than the current broker. Any broker is better than an unresponsive one, because serializable reads and diagnostics need no leader. */
+  #evaluateCandidate(search: Search<Connection>, address: string, connection: Connection): void {
     const moveIf = (isBetter: () => boolean): void =>
-      this.#after(search, STAY_MS, () => {
-        const isThere = search.candidates.get(address)?.connection === connection;
-        if (isThere && connection.transport.status === "connected" && isBetter()) this.#move(search, address);
+      this.#setSearchTimer(search, MOVE_DELAY_MS, () => {
+        const isStillCandidate = search.candidates.get(address)?.connection === connection;
+        if (isStillCandidate && connection.transport.status === "connected" && isBetter()) this.#move(search, address);
       });
     if (search.isSilent) moveIf(() => search.isSilent);
     else this.#checkOnce(search, connection, () => moveIf(() => true));
   }
 
-  #drop(search: Search<Connection>, address: string): void {
+  #dropCandidate(search: Search<Connection>, address: string): void {
     void search.candidates.get(address)?.connection?.transport[Symbol.asyncDispose]();
     search.candidates.delete(address);
     const count = (search.failures.get(address)?.count ?? 0) + 1;
-    search.failures.set(address, { count, retryAt: this.clock.now() + backOffMs(REDIAL, count) });
+    search.failures.set(address, { count, retryAt: this.clock.now() + backOffMs(REDIAL_BACKOFF, count) });
   }
 
   #move(search: Search<Connection>, address: string): void {
@@ -251,21 +249,21 @@ export class BrokerChoice<Connection extends BrokerConnection = BrokerConnection
     this.#current = search.candidates.get(address)!.connection!;
     search.candidates.delete(address);
     this.#endSearch();
-    const left = this.transport.moveTo(this.#current.transport);
+    const oldConnection = this.transport.moveTo(this.#current.transport);
     this.health?.moved();
-    if (left.isClosed || this.health === undefined) return left.giveUp();
+    if (oldConnection.isClosed || this.health === undefined) return oldConnection.giveUp();
     // If the former broker reaches a leader after all, its writes keep their connection until their own deadlines.
     this.health.check(former, { timeoutMs: DRAIN_MS, waitsForLeader: false }, (isServing) => {
-      if (!isServing) left.giveUp();
+      if (!isServing) oldConnection.giveUp();
     });
   }
 
-  #checkOnce(search: Search<Connection>, connection: Connection, serves: () => void): void {
+  #checkOnce(search: Search<Connection>, connection: Connection, onHealthy: () => void): void {
     if (search.checked.has(connection) || this.health === undefined) return;
     search.checked.add(connection);
-    this.health.check(connection, { timeoutMs: CHECK_MS, waitsForLeader: true }, (isServing) => {
+    this.health.check(connection, { timeoutMs: HEALTH_CHECK_TIMEOUT_MS, waitsForLeader: true }, (isServing) => {
       search.checked.delete(connection);
-      if (isServing && search === this.#search) serves();
+      if (isServing && search === this.#search) onHealthy();
     });
   }
 }

@@ -18,15 +18,15 @@ import type { BrokerChoice, HealthCheck } from "./broker-choice";
 import { Lane, type AttemptEnd, type LaneCall } from "./lane";
 import { RequestThrottle } from "./request-throttle";
 
-/** What a call waits for in the cluster. "itself": it is slow by itself, such as a large range. */
+/** What a call waits for in the cluster. "itself" means that the call is slow on its own, such as a large range. */
 export type WaitsFor = "one member" | "read index" | "log" | "itself";
 
-/** Opens and heartbeats wait apart, so that a flood of new watches doesn't delay the heartbeats of those that work. */
+/** Separate throttles for opening streams and for heartbeats, so that a flood of new watches doesn't delay the heartbeats of working ones. */
 export type WatchThrottles = Readonly<Record<"open" | "heartbeat", RequestThrottle>>;
 
 /** How the policy treats a call. */
 export interface CallKind {
-  /** Default: the call waits behind no other, like a lease renewal or an operator's request. */
+  /** Selects the concurrency limiter. Default: none, so the call never queues, like a lease renewal or an operator's request. */
   readonly waitsFor?: WaitsFor | undefined;
   readonly needsLeader?: boolean | undefined;
 }
@@ -39,7 +39,7 @@ export interface CallPolicyOptions {
   readonly pendingCallsMax: number;
 }
 
-/** Heartbeats slow down when a fan-out can't answer them all. The wait has a limit, because a fan-out closes a stream after 6 s of silence. */
+/** The longest that a heartbeat is throttled when a fan-out can't keep up. A fan-out closes a stream after 6 s without one. */
 const HEARTBEAT_WAIT_MS_MAX = 3000;
 
 export function newWatchThrottles(clock: Clock): WatchThrottles {
@@ -49,8 +49,8 @@ export function newWatchThrottles(clock: Clock): WatchThrottles {
 export class CallPolicy {
   readonly admission: Admission;
   readonly watchThrottles: WatchThrottles;
-  /** Apart, so that reads go on while writes stall, and serializable reads while there is no quorum. */
-  readonly #lanes: Readonly<Record<Exclude<WaitsFor, "itself">, Lane>>;
+  /** One concurrency limiter per kind of call, so that reads continue while writes stall, and serializable reads continue without a quorum. */
+  readonly #limiters: Readonly<Record<Exclude<WaitsFor, "itself">, Lane>>;
 
   /** @param choice `undefined`: the client can't choose its broker, or is meant to stay there. */
   constructor(
@@ -60,19 +60,19 @@ export class CallPolicy {
   ) {
     const writes = new Lane(clock);
     const reads = new Lane(clock);
-    this.#lanes = { log: writes, "read index": reads, "one member": new Lane(clock) };
+    this.#limiters = { log: writes, "read index": reads, "one member": new Lane(clock) };
     this.admission = new Admission(options.pendingCallsMax, { writes, reads }, clock);
     this.watchThrottles = newWatchThrottles(clock);
     if (choice !== undefined)
       choice.health = {
         check: options.healthCheck,
         served: () => writes.resume(),
-        moved: () => Object.values(this.#lanes).forEach((lane) => lane.restart()),
+        moved: () => Object.values(this.#limiters).forEach((limiter) => limiter.restart()),
       };
   }
 
   laneOf({ waitsFor }: CallKind): Lane | undefined {
-    return waitsFor === undefined || waitsFor === "itself" ? undefined : this.#lanes[waitsFor];
+    return waitsFor === undefined || waitsFor === "itself" ? undefined : this.#limiters[waitsFor];
   }
 
   /** Whether a gateway without a leader should refuse the call at once. It then waits in the client, and can still go to another broker. */
@@ -93,9 +93,9 @@ export class CallPolicy {
   /** Called when a watch finds no fan-out that serves it. */
   readonly watchUnserved = (): void => this.choice?.doubt();
 
-  /** Holds nothing back any more, because the client is being closed. */
+  /** Removes all limits, so that queued calls are sent. Called when the client is being closed. */
   open(): void {
     this.admission.open();
-    for (const lane of Object.values(this.#lanes)) lane.open();
+    for (const limiter of Object.values(this.#limiters)) limiter.open();
   }
 }

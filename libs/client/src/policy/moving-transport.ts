@@ -17,17 +17,21 @@ interface Pending {
 /** One connection with its requests in flight. */
 class TrackedConnection {
   readonly #pending = new Set<Pending>();
-  #isLeft = false;
+  #isDraining = false;
   isClosed = false;
 
   constructor(readonly transport: Transport) {}
 
-  /** @returns The function that ends the request. Only its first call counts. Without a result, the callback isn't called. */
+  /**
+   * Registers a request, and returns the function that ends it. Only its first call counts. Without a result, the callback isn't called.
+   *
+   * @returns The function that ends the request. Only its first call counts. Without a result, the callback isn't called.
+   */
   track(isWrite: boolean, callback: Pending["end"]): (result?: RequestResult) => void {
     const end = (result?: RequestResult): void => {
       if (!this.#pending.delete(request)) return;
       if (result !== undefined) callback(result);
-      if (this.#isLeft && this.#pending.size === 0) this.giveUp();
+      if (this.#isDraining && this.#pending.size === 0) this.giveUp();
     };
     const request = { isWrite, end };
     this.#pending.add(request);
@@ -36,8 +40,8 @@ class TrackedConnection {
 
   /** Ends the reads, and closes the connection after the last write. */
   leave(): void {
-    this.#isLeft = true;
-    for (const request of [...this.#pending]) if (!request.isWrite) request.end(BROKEN);
+    this.#isDraining = true;
+    for (const request of [...this.#pending]) if (!request.isWrite) request.end(DISCONNECTED);
     if (this.#pending.size === 0) this.giveUp();
   }
 
@@ -45,7 +49,7 @@ class TrackedConnection {
   giveUp(): void {
     if (this.isClosed) return;
     this.isClosed = true;
-    for (const request of [...this.#pending]) request.end(BROKEN);
+    for (const request of [...this.#pending]) request.end(DISCONNECTED);
     void this.transport[Symbol.asyncDispose]();
   }
 }
@@ -53,25 +57,22 @@ class TrackedConnection {
 /** A connection that the client has left. It stays open for the responses to its writes. */
 export type LeftConnection = Readonly<Pick<TrackedConnection, "isClosed" | "giveUp">>;
 
-const BROKEN: RequestResult = { kind: "no-answer", why: "disconnected" };
+const DISCONNECTED: RequestResult = { kind: "no-answer", why: "disconnected" };
 
-/**
- * A transport that can change to another connection. To its users a move looks like a reconnect, except that writes in flight may still
- * be answered. Subscriptions stay with their connection, so their owners make them anew when the status is "connected".
- */
+/** A transport that can switch to another connection. To its users a switch looks like a reconnect, except that writes in flight may still get their responses. Subscriptions stay with their connection, so their owners subscribe again when the status is "connected". */
 export class MovingTransport implements Transport {
   /** Counts the moves. */
   moves = 0;
   #tracked: TrackedConnection;
-  #left: TrackedConnection[] = [];
-  #following: Subscription;
+  #draining: TrackedConnection[] = [];
+  #statusSubscription: Subscription;
   /** Set while the listeners are told of a move. */
   #isMoving = false;
   readonly #listeners = new Set<(status: TransportStatus) => void>();
 
   constructor(first: Transport) {
     this.#tracked = new TrackedConnection(first);
-    this.#following = first.onStatus(this.#tell);
+    this.#statusSubscription = first.onStatus(this.#notifyListeners);
   }
 
   get status(): TransportStatus {
@@ -89,16 +90,16 @@ export class MovingTransport implements Transport {
   /** Sends all further messages to `next`. Reads in flight end at once, so that their callers repeat them there. */
   moveTo(next: Transport): LeftConnection {
     const old = this.#tracked;
-    this.#following.unsubscribe();
+    this.#statusSubscription.unsubscribe();
     this.#isMoving = true;
-    if (old.transport.status === "connected") this.#tell("disconnected");
+    if (old.transport.status === "connected") this.#notifyListeners("disconnected");
     this.#isMoving = false;
     this.#tracked = new TrackedConnection(next);
-    this.#left = [...this.#left.filter(({ isClosed }) => !isClosed), old];
-    this.#following = next.onStatus(this.#tell);
+    this.#draining = [...this.#draining.filter(({ isClosed }) => !isClosed), old];
+    this.#statusSubscription = next.onStatus(this.#notifyListeners);
     this.moves += 1;
     old.leave();
-    if (next.status === "connected") this.#tell("connected");
+    if (next.status === "connected") this.#notifyListeners("connected");
     return old;
   }
 
@@ -128,9 +129,9 @@ export class MovingTransport implements Transport {
   }
 
   onStatus(listener: (status: TransportStatus) => void): Subscription {
-    const own = (status: TransportStatus): void => listener(status);
-    this.#listeners.add(own);
-    return { unsubscribe: () => void this.#listeners.delete(own) };
+    const wrapper = (status: TransportStatus): void => listener(status);
+    this.#listeners.add(wrapper);
+    return { unsubscribe: () => void this.#listeners.delete(wrapper) };
   }
 
   isDirect(subject: string): boolean {
@@ -154,7 +155,7 @@ export class MovingTransport implements Transport {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const left of this.#left) left.giveUp();
+    for (const connection of this.#draining) connection.giveUp();
     await this.#current[Symbol.asyncDispose]();
   }
 
@@ -162,7 +163,7 @@ export class MovingTransport implements Transport {
     return this.#tracked.transport;
   }
 
-  readonly #tell = (status: TransportStatus): void => {
+  readonly #notifyListeners = (status: TransportStatus): void => {
     for (const listener of [...this.#listeners]) if (this.#listeners.has(listener)) listener(status);
   };
 }

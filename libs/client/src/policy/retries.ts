@@ -7,7 +7,7 @@ export function retryDelayMs(attempts: number): number {
   return backOffMs(BACK_OFF, attempts);
 }
 
-/** A symbol, because it is no option for applications. */
+/** The internal option that says after how many milliseconds a step may count as lost. It is a symbol, so that applications can't set it. */
 export const LOST_AFTER_MS = Symbol("lostAfterMs");
 
 export interface StepOptions {
@@ -17,18 +17,17 @@ export interface StepOptions {
 
 /** No call counts as lost before this time. */
 export const LOST_MS = 1000;
-const LOST_MS_MAX = 5000;
-/** Longer than a gateway works on a call. */
-const STEP_MS = 10_000;
+const LOST_AFTER_MS_MAX = 5000;
+/** The default timeout of a step. It is longer than a gateway works on a call. */
+const STEP_TIMEOUT_MS = 10_000;
 
 /**
- * Returns the options of a *step*: a call that the library makes within a larger operation, and repeats if its response is lost. A step doesn't
- * wait behind all of the application's calls. It ends before its timeout only if its lane takes it for lost, and not just for slow.
+ * Returns the options of a *step*: a call that the library makes within a larger operation, and retries if its response is lost. A step doesn't queue behind all of the application's calls. It fails before its timeout only if the concurrency limiter considers it lost, not merely slow.
  *
  * @param attempts Which attempt this is, counted from 1. Later ones wait longer, because the response may be large and the link slow.
  * @param timeoutMs The time that the operation has left.
  */
-export function step(attempts = 1, timeoutMs = STEP_MS): StepOptions {
-  const lostMs = backOffMs({ firstMs: LOST_MS, maxMs: Math.max(LOST_MS_MAX, timeoutMs / 2) }, attempts);
+export function step(attempts = 1, timeoutMs = STEP_TIMEOUT_MS): StepOptions {
+  const lostMs = backOffMs({ firstMs: LOST_MS, maxMs: Math.max(LOST_AFTER_MS_MAX, timeoutMs / 2) }, attempts);
   return { timeoutMs: Math.max(lostMs, timeoutMs), [LOST_AFTER_MS]: lostMs };
 }

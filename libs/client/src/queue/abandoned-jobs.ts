@@ -13,7 +13,11 @@ export function abandonedCount([jobs, ready, taken]: readonly OperationResult[])
   return countOf(jobs) - countOf(ready) - countOf(taken);
 }
 
-/** Makes the jobs of dead workers ready again, or gives them up if that was their last attempt. @param hasNested See `QueueLayout.nested`. */
+/**
+ * Makes the jobs of dead workers ready again, or moves them to the dead jobs if that was their last attempt.
+ *
+ * @param hasNested See `QueueLayout.nested`.
+ */
 export async function returnAbandoned(
   hasNested: boolean,
   context: QueueContext,
@@ -27,11 +31,11 @@ export async function returnAbandoned(
     return (await run({ conditions: [], then, otherwise: [] })).results.map(foundIn);
   }
 
-  async function returnOne(job: StoredKey): Promise<void> {
+  async function requeueJob(job: StoredKey): Promise<void> {
     const take = { id: keys.idOf("jobs", job)!, revision: job.modRevision };
     const traceparent = traceIn((await readyBefore(take, keys, run))?.text);
     await endTake({ kind: "crashed" }, { ...take, traceparent }, { commit: run }, context);
   }
 
-  for await (const jobs of abandonedJobs({ hasNested }, keys, read)) await Promise.all(jobs.map(returnOne));
+  for await (const jobs of abandonedJobs({ hasNested }, keys, read)) await Promise.all(jobs.map(requeueJob));
 }

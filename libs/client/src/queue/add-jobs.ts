@@ -19,11 +19,11 @@ import { described } from "../values/bytes";
 import { BOOLEAN, DELAY, option, type Option, type OptionsOf } from "../calls/options";
 
 const JOB_ID: Option<string> = {
-  ...option("a text of 1 to 256 characters", (id) => flawOfId(id) === undefined),
-  describe: (id) => flawOfId(id)!,
+  ...option("a text of 1 to 256 characters", (id) => describeInvalidId(id) === undefined),
+  describe: (id) => describeInvalidId(id)!,
 };
 
-function flawOfId(id: unknown): string | undefined {
+function describeInvalidId(id: unknown): string | undefined {
   if (typeof id !== "string") return described(id);
   if (id.length === 0 || id.length > 256) return `a text of ${id.length} characters`;
   return id.toWellFormed().includes("\uFFFD") ? "a text with U+FFFD or half of a character" : undefined;
@@ -32,7 +32,7 @@ function flawOfId(id: unknown): string | undefined {
 export const JOB_OPTIONS = {
   /** The job's id. Until the job is finished or dead, and for at least an hour, a second `add` with the same id adds nothing. So the call is safe to repeat. Default: a new id. */
   id: JOB_ID,
-  /** Frees the `id` as soon as a worker has the job, as for one waiting job for each user. The next job with the id begins when that one is finished or dead. A repeated call may add the job again. Default: false. */
+  /** Frees the `id` as soon as a worker has taken the job, for example to keep one waiting job per user. The next job with that id starts when this one is finished or dead. A repeated call may add the job again. Default: false. */
   reuseId: BOOLEAN,
   /** Milliseconds before which no worker takes the job. A negative delay means now. */
   delayMs: DELAY,
@@ -42,7 +42,7 @@ export type JobOptions = OptionsOf<typeof JOB_OPTIONS>;
 /** What `add` returns with `details: true`. */
 export interface AddResult {
   readonly id: string;
-  /** False if a job has this id already, or had it lately. */
+  /** False if a job has this id already, or had it recently. */
   readonly added: boolean;
 }
 
@@ -62,13 +62,13 @@ interface NewJob extends JobOptions {
   readonly value: Uint8Array;
   /** The id in the job's keys. */
   readonly storedId: string;
-  /** Remembers a chosen id. */
+  /** The lease of the key in `ids`, which remembers a caller-chosen id for deduplication. */
   readonly lease: bigint | undefined;
   readonly span: ClientSpan | undefined;
 }
 
-const ADD_MS = 30_000;
-const ID_SECONDS = 3600;
+const DEFAULT_ADD_TIMEOUT_MS = 30_000;
+const ID_RETENTION_SECONDS = 3600;
 
 /** Adds the jobs of one queue object, alone or in a transaction of the caller. */
 export class JobAdder {
@@ -81,47 +81,51 @@ export class JobAdder {
     this.#ids = new JobIds(context);
   }
 
-  /** @throws {UnknownAddError} */
+  /**
+   * Adds one job in a transaction of its own.
+   *
+   * @throws {UnknownAddError}
+   */
   async add(
     { size, bytes }: EncodedPayload,
     options: JobOptions & GuardOptions & WaitOptions,
     span: ClientSpan | undefined,
   ): Promise<AddResult> {
     const { client, clock, admission, expiring, commits, markers } = this.context;
-    const { timeoutMs = ADD_MS, id, guard } = options;
+    const { timeoutMs = DEFAULT_ADD_TIMEOUT_MS, id, guard } = options;
     const deadline = clock.now() + timeoutMs;
-    // Under overload most calls never get a place. So all that costs time comes after the wait, except what fixes the order of the jobs.
+    // Under overload most calls never get an admission permit. So all expensive work comes after that wait, except reserving the job's position in the queue.
     using ticket = this.#ids.ticket(size);
-    // A schema is the application's code, which may itself wait for a place.
+    // Validate before taking a permit: a schema is the application's code, which may itself wait for one.
     const value =
       bytes instanceof Promise
         ? await withDeadline({ timeoutMs, signal: options.signal }, this.context, (signal) =>
             untilAborted(bytes, signal),
           )
         : bytes;
-    const leftMs = (): number => Math.max(0, deadline - clock.now());
-    using place = await admission?.enter({ timeoutMs: leftMs(), signal: options.signal, keepsPlace: true });
+    const remainingMs = (): number => Math.max(0, deadline - clock.now());
+    using permit = await admission?.enter({ timeoutMs: remainingMs(), signal: options.signal, keepsPlace: true });
     let storedId = "";
-    const write = (madeId: string, isGuess: boolean, signal: AbortSignal | undefined): Promise<boolean> => {
-      storedId = withChosenId(madeId, id);
+    const write = (generatedId: string, isGuess: boolean, signal: AbortSignal | undefined): Promise<boolean> => {
+      storedId = withChosenId(generatedId, id);
       const limits = { timeoutMs, signal, ...(guard && { guard }), attemptsMax: isGuess ? 1 : undefined };
-      const inner = { ...limits, [PLACE]: place, [SHARING]: { commits, ownConditionsMax: 0 } };
+      const transactOptions = { ...limits, [PLACE]: permit, [SHARING]: { commits, ownConditionsMax: 0 } };
       const commit = (lease?: bigint): Promise<boolean> =>
         client.transact((tx) => {
-          if (isGuess) assume(tx, () => this.#ids.conditionsOfGuess(madeId));
+          if (isGuess) assume(tx, () => this.#ids.conditionsOfGuess(generatedId));
           return this.#write(tx, { ...options, value, storedId, lease, span });
-        }, inner);
+        }, transactOptions);
       if (!isRemembered(options)) return commit();
-      return expiring.write({ ttlSeconds: idSecondsOf(options), timeoutMs, signal }, ({ lease }) =>
+      return expiring.write({ ttlSeconds: idRetentionSeconds(options), timeoutMs, signal }, ({ lease }) =>
         commit(lease),
       );
     };
     try {
-      const limits = { timeoutMs: leftMs(), signal: options.signal };
+      const limits = { timeoutMs: remainingMs(), signal: options.signal };
       const added = await withDeadline(limits, this.context, async (signal) => {
         const guess = ticket.guessedId();
         const guessed =
-          guess === undefined ? undefined : await write(guess, true, signal).catch(unlessRetried);
+          guess === undefined ? undefined : await write(guess, true, signal).catch(rethrowUnlessGuessFailed);
         return guessed ?? write(await untilAborted(ticket.id(), signal), false, signal);
       });
       markers.keepReady();
@@ -145,10 +149,10 @@ export class JobAdder {
     return { id: options.id ?? storedId, added };
   }
 
-  /** A full store grants no lease, and workers must go on in it. The id then holds only as long as its job exists. */
+  /** Returns the lease that remembers a chosen id, or `undefined` if the store is full. A full store grants no lease, but workers must continue. The id is then reserved only as long as its job exists. */
   async #leaseForId(options: JobOptions): Promise<bigint | undefined> {
     try {
-      return await this.context.expiring.write({ ttlSeconds: idSecondsOf(options) }, ({ lease }) =>
+      return await this.context.expiring.write({ ttlSeconds: idRetentionSeconds(options) }, ({ lease }) =>
         Promise.resolve(lease),
       );
     } catch (error) {
@@ -157,7 +161,11 @@ export class JobAdder {
     }
   }
 
-  /** @returns False if the id is used. */
+  /**
+   * Writes a job's keys in the transaction. Returns false if the id is in use.
+   *
+   * @returns False if the id is used.
+   */
   async #write(
     tx: Transaction,
     { id, reuseId, delayMs, value, storedId, lease, span }: NewJob,
@@ -183,19 +191,23 @@ export class JobAdder {
   }
 }
 
-/** @throws Each failure that would also have ended a call without a guess. Only a guess needs the right to read the dead jobs. */
-function unlessRetried(error: unknown): undefined {
+/**
+ * Handles the failure of an add with a guessed id. Returns `undefined` if the add should be retried without a guess, and rethrows any failure that it would get too. A denial is retried, because only a guess needs permission to read the dead jobs.
+ *
+ * @throws Each failure that would also have ended a call without a guess. Only a guess needs the right to read the dead jobs.
+ */
+function rethrowUnlessGuessFailed(error: unknown): undefined {
   const isDefinite = error instanceof QuorateError && error.outcome === "definite";
   if (isDefinite && (error.code === "ABORTED" || isTemporary(error) || isDenial(error))) return undefined;
   throw error;
 }
 
-/** Returns whether the id outlasts its job. */
+/** Returns whether the chosen id stays reserved after its job has ended. */
 function isRemembered({ id, reuseId }: JobOptions): boolean {
   return id !== undefined && reuseId !== true;
 }
 
-/** An id is remembered for an hour beyond the delay, so a repeated `add` finds it also after a delayed job has run. Whole hours let many ids share a lease. */
-function idSecondsOf({ delayMs = 0 }: JobOptions): number {
-  return ID_SECONDS + Math.ceil(Math.max(0, delayMs) / 1000 / ID_SECONDS) * ID_SECONDS;
+/** Returns how long a chosen id is remembered: an hour beyond the delay, so that a repeated `add` finds it even after a delayed job has run. Rounding to whole hours lets many ids share a lease. */
+function idRetentionSeconds({ delayMs = 0 }: JobOptions): number {
+  return ID_RETENTION_SECONDS + Math.ceil(Math.max(0, delayMs) / 1000 / ID_RETENTION_SECONDS) * ID_RETENTION_SECONDS;
 }

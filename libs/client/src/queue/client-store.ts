@@ -6,15 +6,15 @@ import { commit } from "../recipes/repeating-store";
 import type { QueueContext } from "./queue-context";
 import { foundIn, rangeOperation } from "./queue-keys";
 
-/** Returns the store for one call of a queue. Its transactions take effect once, even if a response is lost. */
+/** Adapts the client to a `QueueStore`, for one call of a queue. Its transactions take effect once, even if a response is lost. */
 export function clientStore(
   { client, keys, keySpace }: QueueContext,
-  { guard: given, ...options }: WaitOptions & GuardOptions,
+  { guard: relativeGuard, ...options }: WaitOptions & GuardOptions,
 ): QueueStore {
-  let guard = absoluteGuard(given, keySpace);
+  let guard = absoluteGuard(relativeGuard, keySpace);
   return {
-    async read(reads, at) {
-      const then = reads.map((read) => rangeOperation(read, at));
+    async read(reads, atRevision) {
+      const then = reads.map((read) => rangeOperation(read, atRevision));
       const { results, revision } = await commit(client, { conditions: [], then, otherwise: [] }, options);
       return { found: results.map(foundIn), revision };
     },
@@ -24,7 +24,7 @@ export function clientStore(
       const plan = keys.copy(from, to);
       const conditions = [...plan.conditions, ...(guard ? [guard] : [])];
       const { succeeded } = await commit(client, { ...plan, conditions }, options);
-      // The copy has decided the change, so the step that completes it needs no guard.
+      // The copy is the commit point of the change, so the step that completes it needs no guard.
       if (succeeded) guard = undefined;
       if (guard) await checkGuard(guard, options, client);
       return succeeded;

@@ -2,7 +2,7 @@ import { causeOf, shownIdOf } from "@quorate/queue";
 import type { KeyValue } from "../values/key-value";
 import { StoredJob } from "./job";
 
-/** A job that was given up. The fields below are missing if no cause was stored, as by a worker at its quota. */
+/** A job that was given up: a dead letter. The fields below are missing if no cause was stored, for example by a worker that had reached its quota. */
 export class DeadJob extends StoredJob {
   /** Why its last attempt failed. */
   declare readonly reason?: string;
@@ -18,9 +18,9 @@ export class DeadJob extends StoredJob {
   constructor(id: string, stored: KeyValue, cause: KeyValue | undefined) {
     super(shownIdOf(id), stored);
     this.#uniqueId = id;
-    const found = causeOf(stored, cause);
-    if (found === undefined) return;
-    const { reason, stack, time, attempts } = found;
+    const parsedCause = causeOf(stored, cause);
+    if (parsedCause === undefined) return;
+    const { reason, stack, time, attempts } = parsedCause;
     Object.assign(this, { reason, time: new Date(time), attempts }, stack !== undefined && { stack });
   }
 

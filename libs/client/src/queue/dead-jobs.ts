@@ -10,21 +10,25 @@ import type { QueueKeys } from "./queue-keys";
 import type { DeadChange, DeadKeys, StoredJobs } from "./stored-jobs";
 
 export interface AllDeadOptions {
-  /** For each step. */
+  /** The timeout of each request, in milliseconds. */
   readonly timeoutMs: number;
-  /** Lets no further step begin. The call then returns when the running ones are counted. */
+  /** Stops the change. No further batch starts, and the call returns when the running ones have been counted. */
   readonly signal?: AbortSignal;
-  /** Gets the number of jobs that a step has changed. */
+  /** Called with the number of jobs that each batch has changed. */
   readonly onChanged: (jobs: number) => void;
 }
 
-/** A job with a chosen id needs up to five writes, and as many conditions. */
+/** The most jobs in one transaction. A job with a chosen id needs up to five writes, and as many conditions. */
 const BATCH_JOBS = Math.floor(WRITES_MAX / 5);
 const BATCH_BYTES = 256 * 1024;
-/** How long a step waits for a rate limit. */
-const BUSY_MS = 30_000;
+/** How long a request is retried while a rate limit rejects it. */
+const RETRY_WHILE_BUSY_MS = 30_000;
 
-/** @returns Pages with the revision of the first one. */
+/**
+ * Reads the dead jobs with their causes, in pages that all have the revision of the first.
+ *
+ * @returns Pages with the revision of the first one.
+ */
 export async function* deadPages(
   keys: QueueKeys,
   options: CallOptions & { readonly keysOnly?: boolean },
@@ -33,10 +37,10 @@ export async function* deadPages(
   for await (const { keyValues, revision } of rangePages(keys.all("dead"), options, range)) {
     const ids = keyValues.map((stored) => keys.idOf("dead", stored)!);
     if (ids.length === 0) return;
-    const ofPage = between(keys.of("causes", ids[0]), keys.of("causes", `${ids.at(-1)}\0`));
-    const found = await range(ofPage, { ...options, revision });
-    const causes = new Map(found.keyValues.map((cause) => [keys.idOf("causes", cause), cause]));
-    yield { jobs: ids.map((id, at) => ({ id, dead: keyValues[at]!, causes: causes.get(id) })), revision };
+    const causesRange = between(keys.of("causes", ids[0]), keys.of("causes", `${ids.at(-1)}\0`));
+    const causesResult = await range(causesRange, { ...options, revision });
+    const causes = new Map(causesResult.keyValues.map((cause) => [keys.idOf("causes", cause), cause]));
+    yield { jobs: ids.map((id, index) => ({ id, dead: keyValues[index]!, causes: causes.get(id) })), revision };
   }
 }
 
@@ -48,32 +52,32 @@ export async function changeAllDead(
   { client, clock, keys }: QueueContext,
 ): Promise<void> {
   const isStopped = (): boolean => signal?.aborted === true;
-  const patiently = <T>(step: () => Promise<T>): Promise<T> =>
-    repeat(step, { clock, forMs: BUSY_MS, after: (error) => isBusy(error) && !isStopped() });
+  const retryWhileBusy = <T>(step: () => Promise<T>): Promise<T> =>
+    repeat(step, { clock, forMs: RETRY_WHILE_BUSY_MS, after: (error) => isBusy(error) && !isStopped() });
   const changeBatch = async (jobs: readonly DeadKeys[]): Promise<void> => {
     try {
-      await patiently(() => stored.changeDead(change, jobs, timeoutMs));
+      await retryWhileBusy(() => stored.changeDead(change, jobs, timeoutMs));
       return onChanged(jobs.length);
     } catch (error) {
       if (!hasHadNoEffect(error)) throw error;
     }
-    // One of the jobs has changed, or the cluster has refused so much at once.
+    // One of the jobs has changed, or the batch was too large for the cluster. Fall back to one job at a time.
     for (const { id } of jobs)
-      if (!isStopped() && (await patiently(() => stored.jobs({ timeoutMs })[change](id)))) onChanged(1);
+      if (!isStopped() && (await retryWhileBusy(() => stored.jobs({ timeoutMs })[change](id)))) onChanged(1);
   };
-  // Each page shows the current keys, because a compaction may come before the last one.
+  // Read each page at the current revision, because a compaction may come before the last page.
   const range: RangeCall = (part, options) =>
-    patiently(() => client.range(part, { ...options, revision: 0 }));
+    retryWhileBusy(() => client.range(part, { ...options, revision: 0 }));
   const pages = deadPages(keys, { timeoutMs, keysOnly: change === "deleteDead" }, range);
   for await (const { jobs, revision } of pages) {
     if (isStopped()) return;
-    const old = jobs.filter(({ dead }) => dead.modRevision <= revision);
-    const outcomes = await Promise.allSettled(batchesOf(old).map(changeBatch));
+    const deadAtStart = jobs.filter(({ dead }) => dead.modRevision <= revision);
+    const outcomes = await Promise.allSettled(splitIntoBatches(deadAtStart).map(changeBatch));
     for (const outcome of outcomes) if (outcome.status === "rejected") throw outcome.reason;
   }
 }
 
-function batchesOf(jobs: readonly DeadKeys[]): DeadKeys[][] {
+function splitIntoBatches(jobs: readonly DeadKeys[]): DeadKeys[][] {
   const batches: DeadKeys[][] = [];
   let bytes = Infinity;
   for (const job of jobs) {

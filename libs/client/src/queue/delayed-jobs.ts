@@ -3,14 +3,14 @@ import { commit } from "../recipes/repeating-store";
 import type { KeyValue } from "../values/key-value";
 import type { QueueContext } from "./queue-context";
 
-/** The delayed jobs that one read finds. */
+/** The most delayed jobs that one read returns. */
 export const DELAYED_PAGE_JOBS = 32;
 
 /**
- * Makes the delayed jobs ready whose time has come.
+ * Moves the delayed jobs that are due to `ready`.
  *
  * @param delayed The first keys of `delayed`, which are in the order of time.
- * @returns Whether any time had come.
+ * @returns Whether any job was due.
  */
 export async function wakeDueJobs(
   delayed: readonly KeyValue[],
@@ -21,16 +21,16 @@ export async function wakeDueJobs(
   const due = delayed.filter((key) => keys.delayOf(key).untilMs <= now);
   const wake = (key: KeyValue): Promise<unknown> => {
     const { id } = keys.delayOf(key);
-    const done = operation.delete(key.key);
+    const deleteDelay = operation.delete(key.key);
     // Both keys were written together. If they differ, another worker was faster, or somebody has deleted a part of the job.
     const conditions = [keys.isTaken(id, key.modRevision)];
-    const stale = {
+    const deleteIfStale = {
       conditions: [compare.modRevision(key.key, "=", key.modRevision)],
-      then: [done],
+      then: [deleteDelay],
       otherwise: [],
     };
-    const then = [done, ...keys.toReady(id, key.text)];
-    return commit(client, { conditions, then, otherwise: [operation.txn(stale)] }, { signal });
+    const then = [deleteDelay, ...keys.toReady(id, key.text)];
+    return commit(client, { conditions, then, otherwise: [operation.txn(deleteIfStale)] }, { signal });
   };
   await Promise.all(due.map(wake));
   return due.length > 0;

@@ -7,9 +7,9 @@ import type { QueueContext } from "./queue-context";
 import { keysRead } from "./queue-keys";
 
 export interface EndTakeOptions {
-  /** Runs a transaction. It may repeat it, because none takes effect twice. */
+  /** Runs a transaction. It may retry, because each of these transactions is idempotent. */
   readonly commit: (plan: TransactionPlan) => Promise<TransactionResult>;
-  /** Returns whether the caller would rather keep the job than end the take without its delay. */
+  /** Returns whether the caller prefers to keep the job if its retry delay can't be stored. */
   readonly mayKeep?: () => boolean;
 }
 
@@ -17,76 +17,76 @@ export interface EndTakeOptions {
 const TOO_LARGE_DELAY_MS = 3_600_000;
 
 /**
- * Reads the keys of a job, and writes what the ending of a take makes of them.
+ * Ends a take (one worker's hold on a job) without finishing the job. It reads the job's keys, and moves the job to `ready`, `delayed` or `dead`.
  *
- * @returns False if a quota has no room for the delay, and the caller keeps the job.
+ * @returns False if a quota leaves no space to store the delay, and the caller keeps the job.
  */
 export async function endTake(
-  ending: Ending,
+  outcome: Ending,
   take: Take,
   { commit, mayKeep }: EndTakeOptions,
   { keys, attemptsMax, wallClock, died }: QueueContext,
 ): Promise<boolean> {
   const reads = JOB_PARTS.map((part) => operation.get(keys.of(part, take.id)));
-  for (let isFrugal = false, mustCopy = false; ;) {
+  for (let isQuotaFull = false, mustCopy = false; ;) {
     const { results } = await commit({ conditions: [], then: reads, otherwise: [] });
-    const found = Object.fromEntries(
-      JOB_PARTS.map((part, at) => [part, keysRead(results[at])[0]]),
+    const jobKeys = Object.fromEntries(
+      JOB_PARTS.map((part, index) => [part, keysRead(results[index])[0]]),
     ) as JobKeys;
-    const writes = writesFor(ending, take, found, { keys, attemptsMax, now: wallClock(), isFrugal });
-    // The job lives on, so a copy of its payload is left over from a step that was interrupted or overtaken.
-    const hasStaleCopy = isCopied(found) && writes?.diesAfter === undefined;
+    const writes = writesFor(outcome, take, jobKeys, { keys, attemptsMax, now: wallClock(), isFrugal: isQuotaFull });
+    // If the job stays alive, a copy of its payload in `dead` is left over from an interrupted or superseded attempt to move it there.
+    const hasStaleCopy = isCopied(jobKeys) && writes?.diesAfter === undefined;
     const then = [
       ...(writes?.then ?? []),
       ...(hasStaleCopy ? [operation.delete(keys.of("dead", take.id))] : []),
     ];
     if (then.length === 0) return true;
     const conditions = JOB_PARTS.map((part) =>
-      compare.modRevision(keys.of(part, take.id), "=", found[part]?.modRevision ?? 0),
+      compare.modRevision(keys.of(part, take.id), "=", jobKeys[part]?.modRevision ?? 0),
     );
     let isCopying = false;
     try {
-      if (mustCopy && writes?.diesAfter !== undefined && !isCopied(found)) {
+      if (mustCopy && writes?.diesAfter !== undefined && !isCopied(jobKeys)) {
         isCopying = true;
-        await commit(keys.copy(found.jobs!, keys.of("dead", take.id)));
+        await commit(keys.copy(jobKeys.jobs!, keys.of("dead", take.id)));
         continue;
       }
       if (!(await commit({ conditions, then, otherwise: [] })).succeeded) continue;
       if (writes?.diesAfter !== undefined) died(take.id, writes.diesAfter);
       return true;
     } catch (error) {
-      const needsLessRoom = isExhausted(error) || (isRefusal(error, "too-large") && mustCopy && !isCopying);
+      const mustShrink = isExhausted(error) || (isRefusal(error, "too-large") && mustCopy && !isCopying);
       if (
-        needsLessRoom &&
+        mustShrink &&
         writes?.diesAfter !== undefined &&
-        "stack" in ending &&
-        ending.stack !== undefined
+        "stack" in outcome &&
+        outcome.stack !== undefined
       ) {
-        // The stack must never cost a dead job its reason.
-        ending = { ...ending, stack: undefined };
+        // Drop the stack trace first, so that the dead job keeps its reason.
+        outcome = { ...outcome, stack: undefined };
         continue;
       }
       if (isRefusal(error, "too-large") && (!mustCopy || isCopying)) {
         // A dead job that is too large to be revived here stays dead, until somebody retries it.
-        if (found.jobs === undefined) return true;
+        if (jobKeys.jobs === undefined) return true;
         if (isCopying) {
           process.emitWarning(
             `${keys.of("jobs", take.id)} can't be given up, because it is larger than --max-request-bytes. It is tried again in an hour. Cancel it, or raise that limit`,
           );
-          ending = { kind: "failed", reason: "", delayMs: TOO_LARGE_DELAY_MS };
+          outcome = { kind: "failed", reason: "", delayMs: TOO_LARGE_DELAY_MS };
           attemptsMax = Infinity;
         }
         mustCopy = true;
         continue;
       }
-      if (isFrugal || !isExhausted(error)) throw error;
+      if (isQuotaFull || !isExhausted(error)) throw error;
       if (take.traceparent !== undefined) {
-        // The trace is given up first, so that it never costs a job its delay or its excuse.
+        // Drop the trace context first, so that the job keeps its delay or its excused attempt.
         take = { id: take.id, revision: take.revision };
         continue;
       }
       if (writes?.isDelayed === true && mayKeep?.() === true) return false;
-      isFrugal = true;
+      isQuotaFull = true;
     }
   }
 }

@@ -43,7 +43,7 @@ export function foundJobOf({ uniqueId, keys, dueTime }: JobRecord): FoundJob {
   return new FoundJob(uniqueId, keys, dueTime?.getTime());
 }
 
-/** A page of the jobs in one state. It shows one revision. */
+/** A page of the jobs in one state, read at one revision. */
 export interface JobPage {
   readonly jobs: readonly FoundJob[];
   /** Give it as `after` to get the next page. Missing on the last page. */

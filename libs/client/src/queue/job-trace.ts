@@ -1,6 +1,4 @@
-// The trace context of an `add` stays with its job, without a key of its own: workers in other languages would leave such a key behind, and
-// it would count against quotas and the size of transactions. So the context is the value of the job's key in `ready` or `delayed`, and a
-// worker that ends a take writes it back. Where that value is needed for a suspect, or the job is dead, it goes into `excused` or `causes`.
+// The trace context of an `add` stays with its job, without a key of its own: workers in other languages would leave such a key behind, and it would count against quotas and the size of transactions. So the context is the value of the job's key in `ready` or `delayed`, and a worker that ends a take writes it back. If that value must mark the job as a crash suspect, or the job is dead, the context goes into `excused` or `causes`.
 import { TRACEPARENT } from "../calls/traces";
 import { operation, type TransactionPlan } from "../kv/transaction";
 import type { KeyValue } from "../values/key-value";
@@ -13,7 +11,7 @@ export function traceIn(value: unknown): string | undefined {
   return typeof value === "string" && TRACEPARENT.test(value) ? value : undefined;
 }
 
-/** Reads the key in `ready` that a take has deleted. It may be compacted, and the job must go on without it. */
+/** Reads the job's key in `ready` as it was before a take deleted it. Returns `undefined` on any failure, such as a compaction, because the job must continue without it. */
 export function readyBefore(
   { id, revision }: Take,
   keys: QueueKeys,

@@ -44,7 +44,7 @@ export class StoredJob {
   readonly #stored: KeyValue;
 
   constructor(
-    /** What `add` has returned. */
+    /** The id that `add` has returned. */
     readonly id: string,
     stored: KeyValue,
   ) {
@@ -66,12 +66,12 @@ export class StoredJob {
 
 showTexts(StoredJob.prototype);
 
-/** For each transaction of `finish`, the job's key in `jobs`. That transaction may add the next job with the same id. */
+/** Maps each transaction of `finish` to its job's key in `jobs`. That transaction may add the next job with the same id. */
 export const FINISHED_BY = new WeakMap<Transaction, string>();
 
 const NO_RESULT = (): undefined => undefined;
 
-/** What a take has read. */
+/** The job's keys, as the transaction that took it has read them. */
 export interface TakenKeys {
   readonly job: KeyValue;
   readonly excused: KeyValue | undefined;
@@ -96,53 +96,53 @@ export class Job extends StoredJob implements AsyncDisposable {
   declare readonly traceparent?: string | undefined;
   /** The id in the job's keys. */
   readonly #storedId: string;
-  /** True if the key in `names` led to this job when it was taken. A job that is added with the same id takes that key over. */
-  readonly #wasNamed: boolean;
+  /** True if the key in `names` pointed to this job when it was taken. A job that is added with the same id takes that key over. */
+  readonly #ownedNameKey: boolean;
   readonly #excused: Excused;
   /** The trace context of the `add`, also if it is not sampled. */
-  readonly #trace: string | undefined;
+  readonly #addTraceparent: string | undefined;
   /** The span of this attempt. */
   #span: ClientSpan | undefined;
   /** False if `work` ends the span, after the handler. */
   #endsSpan = false;
   readonly #isSuspect: boolean;
   readonly #lease: WorkerLease;
-  readonly #use: Disposable;
+  readonly #leaseUse: Disposable;
   readonly #context: QueueContext;
   readonly #lost = new AbortController();
   readonly #timedOut = Promise.withResolvers<void>();
   #state: "held" | "finished" | "given back" | "lost" = "held";
-  /** A handler may catch the failure of its `finish`. The job must not be finished without its result then. */
+  /** True once `finish` was called. A handler may catch its failure, and `work` must then not finish the job without its result. */
   #hasTriedToFinish = false;
   /** The error of the last `finish`, if an outage has caused it. */
-  #outage: QuorateError | undefined;
+  #outageError: QuorateError | undefined;
   /** True once the application has got the job. */
   #isHandedOut = false;
   #isReleased = false;
-  /** Set if the job is held although its attempt has failed. */
+  /** The outcome of an attempt that has failed while the job is still held. */
   #failure: Ending | undefined;
   /** See {@link workUntil}. */
-  #stop: AbortSignal | undefined;
-  #waitsForRoom = false;
-  /** Set during `finish`: its transaction while the function of the caller runs, and else "cluster". */
+  #stopSignal: AbortSignal | undefined;
+  #waitsForSpace = false;
+  /** What `finish` is waiting for: its transaction while the caller's function runs, otherwise "cluster". `undefined` outside `finish`. */
   #finishWaitsFor: Transaction | "cluster" | undefined;
-  /** The last call of `finish`, or of another end. They take turns, so that none mistakes the effect of another for a loss. */
-  #last: Promise<unknown> = Promise.resolve();
+  /** The last call of `finish`, `fail` or the like. These calls run one after the other, so that none mistakes the effect of another for the loss of the job. */
+  #lastOperation: Promise<unknown> = Promise.resolve();
 
   /** @internal */
   constructor({ job: stored, excused, name, mark }: TakenKeys, lease: WorkerLease, context: QueueContext) {
     const storedId = context.keys.idOf("jobs", stored)!;
     super(shownIdOf(storedId), stored);
     this.#storedId = storedId;
-    this.#wasNamed = name?.text === storedId;
+    this.#ownedNameKey = name?.text === storedId;
     this.attempt = Math.max(1, attemptsOf(stored, excused));
     this.#isSuspect = mark === CRASH_SUSPECT;
     this.#excused = excusedOf(stored, excused);
     this.fencingToken = stored.modRevision;
-    this.#trace = traceIn(mark) ?? traceIn(this.#excused.traceparent);
-    if (isSampled(this.#trace)) this.traceparent = this.#trace;
+    this.#addTraceparent = traceIn(mark) ?? traceIn(this.#excused.traceparent);
+    if (isSampled(this.#addTraceparent)) this.traceparent = this.#addTraceparent;
     this.#lease = lease;
-    this.#use = lease.use();
+    this.#leaseUse = lease.use();
     this.#context = context;
     lease.over.addEventListener("abort", this.#leaseEnded);
     if (lease.over.aborted) this.#leaseEnded();
@@ -180,27 +180,27 @@ export class Job extends StoredJob implements AsyncDisposable {
       );
     if (options !== undefined) TRANSACT.check(options);
     const { client, keys, commits } = this.#context;
-    const claim = keys.of("taken", this.#storedId);
-    // Only a refused commit waits for room. An error of `run` goes to the caller, also if its reason is a full store.
+    const takenKey = keys.of("taken", this.#storedId);
+    // Only a rejected commit waits for space. An error of `run` goes to the caller, even if its cause is a full store.
     let isCommitting = true;
     const name = keys.nameOf(this.#storedId);
-    const notes = [keys.of("excused", this.#storedId), name ?? []].flat();
+    const metadataKeys = [keys.of("excused", this.#storedId), name ?? []].flat();
     const sharing = { commits, ownConditionsMax: 1 };
-    // A wrong assumption costs an attempt.
-    let isNameAssumed = this.#wasNamed && options?.attemptsMax === undefined;
-    let deletesNotes = true;
+    // Skip reading the key in `names` only without `attemptsMax`, because a wrong assumption costs an attempt of the transaction.
+    let isNameAssumed = this.#ownedNameKey && options?.attemptsMax === undefined;
+    let deletesMetadata = true;
     let isRunning = false;
     // A function of the caller must not run for a job that is lost. Without one, the first attempt needs no read.
-    let isClaimAssumed = run === NO_RESULT && options === undefined;
+    let isTakenAssumed = run === NO_RESULT && options === undefined;
     const finish = async (tx: Transaction): Promise<unknown> => {
-      this.#mustBeHeld();
+      this.#assertHeld();
       isCommitting = isRunning = false;
       this.#finishWaitsFor = "cluster";
-      // The transaction depends on the claim, so it fails if the job is lost before it commits.
-      if (isClaimAssumed) assume(tx, keys.isTaken(this.#storedId, this.fencingToken));
-      else if ((await tx.get(claim))?.modRevision !== this.fencingToken)
+      // The transaction depends on the key in `taken`, so it fails if the job is lost before the commit.
+      if (isTakenAssumed) assume(tx, keys.isTaken(this.#storedId, this.fencingToken));
+      else if ((await tx.get(takenKey))?.modRevision !== this.fencingToken)
         throw this.#lose("its key was deleted");
-      isClaimAssumed = false;
+      isTakenAssumed = false;
       isRunning = true;
       this.#finishWaitsFor = tx;
       FINISHED_BY.set(tx, keys.of("jobs", this.#storedId));
@@ -208,56 +208,53 @@ export class Job extends StoredJob implements AsyncDisposable {
       const result = await Promise.race([run(tx), this.#timedOut.promise]);
       isRunning = false;
       this.#finishWaitsFor = "cluster";
-      tx.delete(claim);
+      tx.delete(takenKey);
       tx.delete(keys.of("jobs", this.#storedId));
-      // `run` has cancelled this job's successor, which gives the name back.
+      // `run` has cancelled the next job with this id, which points the key in `names` back at this job.
       if (name !== undefined && writtenValue(tx, name) === this.#storedId) tx.delete(name);
       const deletesName = name !== undefined && !hasWritten(tx, name);
-      deletesNotes = (!deletesName || isNameAssumed) && hasRoomFor(tx, notes.length);
+      deletesMetadata = (!deletesName || isNameAssumed) && hasRoomFor(tx, metadataKeys.length);
       isNameAssumed = false;
-      if (deletesNotes && deletesName) {
+      if (deletesMetadata && deletesName) {
         assume(tx, compare.value(name, "=", this.#storedId));
         sharing.ownConditionsMax = 2;
       }
-      if (deletesNotes) for (const key of notes) if (!hasWritten(tx, key)) tx.delete(key);
+      if (deletesMetadata) for (const key of metadataKeys) if (!hasWritten(tx, key)) tx.delete(key);
       isCommitting = true;
       return result;
     };
     const hasOwnLimit = (options?.attemptsMax ?? options?.timeoutMs) !== undefined;
-    return this.#inTurn(async () => {
+    return this.#serialize(async () => {
       this.#hasTriedToFinish = true;
       this.#finishWaitsFor = "cluster";
       const commit = (): Promise<unknown> => client.transact(finish, { ...options, [SHARING]: sharing });
-      const result = await this.#whenRoom(commit, () => isCommitting && !hasOwnLimit)
+      const result = await this.#retryUntilSpace(commit, () => isCommitting && !hasOwnLimit)
         .catch((error: unknown) => {
           // A timeout inside `run` is the job's own failure.
-          this.#outage = isTemporary(error) && !isRunning ? (error as QuorateError) : undefined;
+          this.#outageError = isTemporary(error) && !isRunning ? (error as QuorateError) : undefined;
           throw error;
         })
         .finally(() => (this.#finishWaitsFor = undefined));
       this.#end("finished");
       // These keys mean nothing without their job, so it does no harm if they stay.
-      if (!deletesNotes) await this.#deleteUnlessNewer(notes).catch(() => undefined);
+      if (!deletesMetadata) await this.#deleteMetadata(metadataKeys).catch(() => undefined);
       return result;
     });
   }
 
-  /**
-   * Ends this attempt as a failure. The job waits again at its old place, or is dead if this was its last attempt. While `work` is being
-   * stopped, the call is free like `release`. Does nothing if the job isn't held any more.
-   */
+  /** Ends this attempt as a failure. The job waits again at its old position, or is dead if this was its last attempt. While `work` is being stopped, the call uses up no attempt, like `release`. Does nothing if the job isn't held any more. */
   giveBack(): Promise<void>;
   async giveBack(extra?: unknown): Promise<void> {
     checkGiveBackOptions(extra);
     if (this.#isTimedOut) return;
-    await (this.#stop?.aborted === true ? this.excuse(0) : this.fail("the job was given back", 0));
+    await (this.#stopSignal?.aborted === true ? this.excuse(0) : this.fail("the job was given back", 0));
   }
 
   /**
-   * Lets the job wait again at its old place, and uses up no attempt. Does nothing if the job isn't held any more.
+   * Lets the job wait again at its old position, and uses up no attempt. Does nothing if the job isn't held any more.
    *
    * @param options.delayMs Milliseconds before which no worker takes the job. Default: 0.
-   * @throws {QuorateError} RESOURCE_EXHAUSTED: a quota has no room for the delay. The job is still held.
+   * @throws {QuorateError} RESOURCE_EXHAUSTED: a quota leaves no space to store the delay. The job is still held.
    */
   async release(options: { readonly delayMs?: number | undefined } = {}): Promise<void> {
     RELEASE.check(options);
@@ -274,7 +271,7 @@ export class Job extends StoredJob implements AsyncDisposable {
   /** Makes the job dead now, whatever attempts it has left. Does nothing if the job isn't held any more. @param reason A text or an error. */
   async giveUp(reason: unknown = "the job was given up"): Promise<void> {
     if (this.#state === "held" && reason instanceof Error) this.#span?.recordError(reason);
-    await this.#leave({ kind: "given-up", ...jobFailureOf(reason) });
+    await this.#endTake({ kind: "given-up", ...jobFailureOf(reason) });
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -286,7 +283,7 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#isSuspect;
   }
 
-  /** @internal The job that must end before this one begins, and how often this one was put back without an attempt. */
+  /** @internal The job with the same id that must end before this one starts, and how often this one was requeued without using an attempt. */
   get predecessor(): { readonly id: string; readonly waits: number } | undefined {
     const { after, takes } = this.#excused;
     return after === undefined ? undefined : { id: after, waits: Math.max(0, takes) };
@@ -305,13 +302,13 @@ export class Job extends StoredJob implements AsyncDisposable {
   /** @internal Starts the span of this attempt. */
   startRun(): ClientSpan | undefined {
     const { spans, keys } = this.#context;
-    const span = spans.startRun(keys.name, this.#trace);
+    const span = spans.startRun(keys.name, this.#addTraceparent);
     spans.nameJob(span, this.#storedId, this.id);
     span?.set("quorate.job.attempt", this.attempt);
     return (this.#span = span);
   }
 
-  /** @internal Without a handler, the attempt lasts as long as the job is held. */
+  /** @internal Starts a span for a job from `take`. Without a handler, the span lasts as long as the job is held. */
   traceWhileHeld(): void {
     this.#endsSpan = true;
     if (this.#state === "held") this.startRun();
@@ -328,21 +325,21 @@ export class Job extends StoredJob implements AsyncDisposable {
   }
 
   /**
-   * @internal Lets the writes of this job wait while the store has no room. Otherwise a full store would use up the job's attempts.
+   * @internal Lets the writes of this job wait while the store is full. Otherwise a full store would use up the job's attempts.
    * @param stop Aborted when `work` is stopped. That ends the wait.
    */
   workUntil(stop: AbortSignal): void {
-    this.#stop = stop;
+    this.#stopSignal = stop;
   }
 
   /** @internal Whether this is the error of a `finish` that could not reach the cluster. */
   isOutage(error: unknown): boolean {
-    return error !== undefined && error === this.#outage;
+    return error !== undefined && error === this.#outageError;
   }
 
-  /** @internal True while a write waits for room in the store. It stays true if the signal has ended that wait. */
+  /** @internal True while a write waits for space in the store. It stays true if the signal has ended that wait. */
   get waitsForRoom(): boolean {
-    return this.#waitsForRoom;
+    return this.#waitsForSpace;
   }
 
   /** @internal True while `finish` waits for the cluster, also within the caller's function. */
@@ -353,25 +350,25 @@ export class Job extends StoredJob implements AsyncDisposable {
 
   /** @internal Finishes the job unless the caller has finished it or given it back. */
   async finishIfOpen(): Promise<void> {
-    await this.#last;
+    await this.#lastOperation;
     if (this.#state === "held" && this.#hasTriedToFinish)
       throw (
-        this.#outage ?? new QuorateError("ABORTED", `the job ${this.id} could not be finished`, "definite")
+        this.#outageError ?? new QuorateError("ABORTED", `the job ${this.id} could not be finished`, "definite")
       );
     if (this.#state === "held" || this.#state === "lost") await this.finish();
   }
 
   /**
    * @internal Ends this attempt. The job is dead if that was its last, and else waits for the delay.
-   * @returns False if the cluster has no room for the delay. The job is still held then.
+   * @returns False if the cluster has no space to store the delay. The job is still held then.
    */
   fail(thrown: unknown, delayMs: number): Promise<boolean> {
-    return this.#leave({ kind: "failed", ...jobFailureOf(thrown), delayMs });
+    return this.#endTake({ kind: "failed", ...jobFailureOf(thrown), delayMs });
   }
 
   /** @internal Like {@link fail}, and uses up no attempt. */
   excuse(delayMs: number): Promise<boolean> {
-    return this.#leave({ kind: "excused", delayMs, isSuspect: this.#isSuspect });
+    return this.#endTake({ kind: "excused", delayMs, isSuspect: this.#isSuspect });
   }
 
   /** @internal Settles after `timeOut`, and rejects unless the job was finished. */
@@ -379,26 +376,26 @@ export class Job extends StoredJob implements AsyncDisposable {
     return this.#timedOut.promise;
   }
 
-  /** @internal Tells the handler that its time is over. It can't finish the job any more. */
+  /** @internal Signals that the handler has timed out. It can't finish the job any more. */
   timeOut(timeoutMs: number): void {
     if (this.#state === "finished") return this.#timedOut.resolve();
-    const error = new ClaimLostError(this.#claimKey, `its handler took more than ${timeoutMs} ms`);
+    const error = new ClaimLostError(this.#takenKey, `its handler took more than ${timeoutMs} ms`);
     if (this.#state === "held") this.#lost.abort(error);
     this.#timedOut.reject(error);
   }
 
-  /** `work` then ends the attempt as a failure, even if the handler hands the job back in response to `lost`. */
+  /** True if the handler has timed out. `work` then ends the attempt as a failure, even if the handler gives the job back in response to `lost`. */
   get #isTimedOut(): boolean {
     return this.#state === "held" && this.lost.aborted;
   }
 
-  /** Waits until the ending is written, or the lease is over. The write goes on after that. */
-  #leave(ending: Ending): Promise<boolean> {
-    if (this.#state === "held" && ending.kind !== "excused") this.#failure = ending;
-    return this.#inTurn(async () => {
+  /** Ends the take without finishing the job. Waits until the outcome is written or the lease has ended, and the write continues in that case. */
+  #endTake(outcome: Ending): Promise<boolean> {
+    if (this.#state === "held" && outcome.kind !== "excused") this.#failure = outcome;
+    return this.#serialize(async () => {
       if (this.#state !== "held") return true;
       this.#state = "given back";
-      if (await untilAborted(this.#write(ending), this.#lease.over).catch(() => true)) {
+      if (await untilAborted(this.#writeOutcome(outcome), this.#lease.over).catch(() => true)) {
         this.#end("given back");
         return true;
       }
@@ -408,19 +405,23 @@ export class Job extends StoredJob implements AsyncDisposable {
     });
   }
 
-  /** @returns False if there is no room for the delay. */
-  #write(ending: Ending): Promise<boolean> {
+  /**
+   * Stores the outcome of the take. Returns false if there is no space to store the delay.
+   *
+   * @returns False if there is no room for the delay.
+   */
+  #writeOutcome(outcome: Ending): Promise<boolean> {
     const { looseEnds, closingClient: client, clock, spans, ttlSeconds } = this.#context;
     const store = new RepeatingStore(looseEnds.closed, { client, clock });
-    // Also a worker that is being stopped waits for a rate limit, because its job would count as crashed otherwise.
-    const patience = { clock, signal: looseEnds.closed, forMs: ttlSeconds * 1000, after: isBusy };
+    // Even a worker that is being stopped waits for a rate limit, because its job would otherwise count as crashed.
+    const retryOptions = { clock, signal: looseEnds.closed, forMs: ttlSeconds * 1000, after: isBusy };
     const options = {
       commit: (plan: TransactionPlan): Promise<TransactionResult> =>
-        this.#whenRoom(() => repeat(() => store.write(plan), patience)),
+        this.#retryUntilSpace(() => repeat(() => store.write(plan), retryOptions)),
       mayKeep: () => this.#lease.isAlive,
     };
-    const take = { id: this.#storedId, revision: this.fencingToken, traceparent: this.#trace };
-    const end = (): Promise<boolean> => endTake(ending, take, options, this.#context);
+    const take = { id: this.#storedId, revision: this.fencingToken, traceparent: this.#addTraceparent };
+    const end = (): Promise<boolean> => endTake(outcome, take, options, this.#context);
     return looseEnds
       .add(() => this.#span?.around(end) ?? spans.inBackground(end))
       .catch((error: unknown) => {
@@ -430,37 +431,37 @@ export class Job extends StoredJob implements AsyncDisposable {
       });
   }
 
-  async #deleteUnlessNewer(notes: readonly string[]): Promise<void> {
+  async #deleteMetadata(metadataKeys: readonly string[]): Promise<void> {
     await this.#context.client.transact(async (tx) => {
-      const [excused = "", name] = notes;
+      const [excused = "", name] = metadataKeys;
       tx.delete(excused);
       if (name !== undefined && (await tx.get(name))?.text === this.#storedId) tx.delete(name);
     });
   }
 
-  /** Repeats a write of `work` while the store has no room for it. */
-  async #whenRoom<T>(write: () => Promise<T>, mayWait = (): boolean => true): Promise<T> {
-    const signal = this.#stop;
-    const after = (error: unknown): boolean => {
-      this.#waitsForRoom = signal !== undefined && mayWait() && isExhaustedForNow(error);
-      return this.#waitsForRoom && !signal!.aborted;
+  /** Retries a write of `work` while the store has no space for it. */
+  async #retryUntilSpace<T>(write: () => Promise<T>, mayWait = (): boolean => true): Promise<T> {
+    const signal = this.#stopSignal;
+    const shouldRetry = (error: unknown): boolean => {
+      this.#waitsForSpace = signal !== undefined && mayWait() && isExhaustedForNow(error);
+      return this.#waitsForSpace && !signal!.aborted;
     };
-    const result = await repeat(write, { clock: this.#context.clock, signal, after });
-    this.#waitsForRoom = false;
+    const result = await repeat(write, { clock: this.#context.clock, signal, after: shouldRetry });
+    this.#waitsForSpace = false;
     return result;
   }
 
-  get #claimKey(): Uint8Array {
+  get #takenKey(): Uint8Array {
     return utf8(this.#context.keys.of("taken", this.#storedId));
   }
 
-  #inTurn<T>(step: () => Promise<T>): Promise<T> {
-    const result = this.#last.then(step);
-    this.#last = result.catch(() => undefined);
+  #serialize<T>(step: () => Promise<T>): Promise<T> {
+    const result = this.#lastOperation.then(step);
+    this.#lastOperation = result.catch(() => undefined);
     return result;
   }
 
-  #mustBeHeld(): void {
+  #assertHeld(): void {
     if (this.#state === "held" && !this.#lease.isAlive) this.#leaseEnded();
     this.lost.throwIfAborted();
     if (this.#state !== "held")
@@ -478,25 +479,22 @@ export class Job extends StoredJob implements AsyncDisposable {
     );
 
   #lose(why: string, cause?: unknown): ClaimLostError {
-    const error = new ClaimLostError(this.#claimKey, why, cause === undefined ? {} : { cause });
+    const error = new ClaimLostError(this.#takenKey, why, cause === undefined ? {} : { cause });
     if (this.#state === "held") {
       this.#end("lost");
       const isClose = this.#isHandedOut && this.#mayHaveCausedClose;
       const isToBlame =
         (isClose && this.#excused.wasClosed === true) || (this.#isHandedOut && this.#lease.hasFrozen);
       const excused = { kind: "excused", delayMs: 0, isSuspect: this.#isSuspect, isClose } as const;
-      if (this.#failure !== undefined || !isToBlame) void this.#write(this.#failure ?? excused);
+      if (this.#failure !== undefined || !isToBlame) void this.#writeOutcome(this.#failure ?? excused);
       this.#lost.abort(error);
     }
     return error;
   }
 
-  /**
-   * A program closes its client at a shutdown, but also after an exception. If that were always free, a job that causes the exception would
-   * be retried for ever. So it is free once, unless `work` was stopped before.
-   */
+  /** True if this job may be the reason why the client was closed. A program closes its client at a shutdown, but also after an exception. If that never used up an attempt, a job that causes the exception would be retried forever. So it is excused only once, unless `work` was stopped before. */
   get #mayHaveCausedClose(): boolean {
-    return this.#lease.hasEndedWithClient && !this.#isReleased && this.#stop?.aborted !== true;
+    return this.#lease.hasEndedWithClient && !this.#isReleased && this.#stopSignal?.aborted !== true;
   }
 
   #end(state: "finished" | "given back" | "lost"): void {
@@ -505,12 +503,12 @@ export class Job extends StoredJob implements AsyncDisposable {
     if (wasLost) return;
     if (this.#endsSpan) this.#span?.end(this.errorType);
     this.#lease.over.removeEventListener("abort", this.#leaseEnded);
-    this.#use[Symbol.dispose]();
+    this.#leaseUse[Symbol.dispose]();
   }
 }
 
 /** A job of a queue with a schema. */
 export interface TypedJob<Data> extends Job {
-  /** What the schema has made of the payload. */
+  /** The payload, as the schema has parsed it. */
   readonly data: Data;
 }

@@ -8,18 +8,15 @@ interface LooseEndsDependencies {
 }
 
 /** How long `close` waits for a cluster that doesn't answer. */
-const CLOSE_MS = 2000;
+const CLOSE_TIMEOUT_MS = 2000;
 
-/**
- * The takes and endings of one queue object that are under way, also those whose callers have left. If the process ended now, their jobs
- * would lose an attempt. So `work` and `close` wait for them.
- */
+/** Tracks the in-flight operations of one queue object that take a job or end a take, including those whose callers no longer wait. If the process exited now, their jobs would lose an attempt. So `work` and `close` wait for them. */
 export class LooseEnds implements AsyncDisposable {
   readonly #pending = new Set<Promise<unknown>>();
   readonly #closed = new AbortController();
 
   constructor(private readonly dependencies: LooseEndsDependencies) {
-    setMaxListeners(0, this.closed); // each ending listens
+    setMaxListeners(0, this.closed); // each pending operation adds a listener
   }
 
   /** Aborted when the client is closed, and has stopped waiting. */
@@ -29,28 +26,28 @@ export class LooseEnds implements AsyncDisposable {
 
   add<T>(start: () => Promise<T>): Promise<T> {
     this.dependencies.opened(this);
-    const step = start();
-    const settled: Promise<unknown> = Promise.allSettled([step]).then(() => {
+    const operation = start();
+    const settled: Promise<unknown> = Promise.allSettled([operation]).then(() => {
       this.#pending.delete(settled);
       if (this.#pending.size === 0) this.dependencies.ended(this);
     });
     this.#pending.add(settled);
-    return step;
+    return operation;
   }
 
-  /** Waits for the present steps, but at most `withinMs`. */
+  /** Waits for the current operations, but at most `withinMs`. */
   async settled(withinMs: number): Promise<void> {
     if (this.#pending.size === 0 || this.closed.aborted) return;
-    const late = Promise.withResolvers<void>();
-    const timer = this.dependencies.clock.setTimer(withinMs, late.resolve);
-    // A take whose job nobody wants is followed by an ending.
-    const twice = Promise.all(this.#pending).then(() => Promise.all(this.#pending));
-    await Promise.race([twice, late.promise]);
+    const timeout = Promise.withResolvers<void>();
+    const timer = this.dependencies.clock.setTimer(withinMs, timeout.resolve);
+    // Wait twice: a take whose job nobody wants any more is followed by an operation that releases it.
+    const allSettled = Promise.all(this.#pending).then(() => Promise.all(this.#pending));
+    await Promise.race([allSettled, timeout.promise]);
     timer.cancel();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.settled(CLOSE_MS);
+    await this.settled(CLOSE_TIMEOUT_MS);
     this.#closed.abort();
     this.dependencies.ended(this);
   }

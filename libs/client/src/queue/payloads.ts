@@ -18,16 +18,20 @@ export interface EncodedPayload {
 
 type Context = Pick<QueueContext, "schema" | "keys">;
 
-/** The bytes are made at once, because the caller may change its object after the call. @throws {QuorateError} INVALID_ARGUMENT */
+/**
+ * Serializes a payload now, because the caller may mutate its object after the call.
+ *
+ * @throws {QuorateError} INVALID_ARGUMENT
+ */
 export function encodePayload(payload: unknown, { schema, keys }: Context): EncodedPayload {
   if (schema === undefined) {
     const isJson = Array.isArray(payload) || isRecord(payload);
     const bytes = bytesOf(isJson ? untypedJson(payload, keys.name) : copyIfBytes(payload as Bytes));
     return { size: bytes.length, bytes };
   }
-  const refusal = (cause: unknown): Error =>
+  const toError = (cause: unknown): Error =>
     new InvalidValueError(keys.of("jobs"), 0, cause, `The payload for the queue ${keys.name}`);
-  const json = encoderOf(schema, payload, refusal)();
+  const json = encoderOf(schema, payload, toError)();
   if (typeof json === "string") return encodePayload(json, { keys });
   const bytes = json.then(bytesOf);
   bytes.catch(() => undefined); // the call may fail for another reason before it waits for them

@@ -18,24 +18,24 @@ export interface QueueDependencies extends CommitDependencies {
   readonly keySpace: KeySpace;
   /** The client that has the connection. */
   readonly root: object;
-  /** Returns the error of a connection that has given up. */
+  /** Returns the error of a connection that has closed for good, if it has. */
   readonly failure: () => Error | undefined;
   readonly admission?: Admission | undefined;
   readonly client: RecipeClient & {
     transact<T>(run: (tx: Transaction) => T | Promise<T>, options?: InnerTransactOptions): Promise<T>;
   };
-  /** Takes and finishes jobs. The writes of this client may use the margin beyond the space quota. */
+  /** The client that takes and finishes jobs. Its writes may use the headroom beyond the space quota. */
   readonly workerClient: QueueDependencies["client"];
   /** Like `workerClient`, and still works while the client is being closed. It releases the jobs that are held then. */
   readonly closingClient: RecipeClient;
   readonly clock: Clock;
-  /** Default: the system's. */
+  /** Default: the system's scheduler. */
   readonly scheduler?: Scheduler;
   /** Returns the milliseconds since 1970. Delays are stored by this clock. */
   readonly wallClock: () => number;
   readonly expiring: Pick<ExpiringLeases, "write">;
   readonly spans: ClientSpans;
-  /** Remembers what has to end with the client. */
+  /** Registers a resource that must be disposed of when the client is closed. */
   readonly opened: (opened: AsyncDisposable) => void;
   readonly ended: (ended: AsyncDisposable) => void;
 }

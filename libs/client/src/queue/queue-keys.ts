@@ -13,29 +13,26 @@ import { between, type KeyRange } from "../values/key-range";
 import type { KeyValue } from "../values/key-value";
 import type { OperationResult } from "../values/results";
 
-/**
- * In the name of a queue, this would put its keys among those of the queue whose name stands before it. Names such as `app/jobs` are too common to
- * refuse. Their keys sort behind all ids of `app`, which begin with digits, so that queue can leave them out.
- */
+/** Matches a queue name that would put its keys among those of another queue, whose name precedes the match. Names such as `app/jobs` are too common to reject. Their keys sort after all ids of `app`, which begin with digits, so that queue can leave them out. */
 const NESTED_PART = /\/(?:(?:ready|taken|dead|causes|delayed|excused|names|ids)(?:\/|$)|jobs\/(?:[\0-9]|$))/;
 
 /** A job's key in `ready`. */
 export interface ReadyJob {
   readonly id: string;
   readonly revision: number;
-  /** Its value. */
+  /** The value of that key: a trace context, `CRASH_SUSPECT`, or empty. */
   readonly mark: string;
 }
 
-/** Marks a job whose worker ended while it had the job. The job may have caused that crash. */
+/** The value in `ready` of a job whose worker died while it had the job. The job may have caused that crash. */
 export const CRASH_SUSPECT = "alone";
 
 const REASON_CHARACTERS_MAX = 1000;
 const STACK_CHARACTERS_MAX = 4000;
 
-/** The transactions of the workers of one queue. Programs in other languages use the same. */
+/** Builds the conditions and operations with which workers change the keys of one queue. Programs in other languages use the same transactions. */
 export class QueueKeys extends QueueLayout {
-  /** Finds a key if the queue is paused. */
+  /** An operation that finds a key if the queue is paused. */
   readonly readPause: Operation;
   readonly #isNotPaused: Condition;
 
@@ -85,7 +82,7 @@ export class QueueKeys extends QueueLayout {
     return compare.modRevision(this.of("ready", id), "=", revision);
   }
 
-  /** Conditions that hold if no job has a higher id. A dead one counts too, because it may return to its place. */
+  /** Returns conditions that hold if no job has a higher id. Dead jobs count too, because a retry returns them to their old position. */
   isLast(id: string): Condition[] {
     return (["jobs", "dead"] as const).map((part) =>
       compare.createRevision(between(this.of(part, id), this.all(part).end!), "=", 0),
@@ -97,7 +94,7 @@ export class QueueKeys extends QueueLayout {
     return compare.modRevision(this.of("taken", id), "=", revision);
   }
 
-  /** Makes a job wait again, at its old place. */
+  /** Returns the operations that requeue a job at its old position. */
   toReady(id: string, value = ""): Operation[] {
     return [operation.delete(this.of("taken", id)), operation.put(this.of("ready", id), value)];
   }
@@ -116,7 +113,11 @@ export class QueueKeys extends QueueLayout {
     return { conditions, then: [operation.put(to, from.value)], otherwise: [] };
   }
 
-  /** @param payload `undefined` if it is copied already. The key is still written, because a cause must have its revision. */
+  /**
+   * Returns the operations that move a job to `dead`.
+   *
+   * @param payload `undefined` if it is copied already. The key is still written, because a cause must have its revision.
+   */
   toDead(id: string, payload: Uint8Array | undefined, cause?: Cause): Operation[] {
     const steps = [
       ...(["taken", "ready", "jobs", "excused"] as const).map((part) => operation.delete(this.of(part, id))),

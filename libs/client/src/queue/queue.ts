@@ -42,9 +42,9 @@ export const QUEUE_OPTIONS = {
   ttlSeconds: LEASE_SECONDS,
   /** After so many attempts a job is dead: it is kept, but not taken any more. Give all workers the same. Default: 5. */
   attemptsMax: AMOUNT,
-  /** Called when this client has moved a job to the dead ones. Default: a warning of the process. */
+  /** Called when this client has given a job up as dead. Default: a process warning. */
   onDead: callback<(id: string, attempts: number) => void>(),
-  /** Has no effect: the cluster gives each worker other jobs, in their order. */
+  /** Has no effect: the cluster offers each worker different jobs, in queue order. */
   skipAhead: BOOLEAN,
 };
 export type QueueOptions = OptionsOf<typeof QUEUE_OPTIONS>;
@@ -57,7 +57,7 @@ export type TypedQueue<S extends Schema> = Queue<InputOf<S>, TypedJob<OutputOf<S
 
 /** The numbers of jobs in a queue, at one revision. */
 export interface QueueCounts {
-  /** Also has the delayed jobs, and those of workers that died. */
+  /** The jobs that wait for a worker, including delayed jobs and those of workers that died. */
   readonly waiting: number;
   /** The waiting jobs that have a delay. Missing if there are none. */
   readonly delayed?: number;
@@ -78,7 +78,7 @@ export const JOB_LIST_OPTIONS = {
 };
 export type JobListOptions = OptionsOf<typeof JOB_LIST_OPTIONS>;
 
-/** A queue's part of a transaction. */
+/** The operations on a queue inside a transaction. */
 export interface QueueTransaction<Added = Payload> {
   /** Adds a job if the transaction commits. @returns Its id. With `details: true`, also whether it is added. */
   add(payload: Added, options: JobOptions & { readonly details: true }): Promise<AddResult>;
@@ -92,7 +92,7 @@ type AddOptions = OptionsOf<typeof ADD_OPTIONS>;
 const QUEUE = new CallDeclaration("queue", QUEUE_OPTIONS);
 const ADD_OPTIONS = { ...JOB_OPTIONS, details: BOOLEAN };
 const ADD = new CallDeclaration("queue.add", { ...ADD_OPTIONS, ...GUARD_OPTIONS, ...WAIT_OPTIONS });
-const ADD_IN = new CallDeclaration("queue.in(tx).add", ADD_OPTIONS, { guard: PART_ADVICE.guard });
+const ADD_IN_TRANSACTION = new CallDeclaration("queue.in(tx).add", ADD_OPTIONS, { guard: PART_ADVICE.guard });
 const RESCHEDULE = new CallDeclaration("queue.reschedule", {
   delayMs: required(DELAY),
   ...GUARD_OPTIONS,
@@ -106,8 +106,8 @@ const GET = new CallDeclaration("queue.get", WAIT_OPTIONS);
 const TAKE = new CallDeclaration("queue.take", WAIT_OPTIONS);
 const WORK = new CallDeclaration("queue.work", WORK_OPTIONS);
 
-const TTL_SECONDS = 10;
-const ATTEMPTS_MAX = 5;
+const DEFAULT_TTL_SECONDS = 10;
+const DEFAULT_ATTEMPTS_MAX = 5;
 
 /**
  * A work queue that all clients of the cluster share by its name. Made by `QuorateClient.queue`.
@@ -117,16 +117,16 @@ const ATTEMPTS_MAX = 5;
 export class Queue<Added = Payload, Taken extends Job = Job> {
   readonly #context: QueueContext;
   readonly #adder: JobAdder;
-  readonly #stored: StoredJobs;
-  readonly #takers: Takers;
+  readonly #storedJobs: StoredJobs;
+  readonly #dispatcher: Takers;
 
   /** @internal */
   constructor(name: string, options: QueueOptions, dependencies: QueueDependencies) {
     QUEUE.check(options);
     const keys = new QueueKeys(name);
-    const home = { root: dependencies.root, keys: dependencies.keySpace };
+    const namespace = { root: dependencies.root, keys: dependencies.keySpace };
     claimKeys(
-      home,
+      namespace,
       "queue",
       name,
       PARTS.map((part) => keys.of(part)),
@@ -135,8 +135,8 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
       process.emitWarning(
         `A job was given up after ${attempts} ${attempts === 1 ? "attempt" : "attempts"}. It is kept as ${keys.of("dead", id)}`,
       );
-    const { ttlSeconds = TTL_SECONDS, attemptsMax = ATTEMPTS_MAX, onDead } = options;
-    // What the callback throws is the application's, and must not stop a step of the queue halfway.
+    const { ttlSeconds = DEFAULT_TTL_SECONDS, attemptsMax = DEFAULT_ATTEMPTS_MAX, onDead } = options;
+    // The callback runs in a microtask, so that an exception in it can't interrupt a step of the queue.
     const died = (id: string, attempts: number): void =>
       dependencies.spans.inForeground(() =>
         queueMicrotask(() => (onDead === undefined ? warn(id, attempts) : onDead(shownIdOf(id), attempts))),
@@ -150,10 +150,10 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
       looseEnds: new LooseEnds(dependencies),
       commits: new SharedCommits(dependencies),
     };
-    this.#stored = new StoredJobs(this.#context);
-    this.#adder = new JobAdder(this.#stored, this.#context);
-    const ofWorker = { ...this.#context, client: dependencies.workerClient };
-    this.#takers = new Takers({ ...ofWorker, commits: new SharedCommits(ofWorker) });
+    this.#storedJobs = new StoredJobs(this.#context);
+    this.#adder = new JobAdder(this.#storedJobs, this.#context);
+    const workerContext = { ...this.#context, client: dependencies.workerClient };
+    this.#dispatcher = new Takers({ ...workerContext, commits: new SharedCommits(workerContext) });
   }
 
   /**
@@ -175,7 +175,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   ): Promise<string | AddResult> {
     ADD.check(options);
     const encoded = encodePayload(payload, this.#context);
-    return resultOf(await this.#traced((span) => this.#adder.add(encoded, options, span)), options);
+    return toAddResult(await this.#traced((span) => this.#adder.add(encoded, options, span)), options);
   }
 
   /** Adds and cancels jobs in a transaction of any namespace of this connection: `job.finish((tx) => mails.in(tx).add(mail))`. */
@@ -187,8 +187,8 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
       options: AddOptions,
       span: ClientSpan | undefined,
     ): Promise<string | AddResult> => {
-      ADD_IN.check(options);
-      return resultOf(
+      ADD_IN_TRANSACTION.check(options);
+      return toAddResult(
         await this.#adder.addIn(tx, encodePayload(payload, this.#context), options, span),
         options,
       );
@@ -199,27 +199,27 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
       cancel: (id: string, extra?: unknown) =>
         during(tx, () => {
           checkCancelInOptions(extra);
-          return this.#stored.jobs({}).cancelIn(tx, checkedId("cancel", id));
+          return this.#storedJobs.jobs({}).cancelIn(tx, checkedId("cancel", id));
         }),
     } as QueueTransaction<Added>;
   }
 
   /** Looks up the newest job with the id that `add` has returned. @returns `undefined` if it was finished or cancelled, or never added. */
   async get(id: string, options: WaitOptions = {}): Promise<FoundJob | undefined> {
-    const found = await this.#stored.jobs(GET.check(options)).get(checkedId("get", id));
-    return found && foundJobOf(found);
+    const record = await this.#storedJobs.jobs(GET.check(options)).get(checkedId("get", id));
+    return record && foundJobOf(record);
   }
 
   /** Reads a page of the jobs in one state, oldest first. Delayed jobs are in the order of their times. */
   async list(state: JobState, options: JobListOptions & WaitOptions = {}): Promise<JobPage> {
     if (!JOB_STATES.includes(state)) {
-      const given = typeof state === "string" ? JSON.stringify(state) : described(state);
-      throw invalidArgument(`list needs one of the states ${JOB_STATES.join(", ")}, not ${given}`);
+      const shownState = typeof state === "string" ? JSON.stringify(state) : described(state);
+      throw invalidArgument(`list needs one of the states ${JOB_STATES.join(", ")}, not ${shownState}`);
     }
-    const { after, limit, ...rest } = LIST.check(options);
+    const { after, limit, ...waitOptions } = LIST.check(options);
     const problem = cursorProblem(state, after);
     if (problem !== undefined) throw invalidArgument(problem);
-    const page = await this.#stored.jobs(rest).list(state, { after, limit });
+    const page = await this.#storedJobs.jobs(waitOptions).list(state, { after, limit });
     return { ...page, jobs: page.jobs.map(foundJobOf) };
   }
 
@@ -230,13 +230,13 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
    * @returns False if the queue was paused already.
    */
   async pause(options: WaitOptions & GuardOptions = {}): Promise<boolean> {
-    // An incident may well be a full store.
-    return this.#stored.jobs(PAUSE.check(options), this.#context.workerClient).pause();
+    // Use the workers' client, which may exceed the space quota: the reason for a pause may well be a full store.
+    return this.#storedJobs.jobs(PAUSE.check(options), this.#context.workerClient).pause();
   }
 
   /** Lets the workers of a paused queue go on. @returns False if it wasn't paused. */
   async resume(options: WaitOptions & GuardOptions = {}): Promise<boolean> {
-    return this.#stored.jobs(PAUSE.check(options), this.#context.workerClient).resume();
+    return this.#storedJobs.jobs(PAUSE.check(options), this.#context.workerClient).resume();
   }
 
   /**
@@ -245,11 +245,11 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
    * @returns False if there is no such job, or if a worker has it.
    */
   async cancel(id: string, options: WaitOptions & GuardOptions = {}): Promise<boolean> {
-    return this.#stored.jobs(CHANGE.check(options)).cancel(checkedId("cancel", id));
+    return this.#storedJobs.jobs(CHANGE.check(options)).cancel(checkedId("cancel", id));
   }
 
   /**
-   * Makes a waiting or delayed job due `delayMs` from now. With 0, it waits at its place in the order.
+   * Makes a waiting or delayed job due `delayMs` from now. With 0, it waits at its position in the queue.
    *
    * @returns False if there is no such job, if it is dead, or if a worker has it.
    */
@@ -257,8 +257,8 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     id: string,
     options: { readonly delayMs: number } & WaitOptions & GuardOptions,
   ): Promise<boolean> {
-    const { delayMs, ...rest } = RESCHEDULE.check(options);
-    return this.#stored.jobs(rest).reschedule(checkedId("reschedule", id), delayMs);
+    const { delayMs, ...waitOptions } = RESCHEDULE.check(options);
+    return this.#storedJobs.jobs(waitOptions).reschedule(checkedId("reschedule", id), delayMs);
   }
 
   /**
@@ -286,11 +286,11 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     if (typeof handler !== "function")
       throw invalidArgument("work needs a function: work(async (job) => { … })");
     WORK.check(options);
-    return work(handler as (job: Job) => unknown, options, this.#takers, this.#context);
+    return work(handler as (job: Job) => unknown, options, this.#dispatcher, this.#context);
   }
 
   async counts(options: CallOptions = {}): Promise<QueueCounts> {
-    const summary = await this.#stored.jobs(PLAIN_CALL.check(options)).summary();
+    const summary = await this.#storedJobs.jobs(PLAIN_CALL.check(options)).summary();
     const { waiting, delayed, running, dead, isPaused } = summary;
     return {
       waiting: waiting + delayed,
@@ -305,23 +305,27 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
   async *dead(options: CallOptions = {}): AsyncGenerator<DeadJob, undefined> {
     PLAIN_CALL.check(options);
     const { client, keys } = this.#context;
-    for await (const { jobs } of deadPages(keys, options, (part, more) => client.range(part, more)))
+    for await (const { jobs } of deadPages(keys, options, (part, rangeOptions) => client.range(part, rangeOptions)))
       for (const { id, dead, causes } of jobs) yield new DeadJob(id, dead, causes);
   }
 
-  /** Lets the oldest dead job with this id wait again at its old place, also if a newer job has the id. Its attempts are counted anew. @returns False if there is no such dead job. */
+  /**
+   * Requeues the oldest dead job with this id at its old position, even if a newer job has the id. Its attempts are reset.
+   *
+   * @returns False if there is no such dead job.
+   */
   async retry(id: string, options: WaitOptions & GuardOptions = {}): Promise<boolean> {
-    return this.#stored.jobs(CHANGE.check(options)).retry(checkedId("retry", id));
+    return this.#storedJobs.jobs(CHANGE.check(options)).retry(checkedId("retry", id));
   }
 
   /** Deletes the oldest dead job with this id. The id may be used again at once, unless a newer job holds it. @returns False if there is no such dead job. */
   async deleteDead(id: string, options: WaitOptions & GuardOptions = {}): Promise<boolean> {
-    return this.#stored.jobs(CHANGE.check(options)).deleteDead(checkedId("deleteDead", id));
+    return this.#storedJobs.jobs(CHANGE.check(options)).deleteDead(checkedId("deleteDead", id));
   }
 
   /** @internal Retries or deletes all jobs that are dead now. */
   changeAllDead(change: DeadChange, options: AllDeadOptions): Promise<void> {
-    return changeAllDead(change, options, this.#stored, this.#context);
+    return changeAllDead(change, options, this.#storedJobs, this.#context);
   }
 
   /** A job that doesn't fit the schema fails its own attempt, and the caller gets the next one. */
@@ -329,7 +333,7 @@ export class Queue<Added = Payload, Taken extends Job = Job> {
     TAKE.check(options);
     const job = await withDeadline(options, this.#context, async (signal) => {
       for (;;) {
-        const next = await this.#takers.take(kind, signal);
+        const next = await this.#dispatcher.take(kind, signal);
         if (next === undefined || this.#context.schema === undefined) return next;
         try {
           if (await untilAborted(fitsSchema(next, this.#context), signal)) return next;
@@ -354,6 +358,6 @@ function checkedId(call: string, id: string): string {
   return id;
 }
 
-function resultOf(result: AddResult, { details }: AddOptions): string | AddResult {
+function toAddResult(result: AddResult, { details }: AddOptions): string | AddResult {
   return details === true ? result : result.id;
 }

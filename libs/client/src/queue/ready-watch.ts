@@ -1,58 +1,56 @@
 /**
- * Lets a worker wait until a job may be ready, and tells it which jobs are.
+ * Lets a worker wait until a job may be ready, and tracks which jobs are.
  *
- * It opens a watch when the worker finds nothing to take, and keeps the ready jobs up to date from its events. So a worker that keeps up takes
- * each new job without a read. With a backlog the events would be useless work, so the watch ends then. The worker asks the
- * leader for jobs instead, and reads the queue only now and then.
+ * It opens a watch when the worker finds nothing to take, and keeps the ready jobs up to date from its events. So a worker that keeps up takes each new job without a read. With a backlog the events would be useless work, so the watch ends then. The worker requests offers from the leader instead, and reads the queue only now and then.
  *
- * All idle workers see each new job. So that they don't all try to take it, each waits for a random time, and goes on waiting if
- * it sees another take the job. The time begins at 0, grows when the worker comes too late, and shrinks when it gets a job.
+ * All idle workers see each new job. To avoid a thundering herd, each waits for a random jitter, and goes on waiting if it sees another take the job. The jitter starts at 0, grows when the worker loses a race, and shrinks when it gets a job.
  */
 import { systemScheduler, type Timer } from "@quorate/base";
 import { WatchCompactedError, type WatchEvent } from "../watch/watch";
 import type { QueueContext } from "./queue-context";
 import type { ReadyJob } from "./queue-keys";
 
-/** What a worker knows of the ready jobs. */
+/** A worker's view of the ready jobs. */
 export interface ReadyJobs {
-  /** The oldest ones. */
+  /** The oldest ready jobs. */
   readonly ready: readonly ReadyJob[];
-  /** False if there are more. */
+  /** False if more jobs are ready than `ready` holds. */
   readonly isComplete: boolean;
   readonly revision: number;
   /** The time until a job is due or counts as abandoned. May be `Infinity`. */
   readonly dueInMs: number;
 }
 
-const SPREAD_MS_MIN = 16;
-const SPREAD_MS_MAX = 1000;
-/** After a claim has ended, the worker looks for abandoned jobs within this time, and not before half of it. */
-const ABANDONED_MS = 1000;
-/** The wall clock may jump, and timers don't. So a worker looks at a long delay again after this time. */
-const DELAYED_MS_MAX = 60_000;
+const JITTER_MS_MIN = 16;
+const JITTER_MS_MAX = 1000;
+/** After a key in `taken` is deleted, the worker checks for abandoned jobs within this time, and not before half of it. */
+const ABANDONED_CHECK_MS = 1000;
+/** The longest timer for a delayed job. The wall clock may jump and timers don't, so a long delay is rechecked after this time. */
+const DELAY_RECHECK_MS = 60_000;
+/** More ready jobs than this count as a backlog, and close the watch. */
 const BACKLOG_JOBS = 256;
-/** With a backlog, a worker looks for abandoned jobs and new delays this often. That leaves time to return such a job within {@link ABANDONED_MS}. */
-const BACKLOG_READ_MS = ABANDONED_MS / 2;
-/** For so long the watch stays open while nobody wants a job. */
-const UNUSED_MS = 10_000;
+/** With a backlog, a worker looks for abandoned jobs and new delays this often. That leaves time to return such a job within {@link ABANDONED_CHECK_MS}. */
+const BACKLOG_READ_MS = ABANDONED_CHECK_MS / 2;
+/** How long the watch stays open while no caller wants a job. */
+const IDLE_CLOSE_MS = 10_000;
 
 export class ReadyWatch {
   #watch: AbortController | undefined;
   #ready = new Map<string, ReadyJob>();
   /** The revision of the last read, or of the last event of a ready job. */
   #revision = 0;
-  /** Events up to this revision are in the last read. */
+  /** The last read includes all events up to this revision. */
   #readRevision = 0;
   /** True if a read may find more than the events tell. */
   #needsRead = true;
   /** True while no fan-out serves the watch. */
   #isInterrupted = false;
-  #due: { readonly at: number; readonly timer: Timer } | undefined;
-  /** Without a watch, the worker counts on a backlog until this time. */
+  #scheduledRead: { readonly at: number; readonly timer: Timer } | undefined;
+  /** Without a watch, the worker assumes a backlog until this time. */
   #backlogUntil = -Infinity;
-  #unused: Timer | undefined;
+  #idleTimer: Timer | undefined;
   #waiter: Waiter | undefined;
-  #spreadMs = 0;
+  #jitterMs = 0;
 
   constructor(
     private readonly context: QueueContext,
@@ -60,16 +58,20 @@ export class ReadyWatch {
     private readonly onInterrupted: () => void,
   ) {}
 
-  /** @returns `undefined` if the worker must read, and then call {@link follow}. "backlog" if it only knows that jobs were ready a moment ago. */
+  /**
+   * Returns the cached ready jobs. `undefined` means that the worker must read them, and then call {@link update}. "backlog" means that it only knows that jobs were ready a moment ago.
+   *
+   * @returns `undefined` if the worker must read, and then call {@link follow}. "backlog" if it only knows that jobs were ready a moment ago.
+   */
   known(): ReadyJobs | "backlog" | undefined {
-    this.#unused?.cancel();
+    this.#idleTimer?.cancel();
     const needsRead = this.#needsRead;
     this.#needsRead = false;
     if (needsRead) return undefined;
     if (this.#watch === undefined)
       return this.context.clock.now() < this.#backlogUntil ? "backlog" : undefined;
     if (this.#isInterrupted) return undefined;
-    const ready = [...this.#ready.values()].sort((one, other) => (one.id < other.id ? -1 : 1));
+    const ready = [...this.#ready.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
     return { ready, isComplete: true, revision: this.#revision, dueInMs: Infinity };
   }
 
@@ -78,7 +80,7 @@ export class ReadyWatch {
     this.#needsRead = true;
   }
 
-  /** Takes the result of a read. */
+  /** Updates the cache with the result of a read. */
   follow(read: ReadyJobs): void {
     if (!read.isComplete) this.close();
     if (this.#watch === undefined) {
@@ -86,38 +88,40 @@ export class ReadyWatch {
       this.#backlogUntil = this.context.clock.now() + backlogMs;
       return;
     }
-    this.#readIn(read.dueInMs);
+    this.#scheduleRead(read.dueInMs);
     // Events may overtake a response.
     if (read.revision < this.#revision) return;
     this.#revision = this.#readRevision = read.revision;
     this.#ready = new Map(read.ready.map((job) => [job.id, job]));
   }
 
-  /** Drops jobs that a take has found gone, or has taken. Their events may come later. */
+  /** Removes jobs that this worker has taken, or has found to be no longer ready. Their events may come later. */
   forget(jobs: readonly ReadyJob[]): void {
     for (const { id, revision } of jobs)
       if (this.#ready.get(id)?.revision === revision) this.#ready.delete(id);
   }
 
   won(): void {
-    this.#spreadMs = this.#spreadMs <= SPREAD_MS_MIN ? 0 : this.#spreadMs / 2;
+    this.#jitterMs = this.#jitterMs <= JITTER_MS_MIN ? 0 : this.#jitterMs / 2;
   }
 
   lost(): void {
-    this.#spreadMs = Math.min(SPREAD_MS_MAX, Math.max(SPREAD_MS_MIN, this.#spreadMs * 4));
+    this.#jitterMs = Math.min(JITTER_MS_MAX, Math.max(JITTER_MS_MIN, this.#jitterMs * 4));
   }
 
   /**
-   * @param seen Has no job that the worker may take.
-   * @returns Whether it has seen another ready job. It also returns when a read is due, the signal is aborted or the client is closed.
+   * Waits until another job is ready, a read is due, the signal is aborted or the client is closed.
+   *
+   * @param view The worker's current view, which has no job that it may take.
+   * @returns Whether another job has become ready.
    */
-  async wait(seen: ReadyJobs, signal: AbortSignal): Promise<boolean> {
-    if (!seen.isComplete) this.doubt();
+  async wait(view: ReadyJobs, signal: AbortSignal): Promise<boolean> {
+    if (!view.isComplete) this.doubt();
     if (signal.aborted || this.#needsRead) return false;
-    if (this.#watch === undefined) void this.#open(seen);
-    this.#readIn(seen.dueInMs);
-    const old = new Map(seen.ready.map(({ id, revision }) => [id, revision]));
-    const fresh = [...this.#ready.values()].filter(({ id, revision }) => old.get(id) !== revision);
+    if (this.#watch === undefined) void this.#open(view);
+    this.#scheduleRead(view.dueInMs);
+    const old = new Map(view.ready.map(({ id, revision }) => [id, revision]));
+    const newJobs = [...this.#ready.values()].filter(({ id, revision }) => old.get(id) !== revision);
     const waiter: Waiter = {
       ...Promise.withResolvers<void>(),
       fresh: new Set(),
@@ -127,7 +131,7 @@ export class ReadyWatch {
     };
     const abort = (): void => waiter.resolve();
     this.#waiter = waiter;
-    for (const { id } of fresh) this.#notice(id, true);
+    for (const { id } of newJobs) this.#updateWaiter(id, true);
     signal.addEventListener("abort", abort);
     try {
       await waiter.promise;
@@ -141,26 +145,26 @@ export class ReadyWatch {
 
   /** Called when nobody wants a job for now. */
   rest(): void {
-    if (this.#watch !== undefined) this.#unused = this.context.clock.setTimer(UNUSED_MS, () => this.close());
+    if (this.#watch !== undefined) this.#idleTimer = this.context.clock.setTimer(IDLE_CLOSE_MS, () => this.close());
   }
 
   close(): void {
     this.#ready.clear();
     if (this.#watch === undefined) return;
     this.#watch.abort();
-    this.#due?.timer.cancel();
-    this.#unused?.cancel();
-    this.#watch = this.#due = undefined;
+    this.#scheduledRead?.timer.cancel();
+    this.#idleTimer?.cancel();
+    this.#watch = this.#scheduledRead = undefined;
     this.#wakeToRead();
   }
 
-  async #open(seen: ReadyJobs): Promise<void> {
+  async #open(view: ReadyJobs): Promise<void> {
     const { client, keys } = this.context;
     const watch = (this.#watch = new AbortController());
     this.#revision = 0;
-    this.follow({ ...seen, isComplete: true });
+    this.follow({ ...view, isComplete: true });
     const options = {
-      fromRevision: seen.revision + 1,
+      fromRevision: view.revision + 1,
       signal: watch.signal,
       onInterrupted: (): void => {
         this.#isInterrupted = true;
@@ -181,49 +185,52 @@ export class ReadyWatch {
     const { keys, wallClock } = this.context;
     this.#isInterrupted = false;
     if (keys.idOf("delayed", keyValue) !== undefined) {
-      if (type === "put") this.#readIn(keys.delayOf(keyValue).untilMs - wallClock());
+      if (type === "put") this.#scheduleRead(keys.delayOf(keyValue).untilMs - wallClock());
     } else if (keys.idOf("ready", keyValue) !== undefined) {
       const job = keys.readyJobOf(keyValue);
       this.#revision = revision;
       if (type === "put") this.#ready.set(job.id, job);
       else this.#ready.delete(job.id);
-      this.#notice(job.id, type === "put");
+      this.#updateWaiter(job.id, type === "put");
       if (this.#ready.size > BACKLOG_JOBS) this.close();
     }
-    // The end of a lease looks like the end of a job.
-    else if (type === "delete" && (this.#due?.at ?? Infinity) > this.context.clock.now() + ABANDONED_MS)
-      this.#readIn((ABANDONED_MS * (1 + this.random())) / 2);
+    // A deleted key in `taken` may mean a finished job or an expired lease. Only a read can tell.
+    else if (type === "delete" && (this.#scheduledRead?.at ?? Infinity) > this.context.clock.now() + ABANDONED_CHECK_MS)
+      this.#scheduleRead((ABANDONED_CHECK_MS * (1 + this.random())) / 2);
   }
 
-  #notice(id: string, isReady: boolean): void {
+  #updateWaiter(id: string, isReady: boolean): void {
     const waiter = this.#waiter;
     if (waiter === undefined) return;
     const { clock, scheduler = systemScheduler } = this.context;
-    const { fresh } = waiter;
-    if (fresh.size === 0) [waiter.readyAt, waiter.delayMs] = [clock.now(), this.#spreadMs * this.random()];
-    if (isReady) fresh.add(id);
-    else fresh.delete(id);
+    const { fresh: newJobIds } = waiter;
+    if (newJobIds.size === 0) {
+      waiter.readyAt = clock.now();
+      waiter.delayMs = this.#jitterMs * this.random();
+    }
+    if (isReady) newJobIds.add(id);
+    else newJobIds.delete(id);
     waiter.timer?.cancel();
-    if (fresh.size === 0) return;
-    // The more jobs there are, the more workers can get one.
-    const restMs = waiter.readyAt + waiter.delayMs / fresh.size - clock.now();
-    // The other events of this delivery come first.
-    const wake = (): void => void (fresh.size > 0 && waiter.resolve());
-    if (restMs <= 0) scheduler.post(wake);
-    else waiter.timer = clock.setTimer(restMs, wake);
+    if (newJobIds.size === 0) return;
+    // The more new jobs there are, the more workers can get one, so the jitter is shorter.
+    const remainingMs = waiter.readyAt + waiter.delayMs / newJobIds.size - clock.now();
+    // Wake asynchronously, so that the other events of this delivery are applied first.
+    const wake = (): void => void (newJobIds.size > 0 && waiter.resolve());
+    if (remainingMs <= 0) scheduler.post(wake);
+    else waiter.timer = clock.setTimer(remainingMs, wake);
   }
 
-  #readIn(ms: number): void {
+  #scheduleRead(ms: number): void {
     const { clock } = this.context;
-    const delayMs = Math.min(DELAYED_MS_MAX, Math.max(1, ms));
-    const at = clock.now() + delayMs;
-    if (ms === Infinity || at >= (this.#due?.at ?? Infinity)) return;
-    this.#due?.timer.cancel();
+    const delayMs = Math.min(DELAY_RECHECK_MS, Math.max(1, ms));
+    const dueAt = clock.now() + delayMs;
+    if (ms === Infinity || dueAt >= (this.#scheduledRead?.at ?? Infinity)) return;
+    this.#scheduledRead?.timer.cancel();
     const timer = clock.setTimer(delayMs, () => {
-      this.#due = undefined;
+      this.#scheduledRead = undefined;
       this.#wakeToRead();
     });
-    this.#due = { at, timer };
+    this.#scheduledRead = { at: dueAt, timer };
   }
 
   #wakeToRead(): void {
@@ -235,7 +242,7 @@ export class ReadyWatch {
 interface Waiter extends PromiseWithResolvers<void> {
   /** The ids of the ready jobs that are new to the worker. */
   readonly fresh: Set<string>;
-  /** When the first of them was seen, and for how long the worker leaves it to others. */
+  /** When the first new job was seen. `delayMs` is the jitter for which the worker leaves it to others. */
   readyAt: number;
   delayMs: number;
   timer: Timer | undefined;

@@ -3,10 +3,10 @@ import { messageOf } from "@quorate/base";
 import { quietly } from "../calls/traces";
 
 /** Returns a text for anything that a handler may throw. A plain object has no text of its own, and a getter may throw itself. */
-export function reasonOf(thrown: unknown, textOf: (thrown: unknown) => unknown = messageOf): string {
-  for (const way of [textOf, inspect]) {
+export function reasonOf(thrown: unknown, toText: (thrown: unknown) => unknown = messageOf): string {
+  for (const format of [toText, inspect]) {
     try {
-      const text = String(way(thrown));
+      const text = String(format(thrown));
       if (text !== "[object Object]") return text;
     } catch {
       continue;

@@ -1,28 +1,26 @@
 /**
- * Keeps jobs that are released again and again from occupying a worker.
+ * Prevents jobs that are released again and again from starving the others.
  *
- * A released job keeps its place and its attempts, so a worker that always takes the first ready job could go round among a few released
- * ones for ever. Putting them at the end would change their ids, which are their place. So the worker takes turns instead: after a job that
- * is released once more, it takes one job that it has never released. Then it goes on behind the job that it has released last.
+ * A released job keeps its position and its attempts, so a worker that always takes the first ready job could cycle among a few released ones forever. Moving them to the end would change their ids, which define their position. So the worker alternates instead: after a job is released a second time, it takes one job that it has never released. Then it continues after the job that it released last.
  */
 export class ReleasedTurns {
   /** The highest id that was released. */
-  #frontier = "";
+  #highestReleasedId = "";
   #isNewJobDue = false;
   #resumeAfter: string | undefined;
 
   released(id: string): void {
-    if (id > this.#frontier) {
-      this.#frontier = id;
+    if (id > this.#highestReleasedId) {
+      this.#highestReleasedId = id;
       return;
     }
     this.#isNewJobDue = true;
     if (id > (this.#resumeAfter ?? "")) this.#resumeAfter = id;
   }
 
-  /** Returns the id behind which the next job should be taken, or `undefined` for the first ready job. Ask again if none is behind it. */
+  /** Returns the id after which to look for the next job, or `undefined` for the first ready job. Call it again if no job follows that id. */
   next(): string | undefined {
-    const after = this.#isNewJobDue ? this.#frontier : this.#resumeAfter;
+    const after = this.#isNewJobDue ? this.#highestReleasedId : this.#resumeAfter;
     if (this.#isNewJobDue) this.#isNewJobDue = false;
     else this.#resumeAfter = undefined;
     return after;

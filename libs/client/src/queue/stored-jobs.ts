@@ -32,7 +32,7 @@ interface NewJob {
   readonly after?: string | undefined;
 }
 
-/** What keeps a chosen id in use. `liveId` is missing if the id is remembered, or is the unique id of a job. */
+/** The job or key that keeps a chosen id in use. `liveId` is missing if the id is only remembered in `ids`, or is the unique id of a job. */
 interface IdHolder {
   readonly liveId?: string;
 }
@@ -56,7 +56,11 @@ export class StoredJobs {
     );
   }
 
-  /** @param id The id in the job's keys. */
+  /**
+   * Writes the keys of a new job in a transaction.
+   *
+   * @param id The id in the job's keys.
+   */
   write(
     tx: Transaction,
     id: string,
@@ -72,12 +76,12 @@ export class StoredJobs {
   }
 
   /**
-   * Returns `undefined` unless a live job has this id, or any job had it lately. A dead job holds a chosen id no longer than a finished one, or a
+   * Finds what keeps an id in use: a live job that has it, or any job that had it recently. A dead job holds a chosen id no longer than a finished one, or a
    * nightly job that has died once would never run again.
    *
-   * @param finished The key in `jobs` of a job that doesn't count.
+   * @param finishingJobKey The key in `jobs` of a job that doesn't count.
    */
-  async holderOf(tx: Transaction, id: string, finished: string | undefined): Promise<IdHolder | undefined> {
+  async holderOf(tx: Transaction, id: string, finishingJobKey: string | undefined): Promise<IdHolder | undefined> {
     const { keys } = this.context;
     // The id may also be the `jobId` of a failed `add`, which means that very job.
     const [job, dead, remembered, name] = await Promise.all([
@@ -87,7 +91,7 @@ export class StoredJobs {
       tx.get(keys.of("names", escapedId(id))),
     ]);
     if ((job ?? dead ?? remembered) !== undefined) return {};
-    const isLive = keys.of("jobs", name?.text) !== finished && (await this.#changes.leadsToLiveJob(tx, name));
+    const isLive = keys.of("jobs", name?.text) !== finishingJobKey && (await this.#changes.leadsToLiveJob(tx, name));
     return isLive ? { liveId: name!.text } : undefined;
   }
 

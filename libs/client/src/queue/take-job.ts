@@ -1,8 +1,7 @@
 /**
  * Takes one job. Each take is a transaction of its own, because its revision is the job's fencing token.
  *
- * A take needs no marker. It compares the revision of the job's key in `ready`, and nothing brings that revision back. So if its response is
- * lost, the worker writes that key again, after which the take can't happen any more. Then it looks whether its own lease has got the job.
+ * A take needs no commit marker. It compares the revision of the job's key in `ready`, and that revision never comes back. So if its response is lost, the worker rewrites that key, which fences the take. Then it checks whether its own lease has got the job.
  */
 import { hasHadNoEffect, isBusy, isExhausted } from "../calls/refusals";
 import { isTemporary, repeat } from "../calls/repeat";
@@ -19,32 +18,32 @@ import type { WorkerLease } from "./worker-lease";
 
 export interface Taken {
   readonly job?: Job;
-  /** True if the job isn't ready any more, as it was read. */
+  /** True if the job's key in `ready` no longer has the revision that was read. */
   readonly isGone: boolean;
-  /** True if its response was lost. If the job is still ready, it has a new revision then. */
+  /** True if the take's response was lost. If the job is still ready, it then has a new revision. */
   readonly wasLost?: true;
   readonly isPaused?: true;
   /** Why the take has failed. */
   readonly error?: unknown;
 }
 
-/** Runs operations until the cluster answers. */
-type Run = (...operations: Operation[]) => Promise<{ revision: number; results: readonly OperationResult[] }>;
+/** Runs operations as one transaction, and retries until the cluster responds. */
+type RunOperations = (...operations: Operation[]) => Promise<{ revision: number; results: readonly OperationResult[] }>;
 
-/** Takes a job if it is still ready. The call waits for the outcome also after the lease has ended, because only a take that is known can be excused. */
+/** Takes a job if it is still ready. The call waits for the outcome even after the lease has ended, because the worker can only give the attempt back if it knows of the take. */
 export async function takeJob(ready: ReadyJob, lease: WorkerLease, context: QueueContext): Promise<Taken> {
   const { client, keys, looseEnds } = context;
   try {
     const answer = await commit(client, keys.take(ready, lease.id), { ...step(), signal: looseEnds.closed });
     if (!answer.succeeded)
       return countOf(answer.results[0]) > 0 ? { isGone: false, isPaused: true } : { isGone: true };
-    return { isGone: true, job: new Job(takenIn(answer.results, answer.revision, ready), lease, context) };
+    return { isGone: true, job: new Job(parseTakeResults(answer.results, answer.revision, ready), lease, context) };
   } catch (error) {
-    if (hasHadNoEffect(error)) return afterRefusal(error as QuorateError, ready, lease, context);
+    if (hasHadNoEffect(error)) return handleRejectedTake(error as QuorateError, ready, lease, context);
   }
   try {
-    const found = await findTake(ready, lease, context);
-    return { isGone: true, wasLost: true, ...(found && { job: new Job(found, lease, context) }) };
+    const takenKeys = await findTake(ready, lease, context);
+    return { isGone: true, wasLost: true, ...(takenKeys && { job: new Job(takenKeys, lease, context) }) };
   } catch (error) {
     lease.end(error); // it may hold a job that nobody knows of
     return { isGone: true, wasLost: true };
@@ -52,7 +51,7 @@ export async function takeJob(ready: ReadyJob, lease: WorkerLease, context: Queu
 }
 
 /** Reads the results of `QueueKeys.take`. */
-function takenIn(results: readonly OperationResult[], revision: number, { mark }: ReadyJob): TakenKeys {
+function parseTakeResults(results: readonly OperationResult[], revision: number, { mark }: ReadyJob): TakenKeys {
   const [, job, , excused, name] = results;
   const { key, value, createRevision, version } = (job as Extract<OperationResult, { kind: "put" }>)
     .previous!;
@@ -64,7 +63,7 @@ function takenIn(results: readonly OperationResult[], revision: number, { mark }
   };
 }
 
-async function afterRefusal(
+async function handleRejectedTake(
   error: QuorateError,
   { id }: ReadyJob,
   lease: WorkerLease,
@@ -87,7 +86,7 @@ async function findTake(
   { closingClient, keys, clock, looseEnds }: QueueContext,
 ): Promise<TakenKeys | undefined> {
   const signal = looseEnds.closed;
-  const run: Run = (...then) =>
+  const run: RunOperations = (...then) =>
     repeat(
       (attempts) =>
         commit(closingClient, { conditions: [], then, otherwise: [] }, { ...step(attempts), signal }),
@@ -105,22 +104,22 @@ async function findTake(
     operation.get(keys.of(part, job.id), { revision });
   // The end of the lease has deleted its keys in `taken`, so they are read at the revision of the take.
   if (!lease.isAlive && !hasSucceeded(results[0])) {
-    revision = await endOfReady(ready, job.revision, now, run);
+    revision = await findFirstChange(ready, job.revision, now, run);
     [taken] = keysRead((await run(read("taken"))).results[0]);
   }
   if (taken?.lease !== lease.id) return undefined;
-  const [stored, excused] = (await run(read("jobs"), read("excused"))).results.map((one) => keysRead(one)[0]);
+  const [stored, excused] = (await run(read("jobs"), read("excused"))).results.map((result) => keysRead(result)[0]);
   return stored?.modRevision === taken.modRevision ? { job: stored, excused, mark: job.mark } : undefined;
 }
 
-/** Returns the first revision up to `now` at which a key that was written at `written` had changed, and that isn't compacted. */
-async function endOfReady(key: string, written: number, now: number, run: Run): Promise<number> {
-  let before = written;
+/** Finds by binary search the first uncompacted revision up to `now` at which the key no longer had the revision `writtenAt`. */
+async function findFirstChange(key: string, writtenAt: number, now: number, run: RunOperations): Promise<number> {
+  let before = writtenAt;
   let after = now;
   while (after - before > 1) {
     const revision = Math.floor((before + after) / 2);
     const hasChanged = await run(operation.get(key, { revision })).then(
-      ({ results }) => keysRead(results[0])[0]?.modRevision !== written,
+      ({ results }) => keysRead(results[0])[0]?.modRevision !== writtenAt,
       () => false,
     );
     if (hasChanged) after = revision;

@@ -24,29 +24,29 @@ export const WORK_OPTIONS = {
    * times as long with each attempt, up to 15 minutes.
    */
   retryDelayMs: DELAY,
-  /** Gets what a handler has thrown, or why its job could not be finished. Default: a warning of the process. */
+  /** Called with what a handler has thrown, or with the reason why its job could not be finished. Default: a process warning. */
   onError: callback<(error: unknown, job: Job) => void>(),
 };
 export type WorkOptions = OptionsOf<typeof WORK_OPTIONS>;
 
-/** With the default of five attempts, a job outlasts an outage of 85 s. */
+/** The default retry backoff. With the default of five attempts, a job survives an outage of 85 s. */
 const DEFAULT_BACK_OFF = { firstMs: 1000, factor: 4, maxMs: 900_000 };
 const WARNING_CHARACTERS_MAX = 1000;
-const GIVEN_DELAY_MS_MAX = 60_000;
-/** Failed jobs that a worker may hold until their retry while it works on others. It does so only if a quota has no room for the delay. */
-const DELAYED_MAX = 100;
+const CUSTOM_RETRY_DELAY_MS_MAX = 60_000;
+/** The most failed jobs that a worker holds until their retry while it works on others. It does so only if a quota leaves no space to store the delay. */
+const PENDING_RETRIES_MAX = 100;
 
 /** Calls `handler` with one job after another, in `concurrency` loops. */
 export async function work(
   handler: (job: Job) => unknown,
   options: WorkOptions,
-  takers: Takers,
+  dispatcher: Takers,
   context: QueueContext,
 ): Promise<void> {
   const { clock, keys, looseEnds, ttlSeconds, schema } = context;
   const warn = (error: unknown, job: Job): void => warnOfFailure(error, job, keys);
   const { concurrency = 1, retryDelayMs, timeoutMs, signal, onError = warn } = options;
-  // Otherwise a handler that calls `enterWith` would leave its context to the loop, and so to the next job.
+  // Restore the caller's async context for each job. Otherwise a handler that calls `enterWith` would leak its context to the next one.
   const inCallersContext = AsyncLocalStorage.snapshot();
   const handleTyped = async (job: Job): Promise<unknown> => {
     await decodePayload(job, context);
@@ -57,32 +57,32 @@ export async function work(
   const backOff =
     retryDelayMs === undefined
       ? DEFAULT_BACK_OFF
-      : { firstMs: Math.max(0, retryDelayMs), maxMs: GIVEN_DELAY_MS_MAX };
+      : { firstMs: Math.max(0, retryDelayMs), maxMs: CUSTOM_RETRY_DELAY_MS_MAX };
   const failed = new AbortController();
   using stop = new FirstAbort(signal === undefined ? [failed.signal] : [failed.signal, signal]);
   setMaxListeners(0, stop.signal);
-  const delayed = new Set<Promise<void>>();
+  const pendingRetries = new Set<Promise<void>>();
 
   async function retryLater(job: Job, error: unknown): Promise<void> {
     const delayMs = backOffMs(backOff, job.attempt);
-    const leave = (ms: number): Promise<boolean> =>
+    const endAttempt = (ms: number): Promise<boolean> =>
       job.isOutage(error) ? job.excuse(ms) : job.fail(error, ms);
-    if (await leave(delayMs)) return;
-    using over = new FirstAbort([stop.signal, job.lost]);
-    await delay(clock, delayMs, over.signal).catch(() => undefined);
-    await leave(0);
+    if (await endAttempt(delayMs)) return;
+    using interrupted = new FirstAbort([stop.signal, job.lost]);
+    await delay(clock, delayMs, interrupted.signal).catch(() => undefined);
+    await endAttempt(0);
   }
 
-  /** Nothing can stop a handler whose time is over. But it can't finish its job, and the next job doesn't wait for it. */
-  async function handleInTime(job: Job): Promise<void> {
+  /** Runs the handler with its timeout. Nothing can stop a handler that has timed out, but it can't finish its job, and the next job doesn't wait for it. */
+  async function handleWithTimeout(job: Job): Promise<void> {
     let timer: Timer | undefined;
-    // A handler that waits for the cluster, or for room in the store, isn't slow, so it gets its time again.
-    const limit = (ms: number): void => {
+    // A handler that waits for the cluster, or for space in the store, isn't slow, so its timeout restarts.
+    const startTimer = (ms: number): void => {
       timer = clock.setTimer(ms, () =>
-        job.waitsForCluster || (job.waitsForRoom && !stop.signal.aborted) ? limit(ms) : job.timeOut(ms),
+        job.waitsForCluster || (job.waitsForRoom && !stop.signal.aborted) ? startTimer(ms) : job.timeOut(ms),
       );
     };
-    if (timeoutMs !== undefined) limit(timeoutMs);
+    if (timeoutMs !== undefined) startTimer(timeoutMs);
     try {
       await Promise.race([job.timedOut, handle(job)]);
     } finally {
@@ -94,30 +94,30 @@ export async function work(
     if (stop.signal.aborted) return void (await job.excuse(0));
     job.workUntil(stop.signal);
     try {
-      await handleInTime(job);
+      await handleWithTimeout(job);
       await job.finishIfOpen();
     } catch (error) {
-      // The job hasn't failed if the stop has interrupted its handler, or its wait for room in the store.
+      // The job hasn't failed if the stop has interrupted its handler, or its wait for space in the store.
       if (stop.signal.aborted && (job.waitsForRoom || isCausedBy(stop.signal, error)))
         return void (await job.excuse(0));
       span?.recordError(error);
       span?.fail(error);
-      const retrying: Promise<void> = retryLater(job, error).finally(() => delayed.delete(retrying));
-      delayed.add(retrying);
+      const retrying: Promise<void> = retryLater(job, error).finally(() => pendingRetries.delete(retrying));
+      pendingRetries.add(retrying);
       onError(error, job);
-      if (delayed.size > DELAYED_MAX) await retrying;
+      if (pendingRetries.size > PENDING_RETRIES_MAX) await retrying;
     }
   }
 
   async function loop(): Promise<void> {
     try {
       for (;;) {
-        const job = (await takers.take("work", stop.signal))!;
+        const job = (await dispatcher.take("work", stop.signal))!;
         await inCallersContext(() => {
           const span = job.startRun();
           return (span?.around(() => workOn(job, span)) ?? workOn(job)).finally(() => {
             span?.end(job.errorType);
-            takers.workedOn(job);
+            dispatcher.workedOn(job);
           });
         });
       }
@@ -130,7 +130,7 @@ export async function work(
   }
 
   await Promise.all(Array.from({ length: concurrency }, loop));
-  await Promise.all(delayed);
+  await Promise.all(pendingRetries);
   await looseEnds.settled(ttlSeconds * 1000);
   failed.signal.throwIfAborted();
 }
@@ -153,7 +153,7 @@ function warnOfFailure(error: unknown, job: Job, keys: QueueContext["keys"]): vo
   );
 }
 
-/** Calls that take a signal throw its reason, or an error with the reason as its cause. */
+/** Returns whether an abort caused the error. Calls that take a signal throw its reason, or an error with the reason as its cause. */
 function isCausedBy({ reason }: AbortSignal, thrown: unknown): boolean {
   try {
     return thrown === reason || (thrown as { readonly cause?: unknown } | undefined)?.cause === reason;

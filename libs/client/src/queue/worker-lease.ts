@@ -4,19 +4,19 @@ import { clientClosed, QuorateError } from "../errors";
 import type { Lease } from "../kv/lease";
 import type { QueueContext } from "./queue-context";
 
-/** For so long a lease is kept that holds no job. */
-const UNUSED_MS = 10_000;
-/** How often in a TTL the lease checks that its process runs. */
-const BEATS = 10;
+/** How long a lease that holds no job is kept. */
+const IDLE_REVOKE_MS = 10_000;
+/** How many times per TTL a timer checks that the process has not stalled. */
+const STALL_CHECKS_PER_TTL = 10;
 
 /** The lease of all jobs that one queue object has taken. It ends with the client, or when it isn't used any more. */
 export class WorkerLease implements AsyncDisposable {
-  readonly #over = new AbortController();
-  #users = 0;
-  #unused: Timer | undefined;
-  #beat: Timer | undefined;
-  #beatAt: number;
-  #frozeAt = -Infinity;
+  readonly #ended = new AbortController();
+  #useCount = 0;
+  #idleTimer: Timer | undefined;
+  #stallCheckTimer: Timer | undefined;
+  #lastStallCheckAt: number;
+  #lastStalledAt = -Infinity;
 
   constructor(
     private readonly lease: Lease,
@@ -25,9 +25,9 @@ export class WorkerLease implements AsyncDisposable {
     setMaxListeners(0, this.over); // each job listens
     lease.lost.addEventListener("abort", () => this.end(lease.lost.reason), { once: true });
     context.opened(this);
-    this.#beatAt = context.clock.now();
-    this.#beatLater();
-    this.#endLater();
+    this.#lastStallCheckAt = context.clock.now();
+    this.#scheduleStallCheck();
+    this.#scheduleIdleEnd();
   }
 
   get id(): bigint {
@@ -36,7 +36,7 @@ export class WorkerLease implements AsyncDisposable {
 
   /** Aborted when the lease has ended. */
   get over(): AbortSignal {
-    return this.#over.signal;
+    return this.#ended.signal;
   }
 
   /** True if the lease has ended because the client was closed. */
@@ -45,28 +45,25 @@ export class WorkerLease implements AsyncDisposable {
     return reason instanceof QuorateError && reason.code === "CANCELLED";
   }
 
-  /** Also compares the clock, since a process that was frozen gets the signal late. */
+  /** True while the lease certainly exists. It also checks the clock, because a process that was suspended gets the `lost` signal late. */
   get isAlive(): boolean {
     return !this.over.aborted && this.lease.remainingMs > 0;
   }
 
-  /**
-   * True if this process has lately stood still for so long that it missed a renewal. A handler may have blocked it, and would do so again.
-   * So the loss of the lease then counts against its jobs, unlike an outage.
-   */
+  /** True if this process has recently stalled for so long that it missed a renewal. A handler may have blocked the event loop, and would do so again. So the loss of the lease then uses up an attempt of its jobs, unlike an outage. */
   get hasFrozen(): boolean {
-    this.#noteBeat();
-    return this.context.clock.now() - this.#frozeAt < this.#ttlMs;
+    this.#checkForStall();
+    return this.context.clock.now() - this.#lastStalledAt < this.#ttlMs;
   }
 
   /** Keeps the lease until the result is disposed of, which must happen once. */
   use(): Disposable {
-    this.#users += 1;
-    this.#unused?.cancel();
+    this.#useCount += 1;
+    this.#idleTimer?.cancel();
     return {
       [Symbol.dispose]: () => {
-        this.#users -= 1;
-        if (this.#users === 0 && !this.over.aborted) this.#endLater();
+        this.#useCount -= 1;
+        if (this.#useCount === 0 && !this.over.aborted) this.#scheduleIdleEnd();
       },
     };
   }
@@ -74,11 +71,11 @@ export class WorkerLease implements AsyncDisposable {
   /** Gives up all jobs of the lease. */
   end(reason: unknown): void {
     if (this.over.aborted) return;
-    this.#unused?.cancel();
-    this.#beat?.cancel();
+    this.#idleTimer?.cancel();
+    this.#stallCheckTimer?.cancel();
     this.context.ended(this);
-    this.#over.abort(reason);
-    // The jobs excuse their takes first, so that no other worker finds them abandoned. If the revocation fails, the lease expires.
+    this.#ended.abort(reason);
+    // Wait until the jobs have given their attempts back, so that no other worker finds them abandoned. If the revocation fails, the lease expires.
     this.context.looseEnds
       .settled(this.#ttlMs)
       .then(() => this.context.spans.inBackground(() => this.lease.revoke()))
@@ -94,20 +91,20 @@ export class WorkerLease implements AsyncDisposable {
     return this.lease.ttlSeconds * 1000;
   }
 
-  #beatLater(): void {
-    this.#beat = this.context.clock.setTimer(this.#ttlMs / BEATS, () => {
-      this.#noteBeat();
-      this.#beatLater();
+  #scheduleStallCheck(): void {
+    this.#stallCheckTimer = this.context.clock.setTimer(this.#ttlMs / STALL_CHECKS_PER_TTL, () => {
+      this.#checkForStall();
+      this.#scheduleStallCheck();
     });
   }
 
-  #noteBeat(): void {
+  #checkForStall(): void {
     const now = this.context.clock.now();
-    if (now - this.#beatAt > this.#ttlMs / 3) this.#frozeAt = now;
-    this.#beatAt = now;
+    if (now - this.#lastStallCheckAt > this.#ttlMs / 3) this.#lastStalledAt = now;
+    this.#lastStallCheckAt = now;
   }
 
-  #endLater(): void {
-    this.#unused = this.context.clock.setTimer(UNUSED_MS, () => this.end(undefined));
+  #scheduleIdleEnd(): void {
+    this.#idleTimer = this.context.clock.setTimer(IDLE_REVOKE_MS, () => this.end(undefined));
   }
 }
