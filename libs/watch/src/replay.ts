@@ -87,12 +87,12 @@ export function replay(
       }
     }
   };
-  for (let at = 0; at < events.length && waiting.size > 0;) {
-    const end = endOfRevision(events, at);
-    const revision = events[at]!.main;
+  for (let eventIndex = 0; eventIndex < events.length && waiting.size > 0;) {
+    const end = endOfRevision(events, eventIndex);
+    const revision = events[eventIndex]!.main;
     const full = new Set<ReplayGroup>();
-    for (; at < end; at += 1) {
-      const event = events[at]!;
+    for (; eventIndex < end; eventIndex += 1) {
+      const event = events[eventIndex]!;
       index.visit(event.key, (group) => {
         if (!group.first.wants(event)) return;
         group.part ??= new Part(revision);

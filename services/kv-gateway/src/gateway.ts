@@ -61,7 +61,7 @@ import { StreamPacer } from "./middleware/limits/stream-pacer";
 export interface GatewayOptions extends Omit<GatewayProcessOptions, keyof RoutingOptions>, RoutingOptions {
   readonly largeAnswerBytesMax: number;
   readonly watchStreamWindowBytes: number;
-  /** See `MemoryBudget`. */
+  /** A response up to this size is joined even if it exceeds the budget. See `MemoryBudget`. */
   readonly wholeAnswerBytes: number;
   readonly watchWindowsBytes?: number | undefined;
   /** The fan-out in the same process, if there is one. */
@@ -90,17 +90,17 @@ export interface GatewayDependencies {
   readonly startPasswordThread: () => Worker;
   /** Called when a client reaches a limit. */
   readonly limitReached?: LimitListener;
-  /** Default: memory is never short. */
+  /** Reports whether the process is short of memory. Default: it never is. */
   readonly memory?: MemoryPressure | undefined;
-  /** Default: watchers and streams may take any memory. */
+  /** Limits the memory of watchers and streams. Default: no limit. */
   readonly clientMemory?: ClientMemory | undefined;
   /** Set if there is an audit log. */
   readonly audit?: RequestAudit | undefined;
-  /** See `FirstChecks`. Default: the error is thrown again. */
+  /** Is called with an unexpected exception while a request is read. Default: it is rethrown. See `FirstChecks`. */
   readonly metBug?: (error: unknown) => void;
 }
 
-/** Calls of locks and elections. Most of them wait for other clients. More are answered "too many requests". */
+/** The limit for concurrent calls of locks and elections, most of which wait for other clients. Further calls fail with "too many requests". */
 const RECIPE_CALLS_MAX = 10_000;
 
 /** The API and its actors, without servers and process. */
@@ -118,7 +118,7 @@ export class Gateway {
   readonly snapshots: SnapshotApi;
   readonly alarm: ApiMethod;
   readonly quotas: QuotaApi;
-  /** The quotas with rates and limits of watchers. */
+  /** The quotas that gateways enforce: those with a rate or a limit of watchers. */
   readonly liveQuotas: QuotaView;
   readonly quotaGuard: QuotaGuard;
   readonly quotaSampler: QuotaSampler;
@@ -145,30 +145,32 @@ export class Gateway {
   readonly users: AuthView;
   readonly #passwords: Passwords;
   readonly #tokens: TokenProvider;
-  #tokenWork: Subscription | undefined;
+  #tokenSubscription: Subscription | undefined;
 
   constructor(options: GatewayOptions, dependencies: GatewayDependencies) {
-    const { subjects, clock, wallClock, tracer, drawId, drawLeaseId, drawTokenKey, audit } = dependencies;
+    const { subjects, clock, wallClock, tracer, drawId: randomId, drawLeaseId: randomLeaseId, drawTokenKey: randomTokenKey, audit } = dependencies;
     const { electionTimeoutMs, requestTimeoutMs, largeAnswerBytesMax: bytesMax } = options;
     this.#audit = audit;
     this.traces = new RequestTraces(options, tracer);
     this.entriesMax = listEntriesMax(options.maxTxnOps);
-    this.metBug = dependencies.metBug ?? throwAgain;
-    const routing = (this.#routing = new Routing(options, dependencies));
+    this.metBug = dependencies.metBug ?? rethrow;
+    const routing = new Routing(options, dependencies);
+    this.#routing = routing;
     const { proposer, tracker, directory, queries, linearizable, serializable, long, leaseReader } = routing;
     const { memory = NO_PRESSURE } = dependencies;
-    const answers = (this.answers = new AnswerBudget({ bytesMax }, memory));
+    const responseBudget = new AnswerBudget({ bytesMax }, memory);
+    this.answers = responseBudget;
     this.activity = new ActivityMeter(options, clock);
     const { limitReached = () => undefined } = dependencies;
     const history = new HistoryGuard(routing, clock, limitReached);
-    this.delivery = new LargeAnswerDelivery(answers, options.wholeAnswerBytes);
+    this.delivery = new LargeAnswerDelivery(responseBudget, options.wholeAnswerBytes);
     const calls = new ApiCalls(options, {
       clock,
       tracker,
       newest: routing.newest,
       tracer,
       answers: this.delivery,
-      listener: listenerOf(this.activity, history, () => this.quotaGuard),
+      listener: createCallListener(this.activity, history, () => this.quotaGuard),
     });
     const { users } = routing;
     const view = new AuthView(
@@ -181,7 +183,8 @@ export class Gateway {
       queries,
     );
     this.users = view;
-    const liveQuotas = (this.liveQuotas = new QuotaView(requestTimeoutMs, clock, users.linearizable));
+    const liveQuotas = new QuotaView(requestTimeoutMs, clock, users.linearizable);
+    this.liveQuotas = liveQuotas;
     view.onQuotaDigest = (digest) => liveQuotas.heard(digest);
     const guard = (this.quotaGuard = new QuotaGuard(options.gateway.toString(16), {
       ...dependencies,
@@ -215,7 +218,7 @@ export class Gateway {
       view,
       tokens,
       passwords,
-      drawTokenKey,
+      drawTokenKey: randomTokenKey,
       attempts,
       limitReached,
     });
@@ -238,15 +241,15 @@ export class Gateway {
       maintenance,
       users: view,
       quotas: this.quotaSampler,
-      probeWatches: (verdict) => this.watch.probe.check(verdict),
+      probeWatches: (done) => this.watch.probe.check(done),
       login,
       clock,
       wallClock,
     });
-    const drawTransfer = (): number => Number(drawId() & BigInt(Number.MAX_SAFE_INTEGER));
+    const randomTransferId = (): number => Number(randomId() & BigInt(Number.MAX_SAFE_INTEGER));
     this.snapshots = new SnapshotApi(
       { directory: options.spoolDirectory },
-      { transport: dependencies.watchTransport, subjects, clock, queries, directory, tracker, drawTransfer },
+      { transport: dependencies.watchTransport, subjects, clock, queries, directory, tracker, drawTransfer: randomTransferId },
     );
     const readers = {
       linearizable,
@@ -258,7 +261,7 @@ export class Gateway {
     };
     this.kv = new KvApi(
       { txnOpsMax: options.maxTxnOps },
-      { calls, proposer, history, readers, answers, maintenance, clock, rates: guard.rates },
+      { calls, proposer, history, readers, answers: responseBudget, maintenance, clock, rates: guard.rates },
     );
     this.lease = new LeaseApi(electionTimeoutMs, {
       calls,
@@ -269,19 +272,19 @@ export class Gateway {
       leaderState: routing.leaderState,
       serializable: routing.leaseLister,
       linearizable: users.linearizable,
-      drawLeaseId,
+      drawLeaseId: randomLeaseId,
     });
     // A stream may live longer than its caller's permission, so each renewal is checked.
     const guardedKeepAlive = guardedMethod("lease-keys", this.lease.keepAlive, this.login);
-    const renewal = "etcdserverpb.Lease/LeaseKeepAlive";
+    const keepAliveRpc = "etcdserverpb.Lease/LeaseKeepAlive";
     const keepAlive = this.traces.method(
-      renewal,
-      audit?.method(renewal, guardedKeepAlive) ?? guardedKeepAlive,
+      keepAliveRpc,
+      audit?.method(keepAliveRpc, guardedKeepAlive) ?? guardedKeepAlive,
     );
     this.keepAliveStreams = new KeepAliveStreams({ keepAlive, tracker });
     this.quotas = new QuotaApi({ calls, clock, proposer, readers, view: liveQuotas });
     this.alarm = alarmMethod(calls, proposer, linearizable);
-    this.membership = new MembershipApi(options, calls, routing.leaderRequests, directory, clock, drawId);
+    this.membership = new MembershipApi(options, calls, routing.leaderRequests, directory, clock, randomId);
     this.sites = new SiteApi(options, calls, routing, clock);
     this.witness = new WitnessApi(calls, routing.leaderRequests, clock);
     this.watch = newWatchApi(options, dependencies, routing, guard, this.activity);
@@ -302,7 +305,7 @@ export class Gateway {
   start(): void {
     this.users.start();
     this.quotaGuard.start();
-    this.#tokenWork = this.#tokens.start?.();
+    this.#tokenSubscription = this.#tokens.start?.();
   }
 
   get tracker(): LeaderTracker {
@@ -321,12 +324,12 @@ export class Gateway {
     return this.#routing.queries;
   }
 
-  /** For metrics and tests. */
+  /** The proposer, exposed for metrics and tests. */
   get proposer(): Pick<Proposer, "counters" | "pending" | "epoch"> {
     return this.#routing.proposer;
   }
 
-  /** For metrics. */
+  /** The readers by their metric labels. */
   get readers(): Readonly<Record<`${keyof ReaderPair}-${"read" | "range"}`, Pick<Reader, "counters">>> {
     const { linearizable, serializable, long } = this.#routing;
     return {
@@ -337,13 +340,13 @@ export class Gateway {
     };
   }
 
-  /** True if it may refuse or delay calls that the gateway of another member would take. */
+  /** True if this gateway may refuse or delay calls that the gateway of another member would accept. */
   get needsHelp(): boolean {
     const { directory, tracker } = this.#routing;
     return (this.#isLimited || tracker.leader === undefined) && directory.all.length > 1;
   }
 
-  /** What it tells the clients that choose a gateway. */
+  /** The state that this gateway reports to the clients that choose a gateway. */
   state(): InstanceState {
     if (this.leaderContact.isLost) return "unready";
     return this.#isLimited ? "spread" : "ready";
@@ -353,7 +356,7 @@ export class Gateway {
     return this.#routing.isFilling || this.rates.isOn || this.#audit?.isRefusing === true;
   }
 
-  /** False if the other members may be cut off. Their gateways then stay in the queue group for a while, but answer nothing. */
+  /** False if the other members may be cut off. Their gateways then stay in the queue group for a while, but don't respond. */
   get knowsLeader(): boolean {
     return this.#routing.tracker.leader !== undefined;
   }
@@ -363,11 +366,11 @@ export class Gateway {
     return this.recipeCalls.idle && this.#routing.idle;
   }
 
-  /** Answers all waiting calls with the error of a stopped server, and closes everything. Idempotent. */
+  /** Fails all waiting calls with the error of a stopped server, and closes everything. Idempotent. */
   close(): void {
     this.users.close();
     this.quotaGuard.close();
-    this.#tokenWork?.unsubscribe();
+    this.#tokenSubscription?.unsubscribe();
     this.#passwords.close();
     this.recipeCalls.close();
     this.watch.close();
@@ -376,11 +379,11 @@ export class Gateway {
   }
 }
 
-function throwAgain(error: unknown): never {
+function rethrow(error: unknown): never {
   throw error;
 }
 
-function listenerOf(activity: ActivityMeter, history: HistoryGuard, quotas: () => QuotaGuard): CallListener {
+function createCallListener(activity: ActivityMeter, history: HistoryGuard, quotas: () => QuotaGuard): CallListener {
   return {
     ended: (call, outcome) => {
       history.ended(call, outcome);
@@ -393,7 +396,7 @@ function listenerOf(activity: ActivityMeter, history: HistoryGuard, quotas: () =
   };
 }
 
-/** Locks and elections change keys for their callers, which the audit log must show. */
+/** Returns the services for locks and elections. These change keys for their callers, which the audit log must show. */
 function recipeServices(
   { kv, lease }: Pick<Gateway, "kv" | "lease">,
   audit: RequestAudit | undefined,
@@ -412,7 +415,7 @@ function recipeServices(
 function newWatchApi(
   options: GatewayOptions,
   dependencies: GatewayDependencies,
-  { tracker, queries, answerAs, newest }: Routing,
+  { tracker, queries, answerAs: headerMemberId, newest }: Routing,
   { watchers }: QuotaGuard,
   { refusals }: ActivityMeter,
 ): WatchApi {
@@ -429,6 +432,6 @@ function newWatchApi(
   return new WatchApi(
     // Fragments have the same size as in etcd.
     { ...options, fragmentBytes: options.maxRequestBytes + MESSAGE_OVERHEAD_BYTES },
-    { ...dependencies, transport: dependencies.watchTransport, tracker, queries, answerAs, newest, quotas },
+    { ...dependencies, transport: dependencies.watchTransport, tracker, queries, answerAs: headerMemberId, newest, quotas },
   );
 }

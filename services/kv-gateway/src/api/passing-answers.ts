@@ -1,10 +1,10 @@
 import type { Share } from "@quorate/protocol";
 import { AnswerBudget, connectionOf, type AnswerClaim } from "./answer-budget";
 
-/** The memory of one answer whose parts are on their way: those that are asked for in advance, here and at the member. */
+/** The memory of one response whose parts are being fetched: the parts that are prefetched, here and at the member. */
 export const FETCHING_BYTES = 4 * 1024 * 1024;
 
-/** Lets answers whose parts are passed on take turns. One connection gets half of the places at most, because it may read slowly. */
+/** Limits how many responses are streamed in parts at once. One connection gets at most half of the slots, because it may read slowly. */
 export class PassingAnswers {
   readonly #all: AnswerBudget;
   readonly #byConnection = new Map<string, AnswerBudget>();
@@ -18,20 +18,24 @@ export class PassingAnswers {
     return this.#all.hasWaiting;
   }
 
-  /** @param admitted Called once, possibly at once. The place must be released. */
-  enter(share: Share, admitted: (place: Pick<AnswerClaim, "release">) => void): void {
-    const connection = connectionOf(share);
-    const own = this.#byConnection.getOrInsertComputed(
+  /**
+   * Waits for a free slot.
+   *
+   * @param admitted Called once, possibly at once. The slot must be released.
+   */
+  enter(flow: Share, admitted: (slot: Pick<AnswerClaim, "release">) => void): void {
+    const connection = connectionOf(flow);
+    const connectionBudget = this.#byConnection.getOrInsertComputed(
       connection,
       () => new AnswerBudget({ bytesMax: this.bytesMax / 2 }),
     );
-    const ofConnection = own.open(share);
-    const ofAll = this.#all.open(share);
+    const connectionSlot = connectionBudget.open(flow);
+    const globalSlot = this.#all.open(flow);
     const release = (): void => {
-      ofAll.release();
-      ofConnection.release();
-      if (own.held === 0 && this.#byConnection.get(connection) === own) this.#byConnection.delete(connection);
+      globalSlot.release();
+      connectionSlot.release();
+      if (connectionBudget.held === 0 && this.#byConnection.get(connection) === connectionBudget) this.#byConnection.delete(connection);
     };
-    ofConnection.takeAll(FETCHING_BYTES, () => ofAll.takeAll(FETCHING_BYTES, () => admitted({ release })));
+    connectionSlot.takeAll(FETCHING_BYTES, () => globalSlot.takeAll(FETCHING_BYTES, () => admitted({ release })));
   }
 }

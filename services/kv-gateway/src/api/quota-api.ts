@@ -15,7 +15,7 @@ export interface QuotaApiDependencies {
   readonly view: QuotaView;
 }
 
-/** How long the response to a new quota waits for its keys to be counted, and how often the gateway looks. */
+/** How long the response to a new quota waits for its keys to be counted, and the polling interval. */
 const COUNTING_MS_MAX = 3000;
 const COUNTING_PAUSE_MS = 50;
 
@@ -26,11 +26,11 @@ export class QuotaApi {
   readonly set: ApiMethod = (bytes, context, done) =>
     this.dependencies.calls.checked(context, done, () => {
       const request = decodeMessage("QuotaSetRequest", quorate.api.v1.QuotaSetRequest, bytes);
-      const until = this.dependencies.clock.now() + Math.min(context.timeoutMs / 2, COUNTING_MS_MAX);
+      const deadline = this.dependencies.clock.now() + Math.min(context.timeoutMs / 2, COUNTING_MS_MAX);
       this.#change("set", quotaDefinitionOf(request), context, (outcome) => {
         if (outcome.kind === "failed") return done(outcome);
         const answer = quorate.api.v1.QuotaSetResponse.decode(copyOf(outcome.bytes));
-        this.#answerCounted(answer, until, context, done);
+        this.#respondWhenCounted(answer, deadline, context, done);
       });
     });
 
@@ -52,15 +52,15 @@ export class QuotaApi {
       return calls.send(reader, "quotas", query, context, done);
     });
 
-  /** A change whose caller has left is made all the same. */
+  /** Proposes a change of a quota. It is made even if its caller has disconnected. */
   #change(
     action: "set" | "remove",
-    given: QuotaDefinition,
+    definition: QuotaDefinition,
     context: CallContext,
     done: AnswerCallback,
   ): void {
     const { calls, proposer, view } = this.dependencies;
-    const quota = { ...given, prefix: copyOf(given.prefix) };
+    const quota = { ...definition, prefix: copyOf(definition.prefix) };
     const why = faultOfQuotaCommand({ action, ...quota });
     if (why !== undefined) return fail(done, "quota-invalid", quotaErrorText({ code: "quota-invalid", why }));
     const command = encodeQuotaCommand({ action, ...quota });
@@ -72,27 +72,27 @@ export class QuotaApi {
     });
   }
 
-  /** A large prefix is counted in steps, and its quota holds in full only afterwards. */
-  #answerCounted(
+  /** Responds once the quota's keys are counted, or at the deadline. A large prefix is counted in steps, and its quota is fully enforced only afterwards. */
+  #respondWhenCounted(
     answer: quorate.api.v1.QuotaSetResponse.$Properties,
-    until: number,
+    deadline: number,
     context: CallContext,
     done: AnswerCallback,
   ): void {
     const { calls, clock, readers } = this.dependencies;
     const { prefix, use } = answer.quota!;
-    if (use?.counting !== true || clock.now() >= until)
+    if (use?.counting !== true || clock.now() >= deadline)
       return done({ kind: "ok", bytes: quorate.api.v1.QuotaSetResponse.encode(answer).finish() });
     clock.setTimer(COUNTING_PAUSE_MS, () => {
       const query = encodeQuotaQuery({ prefix: prefix!, limit: 1 });
-      const short = { ...context, timeoutMs: Math.max(until - clock.now(), COUNTING_PAUSE_MS) };
-      calls.send(readers.linearizable, "quotas", query, short, (outcome) => {
+      const pollContext = { ...context, timeoutMs: Math.max(deadline - clock.now(), COUNTING_PAUSE_MS) };
+      calls.send(readers.linearizable, "quotas", query, pollContext, (outcome) => {
         const page =
           outcome.kind === "ok" ? quorate.api.v1.QuotaListResponse.decode(outcome.bytes) : undefined;
         // The quota may have been removed, and the first one may then be that of a longer prefix.
-        const now = page?.quotas.find((quota) => quota.prefix?.length === prefix!.length)?.use;
-        const quota = { ...answer.quota, use: now ?? use };
-        this.#answerCounted({ ...answer, quota }, now == null ? 0 : until, context, done);
+        const currentUse = page?.quotas.find((quota) => quota.prefix?.length === prefix!.length)?.use;
+        const quota = { ...answer.quota, use: currentUse ?? use };
+        this.#respondWhenCounted({ ...answer, quota }, currentUse == null ? 0 : deadline, context, done);
       });
     });
   }

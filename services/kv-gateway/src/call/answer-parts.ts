@@ -23,7 +23,7 @@ export type NextPart =
     }
   | { readonly kind: "lost"; readonly failure: RequestFailure };
 
-/** About 2 MiB in advance are enough to keep a fast connection busy. */
+/** The flow control for fetching parts. About 2 MiB of prefetched parts keep a fast connection busy. */
 const PACE = { windowMax: 4, timeoutMsMin: 5000 };
 const RETRY_MS = 200;
 /** The longest wait for a part. Encoding the first one can take seconds. */
@@ -31,22 +31,22 @@ const GIVE_UP_MS = 30_000;
 /**
  * The longest wait if the member isn't connected. Reconnecting takes less time, and a process that ended has lost the response.
  */
-const GONE_MS = 3000;
-/** A member drops a response without requests for a minute, and a slow client may need longer for a few parts. */
-const REMIND_MS = 20_000;
-/** A member keeps the history for a response only if it hears within 3 s that the response is awaited. */
-const FIRST_REMIND_MS = 500;
+const DISCONNECTED_TIMEOUT_MS = 3000;
+/** The interval of keep-alive requests. A member drops a response that gets no requests for a minute, and a slow client may need longer for a few parts. */
+const KEEP_ALIVE_MS = 20_000;
+/** The delay of the first keep-alive. A member retains the history for a response only if it learns within 3 s that the response is awaited. */
+const FIRST_KEEP_ALIVE_MS = 500;
 
 /** Fetches the rest of a large response from the member that holds it, as fast as the caller reads. */
 export class AnswerParts {
-  /** Each is called with the size of each part that the caller gets. */
+  /** Listeners that are called with the size of each part that the caller gets. */
   readonly counters: ((bytes: number) => void)[] = [];
   #size: { readonly totalBytes: number; readonly parts: number } | undefined;
   /** The size of all parts together. 0 unless `measure` has succeeded. */
   totalBytes = 0;
   #isMeasuring = false;
   readonly #pace: PartPace;
-  readonly #arrived = new Map<number, Uint8Array>();
+  readonly #receivedParts = new Map<number, Uint8Array>();
   /** The next part to request. */
   #nextRequested = 0;
   /** The next part to return. */
@@ -54,9 +54,9 @@ export class AnswerParts {
   #done: ((part: NextPart) => void) | undefined;
   /** The time of the last part, or of a later `next` call. Before the first part: the time at which the header came. */
   #waitingSince: number;
-  #reminder: Timer;
+  #keepAliveTimer: Timer;
   #closed = false;
-  /** A part that was asked for in advance may turn out to be lost while the caller is busy with an earlier one. */
+  /** Set when a prefetched part turns out to be lost, which may happen while the caller is busy with an earlier one. */
   #isLost = false;
 
   constructor(
@@ -67,7 +67,7 @@ export class AnswerParts {
   ) {
     this.#pace = new PartPace(PACE, clock);
     this.#waitingSince = clock.now();
-    this.#reminder = this.#remindLater(FIRST_REMIND_MS);
+    this.#keepAliveTimer = this.#scheduleKeepAlive(FIRST_KEEP_ALIVE_MS);
   }
 
   /** True if the request may have changed something. */
@@ -75,21 +75,29 @@ export class AnswerParts {
     return this.options.lost.unknownOutcome;
   }
 
-  /** Finds out `totalBytes` before the first `next`, without reading a part. @param done Called once, but not after `close`. */
+  /**
+   * Finds out `totalBytes` before the first `next`, without reading a part.
+   *
+   * @param done Called once, but not after `close`.
+   */
   measure(done: (failure: RequestFailure | undefined) => void): void {
     this.#isMeasuring = true;
     this.#done = (part) => done(part.kind === "lost" ? part.failure : undefined);
-    this.#ask(0);
+    this.#requestPart(0);
   }
 
-  /** Requests the next part. @param done Called once, possibly at once, but not after `close`. */
+  /**
+   * Requests the next part.
+   *
+   * @param done Called once, possibly at once, but not after `close`.
+   */
   next(done: (part: NextPart) => void): void {
     this.#done = done;
-    // The wait for the first part counts from the header on. So hundreds of queued answers of a member that is gone fail quickly.
+    // The wait for the first part counts from the header on. So hundreds of queued responses of a member that has exited fail quickly.
     if (this.#size !== undefined || this.totalBytes > 0) this.#waitingSince = this.clock.now();
-    if (this.#isLost) return this.#lost();
-    this.#askAhead();
-    this.#handOut();
+    if (this.#isLost) return this.#failAsLost();
+    this.#prefetch();
+    this.#deliverNext();
   }
 
   /** Drops the rest of the response. Idempotent. */
@@ -97,20 +105,20 @@ export class AnswerParts {
     if (this.#closed) return;
     this.#closed = true;
     this.#done = undefined;
-    this.#arrived.clear();
-    this.#reminder.cancel();
+    this.#receivedParts.clear();
+    this.#keepAliveTimer.cancel();
     this.#notify(0, ALL_PARTS);
   }
 
-  #askAhead(): void {
+  #prefetch(): void {
     if (this.#closed) return;
     // The first part tells how many there are.
     const end =
       this.#size === undefined ? 1 : Math.min(this.#size.parts, this.#nextReturned + this.#pace.window);
-    while (this.#nextRequested < end) this.#ask(this.#nextRequested++);
+    while (this.#nextRequested < end) this.#requestPart(this.#nextRequested++);
   }
 
-  #ask(index: number): void {
+  #requestPart(index: number): void {
     const { member, id } = this.options;
     const request = encodeAnswerPartRequest({
       answer: id,
@@ -123,31 +131,31 @@ export class AnswerParts {
       request,
       { timeoutMs: this.#pace.timeoutMs },
       this.#pace.timed((result) => {
-        if (!this.#closed) this.#answered(index, result);
+        if (!this.#closed) this.#onResponse(index, result);
       }),
     );
   }
 
-  #answered(index: number, result: RequestResult): void {
+  #onResponse(index: number, result: RequestResult): void {
     if (result.kind !== "answer") {
-      const patienceMs = result.kind === "no-responders" ? GONE_MS : GIVE_UP_MS;
-      if (this.#done !== undefined && this.clock.now() - this.#waitingSince > patienceMs) return this.#lost();
+      const timeoutMs = result.kind === "no-responders" ? DISCONNECTED_TIMEOUT_MS : GIVE_UP_MS;
+      if (this.#done !== undefined && this.clock.now() - this.#waitingSince > timeoutMs) return this.#failAsLost();
       this.clock.setTimer(RETRY_MS, () => {
-        if (!this.#closed) this.#ask(index);
+        if (!this.#closed) this.#requestPart(index);
       });
       return;
     }
     const part = tryDecode(decodeAnswerPart, result.payload);
-    if (part === undefined || part.totalBytes === 0) return this.#lost();
+    if (part === undefined || part.totalBytes === 0) return this.#failAsLost();
     const { totalBytes, content } = part;
-    if (this.#isMeasuring) return this.#measured(totalBytes);
+    if (this.#isMeasuring) return this.#onMeasured(totalBytes);
     this.#size ??= { totalBytes, parts: Math.ceil(totalBytes / content.length) };
     this.#waitingSince = this.clock.now();
-    this.#arrived.set(index, new Uint8Array(content)); // copied, since the payload is borrowed
-    this.#handOut();
+    this.#receivedParts.set(index, new Uint8Array(content)); // copied, since the payload is borrowed
+    this.#deliverNext();
   }
 
-  #measured(totalBytes: number): void {
+  #onMeasured(totalBytes: number): void {
     const done = this.#done;
     this.#done = undefined;
     this.#isMeasuring = false;
@@ -155,22 +163,22 @@ export class AnswerParts {
     done?.({ kind: "part", content: EMPTY_BYTES, totalBytes, isLast: false });
   }
 
-  #handOut(): void {
-    const content = this.#arrived.get(this.#nextReturned);
+  #deliverNext(): void {
+    const content = this.#receivedParts.get(this.#nextReturned);
     const done = this.#done;
     if (content === undefined || done === undefined || this.#size === undefined) return;
-    this.#arrived.delete(this.#nextReturned);
+    this.#receivedParts.delete(this.#nextReturned);
     this.#nextReturned += 1;
     this.#done = undefined;
     const { totalBytes, parts } = this.#size;
     const isLast = this.#nextReturned === parts;
     if (isLast) this.close();
-    else this.#askAhead();
-    for (const count of this.counters) count(content.length);
+    else this.#prefetch();
+    for (const listener of this.counters) listener(content.length);
     done({ kind: "part", content, totalBytes, isLast });
   }
 
-  #lost(): void {
+  #failAsLost(): void {
     const done = this.#done;
     this.#done = undefined;
     this.#isLost = true;
@@ -178,11 +186,11 @@ export class AnswerParts {
     done?.({ kind: "lost", failure: this.options.lost });
   }
 
-  #remindLater(afterMs: number): Timer {
+  #scheduleKeepAlive(afterMs: number): Timer {
     return this.clock.setTimer(afterMs, () => {
-      if (afterMs === REMIND_MS || this.#nextRequested === 0)
+      if (afterMs === KEEP_ALIVE_MS || this.#nextRequested === 0)
         this.#notify(this.#nextReturned, this.#nextReturned);
-      this.#reminder = this.#remindLater(REMIND_MS);
+      this.#keepAliveTimer = this.#scheduleKeepAlive(KEEP_ALIVE_MS);
     });
   }
 

@@ -7,10 +7,10 @@ import type { CallOutcome } from "./routed-call";
 import type { ClientOrigin } from "./client-origin";
 import { type FailureCode, type RequestFailure, definite } from "./request-failure";
 
-/** The largest response that fits into one NATS answer or one JSON text. */
+/** The largest response that fits into one NATS reply or one JSON text. */
 export const ANSWER_BYTES_MAX = 48 * 1024 * 1024;
 
-/** Over NATS, a smaller answer is sent at once. Pacing it would cost more than its memory. */
+/** Over NATS, a response below this size is sent at once. Flow control would cost more than its memory. */
 export const PACED_BYTES_MIN = 256 * 1024;
 
 /** The options of one call, from the headers of the request. */
@@ -21,14 +21,11 @@ export interface CallContext {
   readonly requireLeader: boolean;
   /** The largest response that the caller can receive, in bytes. Default {@link ANSWER_BYTES_MAX}. */
   readonly answerBytesMax?: number | undefined;
-  /** True: a serializable read may be older than a response that this gateway has given. No client may see its header. */
+  /** True: a serializable read may be older than a response that this gateway has already sent. No client may see its header. */
   readonly mayLag?: true;
   /** True: a large response may come in parts, see `CallOutcome` and `StreamSink`. Otherwise it is joined first. */
   readonly takesParts?: boolean;
-  /**
-   * Set if the call shares its message with others. A large response then comes with measured `parts`, see `BatchAnswers`. `isFull`: batches
-   * hold so much memory that also smaller answers should stay at their members.
-   */
+  /** Set if the call came in a client's batch of calls. A large response then comes with measured `parts`, see `BatchResponses`. `isFull` means that batches hold so much memory that smaller responses should stay at their members too. */
   readonly batch?: { readonly isFull: boolean };
   /** How a request in JSON is read, and its response written. Default: as in etcd. */
   readonly json?: (JsonInputOptions & JsonOutputOptions) | undefined;
@@ -42,10 +39,10 @@ export interface CallContext {
   readonly certifiedName?: string | undefined;
   /** Set while authentication is on, once the token is checked. Members check what this caller may do. */
   readonly caller?: Caller;
-  /** Set for watches, whose ranges no member checks. */
+  /** The ranges that the caller may watch. Set for watches, whose permissions no member checks. */
   readonly watchable?: WatchableRanges;
   readonly client?: ClientOrigin;
-  /** Set for a message of writes from the client library. */
+  /** Set for a message of writes from the client library. With it, the leader fences the writes that the client has given up. */
   readonly stamp?: WriteStamp | undefined;
   /** Set if the request is written to the audit log. */
   readonly observer?: CallObserver;
@@ -56,15 +53,23 @@ export interface CallTrace extends Pick<CallObserver, "identified"> {
   readonly name: string;
   readonly context: TraceContext;
   end(failure?: RequestFailure, revision?: number): void;
-  /** Ends the span of a caller that waits no longer. */
+  /** Ends the span because the caller has stopped waiting. */
   left(): void;
 }
 
-/** Hears what is found out about a request on its way. */
+/** Is notified of what the gateway learns about a request while handling it, for the audit log. */
 export interface CallObserver {
-  /** @param user Empty for a caller without a user. */
+  /**
+   * Called when the caller's user is known.
+   *
+   * @param user Empty for a caller without a user.
+   */
   identified(user: string): void;
-  /** @param refusal Why the caller may not watch the range, or no longer. `undefined`: a new watch is allowed. */
+  /**
+   * Called after each permission check of a watch.
+   *
+   * @param refusal Why the caller may not watch the range, or no longer. `undefined`: a new watch is allowed.
+   */
   watchChecked(range: KeyRange, refusal: FailureCode | undefined): void;
 }
 
@@ -72,7 +77,11 @@ export interface CallObserver {
 export interface WatchableRanges {
   /** True if the gateway knows this version of the users and roles. */
   knows(version: number | undefined): boolean;
-  /** Waits until the gateway knows this version, or the current one. @returns A function that ends the wait. */
+  /**
+   * Waits until the gateway knows this version of the users and roles, or the current one. Returns a function that cancels the wait.
+   *
+   * @returns A function that ends the wait.
+   */
   whenCurrent(version: number | undefined, done: () => void): () => void;
   /** Returns the user who watches, if there is one. Must follow {@link whenCurrent}. */
   user(): string | undefined;
@@ -80,7 +89,11 @@ export interface WatchableRanges {
   refusalOfNew(range: KeyRange): FailureCode | undefined;
   /** Returns why the caller may no longer watch the range. */
   refusalOfOpen(range: KeyRange): FailureCode | undefined;
-  /** @returns A function that ends the calls of `listener`. */
+  /**
+   * Subscribes to changes of users and roles. Returns a function that unsubscribes.
+   *
+   * @returns A function that ends the calls of `listener`.
+   */
   onChange(listener: () => void): () => void;
 }
 
@@ -92,7 +105,7 @@ export interface Abandonable {
 }
 
 /**
- * Answers one request, whether it came over gRPC, HTTP or NATS.
+ * Handles one request, whether it came over gRPC, HTTP or NATS.
  *
  * @param request An encoded etcdserverpb request. The call keeps it: it must not change afterwards.
  * @param done Called exactly once, unless the call is abandoned first. May be called before this returns.
@@ -104,7 +117,7 @@ export type ApiMethod = (
   done: AnswerCallback,
 ) => Abandonable | undefined;
 
-/** Answers a call with a failure that had no effect. */
+/** Fails a call with a definite failure: the request had no effect. */
 export function fail(done: AnswerCallback, code: FailureCode, detail?: string): undefined {
   done({ kind: "failed", failure: definite(code, detail) });
 }

@@ -12,7 +12,7 @@ import { JsonText } from "./json-text";
 import { definite, type RequestFailure } from "./request-failure";
 
 /** The largest response, in encoded bytes, that is converted to JSON in one turn of the event loop. It takes a few milliseconds. */
-const JSON_AT_ONCE_BYTES = 256 * 1024;
+const SYNC_JSON_BYTES_MAX = 256 * 1024;
 
 /** The full names of a method's messages. */
 export interface JsonMessages {
@@ -20,7 +20,7 @@ export interface JsonMessages {
   readonly response: string;
   /** See `parseJson`. */
   readonly entriesMax?: number | undefined;
-  /** True: a large response comes as the outcome's `json`, piece by piece. Otherwise it is joined first. */
+  /** True: a large response comes as the outcome's `json`, chunk by chunk. Otherwise it is joined first. */
   readonly takesPieces?: boolean;
 }
 
@@ -39,7 +39,7 @@ export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod
     return method(request, context, (outcome) => {
       if (outcome.kind === "failed") return done(outcome);
       const { bytes, hold } = outcome;
-      if (bytes.length <= JSON_AT_ONCE_BYTES)
+      if (bytes.length <= SYNC_JSON_BYTES_MAX)
         return done(jsonOutcome(messages.response, bytes, context.json));
       hold?.keep();
       const json = new JsonText(
@@ -49,7 +49,7 @@ export function jsonMethod(method: ApiMethod, messages: JsonMessages): ApiMethod
         context.json,
       );
       if (messages.takesPieces === true) done({ kind: "ok", bytes: EMPTY_BYTES, json });
-      else json.join((text) => done(text === undefined ? unreadable() : { kind: "ok", bytes: text }));
+      else json.join((text) => done(text === undefined ? conversionFailure() : { kind: "ok", bytes: text }));
     });
   };
 }
@@ -59,12 +59,12 @@ function jsonOutcome(type: string, bytes: Uint8Array, options?: JsonOutputOption
   try {
     return { kind: "ok", bytes: Buffer.from(JSON.stringify(messageToJson(type, bytes, options))) };
   } catch (error) {
-    return unreadable(messageOf(error));
+    return conversionFailure(messageOf(error));
   }
 }
 
-function unreadable(why = "it is no message"): CallOutcome {
-  return { kind: "failed", failure: definite("internal", `Cannot show the answer: ${why}`) };
+function conversionFailure(reason = "it is no message"): CallOutcome {
+  return { kind: "failed", failure: definite("internal", `Cannot show the answer: ${reason}`) };
 }
 
 function malformed(type: string, error: unknown): RequestFailure {

@@ -1,11 +1,11 @@
 import { jsonPieces, type JsonOutputOptions } from "@quorate/protocol";
 
-/** Pieces that are made in one turn of the event loop when all are joined. They take a few milliseconds. */
-const PIECES_PER_TURN = 32;
+/** How many chunks are produced in one turn of the event loop when all are joined. They take a few milliseconds. */
+const CHUNKS_PER_TURN = 32;
 
-/** Makes the JSON of a large response piece by piece. Made at once, it would block the thread, or exceed the length of a string. */
+/** Produces the JSON of a large response chunk by chunk. Converting it at once would block the thread, or exceed the maximum length of a string. */
 export class JsonText {
-  readonly #pieces: Iterator<Uint8Array, void>;
+  readonly #chunks: Iterator<Uint8Array, void>;
 
   /**
    * @param bytes The encoded response. It must not change until the text ends.
@@ -17,14 +17,14 @@ export class JsonText {
     private readonly hold: { release(): void } | undefined,
     options?: JsonOutputOptions,
   ) {
-    this.#pieces = jsonPieces(type, bytes, options);
+    this.#chunks = jsonPieces(type, bytes, options);
   }
 
-  /** Returns the next piece; `undefined` after the last one. */
+  /** Returns the next chunk; `undefined` after the last one. */
   next(): Uint8Array | "unreadable" | undefined {
     try {
-      const piece = this.#pieces.next();
-      if (piece.done !== true) return piece.value;
+      const chunk = this.#chunks.next();
+      if (chunk.done !== true) return chunk.value;
       this.close();
       return undefined;
     } catch {
@@ -35,22 +35,26 @@ export class JsonText {
 
   /** Drops the rest of the text. Idempotent. */
   close(): void {
-    this.#pieces.return?.();
+    this.#chunks.return?.();
     this.hold?.release();
   }
 
-  /** @param done Gets the whole text, in a later turn of the event loop; `undefined`: the response can't be decoded. */
+  /**
+   * Joins all chunks.
+   *
+   * @param done Gets the complete text, in a later turn of the event loop; `undefined`: the response can't be decoded.
+   */
   join(done: (text: Uint8Array | undefined) => void): void {
-    const pieces: Uint8Array[] = [];
-    const turn = (): void => {
-      for (let made = 0; made < PIECES_PER_TURN; made += 1) {
-        const piece = this.next();
-        if (piece === "unreadable") return done(undefined);
-        if (piece === undefined) return done(Buffer.concat(pieces));
-        pieces.push(piece);
+    const chunks: Uint8Array[] = [];
+    const convertSome = (): void => {
+      for (let count = 0; count < CHUNKS_PER_TURN; count += 1) {
+        const chunk = this.next();
+        if (chunk === "unreadable") return done(undefined);
+        if (chunk === undefined) return done(Buffer.concat(chunks));
+        chunks.push(chunk);
       }
-      setImmediate(turn);
+      setImmediate(convertSome);
     };
-    setImmediate(turn);
+    setImmediate(convertSome);
   }
 }

@@ -36,12 +36,16 @@ export function definite(code: FailureCode, detail?: string): RequestFailure {
   return detail === undefined ? { code, unknownOutcome: false } : { code, unknownOutcome: false, detail };
 }
 
-/** @param retryMs When the client may come back. */
+/**
+ * Returns the failure of a rate limit.
+ *
+ * @param retryMs After how long the client may retry.
+ */
 export function tooManyRequests(retryMs: number): RequestFailure {
   return { ...definite("too-many-requests"), retryMs: Math.ceil(retryMs) };
 }
 
-/** Returns the refusal by a rate or by the limit of watchers. */
+/** Returns the failure for an exceeded rate quota or watcher quota. */
 export function quotaExceeded(quota: QuotaRefusal): RequestFailure {
   const failure = { ...definite("quota-exceeded", quotaRefusalText(quota)), quota };
   return quota.retryMs === undefined ? failure : { ...failure, retryMs: quota.retryMs };
@@ -68,7 +72,7 @@ export function statusOf(failure: RequestFailure): GrpcStatus {
   return failure.retryMs === undefined ? status : { ...status, retryMs: failure.retryMs };
 }
 
-/** Returns what programs read in place of the text: the failure's name and fields. */
+/** Returns the machine-readable form of a failure: its name and fields. */
 export function identityOf({ code, quota, epoch }: RequestFailure): { name: FailureCode; details?: string } {
   if (epoch !== undefined) return { name: code, details: epochDetails(epoch) };
   return quota === undefined ? { name: code } : { name: code, details: quotaDetails(quota) };
@@ -79,8 +83,8 @@ export function publicTextOf({ code }: RequestFailure): string {
   return FAILURES[code][1] ?? code;
 }
 
-/** The codes that a caller is refused with. */
-const CALLER_REFUSALS: ReadonlySet<number> = new Set([
+/** The gRPC codes of failed authentication or authorization. */
+const AUTH_FAILURE_CODES: ReadonlySet<number> = new Set([
   GrpcCode.INVALID_ARGUMENT,
   GrpcCode.PERMISSION_DENIED,
   GrpcCode.UNAUTHENTICATED,
@@ -88,7 +92,7 @@ const CALLER_REFUSALS: ReadonlySet<number> = new Set([
 
 /** Returns the text that a Go program prints for the status of a refused caller. */
 export function goErrorText({ code, message }: GrpcStatus): string {
-  return `rpc error: code = ${CALLER_REFUSALS.has(code) ? GO_CODE_NAMES[code] : "Unknown"} desc = ${message}`;
+  return `rpc error: code = ${AUTH_FAILURE_CODES.has(code) ? GO_CODE_NAMES[code] : "Unknown"} desc = ${message}`;
 }
 
 /** Returns the status for a gRPC client. It differs for a request that is no valid protobuf: grpc-go calls that INTERNAL. */
@@ -106,10 +110,7 @@ export type FailureListener = (
   traceparent?: string,
 ) => void;
 
-/**
- * Leaves out what an error text quotes, which may be a part of the request: a value, or even a password. Only the client that has sent it may
- * read it, not whoever reads logs.
- */
+/** Redacts what an error text quotes, which may be a part of the request: a value, or even a password. Only the client that has sent it may read it, not whoever reads logs. */
 export function unquotedText(text: string): string {
   return text.replace(/".*"/s, '"…"');
 }

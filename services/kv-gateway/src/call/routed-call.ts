@@ -17,11 +17,11 @@ export type WriteKind = Exclude<RawCommand["kind"], "lease-expire" | "lease-chec
 export type LeaseQueryKind = RawLeaseQuery["kind"];
 export type CallKind = ReadKind | WriteKind | LeaseQueryKind;
 
-/** A decoded request, as far as it tells which keys it touches. */
+/** A decoded request, reduced to what shows which keys it touches. */
 export type KeyRequest = KeyRange | PutRequest | TxnRequest;
 
 export type CallOutcome =
-  /** An encoded etcd answer. Borrowed: valid until the callback returns. */
+  /** An encoded etcd response. Its bytes are borrowed: valid until the callback returns. */
   | {
       readonly kind: "ok";
       readonly bytes: Uint8Array;
@@ -33,7 +33,7 @@ export type CallOutcome =
        */
       readonly parts?: AnswerParts | undefined;
       /**
-       * Set for a large JSON answer, if the caller takes parts. `bytes` is empty. The receiver must read it to the end or
+       * Set for a large JSON response, if the caller takes parts. `bytes` is empty. The receiver must read it to the end or
        * close it.
        */
       readonly json?: JsonText;
@@ -46,30 +46,34 @@ export type CallOutcome =
     }
   | { readonly kind: "failed"; readonly failure: RequestFailure };
 
-/** Keeps a large response in the memory budget for such responses. */
+/** A handle to the memory of a large response, which counts against the budget for such responses. */
 export interface AnswerHold {
-  /** Keeps the bytes until `release` instead of until the callback returns. */
+  /** Keeps the bytes valid until `release` instead of until the callback returns. */
   keep(): void;
   /** Frees the memory. Idempotent. */
   release(): void;
 }
 
-/** For a response in memory of its own, which counts for no budget. */
-const LASTING: AnswerHold = { keep: () => {}, release: () => {} };
+/** The handle of a response that owns its memory, and counts against no budget. */
+const UNBUDGETED: AnswerHold = { keep: () => {}, release: () => {} };
 
-/** True if the response counts for a budget. Only then can it wait for its client without a limit of its own. */
-export function isBudgeted(hold: AnswerHold | undefined): hold is AnswerHold {
-  return hold !== undefined && hold !== LASTING;
+/** True if the response counts against a budget. Only then can it wait for its client without a limit of its own. */
+export function isBudgeted(handle: AnswerHold | undefined): handle is AnswerHold {
+  return handle !== undefined && handle !== UNBUDGETED;
 }
 
 export interface CallListener {
-  /** Called once. @param outcome `undefined`: the caller has left. */
+  /**
+   * Called once, when the call ends.
+   *
+   * @param outcome `undefined` if the caller has disconnected.
+   */
   ended(call: RoutedCall, outcome: CallOutcome | undefined): void;
   /** Called for a write with `ignore_value` that has taken effect, before or after `ended`. The keys are borrowed. */
   valuesRewritten?(call: RoutedCall, values: readonly KeptValue[]): void;
 }
 
-/** One sending of a batch to a member. Its calls share this object. */
+/** One attempt to send a batch to a member. The calls of the batch share this object. */
 export interface Attempt {
   readonly sentAt: Instant;
   /** The trace that the member continues: that of the first sampled call. */
@@ -97,7 +101,7 @@ export interface RoutedCallFields<K extends CallKind> {
   readonly address?: string | undefined;
   /** The name that a NATS client gives itself. */
   readonly service?: string | undefined;
-  /** The same object for all calls of a message. */
+  /** Lets the leader fence the writes that the client has given up. All calls of a message share this object. */
   readonly stamp?: WriteStamp | undefined;
   readonly listener?: CallListener | undefined;
   readonly done: (outcome: CallOutcome) => void;
@@ -130,11 +134,11 @@ export class RoutedCall<K extends CallKind = CallKind> {
   /** Set if the call is sampled, here or by its client. The watchers of a write get it. */
   writerTrace: TraceContext | undefined;
   isWrite = false;
-  /** True for a write without keys whose place among the other writes of its connection doesn't matter. */
+  /** True for a write without keys whose order relative to the other writes of its connection doesn't matter. */
   isIndependent = false;
-  /** The space in the store that is held for this write until it ends. */
+  /** The space in the store that is reserved for this write until it ends. */
   pendingBytes = 0;
-  /** Unset while the call waits in a queue. */
+  /** The attempt with which the call was sent. Unset while the call waits in a queue. */
   attempt: Attempt | undefined;
   /** True if one large response is better than several smaller ones. */
   takesLarge = false;
@@ -142,11 +146,15 @@ export class RoutedCall<K extends CallKind = CallKind> {
   inParts = false;
   /** Set for a write that shares its message with other calls: see `CallContext.batch`. */
   clientBatch: { readonly isFull: boolean } | undefined;
-  /** A cost that the request may have beyond its size. It counts until the response tells the real one. */
+  /** A cost that the request may have beyond its size. It counts until the response shows the real cost. */
   assumedCost = 0;
-  /** The least cost that is assumed, unless the last call of this kind, connection and prefix was cheap. */
+  /** The minimum cost that is assumed, unless the last call of this kind, connection and prefix was cheap. */
   assumedCostUnlessCheap = 0;
-  /** Set if the write must be checked right before it is sent. @returns Why it is refused. */
+  /**
+   * Set if the write must be checked right before it is sent. Returns the failure if it is refused.
+   *
+   * @returns Why it is refused.
+   */
   lastCheck: (() => RequestFailure | undefined) | undefined;
   /** The bytes that the write has stored beyond those of its request. Set with the response. */
   rewrittenBytes = 0;
@@ -173,23 +181,31 @@ export class RoutedCall<K extends CallKind = CallKind> {
     this.#done = fields.done;
   }
 
-  /** Takes the values that the member has reported as written again, also if the caller has left. */
+  /** Records the values that the member has reported as written again, even if the caller has disconnected. */
   noteRewrittenValues(values: readonly KeptValue[]): void {
     for (const { bytes } of values) this.rewrittenBytes += bytes;
     if (this.rewrittenBytes > 0) this.#listener?.valuesRewritten?.(this, values);
   }
 
-  /** True if the call was answered or abandoned. */
+  /** True if the call was completed or abandoned. */
   get settled(): boolean {
     return this.#done === undefined;
   }
 
-  /** @param isLasting True if `bytes` never change, so that the receiver needs no copy. */
-  succeed(bytes: Uint8Array, next?: Uint8Array, isLasting = false): void {
-    this.#settle({ kind: "ok", bytes, next, hold: isLasting ? LASTING : undefined });
+  /**
+   * Completes the call with a response.
+   *
+   * @param isImmutable True if `bytes` never change, so that the receiver needs no copy.
+   */
+  succeed(bytes: Uint8Array, next?: Uint8Array, isImmutable = false): void {
+    this.#settle({ kind: "ok", bytes, next, hold: isImmutable ? UNBUDGETED : undefined });
   }
 
-  /** @param header The beginning of the response. */
+  /**
+   * Completes the call with a response that must be fetched in parts.
+   *
+   * @param header The beginning of the response.
+   */
   succeedInParts(header: Uint8Array, parts: AnswerParts): void {
     if (this.settled) parts.close();
     else this.#settle({ kind: "ok", bytes: header, parts });

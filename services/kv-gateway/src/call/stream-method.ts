@@ -16,13 +16,13 @@ export interface StreamSink {
    * Sends one encoded response. The bytes are read before this returns. Has no effect after the end of the stream.
    *
    * @param followingBytes Only if the context has `takesParts`: these bytes are a part of a response, and the next calls bring so many more.
-   * If a part lies in lent memory, all of that is returned once the part is sent.
+   * If a part lies in a pooled buffer, that whole buffer is released once the part is sent.
    * The bytes of a part must never change.
    * @returns False if the caller reads too slowly. This response is still delivered, but the method should wait for
    * {@link StreamCall.drained} before it sends more.
    */
   send(answer: Uint8Array, followingBytes?: number): boolean;
-  /** Sends answers until none is {@link SharedMessages.left}, or until `send` would return false. */
+  /** Sends the shared responses until none remains, or until `send` would return false. */
   sendShared(shared: SharedMessages): boolean;
   /** Stops reading requests until {@link resume}, which slows the caller down. Requests that were already read still come. */
   pause(): void;

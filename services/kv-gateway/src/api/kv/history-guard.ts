@@ -2,23 +2,23 @@
  * Refuses the clients that would fill the store with history, in the compaction mode "space".
  *
  * That mode never compacts history that is younger than a set time. So a client that rewrites one large value in a loop can fill the store,
- * although the current keys are small. etcd's way is to take all writes until the quota is reached, and then to raise the alarm NOSPACE.
+ * although the current keys are small. etcd accepts all writes until the quota is reached, and then raises the alarm NOSPACE.
  * That stops the writes of all clients because of one.
  *
  * Instead, the last 15% of the space for history is a *reserve* for the clients that write little. The guard counts what each client has
- * written lately under each prefix. Once the free space has shrunk to the reserve, it refuses more and more writes:
+ * written recently under each prefix. Once the free space has shrunk to the reserve, it refuses more and more writes:
  *
- * 1. First those of a client that has lately written more under the same prefix than is still free.
+ * 1. First those of a client that has recently written more under the same prefix than is still free.
  * 2. If the space goes on shrinking, also those of a client that spreads such a flood over many prefixes, or of a host that spreads it over
  *    many connections.
  * 3. Whoever the client is, a write above a size limit that falls steeply as the reserve is used up.
  *
- * In the code, `depth` is the part of the reserve that would be left after a write: 1 at the edge of the reserve, and 0 in a full store. If
+ * In the code, `reserveFraction` is the fraction of the reserve that would be left after a write: 1 at the edge of the reserve, and 0 in a full store. If
  * the current keys fill the store and there is little history, the guard refuses nobody: waiting wouldn't help, so NOSPACE is the right
- * answer.
+ * response.
  *
  * The gateway learns the free space from the leader's notices, which are always a little behind. A burst could fill the store between two
- * of them. So the guard subtracts the writes that it has let pass, until a notice includes them. It doesn't know the writes of other
+ * of them. So the guard subtracts the writes that it has admitted, until a notice includes them. It doesn't know the writes of other
  * gateways. The leader guards the second half of the reserve against their sum.
  */
 import { Deque, type Clock } from "@quorate/base";
@@ -36,35 +36,32 @@ import { RecentWrites, type Written } from "./recent-writes";
 
 /** The size limit for a write when the free space has just shrunk to the reserve. It falls steeply as the reserve is used up. */
 const RESERVE_WRITE_BYTES = 2 * 1024 * 1024;
-/** The size limit for a write never falls below `bytes`, or below the part `partMax` of the free space if that is less. */
-const TINY = { bytes: 1024, partMax: 1 / 256 };
-/** With less than this part of the reserve left, the first refusals were not enough. */
-const SHRINKING_DEPTH = 0.8;
+/** The size limit for a write never falls below `bytes`, or below the fraction `fractionMax` of the free space if that is less. */
+const WRITE_LIMIT_FLOOR = { bytes: 1024, partMax: 1 / 256 };
+/** With less than this fraction of the reserve left, the first stage of refusals was not enough, and the second begins. */
+const SECOND_STAGE_FRACTION = 0.8;
 /** The shortest period for which a client's writes are remembered. A shorter one would forget a client between two of its bursts. */
 const RECENT_MS_MIN = 10_000;
-/** The leader reports only large changes. So an answered write is pending until the leader's report, but no longer than this. */
-const UNCOUNTED_MS_MAX = 1000;
-/** A write that is smaller than this part of the free space stops being pending with its response. It is too small to matter. */
-const UNCOUNTED_PART_MIN = 2 ** -16;
+/** How long a completed write stays pending if no report of the leader includes it. The leader reports only large changes. */
+const UNREPORTED_MS_MAX = 1000;
+/** A write that is smaller than this fraction of the free space stops being pending with its response. It is too small to matter. */
+const UNREPORTED_FRACTION_MIN = 2 ** -16;
 /** With less free space, a few batches of writes with `ignore_value` could fill the store. */
 const NEARLY_FULL_BYTES = 512 * 1024 * 1024;
 const RETRY_MS_MIN = 100;
-/** With depth 2, each resource of Kubernetes has its own prefix. */
+/** How many path segments of a key make its prefix. With 2, each resource of Kubernetes has its own prefix. */
 const PREFIX_DEPTH = 2;
 
-/** Checks each write that may add data against the room that the leader has last reported. */
+/** Checks each write that may add data against the free space that the leader has last reported. */
 export class HistoryGuard {
-  readonly #recent = new RecentWrites();
-  /** Like `#recent`, but by host instead of by client. Only clients without a user are counted here. */
-  readonly #recentOfHosts = new RecentWrites();
+  readonly #recentByClient = new RecentWrites();
+  /** The recent writes by host. Only clients without a user are counted here. */
+  readonly #recentByHost = new RecentWrites();
   readonly #prefixes = new PrefixNames(PREFIX_DEPTH);
-  /**
-   * The estimated bytes of the writes that this gateway has let pass, but that the leader's last report of the free space doesn't include
-   * yet. These are the unanswered writes, and those in `#uncountedWrites`.
-   */
+  /** The estimated bytes of the writes that this gateway has admitted, but that the leader's last report of the free space doesn't include yet. These are the writes in flight, and those in `#unreportedWrites`. */
   #pendingBytes = 0;
-  /** The answered writes that the leader's last report doesn't include, oldest first. A response arrives sooner than the next report. */
-  readonly #uncountedWrites = new Deque<{
+  /** The completed writes that the leader's last report doesn't include, oldest first. A response arrives sooner than the next report. */
+  readonly #unreportedWrites = new Deque<{
     readonly bytes: number;
     readonly revision: number;
     readonly at: number;
@@ -84,36 +81,36 @@ export class HistoryGuard {
     return (this.routing.tracker.room?.freeBytes ?? Infinity) < NEARLY_FULL_BYTES;
   }
 
-  /** Checks a write that may add data. {@link ended} must follow. */
+  /** Checks a write that may add data, and returns the failure if it is refused. {@link ended} must be called afterwards. */
   refusalOf(call: RoutedCall, context: CallContext): RequestFailure | undefined {
-    const { room } = this.routing.tracker;
-    if (room === undefined) return undefined;
+    const { room: space } = this.routing.tracker;
+    if (space === undefined) return undefined;
     // The store is full already. The leader decides how far the workers of a queue may go beyond the quota.
-    if (room.freeBytes === 0 && hasMarginMark(call.bytes)) return undefined;
-    this.#forgetCountedWrites(room, call.startedAt);
-    const bytes = storedBytesOf(call.bytes.length);
-    const historyBytes = room.historyBytes + this.#pendingBytes;
-    const reserveBytes = reserveBytesOf(room);
+    if (space.freeBytes === 0 && hasMarginMark(call.bytes)) return undefined;
+    this.#forgetReportedWrites(space, call.startedAt);
+    const bytes = estimateStoredBytes(call.bytes.length);
+    const historyBytes = space.historyBytes + this.#pendingBytes;
+    const reserveBytes = reserveBytesOf(space);
     // The leader refuses pending writes that would take the second half of the reserve.
-    const leftBytes =
-      Math.max(room.freeBytes - this.#pendingBytes, Math.min(room.freeBytes, reserveBytes / 2)) - bytes;
+    const remainingBytes =
+      Math.max(space.freeBytes - this.#pendingBytes, Math.min(space.freeBytes, reserveBytes / 2)) - bytes;
     // The writes of each client are counted only once history takes more than half of the space that it may have.
-    if (historyBytes > leftBytes) {
-      const [client, host] = writerOf(shareOf(context));
+    if (historyBytes > remainingBytes) {
+      const [client, host] = writerNames(shareOf(context));
       const prefix = this.#prefixes.of(call.key);
-      const periodMs = Math.max(RECENT_MS_MIN, room.keptMs);
-      this.#recent.age(call.startedAt, periodMs);
-      this.#recentOfHosts.age(call.startedAt, periodMs);
-      const depth = leftBytes / reserveBytes;
-      if (depth < 1 && isHistoryToBlame(historyBytes, room.quotaBytes)) {
-        const isToBlame =
-          isLargeWriter(this.#recent.of(client, prefix), bytes, leftBytes, depth) ||
+      const periodMs = Math.max(RECENT_MS_MIN, space.keptMs);
+      this.#recentByClient.age(call.startedAt, periodMs);
+      this.#recentByHost.age(call.startedAt, periodMs);
+      const reserveFraction = remainingBytes / reserveBytes;
+      if (reserveFraction < 1 && isHistoryToBlame(historyBytes, space.quotaBytes)) {
+        const isOffender =
+          isLargeWriter(this.#recentByClient.of(client, prefix), bytes, remainingBytes, reserveFraction) ||
           (host !== undefined &&
-            isPartOfFlood(this.#recentOfHosts.of(host, prefix), bytes, leftBytes, depth));
-        if (isToBlame || isTooLarge(bytes, leftBytes, depth)) return this.#refusal(room, prefix, isToBlame);
+            isPartOfFlood(this.#recentByHost.of(host, prefix), bytes, remainingBytes, reserveFraction));
+        if (isOffender || isTooLarge(bytes, remainingBytes, reserveFraction)) return this.#refusal(space, prefix, isOffender);
       }
-      this.#recent.add(client, prefix, bytes);
-      if (host !== undefined) this.#recentOfHosts.add(host, prefix, bytes);
+      this.#recentByClient.add(client, prefix, bytes);
+      if (host !== undefined) this.#recentByHost.add(host, prefix, bytes);
     }
     call.pendingBytes = bytes;
     this.#pendingBytes += bytes;
@@ -123,46 +120,46 @@ export class HistoryGuard {
   ended({ pendingBytes: bytes }: RoutedCall, outcome: CallOutcome | undefined): void {
     if (bytes === 0) return;
     const { tracker, newest } = this.routing;
-    if (outcome?.kind === "ok" && bytes > UNCOUNTED_PART_MIN * (tracker.room?.freeBytes ?? Infinity))
-      this.#uncountedWrites.push({ bytes, revision: newest.revision, at: this.clock.now() });
+    if (outcome?.kind === "ok" && bytes > UNREPORTED_FRACTION_MIN * (tracker.room?.freeBytes ?? Infinity))
+      this.#unreportedWrites.push({ bytes, revision: newest.revision, at: this.clock.now() });
     else this.#pendingBytes -= bytes;
   }
 
   /** Counts the values that a write has stored beyond those of its request. */
   valuesRewritten(call: RoutedCall): void {
-    const { room } = this.routing.tracker;
-    if (room === undefined) return;
+    const { room: space } = this.routing.tracker;
+    if (space === undefined) return;
     const { rewrittenBytes: bytes } = call;
     this.#pendingBytes += bytes;
-    this.#uncountedWrites.push({ bytes, revision: this.routing.newest.revision, at: this.clock.now() });
-    if (room.historyBytes + this.#pendingBytes <= room.freeBytes - this.#pendingBytes) return;
-    const [client, host] = writerOf(shareOfSender(call));
+    this.#unreportedWrites.push({ bytes, revision: this.routing.newest.revision, at: this.clock.now() });
+    if (space.historyBytes + this.#pendingBytes <= space.freeBytes - this.#pendingBytes) return;
+    const [client, host] = writerNames(shareOfSender(call));
     const prefix = this.#prefixes.of(call.key);
-    this.#recent.add(client, prefix, bytes);
-    if (host !== undefined) this.#recentOfHosts.add(host, prefix, bytes);
+    this.#recentByClient.add(client, prefix, bytes);
+    if (host !== undefined) this.#recentByHost.add(host, prefix, bytes);
   }
 
-  #forgetCountedWrites({ revision }: KnownRoom, now: number): void {
+  #forgetReportedWrites({ revision }: KnownRoom, now: number): void {
     for (
-      let write = this.#uncountedWrites.peek();
+      let write = this.#unreportedWrites.peek();
       write !== undefined;
-      write = this.#uncountedWrites.peek()
+      write = this.#unreportedWrites.peek()
     ) {
-      if (write.revision > revision && now - write.at < UNCOUNTED_MS_MAX) return;
+      if (write.revision > revision && now - write.at < UNREPORTED_MS_MAX) return;
       this.#pendingBytes -= write.bytes;
-      this.#uncountedWrites.shift();
+      this.#unreportedWrites.shift();
     }
   }
 
-  #refusal({ keptMs, waitMs, since }: KnownRoom, prefix: string, isToBlame: boolean): RequestFailure {
+  #refusal({ keptMs, waitMs, since }: KnownRoom, prefix: string, isOffender: boolean): RequestFailure {
     this.limitReached("history");
     const retryMs = Math.ceil(Math.max(RETRY_MS_MIN, since + waitMs - this.clock.now()));
     const where = prefix === NO_NAME ? "" : ` under ${prefix}`;
-    const young = `history younger than ${durationText(keptMs / 1000)} is not compacted`;
-    const why = isToBlame
-      ? `this client writes too much${where}: ${young}, and would fill the store`
-      : `the store is nearly full of history, and takes only smaller writes: ${young}`;
-    const text = `quorate: ${why}. Try again in ${durationText(Math.ceil(retryMs / 1000))}`;
+    const retentionText = `history younger than ${durationText(keptMs / 1000)} is not compacted`;
+    const reason = isOffender
+      ? `this client writes too much${where}: ${retentionText}, and would fill the store`
+      : `the store is nearly full of history, and takes only smaller writes: ${retentionText}`;
+    const text = `quorate: ${reason}. Try again in ${durationText(Math.ceil(retryMs / 1000))}`;
     return { ...definite("too-much-history", text), retryMs };
   }
 }
@@ -171,35 +168,35 @@ export class HistoryGuard {
  * Returns the names under which a write is counted. A client with a user is counted as that user alone. Otherwise each service or
  * connection is a client, because a host may run many programs, and its host is counted separately.
  */
-function writerOf([whole, part]: Share): readonly [client: string, host?: string] {
-  return isUser(whole) ? [whole] : [part, whole];
+function writerNames([userOrHost, connection]: Share): readonly [client: string, host?: string] {
+  return isUser(userOrHost) ? [userOrHost] : [connection, userOrHost];
 }
 
 /**
- * Whether a client has lately written more than is still free, so that this write is refused.
+ * Whether a client has recently written more than is still free, so that this write is refused.
  *
- * @param depth The part of the reserve that would be left.
+ * @param reserveFraction The fraction of the reserve that would be left.
  */
-function isLargeWriter(written: Written, bytes: number, leftBytes: number, depth: number): boolean {
-  if (written.prefixBytes + bytes > leftBytes) return true;
+function isLargeWriter(written: Written, bytes: number, remainingBytes: number, reserveFraction: number): boolean {
+  if (written.prefixBytes + bytes > remainingBytes) return true;
   // A client may spread its writes over many prefixes, so that none stands out. Its total counts then, but it is refused only under the
   // prefixes that get at least half of its average.
   const isUsualPrefix = 2 * (written.prefixBytes + bytes) * written.prefixes >= written.clientBytes;
-  return depth < SHRINKING_DEPTH && written.clientBytes > leftBytes && isUsualPrefix;
+  return reserveFraction < SECOND_STAGE_FRACTION && written.clientBytes > remainingBytes && isUsualPrefix;
 }
 
 /** A host may spread a flood over many connections. Writes that are much smaller than the flood's are taken to be another program's. */
-function isPartOfFlood(ofHost: Written, bytes: number, leftBytes: number, depth: number): boolean {
-  const { prefixBytes, prefixWrites } = ofHost;
-  return depth < SHRINKING_DEPTH && prefixBytes > leftBytes && 2 * bytes * prefixWrites >= prefixBytes;
+function isPartOfFlood(hostWrites: Written, bytes: number, remainingBytes: number, reserveFraction: number): boolean {
+  const { prefixBytes, prefixWrites } = hostWrites;
+  return reserveFraction < SECOND_STAGE_FRACTION && prefixBytes > remainingBytes && 2 * bytes * prefixWrites >= prefixBytes;
 }
 
-/** If nobody is found to blame and the reserve goes on shrinking, only the size of a write decides. */
-function isTooLarge(bytes: number, leftBytes: number, depth: number): boolean {
-  return bytes > Math.max(RESERVE_WRITE_BYTES * depth ** 6, Math.min(TINY.bytes, TINY.partMax * leftBytes));
+/** Whether a write exceeds the size limit for all clients. This limit protects the reserve when no single offender is found. */
+function isTooLarge(bytes: number, remainingBytes: number, reserveFraction: number): boolean {
+  return bytes > Math.max(RESERVE_WRITE_BYTES * reserveFraction ** 6, Math.min(WRITE_LIMIT_FLOOR.bytes, WRITE_LIMIT_FLOOR.partMax * remainingBytes));
 }
 
-/** A small value is stored twice until its event is compacted. */
-function storedBytesOf(requestBytes: number): number {
+/** Estimates the space that a write takes in the store. A small value is stored twice until its event is compacted. */
+function estimateStoredBytes(requestBytes: number): number {
   return requestBytes + Math.min(requestBytes, 1024) + 64;
 }

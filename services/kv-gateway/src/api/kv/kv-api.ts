@@ -35,16 +35,10 @@ import type { SliceOptions, SliceReader } from "./range-slices";
 import { touchesMany } from "../../routing/call-costs";
 import { UnaryRange } from "./unary-range";
 
-/**
- * The cost that is assumed for an operation whose work can't be told from the size of its request, such as a put with `ignore_value`. One
- * batch takes at most 16 of them.
- */
+/** The cost that is assumed for an operation whose work can't be derived from the size of its request, such as a put with `ignore_value`. One batch takes at most 16 of them. */
 const ASSUMED_COST = BATCH_COST.max / 16;
 
-/**
- * The same for a put with `ignore_value` after a cheap write of its kind, as when a worker takes small jobs. A batch then rewrites no more
- * values than one transaction can.
- */
+/** The cost that is assumed for a put with `ignore_value` after a cheap write of its kind, as when a worker takes small jobs. A batch then rewrites no more values than one transaction can. */
 const SMALL_VALUE_COST = BATCH_COST.max / 128;
 
 /** The readers for the two kinds of consistency. */
@@ -60,7 +54,7 @@ export interface KvReaders extends ReaderPair {
   readonly stepped: ReaderPair;
   /** Used for reads that may lag, so that they share no batch with those that wait for a member to catch up. */
   readonly lagging: ReaderPair;
-  /** Used for the ranges with which the workers of a queue ask for jobs. These need no read index, because they are only advice. */
+  /** Used for the ranges with which the workers of a queue poll for jobs. These need no read index, because their results are only hints. */
   readonly offers: ActorRef<ReadCall>;
 }
 
@@ -127,7 +121,7 @@ export class KvApi implements SliceReader {
         undefined,
         bytes,
         context,
-        physical ? this.#onceDeleted(revision, context, done) : done,
+        physical ? this.#afterPhysicalCompaction(revision, context, done) : done,
       );
     });
 
@@ -138,7 +132,7 @@ export class KvApi implements SliceReader {
       long,
       needsSteps = false,
       inParts = false,
-      isForOffers = false,
+      isForOffers: isJobPoll = false,
       serializable,
       takesLarge,
     }: SliceOptions,
@@ -151,9 +145,10 @@ export class KvApi implements SliceReader {
     call.request = range;
     call.takesLarge = takesLarge;
     call.inParts = inParts;
-    const short = context.mayLag === true && serializable ? readers.lagging : readers;
-    if (isForOffers) readers.offers.tell(call);
-    else readerOf(needsSteps ? readers.stepped : long ? readers.long : short, serializable).tell(call);
+    const shortReaders = context.mayLag === true && serializable ? readers.lagging : readers;
+    if (isJobPoll) readers.offers.tell(call);
+    else if (needsSteps) selectReader(readers.stepped, serializable).tell(call);
+    else selectReader(long ? readers.long : shortReaders, serializable).tell(call);
     return call;
   }
 
@@ -162,7 +157,7 @@ export class KvApi implements SliceReader {
   }
 
   /** Delays the response to a compaction until the member has deleted the compacted revisions. */
-  #onceDeleted(revision: Revision, context: CallContext, done: AnswerCallback): AnswerCallback {
+  #afterPhysicalCompaction(revision: Revision, context: CallContext, done: AnswerCallback): AnswerCallback {
     const { clock, maintenance } = this.dependencies;
     const startedAt = clock.now();
     return (outcome) => {
@@ -176,16 +171,16 @@ export class KvApi implements SliceReader {
 
   #readTxn(request: TxnRequest, bytes: Uint8Array, context: CallContext, done: AnswerCallback): Abandonable {
     const { readers } = this.dependencies;
-    if (!readsRanges(request)) return this.#askTxn(readers, { request, bytes, context }, done);
-    let again: ReadCall | undefined;
-    const first = this.#askTxn(readers.long, { request, bytes, context }, (outcome) => {
+    if (!readsRanges(request)) return this.#sendReadTxn(readers, { request, bytes, context }, done);
+    let retry: ReadCall | undefined;
+    const first = this.#sendReadTxn(readers.long, { request, bytes, context }, (outcome) => {
       if (outcome.kind === "failed" || outcome.next === undefined) return done(outcome);
-      again = this.#askTxn(readers.stepped, { request, bytes, context }, done);
+      retry = this.#sendReadTxn(readers.stepped, { request, bytes, context }, done);
     });
-    return { abandon: () => (again ?? first).abandon() };
+    return { abandon: () => (retry ?? first).abandon() };
   }
 
-  #askTxn(
+  #sendReadTxn(
     readers: ReaderPair,
     {
       request,
@@ -197,7 +192,7 @@ export class KvApi implements SliceReader {
     const call = this.dependencies.calls.begin("txn", bytes, context, done);
     call.key = firstKeyOf(request);
     call.request = request;
-    readerOf(readers, isSerializableTxn(request)).tell(call);
+    selectReader(readers, isSerializableTxn(request)).tell(call);
     return call;
   }
 
@@ -216,42 +211,41 @@ export class KvApi implements SliceReader {
     call.request = request;
     call.clientBatch = context.batch;
     call.isIndependent = kind === "compact";
-    const keptValues = request === undefined ? 0 : keptValuesOf(request);
+    const ignoreValuePuts = request === undefined ? 0 : keptValuesOf(request);
     call.assumedCost = request === undefined ? 0 : ASSUMED_COST * comparedRangesOf(request);
     if (touchesMany(call)) call.assumedCostUnlessCheap = ASSUMED_COST;
-    if (keptValues > 0) {
-      // A put with `ignore_value` stores a value again whose size only the response tells. So its limits are checked as late as possible,
-      // when it is sent and the responses to earlier such puts have been counted.
-      call.lastCheck = () => this.#refusalOf(call, context, addsData);
-      const isNearLimit = history.isNearlyFull || rates?.limits(puttingOf(request), context.caller) === true;
-      const isSmallLikely = keptValues === 1 && !isNearLimit;
-      // Near a limit, a batch of such writes could pass it.
+    if (ignoreValuePuts > 0) {
+      // A put with `ignore_value` stores a value again whose size is known only from the response. So its limits are checked as late as possible, when it is sent and the responses to earlier such puts have been counted.
+      call.lastCheck = () => this.#checkLimits(call, context, addsData);
+      const isNearLimit = history.isNearlyFull || rates?.limits(toPutOrTxnOp(request), context.caller) === true;
+      const isSmallLikely = ignoreValuePuts === 1 && !isNearLimit;
+      // Near a limit, a batch of such writes could exceed it, so each costs a full batch.
       call.assumedCostUnlessCheap = isNearLimit ? BATCH_COST.max : call.assumedCost + ASSUMED_COST;
-      call.assumedCost += isSmallLikely ? SMALL_VALUE_COST : keptValues * ASSUMED_COST;
+      call.assumedCost += isSmallLikely ? SMALL_VALUE_COST : ignoreValuePuts * ASSUMED_COST;
     }
-    const refusal = keptValues > 0 ? undefined : this.#refusalOf(call, context, addsData);
+    const refusal = ignoreValuePuts > 0 ? undefined : this.#checkLimits(call, context, addsData);
     if (refusal === undefined) proposer.tell(call);
     else Object.assign(call, { isWrite: true }).fail(refusal);
     return call;
   }
 
-  #refusalOf(call: WriteCall, context: CallContext, addsData: boolean): RequestFailure | undefined {
+  #checkLimits(call: WriteCall, context: CallContext, addsData: boolean): RequestFailure | undefined {
     const { history, rates } = this.dependencies;
     return (
       (addsData ? history.refusalOf(call, context) : undefined) ??
-      (rates?.isOn === true ? rates.refusalOfWrite(puttingOf(call.request), context.caller) : undefined)
+      (rates?.isOn === true ? rates.refusalOfWrite(toPutOrTxnOp(call.request), context.caller) : undefined)
     );
   }
 }
 
 /** Returns the request as an operation, if it may put something. */
-function puttingOf(request: KeyRequest | undefined): RequestOp {
+function toPutOrTxnOp(request: KeyRequest | undefined): RequestOp {
   if (request !== undefined && "compare" in request) return { kind: "txn", request };
   return request !== undefined && "value" in request ? { kind: "put", request } : { kind: "none" };
 }
 
-function readerOf(lane: ReaderPair, serializable: boolean): ActorRef<ReadCall> {
-  return serializable ? lane.serializable : lane.linearizable;
+function selectReader(readers: ReaderPair, serializable: boolean): ActorRef<ReadCall> {
+  return serializable ? readers.serializable : readers.linearizable;
 }
 
 function firstKeyOf({ compare, success, failure }: TxnRequest): Uint8Array {

@@ -32,12 +32,12 @@ export function refusingProbeAtLearner(
   return (request, context, done) => {
     const { homeMember } = directory;
     if (homeMember === undefined || !equalBytes(request, PROBE)) return range(request, context, done);
-    // Only a switch makes a voter a learner again.
+    // Only a site switchover makes a voter a learner again.
     if (directory.isLearner(homeMember)) voter = undefined;
     if (voter === homeMember) return range(request, context, done);
     let call: Abandonable | undefined;
     let isAbandoned = false;
-    // The directory may be seconds old, and takes a learner that has just started for a voter.
+    // The member directory may be seconds old, and mistakes a learner that has just started for a voter.
     queries.status(homeMember, NODE_ANSWER_MS, (status) => {
       if (status?.members.some((member) => member.id === homeMember && hasVote(member)) === true)
         voter = homeMember;

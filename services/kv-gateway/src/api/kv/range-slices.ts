@@ -5,8 +5,8 @@ import type { CallOutcome, ReadCall } from "../../call/routed-call";
 import type { Abandonable, CallContext } from "../../call/api-method";
 import { definite, type RequestFailure } from "../../call/request-failure";
 
-/** Key-values stay in the buffer of their slice if they fill this part of it. */
-const KEPT_PART = 7 / 8;
+/** Key-values stay in the buffer of their slice if they fill at least this fraction of it. Otherwise they are copied. */
+const ZERO_COPY_FRACTION_MIN = 7 / 8;
 
 export interface SliceOptions {
   /** The first key of the whole range. */
@@ -14,18 +14,18 @@ export interface SliceOptions {
   readonly serializable: boolean;
   /** Whether the response may be large, so that other calls shouldn't share a batch with it. */
   readonly long: boolean;
-  /** Whether a node has put the range off, because it takes several steps. */
+  /** Whether a node has deferred the range, because it must read it in several steps. */
   readonly needsSteps?: boolean;
   /** Whether the whole range is wanted in parts, instead of its first slice. Needs `needsSteps`. */
   readonly inParts?: boolean;
-  /** Whether a worker of a queue asks for jobs. */
+  /** Whether this is a poll for jobs by a worker of a queue. */
   readonly isForOffers?: boolean;
   /** Whether one large slice is better than several smaller ones. */
   readonly takesLarge: boolean;
 }
 
 export interface SliceReader {
-  /** Reads the first slice of a valid range: as much as a node returns in one answer. */
+  /** Reads the first slice of a valid range: as much as a node returns in one response. */
   slice(
     bytes: Uint8Array,
     options: SliceOptions,
@@ -51,16 +51,16 @@ export interface RangeSlicesListener {
 export class RangeSlices implements Abandonable {
   readonly #request: RangeRequest;
   readonly #message: etcdserverpb.RangeRequest.$Properties;
-  #from: Uint8Array;
-  #pinned: number;
-  #sent = 0;
+  #nextKey: Uint8Array;
+  #pinnedRevision: number;
+  #sentKeys = 0;
   #count = 0;
-  #more = false;
+  #hasMore = false;
   #header: Uint8Array | undefined;
   /** The kind of the next request: more keys, a check for one more key after the limit, or the count of the rest. */
-  #wanted: "keys" | "one-more" | "count" = "keys";
+  #nextRequestKind: "keys" | "one-more" | "count" = "keys";
   #call: Abandonable | undefined;
-  #over = false;
+  #isFinished = false;
 
   constructor(
     { request, bytes }: { readonly request: RangeRequest; readonly bytes: Uint8Array },
@@ -70,50 +70,56 @@ export class RangeSlices implements Abandonable {
   ) {
     this.#request = request;
     this.#message = etcdserverpb.RangeRequest.decode(bytes);
-    this.#from = request.key;
-    this.#pinned = request.revision;
+    this.#nextKey = request.key;
+    this.#pinnedRevision = request.revision;
   }
 
   abandon(): void {
-    this.#over = true;
+    this.#isFinished = true;
     this.#call?.abandon();
   }
 
   /** Requests the next part. */
   next(): void {
     // The state at an applied revision never changes, so later slices need no quorum.
-    this.#ask(this.#header === undefined ? this.#request.serializable : true);
+    this.#requestSlice(this.#header === undefined ? this.#request.serializable : true);
   }
 
-  /** @param outcome The response to the whole range, which contains only its first slice. */
+  /**
+   * Continues from a slice that the caller has read already.
+   *
+   * @param outcome The response to the whole range, which contains only its first slice.
+   */
   take(outcome: CallOutcome): void {
-    this.#answered(outcome, true);
+    this.#onResponse(outcome, true);
   }
 
-  #ask(serializable: boolean): void {
+  #requestSlice(serializable: boolean): void {
     const { limit, countOnly } = this.#request;
+    let remainingLimit = limit > 0 ? limit - this.#sentKeys : 0;
+    if (this.#nextRequestKind === "one-more") remainingLimit = 1;
     const bytes = etcdserverpb.RangeRequest.encode({
       ...this.#message,
-      key: this.#from,
-      revision: this.#pinned,
-      limit: this.#wanted === "one-more" ? 1 : limit > 0 ? limit - this.#sent : 0,
-      countOnly: countOnly || this.#wanted === "count",
+      key: this.#nextKey,
+      revision: this.#pinnedRevision,
+      limit: remainingLimit,
+      countOnly: countOnly || this.#nextRequestKind === "count",
       serializable,
     }).finish();
     this.#call = this.kv.slice(
       bytes,
       { range: this.#request, serializable, long: true, takesLarge: false },
       this.#header === undefined ? this.context : { ...this.context, mayLag: true },
-      (outcome) => this.#answered(outcome, serializable),
+      (outcome) => this.#onResponse(outcome, serializable),
     );
   }
 
-  #answered(outcome: CallOutcome, serializable: boolean): void {
-    if (this.#over) return;
+  #onResponse(outcome: CallOutcome, serializable: boolean): void {
+    if (this.#isFinished) return;
     if (outcome.kind === "failed") {
       // This member lags behind the one that chose the revision. A linearizable read waits until it has caught up.
       const lags = outcome.failure.code === "future-revision" && this.#header !== undefined;
-      return lags && serializable ? this.#ask(false) : this.#fail(outcome.failure);
+      return lags && serializable ? this.#requestSlice(false) : this.#fail(outcome.failure);
     }
     let page: RangePage;
     try {
@@ -125,36 +131,38 @@ export class RangeSlices implements Abandonable {
     // A member in this process uses the slice's buffer again, for a later slice. Left to the garbage collector, the buffers would add up to
     // the size of the range. The key-values stay in that buffer, unless they would keep much more memory alive than they take.
     const { kvs } = page;
-    const isKept =
+    const isZeroCopy =
       outcome.hold !== undefined &&
-      this.#wanted === "keys" &&
-      kvs.length >= KEPT_PART * kvs.buffer.byteLength;
-    this.#take(isKept ? page : { ...page, kvs: new Uint8Array(kvs) }, outcome.next);
-    if (!isKept) returnMemory(outcome.bytes);
+      this.#nextRequestKind === "keys" &&
+      kvs.length >= ZERO_COPY_FRACTION_MIN * kvs.buffer.byteLength;
+    this.#processPage(isZeroCopy ? page : { ...page, kvs: new Uint8Array(kvs) }, outcome.next);
+    if (!isZeroCopy) returnMemory(outcome.bytes);
   }
 
-  #take(page: RangePage, next: Uint8Array | undefined): void {
+  #processPage(page: RangePage, next: Uint8Array | undefined): void {
     this.#header ??= new Uint8Array(page.header);
-    if (this.#pinned <= 0) this.#pinned = page.revision;
+    if (this.#pinnedRevision <= 0) this.#pinnedRevision = page.revision;
     this.#count += page.count;
-    const isProbe = this.#wanted === "one-more";
+    const isProbe = this.#nextRequestKind === "one-more";
     const kvs = isProbe ? page.kvs.subarray(0, 0) : page.kvs;
-    if (isProbe && page.keys > 0) this.#more = true;
-    if (!isProbe) this.#sent += page.keys;
-    if (page.more) this.#more = true;
+    if (isProbe && page.keys > 0) this.#hasMore = true;
+    if (!isProbe) this.#sentKeys += page.keys;
+    if (page.more) this.#hasMore = true;
     if (next === undefined) {
-      this.#over = true;
-      return this.listener.part(kvs, { header: this.#header, more: this.#more, count: this.#count });
+      this.#isFinished = true;
+      return this.listener.part(kvs, { header: this.#header, more: this.#hasMore, count: this.#count });
     }
-    this.#from = new Uint8Array(next);
+    this.#nextKey = new Uint8Array(next);
     const { limit } = this.#request;
-    this.#wanted = this.#more ? "count" : limit > 0 && this.#sent >= limit ? "one-more" : "keys";
+    if (this.#hasMore) this.#nextRequestKind = "count";
+    else if (limit > 0 && this.#sentKeys >= limit) this.#nextRequestKind = "one-more";
+    else this.#nextRequestKind = "keys";
     if (kvs.length === 0) this.next();
     else this.listener.part(kvs, undefined);
   }
 
   #fail(failure: RequestFailure): void {
-    this.#over = true;
+    this.#isFinished = true;
     this.listener.fail(failure);
   }
 }

@@ -18,7 +18,7 @@ export function rangeStreamMethod(kv: KvApi): StreamMethod {
 
 class RangeStream implements StreamCall, RangeSlicesListener {
   #slices: RangeSlices | undefined;
-  #waiting = false;
+  #isAwaitingDrain = false;
 
   constructor(
     private readonly kv: KvApi,
@@ -36,7 +36,7 @@ class RangeStream implements StreamCall, RangeSlicesListener {
       if (!(error instanceof DecodeError)) throw error;
       return this.sink.end(definite("malformed", error.message));
     }
-    const failure = refusalOf(request);
+    const failure = validateStreamRequest(request);
     if (failure !== undefined) return this.sink.end(failure);
     this.#slices = new RangeSlices({ request, bytes }, this.context, this.kv, this);
     this.#slices.next();
@@ -45,21 +45,21 @@ class RangeStream implements StreamCall, RangeSlicesListener {
   endOfRequests(): void {}
 
   drained(): void {
-    if (!this.#waiting) return;
-    this.#waiting = false;
+    if (!this.#isAwaitingDrain) return;
+    this.#isAwaitingDrain = false;
     this.#slices?.next();
   }
 
   cancel(): void {
-    this.#waiting = false;
+    this.#isAwaitingDrain = false;
     this.#slices?.abandon();
   }
 
   part(kvs: Uint8Array, end: RangeEnd | undefined): void {
-    const hasRoom = this.#send(encodeChunkHead(kvs.length, end), kvs);
+    const canSendMore = this.#send(encodeChunkHead(kvs.length, end), kvs);
     if (end !== undefined) this.sink.end();
-    else if (hasRoom) this.#slices?.next();
-    else this.#waiting = true;
+    else if (canSendMore) this.#slices?.next();
+    else this.#isAwaitingDrain = true;
   }
 
   fail(failure: RequestFailure): void {
@@ -77,7 +77,7 @@ class RangeStream implements StreamCall, RangeSlicesListener {
   }
 }
 
-function refusalOf(request: RangeRequest): RequestFailure | undefined {
+function validateStreamRequest(request: RangeRequest): RequestFailure | undefined {
   const error = validateRange(request);
   if (error !== undefined) return definite(error.code);
   if (request.sortTarget !== "key" || request.sortOrder === "descend") {

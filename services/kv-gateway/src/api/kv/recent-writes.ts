@@ -1,11 +1,11 @@
-/** What a client has written lately. */
+/** What a client has written recently. */
 export interface Written {
   readonly clientBytes: number;
-  /** The part of them under one prefix. */
+  /** The part of `clientBytes` that was written under one prefix. */
   readonly prefixBytes: number;
   /** The number of writes under that prefix. */
   readonly prefixWrites: number;
-  /** About the number of prefixes that it has written under. */
+  /** The approximate number of prefixes under which the client has written. */
   readonly prefixes: number;
 }
 
@@ -19,44 +19,48 @@ const ENTRIES_MAX = 10_000;
 
 /** Counts the bytes that each client has written under each prefix, in the present period and the one before it. */
 export class RecentWrites {
-  #present: Period = new Map();
-  #before: Period = new Map();
+  #current: Period = new Map();
+  #previous: Period = new Map();
   #entries = 0;
-  #since = -Infinity;
+  #periodStart = -Infinity;
 
   /** Begins the next period if it is due. */
   age(now: number, periodMs: number): void {
-    if (now - this.#since < periodMs && this.#entries < ENTRIES_MAX) return;
-    if (now - this.#since >= 2 * periodMs) this.#present.clear();
-    this.#before = this.#present;
-    this.#present = new Map();
+    if (now - this.#periodStart < periodMs && this.#entries < ENTRIES_MAX) return;
+    if (now - this.#periodStart >= 2 * periodMs) this.#current.clear();
+    this.#previous = this.#current;
+    this.#current = new Map();
     this.#entries = 0;
-    this.#since = now;
+    this.#periodStart = now;
   }
 
   add(client: string, prefix: string, bytes: number): void {
-    let written = this.#present.get(client);
-    if (written === undefined) this.#present.set(client, (written = { bytes: 0, byPrefix: new Map() }));
-    let known = written.byPrefix.get(prefix);
-    if (known === undefined) {
-      written.byPrefix.set(prefix, (known = { bytes: 0, writes: 0 }));
+    let clientTotals = this.#current.get(client);
+    if (clientTotals === undefined) {
+      clientTotals = { bytes: 0, byPrefix: new Map() };
+      this.#current.set(client, clientTotals);
+    }
+    let prefixTotals = clientTotals.byPrefix.get(prefix);
+    if (prefixTotals === undefined) {
+      prefixTotals = { bytes: 0, writes: 0 };
+      clientTotals.byPrefix.set(prefix, prefixTotals);
       this.#entries += 1;
     }
-    written.bytes += bytes;
-    known.bytes += bytes;
-    known.writes += 1;
+    clientTotals.bytes += bytes;
+    prefixTotals.bytes += bytes;
+    prefixTotals.writes += 1;
   }
 
   of(client: string, prefix: string): Written {
-    const present = this.#present.get(client);
-    const before = this.#before.get(client);
-    const now = present?.byPrefix.get(prefix);
-    const earlier = before?.byPrefix.get(prefix);
+    const current = this.#current.get(client);
+    const previous = this.#previous.get(client);
+    const currentPrefix = current?.byPrefix.get(prefix);
+    const previousPrefix = previous?.byPrefix.get(prefix);
     return {
-      clientBytes: (present?.bytes ?? 0) + (before?.bytes ?? 0),
-      prefixBytes: (now?.bytes ?? 0) + (earlier?.bytes ?? 0),
-      prefixWrites: (now?.writes ?? 0) + (earlier?.writes ?? 0),
-      prefixes: (present?.byPrefix.size ?? 0) + (before?.byPrefix.size ?? 0),
+      clientBytes: (current?.bytes ?? 0) + (previous?.bytes ?? 0),
+      prefixBytes: (currentPrefix?.bytes ?? 0) + (previousPrefix?.bytes ?? 0),
+      prefixWrites: (currentPrefix?.writes ?? 0) + (previousPrefix?.writes ?? 0),
+      prefixes: (current?.byPrefix.size ?? 0) + (previous?.byPrefix.size ?? 0),
     };
   }
 }

@@ -37,12 +37,12 @@ interface UnaryRangeDependencies {
 
 /** Attempts for a range without a revision, whose first revision may be compacted while it is read. */
 const ATTEMPTS_MAX = 3;
-/** The time for a large response over NATS, if the caller names none. The broker doesn't tell when a caller has left. */
-const NATS_MS_MAX = 60_000;
-/** A response that can be passed on in parts waits no longer than this, if no other response gets memory meanwhile. */
-const STANDSTILL_MS = 1000;
-/** A batch keeps a smaller answer in any case. */
-const KEPT_BYTES_MAX = 64 * 1024;
+/** The timeout for a large response over NATS, if the caller sets none. The broker doesn't report when a caller has disconnected. */
+const NATS_TIMEOUT_MS = 60_000;
+/** If no response gets memory for this long, a waiting response falls back to being streamed in parts, if its caller accepts that. */
+const STALL_TIMEOUT_MS = 1000;
+/** A response up to this size is buffered for a client's batch even if the batches' memory is full. */
+const ALWAYS_BUFFERED_BYTES_MAX = 64 * 1024;
 const TOO_LARGE: ReadonlySet<FailureCode> = new Set(["answer-too-large", "range-too-large"]);
 
 /**
@@ -55,17 +55,17 @@ const TOO_LARGE: ReadonlySet<FailureCode> = new Set(["answer-too-large", "range-
  */
 export class UnaryRange implements Abandonable {
   readonly #call: UnaryRangeCall;
-  #running: Abandonable;
-  #inParts: Abandonable | undefined;
+  #currentCall: Abandonable;
+  #partsCall: Abandonable | undefined;
   /** Set if the response had to wait for memory. */
-  #reserved: AnswerClaim | undefined;
-  /** Set for a large response, which may wait for its turn. */
+  #reservation: AnswerClaim | undefined;
+  /** The call's deadline. Set only for a large response, which may have to wait for memory. */
   #deadline: Timer | undefined;
-  /** True after a node has put off a sorted range, because it takes several steps. */
+  /** True after a node has deferred a sorted range, because it must read it in several steps. */
   #needsSteps = false;
   /** True while the response may still be requested in parts. That is tried only once. */
   #takesParts: boolean;
-  #standstill: Timer | undefined;
+  #stallTimer: Timer | undefined;
   #isAbandoned = false;
 
   constructor(
@@ -74,110 +74,110 @@ export class UnaryRange implements Abandonable {
   ) {
     this.#call = call;
     this.#takesParts = call.context.takesParts === true;
-    this.#running = this.#ask();
+    this.#currentCall = this.#requestFirstSlice();
   }
 
   abandon(): void {
     this.#isAbandoned = true;
     this.#deadline?.cancel();
     this.#stopJoining();
-    this.#inParts?.abandon();
+    this.#partsCall?.abandon();
   }
 
   #stopJoining(): void {
-    this.#standstill?.cancel();
-    this.#running.abandon();
-    this.#reserved?.release();
-    this.#reserved = undefined;
+    this.#stallTimer?.cancel();
+    this.#currentCall.abandon();
+    this.#reservation?.release();
+    this.#reservation = undefined;
   }
 
-  /** The bytes that the connection may still take for joined answers. */
-  #room(): number {
-    const { answers } = this.dependencies;
-    return this.#takesParts ? answers.bytesMax / 2 - answers.heldBy(shareOf(this.#call.context)) : Infinity;
+  /** Returns how many more bytes the connection may use for joined responses. */
+  #connectionAllowance(): number {
+    const { answers: responseBudget } = this.dependencies;
+    return this.#takesParts ? responseBudget.bytesMax / 2 - responseBudget.heldBy(shareOf(this.#call.context)) : Infinity;
   }
 
-  #watchStandstill(): void {
-    const { answers, clock } = this.dependencies;
-    const { grants } = answers;
-    this.#standstill = clock.setTimer(STANDSTILL_MS, () => {
-      if (!answers.hasWaiting || answers.grants !== grants) return this.#watchStandstill();
+  #startStallTimer(): void {
+    const { answers: responseBudget, clock } = this.dependencies;
+    const { grants } = responseBudget;
+    this.#stallTimer = clock.setTimer(STALL_TIMEOUT_MS, () => {
+      if (!responseBudget.hasWaiting || responseBudget.grants !== grants) return this.#startStallTimer();
       this.#stopJoining();
-      this.#askInParts();
+      this.#requestInParts();
     });
   }
 
-  #ask(): ReadCall {
+  #requestFirstSlice(): ReadCall {
     const { request, bytes, context } = this.#call;
-    const { kv, answers } = this.dependencies;
+    const { kv, answers: responseBudget } = this.dependencies;
     const options = {
       range: request,
       serializable: request.serializable,
       long: isLongRange(request),
       needsSteps: this.#needsSteps,
       isForOffers: asksForOffers(bytes, request),
-      // While other answers wait for memory, this slice will probably be dropped and read again. So a small one is requested.
-      takesLarge: this.#reserved !== undefined || !answers.hasWaiting,
+      // While other responses wait for memory, this slice will probably be dropped and read again. So a small one is requested.
+      takesLarge: this.#reservation !== undefined || !responseBudget.hasWaiting,
     };
     return kv.slice(bytes, options, context, (outcome) => {
-      if (outcome.kind === "ok" && this.#isBetterUnread(outcome)) {
+      if (outcome.kind === "ok" && this.#shouldStayAtMember(outcome)) {
         returnMemory(outcome.bytes);
         this.#stopJoining();
-        this.#watchDeadline();
-        return this.#askInParts();
+        this.#startDeadlineTimer();
+        return this.#requestInParts();
       }
       if (
         outcome.kind === "failed" ||
-        (outcome.next === undefined && !answers.noteArrival(outcome.bytes.length))
+        (outcome.next === undefined && !responseBudget.noteArrival(outcome.bytes.length))
       ) {
-        this.#reserved?.release();
+        this.#reservation?.release();
         return this.#done(outcome);
       }
-      const askAgain = (): void => void (this.#running = this.#ask());
-      this.#watchDeadline();
-      if (this.#takesParts && this.#standstill === undefined) this.#watchStandstill();
-      // The slice is empty: the other calls of the batch filled the response, or it was put off. So there is nothing to join yet.
+      const retry = (): void => void (this.#currentCall = this.#requestFirstSlice());
+      this.#startDeadlineTimer();
+      if (this.#takesParts && this.#stallTimer === undefined) this.#startStallTimer();
+      // The slice is empty: the other calls of the batch filled the response, or the node deferred it. So there is nothing to join yet.
       if (outcome.next !== undefined && equalBytes(outcome.next, request.key)) {
         this.#needsSteps = options.long && !request.countOnly && isSorted(request);
-        this.#reserved?.release(); // others must not wait for these steps
-        this.#reserved = undefined;
-        return askAgain();
+        this.#reservation?.release(); // others must not wait for these steps
+        this.#reservation = undefined;
+        return retry();
       }
       const { length } = outcome.bytes;
-      if (this.#reserved === undefined && length > this.#room()) {
+      if (this.#reservation === undefined && length > this.#connectionAllowance()) {
         returnMemory(outcome.bytes);
-        return this.#askInParts();
+        return this.#requestInParts();
       }
-      const isAllowed = length <= bytesMaxOf(context, answers);
-      if (isAllowed && this.#reserved === undefined && !answers.hasRoom(length, outcome.next === undefined)) {
+      const isAllowed = length <= responseSizeLimit(context, responseBudget);
+      if (isAllowed && this.#reservation === undefined && !responseBudget.hasRoom(length, outcome.next === undefined)) {
         // There is no memory for this slice. Keeping it while it waits would use that memory anyway. So it is dropped, and read again once
         // its memory is reserved.
         returnMemory(outcome.bytes);
-        this.#reserved = answers.open(shareOf(context));
-        return this.#reserved.reserve(length, askAgain);
+        this.#reservation = responseBudget.open(shareOf(context));
+        return this.#reservation.reserve(length, retry);
       }
-      const claim = this.#reserved ?? answers.open(shareOf(context));
-      this.#reserved = undefined;
-      if (outcome.next === undefined) return this.#answerLarge(outcome, claim);
+      const reservation = this.#reservation ?? responseBudget.open(shareOf(context));
+      this.#reservation = undefined;
+      if (outcome.next === undefined) return this.#respondLarge(outcome, reservation);
       const dependencies = {
         ...this.dependencies,
         done: (joined: CallOutcome) => this.#done(joined),
-        room: () => this.#room(),
+        room: () => this.#connectionAllowance(),
       };
-      this.#running = new LargeRange(this.#call, dependencies, outcome, claim);
+      this.#currentCall = new LargeRange(this.#call, dependencies, outcome, reservation);
     });
   }
 
-  /** True if the response is large, and would wait in the memory of a batch while that is full. */
-  #isBetterUnread({ bytes, next }: Extract<CallOutcome, { readonly kind: "ok" }>): boolean {
-    if (next === undefined && bytes.length <= KEPT_BYTES_MAX) return false;
+  /** True if the response is large and belongs to a client's batch while the batches' memory is full. It should then stay at the member. */
+  #shouldStayAtMember({ bytes, next }: Extract<CallOutcome, { readonly kind: "ok" }>): boolean {
+    if (next === undefined && bytes.length <= ALWAYS_BUFFERED_BYTES_MAX) return false;
     return this.#call.context.batch?.isFull === true && !this.#call.request.countOnly;
   }
 
-  /** Each slice has a deadline of its own, but a wait for memory has none. */
-  #watchDeadline(): void {
+  /** Starts the timer for the whole call. Each slice has a deadline of its own, but a wait for memory has none. */
+  #startDeadlineTimer(): void {
     const { timeoutMs, client } = this.#call.context;
-    const ms = timeoutMs === Infinity && client?.protocol === "nats" ? NATS_MS_MAX : timeoutMs;
+    const ms = timeoutMs === Infinity && client?.protocol === "nats" ? NATS_TIMEOUT_MS : timeoutMs;
     if (ms === Infinity) return;
     this.#deadline ??= this.dependencies.clock.setTimer(ms, () => {
       this.abandon();
@@ -187,15 +187,15 @@ export class UnaryRange implements Abandonable {
 
   #done(outcome: CallOutcome): void {
     const isTooLarge = outcome.kind === "failed" && TOO_LARGE.has(outcome.failure.code);
-    if (isTooLarge && this.#takesParts) return this.#askInParts();
+    if (isTooLarge && this.#takesParts) return this.#requestInParts();
     this.#deadline?.cancel();
-    this.#standstill?.cancel();
+    this.#stallTimer?.cancel();
     this.dependencies.done(outcome);
   }
 
-  #askInParts(): void {
+  #requestInParts(): void {
     this.#takesParts = false;
-    this.#standstill?.cancel();
+    this.#stallTimer?.cancel();
     const { request, bytes, context } = this.#call;
     const { kv } = this.dependencies;
     const { serializable } = request;
@@ -207,31 +207,31 @@ export class UnaryRange implements Abandonable {
       inParts: true,
       takesLarge: false,
     };
-    this.#inParts = kv.slice(bytes, options, context, (outcome) => {
-      // A response in parts may have waited for its turn beyond the deadline.
+    this.#partsCall = kv.slice(bytes, options, context, (outcome) => {
+      // A response in parts may have been queued beyond the deadline.
       if (this.#isAbandoned) return outcome.kind === "ok" ? outcome.parts?.close() : undefined;
       this.#done(outcome);
     });
   }
 
-  /** A whole response has the same limits as one that is joined. */
-  #answerLarge({ bytes, hold }: Extract<CallOutcome, { readonly kind: "ok" }>, claim: AnswerClaim): void {
+  /** Responds with a large response that arrived in one slice. It has the same memory limits as one that is joined. */
+  #respondLarge({ bytes, hold }: Extract<CallOutcome, { readonly kind: "ok" }>, reservation: AnswerClaim): void {
     const done = (outcome: CallOutcome): void => this.#done(outcome);
-    if (bytes.length > bytesMaxOf(this.#call.context, this.dependencies.answers)) {
-      claim.release();
+    if (bytes.length > responseSizeLimit(this.#call.context, this.dependencies.answers)) {
+      reservation.release();
       return fail(done, "answer-too-large");
     }
-    const kept = hold === undefined ? new Uint8Array(bytes) : bytes; // memory may only become free later
-    this.#running = { abandon: () => claim.release() };
-    const settled = (refusal: AnswerRefusal | undefined): void => {
-      if (refusal === undefined) return answerHolding(kept, claim, done);
+    const ownedBytes = hold === undefined ? new Uint8Array(bytes) : bytes; // memory may only become free later
+    this.#currentCall = { abandon: () => reservation.release() };
+    const onSettled = (refusal: AnswerRefusal | undefined): void => {
+      if (refusal === undefined) return answerHolding(ownedBytes, reservation, done);
       // The response is larger than its reservation, and had to give that up while it waited for the rest. It is complete, so it needn't be
       // read again. It only waits for memory once more.
-      if (refusal === "gave-way") return claim.takeAll(kept.length, () => answerHolding(kept, claim, done));
-      claim.release();
+      if (refusal === "gave-way") return reservation.takeAll(ownedBytes.length, () => answerHolding(ownedBytes, reservation, done));
+      reservation.release();
       fail(done, refusal);
     };
-    claim.grow(kept.length, settled, true);
+    reservation.grow(ownedBytes.length, onSettled, true);
   }
 }
 
@@ -240,39 +240,40 @@ function isSorted({ sortOrder, sortTarget }: RangeRequest): boolean {
 }
 
 /** The most bytes that the caller and the memory for large responses allow. */
-function bytesMaxOf({ answerBytesMax = ANSWER_BYTES_MAX }: CallContext, answers: AnswerBudget): number {
-  return Math.min(answerBytesMax, answers.bytesMax);
+function responseSizeLimit({ answerBytesMax = ANSWER_BYTES_MAX }: CallContext, budget: AnswerBudget): number {
+  return Math.min(answerBytesMax, budget.bytesMax);
 }
 
+/** Reads the slices of a large range and joins them within the memory budget. It starts again if it is preempted, or its revision is compacted. */
 class LargeRange implements Abandonable {
-  #claim: AnswerClaim;
+  #reservation: AnswerClaim;
   readonly #bytesMax: number;
-  readonly #answer: CollectedAnswer;
+  readonly #collector: CollectedAnswer;
   #length = 0;
   #slices: RangeSlices;
   #attempts = 1;
   /** True if this attempt has waited for memory. If its revision is compacted, it then doesn't count towards `ATTEMPTS_MAX`. */
   #hasWaited = false;
-  #over = false;
+  #isFinished = false;
 
   constructor(
     private readonly call: UnaryRangeCall,
     private readonly dependencies: UnaryRangeDependencies & { readonly room: () => number },
     first: CallOutcome,
-    claim: AnswerClaim,
+    reservation: AnswerClaim,
   ) {
-    this.#bytesMax = bytesMaxOf(call.context, dependencies.answers);
-    this.#claim = claim;
-    this.#answer = call.context.takesParts === true ? new AnswerInPieces() : new JoinedAnswer(this.#bytesMax);
+    this.#bytesMax = responseSizeLimit(call.context, dependencies.answers);
+    this.#reservation = reservation;
+    this.#collector = call.context.takesParts === true ? new AnswerInPieces() : new JoinedAnswer(this.#bytesMax);
     this.#slices = this.#open();
     this.#slices.take(first);
   }
 
   abandon(): void {
-    if (!this.#over) this.#answer.drop();
-    this.#over = true;
+    if (!this.#isFinished) this.#collector.drop();
+    this.#isFinished = true;
     this.#slices.abandon();
-    this.#claim.release();
+    this.#reservation.release();
   }
 
   #open(): RangeSlices {
@@ -290,46 +291,46 @@ class LargeRange implements Abandonable {
       this.#length + bytes > this.#bytesMax || (this.#length > 0 && bytes > this.dependencies.room());
     if (isTooLarge) return this.#end(definite("answer-too-large"));
     let isSettled = false;
-    const settled = (refusal: AnswerRefusal | undefined): void => {
+    const onSettled = (refusal: AnswerRefusal | undefined): void => {
       isSettled = true;
-      if (this.#over) return;
-      if (refusal === "gave-way") return this.#startAgain();
+      if (this.#isFinished) return;
+      if (refusal === "gave-way") return this.#restart();
       if (refusal !== undefined) return this.#end(definite(refusal));
       this.#length += bytes;
-      this.#answer.add(kvs);
+      this.#collector.add(kvs);
       if (head === undefined || tail === undefined) this.#slices.next();
       else this.#succeed(head, tail);
     };
-    this.#claim.grow(bytes, settled, end !== undefined);
+    this.#reservation.grow(bytes, onSettled, end !== undefined);
     this.#hasWaited ||= !isSettled;
   }
 
   #failed(failure: RequestFailure): void {
     const { request } = this.call;
-    const mayMove = request.revision <= 0 && this.#attempts < ATTEMPTS_MAX;
-    if (failure.code !== "compacted" || !mayMove) return this.#end(failure);
+    const mayRetry = request.revision <= 0 && this.#attempts < ATTEMPTS_MAX;
+    if (failure.code !== "compacted" || !mayRetry) return this.#end(failure);
     // The caller asked for the current state and has got nothing yet, so a newer revision will do.
     if (!this.#hasWaited) this.#attempts += 1;
-    this.#startAgain();
+    this.#restart();
   }
 
-  /** Drops what was read, and reads again when it is the turn of this range and there is memory for as much. */
-  #startAgain(): void {
+  /** Drops what was read, and starts again once this range has been granted as much memory as it had. */
+  #restart(): void {
     const bytes = this.#length;
     this.#length = 0;
     this.#hasWaited = false;
-    this.#answer.drop();
+    this.#collector.drop();
     this.#slices.abandon();
-    this.#claim.release();
-    this.#claim = this.dependencies.answers.open(shareOf(this.call.context));
+    this.#reservation.release();
+    this.#reservation = this.dependencies.answers.open(shareOf(this.call.context));
     this.#slices = this.#open();
-    this.#claim.reserve(bytes, () => this.#slices.next());
+    this.#reservation.reserve(bytes, () => this.#slices.next());
   }
 
   #succeed(head: Uint8Array, tail: Uint8Array): void {
-    this.#over = true;
-    const { bytes, ...rest } = this.#answer.finish(head, tail);
-    answerHolding(bytes, this.#claim, this.dependencies.done, rest);
+    this.#isFinished = true;
+    const { bytes, ...remainder } = this.#collector.finish(head, tail);
+    answerHolding(bytes, this.#reservation, this.dependencies.done, remainder);
   }
 
   #end(failure: RequestFailure): void {

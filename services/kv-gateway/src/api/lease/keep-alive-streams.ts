@@ -9,7 +9,7 @@ export interface KeepAliveStreamsDependencies {
   readonly tracker: LeaderTracker;
 }
 
-/** Unanswered requests of one stream. The stream reads no more requests above it, which slows the client down. */
+/** The limit for a stream's requests in flight. Above it the stream reads no more requests, which slows the client down. */
 const OUTSTANDING_MAX = 1000;
 
 /** `Lease.LeaseKeepAlive`. */
@@ -35,15 +35,15 @@ export class KeepAliveStreams {
   }
 }
 
-interface Outstanding {
+interface OutstandingRenewal {
   call: Abandonable | undefined;
-  /** `undefined` until it arrives. */
+  /** The encoded response, or `undefined` until it arrives. */
   answer: Uint8Array | undefined;
 }
 
-/** One stream of renewals for any number of leases. Answers are sent in the order of the requests. */
+/** One stream of renewals for any number of leases. Responses are sent in the order of the requests. */
 class KeepAliveStream implements StreamCall {
-  readonly #outstanding: Outstanding[] = [];
+  readonly #outstanding: OutstandingRenewal[] = [];
   #leaderLoss: Subscription | undefined;
   #isPaused = false;
   /** True while the client reads the responses too slowly. */
@@ -68,19 +68,19 @@ class KeepAliveStream implements StreamCall {
 
   receive(request: Uint8Array): void {
     if (this.#ended) return;
-    const outstanding: Outstanding = { call: undefined, answer: undefined };
+    const outstanding: OutstandingRenewal = { call: undefined, answer: undefined };
     this.#outstanding.push(outstanding);
     outstanding.call = this.dependencies.keepAlive(request, this.context, (outcome) => {
       if (outcome.kind === "failed") return this.fail(outcome.failure);
       outstanding.answer = new Uint8Array(outcome.bytes); // copied, since it may wait for earlier responses
-      this.#answer();
+      this.#flushResponses();
     });
     this.#pauseOrResume();
   }
 
   endOfRequests(): void {
     this.#halfClosed = true;
-    this.#answer();
+    this.#flushResponses();
   }
 
   drained(): void {
@@ -98,16 +98,16 @@ class KeepAliveStream implements StreamCall {
     this.dependencies.sink.end(failure);
   }
 
-  #answer(): void {
+  #flushResponses(): void {
     if (this.#ended) return;
     const { sink } = this.dependencies;
-    let answered = 0;
+    let sentCount = 0;
     for (const { answer } of this.#outstanding) {
       if (answer === undefined) break;
       if (!sink.send(answer)) this.#isBlocked = true;
-      answered += 1;
+      sentCount += 1;
     }
-    this.#outstanding.splice(0, answered);
+    this.#outstanding.splice(0, sentCount);
     this.#pauseOrResume();
     if (!this.#halfClosed || this.#outstanding.length > 0) return;
     this.#end();

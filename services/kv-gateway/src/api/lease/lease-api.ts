@@ -21,13 +21,13 @@ export interface LeaseApiDependencies {
   readonly tracker: Pick<LeaderTracker, "isFullOfLeases">;
   /** Sends queries to the leader, and repeats them if needed. */
   readonly leaseReader: ActorRef<LeaseQueryCall>;
-  /** The same for queries that list the keys of a lease. */
+  /** Like `leaseReader`, for queries that list the keys of a lease. */
   readonly leaseKeys: ActorRef<LeaseQueryCall>;
   /** Reads the state that the leader has applied, without waiting for further entries. */
   readonly leaderState: ActorRef<ReadCall>;
   readonly serializable: ActorRef<ReadCall>;
   readonly linearizable: ActorRef<ReadCall>;
-  /** Random positive 63-bit ids, different in every gateway and at each start. */
+  /** Returns a random positive 63-bit id. The sequence differs in every gateway and at each start. */
   readonly drawLeaseId: () => LeaseId;
 }
 
@@ -58,7 +58,7 @@ export class LeaseApi {
         context,
         done,
       );
-      // No other request can name an id that is drawn here.
+      // No other request can refer to an id that is generated here.
       call.isIndependent = request.id === NO_LEASE;
       proposer.tell(call);
       return call;
@@ -76,14 +76,13 @@ export class LeaseApi {
       const id = decodeLeaseKeepAliveRequest(bytes);
       const renew = (): Abandonable =>
         this.dependencies.calls.send(this.dependencies.leaseReader, "keep-alive", bytes, context, done);
-      const wanted = { id, access: "write" } as const;
-      // A renewal must not wait behind a large write. The leader's state holds every answered change of users, unless it was just
-      // elected. So only its refusal is checked again.
-      const askAgain: AnswerCallback = (outcome) =>
+      const access = { id, access: "write" } as const;
+      // A renewal must not wait behind a large write. The leader's applied state has every acknowledged change of users, unless the leader was just elected. So only a refusal is checked again, with a linearizable read.
+      const recheck: AnswerCallback = (outcome) =>
         outcome.kind === "failed" && outcome.failure.code === "timeout"
           ? done(outcome)
-          : void this.#withAccess(wanted, context, done, renew);
-      return this.#withAccess(wanted, context, askAgain, renew, this.dependencies.leaderState);
+          : void this.#withAccess(access, context, done, renew);
+      return this.#withAccess(access, context, recheck, renew, this.dependencies.leaderState);
     });
 
   readonly timeToLive: ApiMethod = (bytes, context, done) =>
@@ -92,7 +91,7 @@ export class LeaseApi {
       const { calls, leaseKeys, leaseReader } = this.dependencies;
       const query = (): Abandonable =>
         calls.send(keys ? leaseKeys : leaseReader, "time-to-live", bytes, context, done);
-      // Every user may ask without the keys. No key is attached to NO_LEASE, so only the user is checked.
+      // Every user may query the TTL without the keys. No key is attached to NO_LEASE, so only the user is checked.
       return this.#withAccess({ id: keys ? id : NO_LEASE, access: "read" }, context, done, query);
     });
 
@@ -105,7 +104,7 @@ export class LeaseApi {
 
   /** Runs `next` if the caller may use the keys that are attached to the lease. The lessor only knows whether a caller is needed. */
   #withAccess(
-    wanted: LeaseAccess,
+    access: LeaseAccess,
     context: CallContext,
     done: AnswerCallback,
     next: () => Abandonable,
@@ -115,7 +114,7 @@ export class LeaseApi {
     return this.dependencies.calls.send(
       reader,
       "lease-access",
-      encodeLeaseAccess(wanted),
+      encodeLeaseAccess(access),
       context,
       (outcome) => {
         if (outcome.kind === "failed") done(outcome);

@@ -20,13 +20,13 @@ export interface MaintenanceApiOptions {
 }
 
 /** The longest time for a hash, which reads the whole store, and for the physical part of a compaction. etcd has no limit. */
-const LONGEST_MS = 10 * 60_000;
-/** The time for a member to finish a compaction before it is asked again. */
-const COMPACTION_ANSWER_MS = 2000;
+const LONG_OPERATION_TIMEOUT_MS = 10 * 60_000;
+/** The time that a member has to finish a compaction before it is polled again. */
+const COMPACTION_POLL_TIMEOUT_MS = 2000;
 /** The longest wait of a defragmentation. */
 const DEFRAGMENT_MS = 30_000;
-const ASK_AGAIN_MS = 100;
-/** The longest wait of a status for a member that lags. */
+const POLL_INTERVAL_MS = 100;
+/** How long `Status` waits for a lagging member to catch up. */
 const CATCH_UP_MS = 500;
 const HASH_CATCH_UP_MS = 2000;
 
@@ -52,7 +52,7 @@ export class MaintenanceApi {
   readonly status: ApiMethod = (request, context, done) => {
     if (!isReadable(etcdserverpb.StatusRequest, request, done)) return undefined;
     if (lacksLeader(context, this.tracker, done)) return undefined;
-    return this.#tellStatus(encodeStatus, context, done);
+    return this.#respondWithStatus(encodeStatus, context, done);
   };
 
   /**
@@ -67,7 +67,7 @@ export class MaintenanceApi {
       const isVersion = /^\d+\.\d+(\.\d+)?$/.test(version);
       return fail(done, isVersion ? "bad-downgrade-target" : "bad-downgrade-version");
     }
-    return this.#tellStatus(encodeNoDowngrade, context, done);
+    return this.#respondWithStatus(encodeNoDowngrade, context, done);
   };
 
   /** Returns a hash of a member's keys and values. Members with the same revision and compact revision return the same hash. */
@@ -82,107 +82,108 @@ export class MaintenanceApi {
     return this.#hash({ kind: "hash", bytes: request }, context, done);
   };
 
-  /**
-   * Answers once the member has deleted all compacted versions, so that its reported size has fallen. RocksDB shrinks its files later,
-   * by itself. The call never fails for a slow or absent member, because that work goes on without it.
-   */
+  /** Responds once the member has deleted all compacted versions, so that its reported size has fallen. RocksDB shrinks its files later, by itself. The call never fails for a slow or absent member, because that work goes on without it. */
   readonly defragment: ApiMethod = (request, context, done) => {
     if (!isReadable(etcdserverpb.DefragmentRequest, request, done)) return undefined;
     if (lacksLeader(context, this.tracker, done)) return undefined;
-    const answer = (): void =>
+    const respond = (): void =>
       done({ kind: "ok", bytes: etcdserverpb.DefragmentResponse.encode({}).finish() });
     const now = this.clock.now();
     const deadline = now + Math.min(context.timeoutMs / 2, DEFRAGMENT_MS);
-    this.#leaderStatus.find(this.#candidates(), Math.min(deadline, now + COMPACTION_ANSWER_MS), (status) => {
-      if (status === undefined || status.compactRevision <= 0) answer();
-      else this.#awaitCompaction(status.compactRevision, deadline, answer);
+    this.#leaderStatus.find(this.#candidates(), Math.min(deadline, now + COMPACTION_POLL_TIMEOUT_MS), (status) => {
+      if (status === undefined || status.compactRevision <= 0) respond();
+      else this.#awaitCompaction(status.compactRevision, deadline, respond);
     });
     return undefined;
   };
 
   /**
-   * Waits until the member has deleted the versions that a compaction at `revision` removed. It asks repeatedly, because the
+   * Waits until the member has deleted the versions that a compaction at `revision` removed. It polls, because the
    * member may restart or the leader may change.
    *
    * @param done Called once, with false after `timeoutMs`.
    */
   whenCompacted(revision: Revision, timeoutMs: number, done: (compacted: boolean) => void): void {
-    this.#awaitCompaction(revision, this.clock.now() + Math.min(timeoutMs, LONGEST_MS), done);
+    this.#awaitCompaction(revision, this.clock.now() + Math.min(timeoutMs, LONG_OPERATION_TIMEOUT_MS), done);
   }
 
   #awaitCompaction(revision: Revision, deadline: number, done: (compacted: boolean) => void): void {
-    const leftMs = deadline - this.clock.now();
-    if (leftMs <= 0) return done(false);
-    const again = (): void => {
-      this.clock.setTimer(Math.min(ASK_AGAIN_MS, leftMs), () =>
+    const remainingMs = deadline - this.clock.now();
+    if (remainingMs <= 0) return done(false);
+    const pollAgain = (): void => {
+      this.clock.setTimer(Math.min(POLL_INTERVAL_MS, remainingMs), () =>
         this.#awaitCompaction(revision, deadline, done),
       );
     };
     const [member] = this.#candidates();
-    if (member === undefined) return again();
-    const timeoutMs = Math.min(leftMs, COMPACTION_ANSWER_MS);
+    if (member === undefined) return pollAgain();
+    const timeoutMs = Math.min(remainingMs, COMPACTION_POLL_TIMEOUT_MS);
     this.queries.maintenance(member, { kind: "compacted", revision }, timeoutMs, (answer) => {
       const isDone = answer !== "absent" && answer?.kind === "results" && answer.results[0]?.ok === true;
       if (isDone) done(true);
-      else again();
+      else pollAgain();
     });
   }
 
-  #tellStatus(encode: StatusEncoder, { timeoutMs }: CallContext, done: AnswerCallback): undefined {
+  #respondWithStatus(encode: StatusEncoder, { timeoutMs }: CallContext, done: AnswerCallback): undefined {
     const deadline = this.clock.now() + Math.min(timeoutMs, this.options.requestTimeoutMs);
     const revision = this.newest.toldRevision;
-    const tell = (status: NodeStatus): void => {
+    const respond = (status: NodeStatus): void => {
       this.newest.note(status.revision);
       // Monitoring needs the status of a member that can't catch up, too. Its applied index shows how far it lags.
-      const told = status.revision >= revision ? status : { ...status, revision: revision as Revision };
-      done({ kind: "ok", bytes: encode(told) });
+      const reportedStatus = status.revision >= revision ? status : { ...status, revision: revision as Revision };
+      done({ kind: "ok", bytes: encode(reportedStatus) });
     };
     this.#leaderStatus.find(this.#candidates(), deadline, (status) => {
       if (status === undefined) return fail(done, "member-unreachable");
       const waitMs = Math.min(CATCH_UP_MS, (deadline - this.clock.now()) / 3);
-      if (status.revision >= revision || waitMs < 1) return tell(status);
+      if (status.revision >= revision || waitMs < 1) return respond(status);
       this.queries.reach(status.memberId, revision, waitMs, (hasReached) => {
-        if (hasReached) this.queries.status(status.memberId, waitMs, (newer) => tell(newer ?? status));
-        else tell(status);
+        if (hasReached) this.queries.status(status.memberId, waitMs, (newer) => respond(newer ?? status));
+        else respond(status);
       });
     });
     return undefined;
   }
 
   #hash(query: RawMaintenanceQuery, context: CallContext, done: AnswerCallback): undefined {
-    const noted: AnswerCallback = (outcome) => {
+    const recordRevision: AnswerCallback = (outcome) => {
       if (outcome.kind === "ok") this.newest.note(headerRevisionOf(outcome.bytes));
       done(outcome);
     };
-    return this.ask(query, context, noted, this.newest.revision);
+    return this.ask(query, context, recordRevision, this.newest.revision);
   }
 
-  /** Sends a query that may take long to the home member, or else to the leader. @param minRevision The member gets a moment to reach it. */
+  /**
+   * Sends a query that may take long to the home member, or else to the leader.
+   *
+   * @param minRevision The member gets a moment to catch up to this revision.
+   */
   ask(query: RawMaintenanceQuery, context: CallContext, done: AnswerCallback, minRevision = 0): undefined {
     if (lacksLeader(context, this.tracker, done)) return undefined;
-    const deadline = this.clock.now() + Math.min(context.timeoutMs, LONGEST_MS);
-    this.#askInTurn(this.#candidates(), { query, minRevision, deadline }, done);
+    const deadline = this.clock.now() + Math.min(context.timeoutMs, LONG_OPERATION_TIMEOUT_MS);
+    this.#queryCandidates(this.#candidates(), { query, minRevision, deadline }, done);
     return undefined;
   }
 
-  /** Asks the next candidate only if a member isn't connected, or can't catch up. A slow hash would not be faster at another member. */
-  #askInTurn(candidates: readonly MemberId[], question: Question, done: AnswerCallback): void {
-    const { query, minRevision, deadline } = question;
+  /** Queries the first candidate. It tries the next only if a member isn't connected, or can't catch up: a slow hash would not be faster at another member. */
+  #queryCandidates(candidates: readonly MemberId[], pendingQuery: PendingQuery, done: AnswerCallback): void {
+    const { query, minRevision, deadline } = pendingQuery;
     const [member, ...others] = candidates;
-    const leftMs = (): number => deadline - this.clock.now();
-    if (leftMs() <= 0) return fail(done, "timeout");
+    const remainingMs = (): number => deadline - this.clock.now();
+    if (remainingMs() <= 0) return fail(done, "timeout");
     if (member === undefined) return fail(done, "member-unreachable");
-    const askNext = (): void => this.#askInTurn(others, question, done);
-    const ask = (): void =>
-      this.queries.maintenance(member, query, Math.max(1, leftMs()), (answer) => {
-        if (answer === "absent") askNext();
+    const tryNext = (): void => this.#queryCandidates(others, pendingQuery, done);
+    const send = (): void =>
+      this.queries.maintenance(member, query, Math.max(1, remainingMs()), (answer) => {
+        if (answer === "absent") tryNext();
         else if (answer === undefined) fail(done, "timeout");
-        else settle(answer, done);
+        else completeCall(answer, done);
       });
-    if (minRevision === 0) return ask();
-    // An operator examines a held member by its hash. So the last candidate is asked even if it can't catch up.
-    this.queries.reach(member, minRevision, Math.min(HASH_CATCH_UP_MS, leftMs() / 2), (hasReached) =>
-      hasReached || others.length === 0 ? ask() : askNext(),
+    if (minRevision === 0) return send();
+    // An operator uses the hash to examine a member that is stuck at an entry which it can't apply. So the last candidate is queried even if it can't catch up.
+    this.queries.reach(member, minRevision, Math.min(HASH_CATCH_UP_MS, remainingMs() / 2), (hasReached) =>
+      hasReached || others.length === 0 ? send() : tryNext(),
     );
   }
 
@@ -193,7 +194,7 @@ export class MaintenanceApi {
   }
 }
 
-interface Question {
+interface PendingQuery {
   readonly query: RawMaintenanceQuery;
   readonly minRevision: number;
   readonly deadline: number;
@@ -202,7 +203,7 @@ interface Question {
 type StatusEncoder = (status: NodeStatus) => Uint8Array;
 
 /** The header of `Status` and `Downgrade`. It has a revision, unlike that of `MemberList`. */
-function headerOf({
+function toResponseHeader({
   clusterId,
   memberId,
   term,
@@ -213,14 +214,14 @@ function headerOf({
 
 function encodeNoDowngrade(status: NodeStatus): Uint8Array {
   return etcdserverpb.DowngradeResponse.encode({
-    header: headerOf(status),
+    header: toResponseHeader(status),
     version: ETCD_CLUSTER_VERSION,
   }).finish();
 }
 
 function encodeStatus(status: NodeStatus): Uint8Array {
   return etcdserverpb.StatusResponse.encode({
-    header: headerOf(status),
+    header: toResponseHeader(status),
     version: ETCD_COMPATIBLE_VERSION,
     // Programs that compare versions ignore the part after the "+" (semver). `etcdctl endpoint status` shows it.
     storageVersion: `${ETCD_STORAGE_VERSION}+quorate.${status.clusterVersion}`,
@@ -255,7 +256,7 @@ function alarmText({ type, memberId }: Alarm): string {
   return `${member}alarm:${ALARM_NAMES[type]} `;
 }
 
-function settle(answer: NodeAnswer, done: AnswerCallback): void {
+function completeCall(answer: NodeAnswer, done: AnswerCallback): void {
   if (answer.kind === "refused") {
     const { reason } = answer.refusal;
     if (reason === "overloaded") fail(done, "too-many-requests");

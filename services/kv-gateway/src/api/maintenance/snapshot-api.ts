@@ -21,7 +21,7 @@ const SNAPSHOTS_MAX = 2;
 export class SnapshotApi {
   readonly #streams = new Set<SnapshotStream>();
   /** Settles when no snapshot is being converted. A conversion takes about 40 MiB, and two at once on one thread would end no sooner. */
-  #converted: Promise<unknown> = Promise.resolve();
+  #lastConversion: Promise<unknown> = Promise.resolve();
 
   constructor(
     private readonly options: SnapshotApiOptions,
@@ -37,17 +37,17 @@ export class SnapshotApi {
           return sink.end(definite("no-leader"));
         if (this.#streams.size >= SNAPSHOTS_MAX) return sink.end(definite("too-many-requests"));
         const { directory } = this.options;
-        const started = new SnapshotStream(
-          { directory, candidates: this.#candidates(), turn: this.#converted },
+        const newStream = new SnapshotStream(
+          { directory, candidates: this.#candidates(), turn: this.#lastConversion },
           this.dependencies,
           sink,
         );
-        this.#converted = this.#converted.then(() => started.converted);
-        this.#streams.add(started);
-        stream = started;
-        started.start((outcome) => {
-          this.#streams.delete(started);
-          if (outcome !== "cancelled") this.#tell(outcome, context.client?.address);
+        this.#lastConversion = this.#lastConversion.then(() => newStream.converted);
+        this.#streams.add(newStream);
+        stream = newStream;
+        newStream.start((outcome) => {
+          this.#streams.delete(newStream);
+          if (outcome !== "cancelled") this.#recordInTimeline(outcome, context.client?.address);
         });
       },
       endOfRequests: () => undefined,
@@ -61,15 +61,15 @@ export class SnapshotApi {
     for (const stream of [...this.#streams]) stream.stop();
   }
 
-  /** Many operators back up with `etcdctl snapshot save`, so the timeline shows it. */
-  #tell(outcome: RequestFailure | "sent", client = "a client"): void {
-    const { queries, directory, drawTransfer } = this.dependencies;
-    const what = { id: `snapshot/${drawTransfer()}`, time: Date.now() };
+  /** Records a snapshot in the cluster's timeline, because many operators back up with `etcdctl snapshot save`. */
+  #recordInTimeline(outcome: RequestFailure | "sent", client = "a client"): void {
+    const { queries, directory, drawTransfer: randomTransferId } = this.dependencies;
+    const common = { id: `snapshot/${randomTransferId()}`, time: Date.now() };
     const event =
       outcome === "sent"
-        ? ({ ...what, kind: "backup", text: `a snapshot was sent to ${client}` } as const)
+        ? ({ ...common, kind: "backup", text: `a snapshot was sent to ${client}` } as const)
         : ({
-            ...what,
+            ...common,
             kind: "backup-failed",
             text: `a snapshot for ${client} failed: ${statusOf(outcome).message}`,
           } as const);

@@ -17,7 +17,7 @@ export interface SnapshotStreamOptions {
   readonly directory: string;
   /** The members to read the state from, in order of preference. */
   readonly candidates: readonly MemberId[];
-  /** Nothing is read before this settles. */
+  /** Settles when the earlier snapshots are converted. Nothing is read before that. */
   readonly turn: Promise<unknown>;
 }
 
@@ -27,7 +27,7 @@ export interface SnapshotDependencies {
   readonly clock: Clock;
   readonly queries: NodeQueries;
   readonly tracker: LeaderTracker;
-  /** 53 random bits at each call. */
+  /** Returns 53 random bits. */
   readonly drawTransfer: () => number;
 }
 
@@ -36,11 +36,11 @@ const BLOB_BYTES = 32 * 1024;
 const READ_BYTES = 16 * BLOB_BYTES;
 /** The format that `etcd-snapshot.ts` writes. */
 const STORAGE_VERSION = "3.5.0";
-const CONFIRM_MS = 1000;
+const CONFIRM_TIMEOUT_MS = 1000;
 /** The longest wait for a member that lags, and the pause between two attempts, in milliseconds. */
 const CATCH_UP_MS = { max: 30_000, pause: 200 };
-/** No rate limit, since a client waits for the state. */
-const CHUNKS = {
+/** The options for transferring the state. There is no rate limit, since a client waits for it. */
+const TRANSFER_OPTIONS = {
   since: 0,
   bytesPerSecondMax: Infinity,
   windowChunks: 4,
@@ -60,7 +60,7 @@ export class SnapshotStream {
   #cancelled = false;
   #wake: (() => void) | undefined;
   readonly #converted = Promise.withResolvers<void>();
-  readonly #left = Promise.withResolvers<void>();
+  readonly #clientLeft = Promise.withResolvers<void>();
 
   constructor(
     private readonly options: SnapshotStreamOptions,
@@ -89,7 +89,7 @@ export class SnapshotStream {
   /** Called when the client has left. */
   cancel(): void {
     this.#cancelled = true;
-    this.#left.resolve();
+    this.#clientLeft.resolve();
     this.#source?.[Symbol.dispose]();
     this.#wake?.();
   }
@@ -101,15 +101,15 @@ export class SnapshotStream {
     this.cancel();
   }
 
-  /** Never rejects. */
+  /** Converts and sends the snapshot, and returns the failure if there is one. Never rejects. */
   async #run(): Promise<RequestFailure | undefined> {
     try {
-      await Promise.race([this.options.turn, this.#left.promise]);
+      await Promise.race([this.options.turn, this.#clientLeft.promise]);
       if (this.#cancelled) return undefined;
       const source = await this.#open();
       if (!(source instanceof StateChunks)) return source;
       await using file = await SpoolFile.create(this.options.directory);
-      const bytes = await this.#fill(file, source);
+      const bytes = await this.#writeFile(file, source);
       this.#converted.resolve();
       await this.#send(file, bytes);
       return undefined;
@@ -122,10 +122,7 @@ export class SnapshotStream {
     }
   }
 
-  /**
-   * Takes a member that has applied every acknowledged write, confirmed by a quorum. Only without a leader does it take the state that a
-   * member has, as etcd does.
-   */
+  /** Opens the state of a member that has applied every acknowledged write, confirmed by a quorum. Only without a leader does it accept whatever state a member has, as etcd does. */
   async #open(): Promise<StateChunks | RequestFailure> {
     const { clock, tracker } = this.dependencies;
     const deadline = clock.now() + CATCH_UP_MS.max;
@@ -138,15 +135,19 @@ export class SnapshotStream {
     }
   }
 
-  /** @returns `undefined` if no member answers. */
+  /**
+   * Opens the state of the first candidate that can provide it. Returns `undefined` if no member responds.
+   *
+   * @returns `undefined` if no member answers.
+   */
   async #openAny(mustBeConfirmed: boolean): Promise<StateChunks | RequestFailure | undefined> {
     let busy = false;
     for (const member of this.options.candidates) {
-      const isFit = !mustBeConfirmed || (await this.#confirm(member));
+      const isEligible = !mustBeConfirmed || (await this.#confirm(member));
       if (this.#cancelled) return definite("stopped");
-      if (!isFit) continue;
-      const { drawTransfer } = this.dependencies;
-      this.#source = new StateChunks({ ...CHUNKS, member, transfer: drawTransfer() }, this.dependencies);
+      if (!isEligible) continue;
+      const { drawTransfer: randomTransferId } = this.dependencies;
+      this.#source = new StateChunks({ ...TRANSFER_OPTIONS, member, transfer: randomTransferId() }, this.dependencies);
       const answer = await this.#source.open();
       if (answer === "open") return this.#source;
       busy ||= answer === "busy";
@@ -156,10 +157,10 @@ export class SnapshotStream {
   }
 
   #confirm(member: MemberId): Promise<boolean> {
-    return new Promise((resolve) => this.dependencies.queries.confirm(member, CONFIRM_MS, resolve));
+    return new Promise((resolve) => this.dependencies.queries.confirm(member, CONFIRM_TIMEOUT_MS, resolve));
   }
 
-  async #fill(file: SpoolFile, source: StateChunks): Promise<number> {
+  async #writeFile(file: SpoolFile, source: StateChunks): Promise<number> {
     const sortBytesMax = processMemory()?.budget.sortBytes ?? SORT_BYTES_MAX;
     const options = { directory: this.options.directory, sortBytesMax };
     await using snapshot = new EtcdSnapshot(options, { file });
@@ -173,9 +174,9 @@ export class SnapshotStream {
     for (let offset = 0; offset < bytes; offset += READ_BYTES) {
       const part = await file.read(offset, Math.min(READ_BYTES, bytes - offset));
       digest.update(part);
-      for (let at = 0; at < part.length; at += BLOB_BYTES) {
-        const blob = part.subarray(at, at + BLOB_BYTES);
-        await this.#write(blob, bytes - offset - at - blob.length);
+      for (let position = 0; position < part.length; position += BLOB_BYTES) {
+        const blob = part.subarray(position, position + BLOB_BYTES);
+        await this.#write(blob, bytes - offset - position - blob.length);
         if (this.#cancelled) return;
       }
     }
@@ -185,8 +186,8 @@ export class SnapshotStream {
   async #write(blob: Uint8Array, remainingBytes: number): Promise<void> {
     if (this.#cancelled) return;
     const message = { remainingBytes, blob, version: STORAGE_VERSION };
-    const hasRoom = this.sink.send(etcdserverpb.SnapshotResponse.encode(message).finish());
-    if (hasRoom) return;
+    const canSendMore = this.sink.send(etcdserverpb.SnapshotResponse.encode(message).finish());
+    if (canSendMore) return;
     await new Promise<void>((resolve) => (this.#wake = resolve));
     this.#wake = undefined;
   }

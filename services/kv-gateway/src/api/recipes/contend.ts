@@ -30,19 +30,17 @@ export interface ContendResult {
 export interface ContendDependencies {
   readonly store: RecipeStore;
   readonly deletions: Deletions;
-  /** Repeats an attempt until the cluster answers, also after the caller has left. */
+  /** Retries an attempt until the cluster responds, even after the caller has disconnected. */
   readonly cleanUpInBackground: (attempt: () => Promise<unknown>) => void;
 }
 
 /**
- * Waits until the lease holds the lock or leads. The client library has the rules of the queue, and the gateway adds its own
- * callers and failures.
+ * Waits until the lease holds the lock or leads. The client library has the rules of the queue, and the gateway adds its own callers and failures.
  *
- * If the call fails or the caller leaves, the key is deleted. As in etcd, that includes a key that an earlier call created,
- * unless that key was already the first one in the queue. A call that a repeat has replaced leaves the key to it.
+ * If the call fails or the caller disconnects, the key is deleted. As in etcd, that includes a key that an earlier call created, unless that key was already the first one in the queue. A call that was replaced by its own retry leaves the key to that retry.
  */
 export async function contend(
-  { name, lease, value, overwrites, lost }: ContendRequest,
+  { name, lease, value, overwrites, lost: lostFailure }: ContendRequest,
   { store, deletions, cleanUpInBackground }: ContendDependencies,
   caller: Caller,
 ): Promise<ContendResult> {
@@ -51,25 +49,25 @@ export async function contend(
     read: (plan) => store.read(plan, caller),
     untilDeleted: (keys, fromRevision) => deletions.untilAny(keys, fromRevision, caller.signal),
   });
-  const place = await queue.join(lease, value);
-  const { contender, header: joined, existing, isFirst } = place;
+  const queueEntry = await queue.join(lease, value);
+  const { contender, header: joinHeader, existing, isFirst } = queueEntry;
   try {
     // A caller that left while its key was created must not hold the lock.
     if (existing === undefined) caller.signal.throwIfAborted();
     if (overwrites && existing !== undefined && !equalBytes(existing.value, value)) {
       const { succeeded } = await store.write(valueChange(contender, value), caller);
-      if (!succeeded) throw RecipeError.of(lost);
+      if (!succeeded) throw RecipeError.of(lostFailure);
     }
-    const header = isFirst ? joined : await queue.untilFirst(place);
-    if (header === undefined) throw RecipeError.of(lost);
-    return { contender, joined, header };
+    const header = isFirst ? joinHeader : await queue.untilFirst(queueEntry);
+    if (header === undefined) throw RecipeError.of(lostFailure);
+    return { contender, joined: joinHeader, header };
   } catch (error) {
     if (caller.signal.reason !== REPEATED) cleanUpInBackground(() => withdraw(contender, store, caller));
     throw error;
   }
 }
 
-/** Names the place in a queue that a request waits for. Each request without a lease gets a place of its own. */
+/** Identifies the queue entry that a request waits for, so that retries can be recognized. A request without a lease has no such id, because each gets an entry of its own. */
 export function placeOf({ name, lease }: Pick<v3lockpb.LockRequest, "name" | "lease">): string | undefined {
   const id = signedId(lease);
   return id === 0n ? undefined : `${id} ${binaryString(name)}`;

@@ -44,16 +44,16 @@ export class ElectionApi {
       async (request, caller) => {
         const { name, value } = request;
         const lease = await leaseOf(signedId(request.lease) as LeaseId, store, caller);
-        const contending = { name, lease, value, overwrites: true, lost: "not-elected" } as const;
-        const { contender, joined } = await contend(contending, dependencies, caller);
+        const contendRequest = { name, lease, value, overwrites: true, lost: "not-elected" } as const;
+        const { contender, joined: joinHeader } = await contend(contendRequest, dependencies, caller);
         const { key, createRevision } = contender;
         const leader = { name, key, rev: createRevision, lease: wireId(lease) };
-        return CampaignResponse.encode({ header: wireHeader(joined), leader }).finish();
+        return CampaignResponse.encode({ header: wireHeader(joinHeader), leader }).finish();
       },
       placeOf,
     );
     this.proclaim = calls.method("ProclaimRequest", ProclaimRequest, async ({ leader, value }, caller) => {
-      const contender = contenderOf(leader);
+      const contender = toContender(leader);
       // As in etcd, a leader key without a lease gets a new one. Without a lease the value would stay for ever.
       const lease = await leaseOf(contender.lease as LeaseId, store, caller);
       const { header, succeeded } = await store.write(valueChange({ ...contender, lease }, value), caller);
@@ -67,7 +67,7 @@ export class ElectionApi {
       return LeaderResponse.encode({ header: wireHeader(header), kv: wireKeyValue(leader) }).finish();
     });
     this.resign = calls.method("ResignRequest", ResignRequest, async ({ leader }, caller) => {
-      const header = await withdraw(contenderOf(leader), store, caller);
+      const header = await withdraw(toContender(leader), store, caller);
       return ResignResponse.encode({ header: wireHeader(header) }).finish();
     });
     this.observe = (context, sink) =>
@@ -75,8 +75,12 @@ export class ElectionApi {
   }
 }
 
-/** @throws {RecipeError} The request has no leader key. */
-function contenderOf(leader: v3electionpb.LeaderKey.$Properties | null | undefined): Contender {
+/**
+ * Converts the leader key of a request.
+ *
+ * @throws {RecipeError} The request has no leader key.
+ */
+function toContender(leader: v3electionpb.LeaderKey.$Properties | null | undefined): Contender {
   if (leader == null) throw RecipeError.of("leader-not-provided");
   return {
     key: leader.key ?? EMPTY_BYTES,

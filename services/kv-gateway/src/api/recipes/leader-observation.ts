@@ -17,10 +17,10 @@ import { wireHeader, wireKeyValue } from "./wire-messages";
 
 /** The `Observe` method of etcd's Election service: sends the leader's key, each of its values and each new leader. */
 export class LeaderObservation implements StreamCall {
-  readonly #over = new AbortController();
+  readonly #abort = new AbortController();
   readonly #deadline: Timer | undefined;
   #watch: LeaderWatch | undefined;
-  #drained: () => void = () => undefined;
+  #onDrained: () => void = () => undefined;
 
   constructor(
     private readonly context: CallContext,
@@ -51,59 +51,59 @@ export class LeaderObservation implements StreamCall {
   }
 
   drained(): void {
-    this.#drained();
+    this.#onDrained();
   }
 
   cancel(): void {
-    this.#over.abort();
+    this.#abort.abort();
     this.#deadline?.cancel();
     this.#watch?.end();
-    this.#drained();
+    this.#onDrained();
   }
 
   #begin(name: Uint8Array): void {
     this.#watch = new LeaderWatch(this.watch, this.context, (failure) => this.#end(failure));
-    if (this.#isOver) return;
+    if (this.#isEnded) return;
     this.#observe(name, this.#watch).catch((error: unknown) => {
-      if (!this.#isOver) this.#end(failureOf(error));
+      if (!this.#isEnded) this.#end(failureOf(error));
     });
   }
 
   async #observe(name: Uint8Array, watch: LeaderWatch): Promise<void> {
     const contenders = contenderKeys(name);
-    let caller = { context: this.context, signal: this.#over.signal };
+    let caller = { context: this.context, signal: this.#abort.signal };
     const source: LeaderEventSource<ObservedEvent> = {
       first: async () => {
         const read = (): ReturnType<RecipeStore["range"]> =>
           this.store.range(contenders, FIRST_CONTENDER, caller);
         const { header, revision, keyValues } = await this.store.retryWhileTemporary(read, caller.signal);
-        caller = { ...caller, context: afterLogin(this.context) };
+        caller = { ...caller, context: withoutAuthRevision(this.context) };
         const [keyValue] = keyValues;
         return { revision, leader: keyValue === undefined ? undefined : { type: "put", keyValue, header } };
       },
       watch: (range, fromRevision) => watch.events(range, fromRevision),
     };
     for await (const { header, keyValue } of leaderEvents(contenders, source)) {
-      if (this.#isOver) return;
+      if (this.#isEnded) return;
       const response = { header: wireHeader(header), kv: wireKeyValue(keyValue) };
       if (this.sink.send(v3electionpb.LeaderResponse.encode(response).finish())) continue;
-      await new Promise<void>((resolve) => (this.#drained = resolve));
+      await new Promise<void>((resolve) => (this.#onDrained = resolve));
     }
   }
 
-  get #isOver(): boolean {
-    return this.#over.signal.aborted;
+  get #isEnded(): boolean {
+    return this.#abort.signal.aborted;
   }
 
   #end(failure: RequestFailure): void {
-    if (this.#isOver) return;
+    if (this.#isEnded) return;
     this.cancel();
     this.sink.end(failure);
   }
 }
 
-/** A change of other users ends a JSON Web Token, but not the observer that began with it. */
-function afterLogin(context: CallContext): CallContext {
+/** Returns a context that doesn't depend on the auth revision. A change of other users invalidates a JSON Web Token, but must not end an observer that began with it. */
+function withoutAuthRevision(context: CallContext): CallContext {
   const { caller } = context;
   return caller === undefined ? context : { ...context, caller: { ...caller, revision: undefined } };
 }

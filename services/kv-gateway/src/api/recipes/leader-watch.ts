@@ -41,7 +41,7 @@ export class LeaderWatch {
     private readonly failed: (failure: RequestFailure) => void,
   ) {
     // To its client, all watchers of an observer are one watch, which outlives the token.
-    const refusalOf: WatchableRanges["refusalOfOpen"] = (range) =>
+    const checkRange: WatchableRanges["refusalOfOpen"] = (range) =>
       (this.#refusal ??= watchable?.refusalOfOpen(range));
     this.#stream = watch.open(
       {
@@ -52,11 +52,15 @@ export class LeaderWatch {
       requireLeader,
       undefined,
       undefined,
-      watchable && { ...watchable, refusalOfNew: refusalOf, refusalOfOpen: refusalOf },
+      watchable && { ...watchable, refusalOfNew: checkRange, refusalOfOpen: checkRange },
     );
   }
 
-  /** Yields the events of a range. Ends with {@link end}. @throws {WatchCompactedError} */
+  /**
+   * Yields the events of a range until {@link end} is called.
+   *
+   * @throws {WatchCompactedError}
+   */
   async *events(range: KeyRange, fromRevision: number): AsyncGenerator<ObservedEvent, undefined> {
     this.#watchId += 1n;
     const watchId = this.#watchId;
@@ -88,7 +92,11 @@ export class LeaderWatch {
     this.#wake();
   }
 
-  /** @returns false if the stream has to wait until the events were read. */
+  /**
+   * Queues the events of a response. Returns false if the stream has to wait until they were read.
+   *
+   * @returns false if the stream has to wait until the events were read.
+   */
   #receive(bytes: Uint8Array): boolean {
     const response = decodeMessage("WatchResponse", etcdserverpb.WatchResponse, new Uint8Array(bytes));
     if (this.#refusal !== undefined) {
@@ -103,7 +111,7 @@ export class LeaderWatch {
       });
       return false;
     }
-    if (signedId(response.watchId) !== this.#watchId) return true; // of a cancelled watcher
+    if (signedId(response.watchId) !== this.#watchId) return true; // it belongs to a cancelled watcher
     if (response.canceled) this.#compactRevision = saturatingNumber(response.compactRevision);
     for (const { type, kv } of response.events) {
       if (kv == null) continue;

@@ -27,14 +27,14 @@ export class LockApi {
       async (request, caller) => {
         const lease = await leaseOf(signedId(request.lease) as LeaseId, store, caller);
         const { name } = request;
-        const contending = {
+        const contendRequest = {
           name,
           lease,
           value: EMPTY_BYTES,
           overwrites: false,
           lost: "session-expired",
         } as const;
-        const { contender, header } = await contend(contending, dependencies, caller);
+        const { contender, header } = await contend(contendRequest, dependencies, caller);
         return v3lockpb.LockResponse.encode({ header: wireHeader(header), key: contender.key }).finish();
       },
       placeOf,

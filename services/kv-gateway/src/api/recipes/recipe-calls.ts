@@ -15,11 +15,11 @@ import { RecipeError, REPEATED, type Caller, type RecipeStore } from "./recipe-s
 /** The longest delay of a timer, 24 days. A longer deadline counts as none. */
 export const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** The most callers that wait for one place. Each keeps the memory of its request. */
-const REPEATS_MAX = 16;
+/** The most callers that wait for one queue entry: a request and its retries. Each keeps the memory of its request. */
+const CALLERS_PER_ENTRY_MAX = 16;
 
-/** A running call, and those who get its response, oldest first. */
-interface Wait {
+/** A running call, and the callers that get its response, oldest first. */
+interface RunningCall {
   readonly call: AbortController;
   readonly callers: AnswerCallback[];
 }
@@ -32,12 +32,12 @@ interface MessageType<Request> {
  * Runs the calls of locks and elections. It limits their number, and aborts a call when its caller leaves, its deadline passes
  * or the gateway stops. A call whose key is still to be deleted counts until that is done.
  *
- * NATS doesn't tell when a caller without a deadline gives up and asks again. So a repeat replaces the earlier call, and answers both.
+ * NATS doesn't report when a caller without a deadline gives up and retries. So a retry replaces the earlier call, and both get its response.
  */
 export class RecipeCalls {
   readonly #running = new Set<AbortController>();
-  /** The calls that a repeat would replace, by method, user and place. */
-  readonly #repeatable = new Map<string, Wait>();
+  /** The calls that a retry would replace, by method, user and queue entry. */
+  readonly #replaceable = new Map<string, RunningCall>();
   #cleanups = 0;
   #isStopping = false;
   readonly #closed = new AbortController();
@@ -56,39 +56,39 @@ export class RecipeCalls {
   }
 
   /**
-   * Makes an API method.
+   * Creates an API method.
    *
    * @param run Must stop when the caller's signal is aborted.
-   * @param placeOf Returns the same text for a request and its repeats.
+   * @param queueEntryId Returns the same string for a request and its retries.
    */
   method<Request>(
     name: string,
     type: MessageType<Request>,
     run: (request: Request, caller: Caller) => Promise<Uint8Array>,
-    placeOf?: (request: Request) => string | undefined,
+    queueEntryId?: (request: Request) => string | undefined,
   ): ApiMethod {
     return (bytes, context, done) =>
       this.calls.checked(context, done, () => {
         const request = decodeMessage(name, type, bytes);
         if (this.#isStopping) return "stopped";
-        const mayBeGone = context.client?.protocol === "nats" && context.timeoutMs > TIMER_MS_MAX;
-        const place = mayBeGone ? placeOf?.(request) : undefined;
-        const id = place && JSON.stringify([name, context.caller?.user, place]);
-        const earlier = id === undefined ? undefined : this.#repeatable.get(id);
+        const mayLeaveUnnoticed = context.client?.protocol === "nats" && context.timeoutMs > TIMER_MS_MAX;
+        const entryId = mayLeaveUnnoticed ? queueEntryId?.(request) : undefined;
+        const id = entryId && JSON.stringify([name, context.caller?.user, entryId]);
+        const earlier = id === undefined ? undefined : this.#replaceable.get(id);
         if (earlier === undefined && this.#count >= this.callsMax) return "too-many-requests";
-        const wait = { call: new AbortController(), callers: [...(earlier?.callers.splice(0) ?? []), done] };
+        const running = { call: new AbortController(), callers: [...(earlier?.callers.splice(0) ?? []), done] };
         earlier?.call.abort(REPEATED);
-        if (wait.callers.length > REPEATS_MAX) fail(wait.callers.shift()!, "deadline-exceeded");
-        return this.#begin((caller) => run(request, caller), context, wait, id);
+        if (running.callers.length > CALLERS_PER_ENTRY_MAX) fail(running.callers.shift()!, "deadline-exceeded");
+        return this.#begin((caller) => run(request, caller), context, running, id);
       });
   }
 
-  /** Repeats `attempt` until the cluster answers, although no caller waits for it. */
+  /** Retries `attempt` until the cluster responds, although no caller waits for it. */
   readonly cleanUpInBackground = (attempt: () => Promise<unknown>): void => {
     this.#cleanups += 1;
-    const over = (): void => void (this.#cleanups -= 1);
+    const onFinished = (): void => void (this.#cleanups -= 1);
     // A refusal ends it too: the caller may have lost the permission to delete the key.
-    this.store.retryWhileTemporary(attempt, this.#closed.signal).then(over, over);
+    this.store.retryWhileTemporary(attempt, this.#closed.signal).then(onFinished, onFinished);
   };
 
   /** Ends all calls and refuses new ones. Their keys are still deleted. */
@@ -110,11 +110,11 @@ export class RecipeCalls {
   #begin(
     run: (caller: Caller) => Promise<Uint8Array>,
     context: CallContext,
-    wait: Wait,
+    running: RunningCall,
     id: string | undefined,
   ): Abandonable {
-    const { call, callers } = wait;
-    if (id !== undefined) this.#repeatable.set(id, wait);
+    const { call, callers } = running;
+    if (id !== undefined) this.#replaceable.set(id, running);
     this.#running.add(call);
     const { timeoutMs } = context;
     const deadline =
@@ -123,7 +123,7 @@ export class RecipeCalls {
         : this.clock.setTimer(timeoutMs, () => call.abort(RecipeError.of("deadline-exceeded")));
     const settle = (outcome: () => CallOutcome): void => {
       this.#running.delete(call);
-      if (id !== undefined && this.#repeatable.get(id) === wait) this.#repeatable.delete(id);
+      if (id !== undefined && this.#replaceable.get(id) === running) this.#replaceable.delete(id);
       deadline?.cancel();
       for (const done of callers.splice(0)) done(outcome());
     };
@@ -140,7 +140,11 @@ export class RecipeCalls {
   }
 }
 
-/** Returns the failure to report. @throws The error itself if it is a bug. */
+/**
+ * Converts an error to the failure that the caller gets.
+ *
+ * @throws The error itself if it is a bug.
+ */
 export function failureOf(error: unknown): RequestFailure {
   if (error instanceof RecipeError) return error.failure;
   if (error instanceof DecodeError) return definite("internal", error.message);

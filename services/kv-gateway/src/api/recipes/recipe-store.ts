@@ -34,11 +34,11 @@ export class RecipeError extends Error {
   }
 }
 
-/** The reason for which a call is aborted when a repeat of it waits in its place. */
+/** The reason with which a call is aborted when its own retry replaces it. */
 export const REPEATED = RecipeError.of("deadline-exceeded");
 
-/** Failures that a later attempt may not have. */
-const TEMPORARY: ReadonlySet<FailureCode> = new Set<FailureCode>([
+/** The failures that may go away on a retry. */
+const TEMPORARY_FAILURES: ReadonlySet<FailureCode> = new Set<FailureCode>([
   "leader-changed",
   "timeout",
   "timeout-leader-failed",
@@ -49,7 +49,7 @@ const TEMPORARY: ReadonlySet<FailureCode> = new Set<FailureCode>([
 
 /** Returns whether a later attempt may succeed. */
 export function isTemporary(error: unknown): boolean {
-  return error instanceof RecipeError && TEMPORARY.has(error.failure.code);
+  return error instanceof RecipeError && TEMPORARY_FAILURES.has(error.failure.code);
 }
 
 /** The caller of a lock or election method. */
@@ -93,13 +93,13 @@ export class RecipeStore {
 
   range(range: KeyRange, options: RangeOptions, caller: Caller): Promise<RangeResult> {
     const bytes = etcdserverpb.RangeRequest.encode(rangeRequest(range, options)).finish();
-    return ask(this.dependencies.kv.range, bytes, etcdserverpb.RangeResponse, rangeResult, caller);
+    return callMethod(this.dependencies.kv.range, bytes, etcdserverpb.RangeResponse, rangeResult, caller);
   }
 
   deleteKey(key: Uint8Array, caller: Caller): Promise<ResponseHeader> {
     const { DeleteRangeRequest, DeleteRangeResponse } = etcdserverpb;
     const bytes = DeleteRangeRequest.encode({ key }).finish();
-    return ask(this.dependencies.kv.deleteRange, bytes, DeleteRangeResponse, responseHeader, caller);
+    return callMethod(this.dependencies.kv.deleteRange, bytes, DeleteRangeResponse, responseHeader, caller);
   }
 
   /** Grants a lease for a caller that has none. */
@@ -107,7 +107,7 @@ export class RecipeStore {
     const { LeaseGrantRequest, LeaseGrantResponse } = etcdserverpb;
     const bytes = LeaseGrantRequest.encode({ TTL: SESSION_TTL_SECONDS }).finish();
     const idOf = ({ ID }: etcdserverpb.LeaseGrantResponse): LeaseId => signedId(ID) as LeaseId;
-    return ask(this.dependencies.lease.grant, bytes, LeaseGrantResponse, idOf, caller);
+    return callMethod(this.dependencies.lease.grant, bytes, LeaseGrantResponse, idOf, caller);
   }
 
   /** Repeats `attempt` until the cluster answers. Only for attempts that are safe to repeat. */
@@ -127,7 +127,7 @@ export class RecipeStore {
     caller: Omit<Caller, "signal"> & { readonly signal: AbortSignal | undefined },
   ): Promise<TransactionResult> {
     const bytes = etcdserverpb.TxnRequest.encode(transactionRequest(plan)).finish();
-    return ask(this.dependencies.kv.txn, bytes, etcdserverpb.TxnResponse, transactionResult, caller);
+    return callMethod(this.dependencies.kv.txn, bytes, etcdserverpb.TxnResponse, transactionResult, caller);
   }
 
   #pause(ms: number, signal: AbortSignal): Promise<void> {
@@ -154,26 +154,26 @@ export function abortablePromise<T>(
 ): Promise<T> {
   return new Promise<T>((resolve, reject) => {
     if (signal?.aborted === true) return reject(signal.reason as RecipeError);
-    let finish = (): void => undefined;
-    let isOver = false;
-    const over = (settle: () => void): void => {
-      if (isOver) return;
-      isOver = true;
+    let cleanUp = (): void => undefined;
+    let isSettled = false;
+    const settleOnce = (settle: () => void): void => {
+      if (isSettled) return;
+      isSettled = true;
       signal?.removeEventListener("abort", aborted);
-      finish();
+      cleanUp();
       settle();
     };
-    const aborted = (): void => over(() => reject(signal!.reason as RecipeError));
+    const aborted = (): void => settleOnce(() => reject(signal!.reason as RecipeError));
     signal?.addEventListener("abort", aborted);
-    finish = start(
-      (value) => over(() => resolve(value)),
-      (error) => over(() => reject(error)),
+    cleanUp = start(
+      (value) => settleOnce(() => resolve(value)),
+      (error) => settleOnce(() => reject(error)),
     );
-    if (isOver) finish();
+    if (isSettled) cleanUp();
   });
 }
 
-function ask<Response, Result>(
+function callMethod<Response, Result>(
   method: ApiMethod,
   bytes: Uint8Array,
   type: ResponseType<Response>,
@@ -183,9 +183,9 @@ function ask<Response, Result>(
   return abortablePromise(signal, (resolve, reject) => {
     // The caller may wait for hours, but each of these requests has the default timeout. `requireLeader` was checked when the
     // caller's request began.
-    const own: CallContext = { ...context, timeoutMs: Infinity, requireLeader: false, takesParts: false };
-    const call = method(bytes, own, (outcome) => {
-      if (outcome.kind === "failed") return reject(new RecipeError(forwarded(outcome.failure)));
+    const innerContext: CallContext = { ...context, timeoutMs: Infinity, requireLeader: false, takesParts: false };
+    const call = method(bytes, innerContext, (outcome) => {
+      if (outcome.kind === "failed") return reject(new RecipeError(asIndirectFailure(outcome.failure)));
       try {
         // Decoded messages are views, and `bytes` is only valid during this callback.
         resolve(convert(decodeMessage("response", type, new Uint8Array(outcome.bytes))));
@@ -198,6 +198,6 @@ function ask<Response, Result>(
 }
 
 /** Marks a failure of the store as etcd's Lock and Election services forward it. Only "stopped" keeps its status code. */
-function forwarded(failure: RequestFailure): RequestFailure {
+function asIndirectFailure(failure: RequestFailure): RequestFailure {
   return failure.code === "stopped" ? failure : { ...failure, indirect: true };
 }

@@ -14,15 +14,14 @@ export interface LargeRevisionOptions {
 }
 
 /**
- * Collects the events of a revision that comes in parts, for one watcher. The client gets them only when all are here, because
- * a revision must be one answer, or fragments without other answers between them.
+ * Collects the events of a revision that comes in parts, for one watcher. The client gets them only when all are here, because a revision must be one response, or fragments without other responses between them.
  *
  * The memory comes from a budget. If that has too little, the events are only measured, and a `RevisionRelay` reads them again.
  */
 export class LargeRevision {
-  /** The number of the announced events, and their bytes in a response. */
+  /** The number of events that have arrived, and their size in a response. */
   readonly size = { events: 0, bytes: 0 };
-  readonly #claim: AnswerClaim;
+  readonly #reservation: AnswerClaim;
   #parts: Uint8Array[] = [];
   #isReleased = false;
   /** True after the last part. */
@@ -32,7 +31,7 @@ export class LargeRevision {
     readonly options: LargeRevisionOptions,
     private readonly budget: AnswerBudget,
   ) {
-    this.#claim = budget.open(options.share);
+    this.#reservation = budget.open(options.share);
   }
 
   /** True if the events were dropped for lack of memory. */
@@ -40,7 +39,11 @@ export class LargeRevision {
     return this.#isReleased;
   }
 
-  /** Counts a part when it arrives. @returns The reason for ending the watcher if the revision is too large. */
+  /**
+   * Counts a part when it arrives.
+   *
+   * @returns The reason for cancelling the watcher if the revision is too large.
+   */
   announce(events: readonly Uint8Array[]): string | undefined {
     this.size.events += events.length;
     this.size.bytes += watchEventsSize(events);
@@ -53,7 +56,11 @@ export class LargeRevision {
     );
   }
 
-  /** Keeps a part. @param added Called once, possibly at once: when the next part may follow, or with the reason why none may. */
+  /**
+   * Buffers a part.
+   *
+   * @param added Called once, possibly at once: when the next part may follow, or with the reason why none may.
+   */
   add(
     events: readonly Uint8Array[],
     added: (refusal: AnswerRefusal | undefined) => void,
@@ -62,13 +69,13 @@ export class LargeRevision {
     if (this.#isReleased) return added(undefined);
     const { form } = this.options;
     const parts = encodeEvents(events, form);
-    const settled = (refusal: AnswerRefusal | undefined): void => {
+    const onSettled = (refusal: AnswerRefusal | undefined): void => {
       if (refusal === undefined) pushAll(this.#parts, parts);
       else if (form.kind === "whole") return added(refusal);
       else this.release();
       added(undefined);
     };
-    this.#claim.grow(watchEventsSize(events), settled, isLast);
+    this.#reservation.grow(watchEventsSize(events), onSettled, isLast);
   }
 
   /** Takes the encoded events. */
@@ -80,6 +87,6 @@ export class LargeRevision {
   release(): void {
     this.#isReleased = true;
     this.#parts = [];
-    this.#claim.release();
+    this.#reservation.release();
   }
 }

@@ -21,7 +21,7 @@ export class LeaderProbe {
     private readonly dependencies: LeaderProbeDependencies,
   ) {}
 
-  /** A stream that requires a leader has begun. */
+  /** Registers a stream that requires a leader. The probe runs while there is at least one. */
   acquire(): void {
     this.#streams += 1;
     if (this.#streams > 1) return;

@@ -2,30 +2,34 @@ import { encodeWatchEvents } from "@quorate/wire";
 
 /** An encoded response, or a part of one that `followingBytes` complete. */
 export interface AnswerPart {
-  /** Stands before `answer`. The two are joined only when they are written, or a revision would be in memory twice. */
+  /** The bytes that precede `response`. The two are joined only when they are written, or a revision would be in memory twice. */
   readonly head?: Uint8Array;
   readonly answer: Uint8Array;
   readonly followingBytes?: number;
 }
 
-/** How a client takes the events of one revision. */
+/** How a client accepts the events of one revision. */
 export type AnswerForm =
   /** Several responses, each below this size. */
   | { readonly kind: "fragments"; readonly bytesMax: number }
-  /** One answer, which is written in parts or all at once. */
+  /** One response, which is written in parts or all at once. */
   | { readonly kind: "parts" | "whole" };
 
-/** Encodes events without the head of their response. @returns One array for each fragment, or one for all events. */
+/**
+ * Encodes events without the other fields of their response. Returns one array for each fragment, or one for all events.
+ *
+ * @returns One array for each fragment, or one for all events.
+ */
 export function encodeEvents(events: readonly Uint8Array[], form: AnswerForm): Uint8Array[] {
   const runs = form.kind === "fragments" ? fragmentsOf(events, form.bytesMax) : [events];
   return runs.map(encodeWatchEvents).filter(({ length }) => length > 0);
 }
 
-/** Puts the heads before the encoded events of one revision. gRPC sends the length of a response first, so their size must be known. */
+/** Builds the responses for one revision by putting the header fields before its encoded events. gRPC sends the length of a response first, so the size of the events must be known. */
 export class RevisionAnswers {
   #missingBytes: number;
 
-  /** @param headOf Encodes a response without events. */
+  /** @param encodeHead Encodes a response without events. */
   constructor(
     readonly form: AnswerForm,
     private readonly bytes: number,
@@ -34,21 +38,25 @@ export class RevisionAnswers {
     this.#missingBytes = bytes;
   }
 
-  /** The bytes of events that `partsOf` hasn't got yet. */
+  /** The bytes of events that haven't been passed to `buildParts` yet. */
   get missingBytes(): number {
     return this.#missingBytes;
   }
 
-  /** @param encoded The next results of {@link encodeEvents}. For the form "whole": all of them. */
+  /**
+   * Returns the response parts for the next events.
+   *
+   * @param encoded The next results of {@link encodeEvents}. For the format "whole": all of them.
+   */
   partsOf(encoded: readonly Uint8Array[]): AnswerPart[] {
-    const { form, headOf } = this;
-    if (form.kind === "whole") return [{ answer: Buffer.concat([headOf(false), ...encoded]) }];
+    const { form, headOf: encodeHead } = this;
+    if (form.kind === "whole") return [{ answer: Buffer.concat([encodeHead(false), ...encoded]) }];
     return encoded.flatMap((events): AnswerPart[] => {
       const isFirst = this.#missingBytes === this.bytes;
       this.#missingBytes -= events.length;
-      if (form.kind === "fragments") return [{ head: headOf(this.#missingBytes > 0), answer: events }];
+      if (form.kind === "fragments") return [{ head: encodeHead(this.#missingBytes > 0), answer: events }];
       const part = { answer: events, followingBytes: this.#missingBytes };
-      return isFirst ? [{ answer: headOf(false), followingBytes: this.bytes }, part] : [part];
+      return isFirst ? [{ answer: encodeHead(false), followingBytes: this.bytes }, part] : [part];
     });
   }
 }

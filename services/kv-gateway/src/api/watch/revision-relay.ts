@@ -7,28 +7,27 @@ import { encodeEvents, type AnswerPart, type RevisionAnswers } from "./revision-
 export interface RevisionRelayOptions {
   readonly spec: WatcherSpec;
   readonly revision: Revision;
-  /** The number of events that the first reading has found for this watcher. */
+  /** The number of events that the first read found for this watcher. */
   readonly events: number;
   readonly answers: RevisionAnswers;
 }
 
 export interface RevisionRelayDependencies {
   readonly connect: (consumer: (items: readonly WatchItem[], delivery: number) => void) => WatchConnection;
-  /** Called when `next` may have more. */
+  /** Called when `next` may have more parts. */
   readonly arrived: () => void;
   /** Called if a compaction has removed events or previous values since the first reading. Nothing follows. */
   readonly compacted: () => void;
 }
 
 /**
- * Reads a revision that doesn't fit into memory a second time, and passes its events on as fast as the client reads. The first reading
- * has told the size, which gRPC sends before the response.
+ * Reads a revision that doesn't fit into memory a second time, and forwards its events as fast as the client reads. The first read has provided the size, which gRPC sends before the response.
  *
- * It has a stream of its own, because the window of the client's stream may be full of later events that wait for this revision.
+ * The relay has a stream of its own, because the window of the client's stream may be full of later events that wait for this revision.
  */
 export class RevisionRelay {
   readonly #connection: WatchConnection;
-  /** Parts of responses, each delivery's followed by its number. */
+  /** The response parts to write. Those of each delivery are followed by its number, so that it can be acknowledged. */
   readonly #waiting = new Deque<AnswerPart | number>();
   #missingEvents: number;
 
@@ -67,7 +66,7 @@ export class RevisionRelay {
     if (items.length === 0) return;
     for (const item of items) {
       if (this.#missingEvents === 0) break;
-      if (item.kind === "compacted" || (item.kind === "events" && !this.#take(item.events))) {
+      if (item.kind === "compacted" || (item.kind === "events" && !this.#queueEvents(item.events))) {
         this.close();
         return this.dependencies.compacted();
       }
@@ -77,14 +76,18 @@ export class RevisionRelay {
     this.dependencies.arrived();
   }
 
-  /** @returns False if the events differ in size from those of the first reading. */
-  #take(arrived: readonly Uint8Array[]): boolean {
-    const { answers } = this.options;
+  /**
+   * Queues the parts for these events. Returns false if the events differ in size from those of the first read.
+   *
+   * @returns False if the events differ in size from those of the first reading.
+   */
+  #queueEvents(arrived: readonly Uint8Array[]): boolean {
+    const { answers: builder } = this.options;
     // A fan-out that has the revision in memory may send later revisions with it.
     const events = arrived.slice(0, this.#missingEvents);
     this.#missingEvents -= events.length;
-    const parts = answers.partsOf(encodeEvents(events, answers.form));
-    if (this.#missingEvents === 0 ? answers.missingBytes !== 0 : answers.missingBytes <= 0) return false;
+    const parts = builder.partsOf(encodeEvents(events, builder.form));
+    if (this.#missingEvents === 0 ? builder.missingBytes !== 0 : builder.missingBytes <= 0) return false;
     for (const part of parts) this.#waiting.push(part);
     return true;
   }

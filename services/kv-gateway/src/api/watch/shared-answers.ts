@@ -1,17 +1,17 @@
 import type { WatchOrigin } from "@quorate/protocol";
 import { encodeWatchResponse } from "@quorate/wire";
 
-/** Leaves the id out of the part of a response that several watchers share. */
+/** The watch id in the part of a response that several watchers share. Protobuf doesn't encode a 0, so the id is left out. */
 const SHARED_ID = 0n;
 
-interface Encoded {
+interface CachedResponse {
   readonly origin: WatchOrigin;
   readonly revision: number;
   readonly bytes: Uint8Array;
 }
 
-/** A fan-out in this process gives all streams the same list for an event. A response is kept no longer than that list. */
-const ENCODED = new WeakMap<readonly Uint8Array[], Encoded>();
+/** Caches encoded responses by their list of events. A fan-out in this process gives all streams the same list, and an entry lives no longer than that list. */
+const RESPONSE_CACHE = new WeakMap<readonly Uint8Array[], CachedResponse>();
 
 /** Encodes a response without its watch id, once for all streams that get the same events. */
 export function sharedAnswer(
@@ -19,13 +19,13 @@ export function sharedAnswer(
   revision: number,
   events: readonly Uint8Array[],
 ): Uint8Array {
-  const known = ENCODED.get(events);
-  if (known?.revision === revision && hasSameHeader(known.origin, origin)) return known.bytes;
+  const cached = RESPONSE_CACHE.get(events);
+  if (cached?.revision === revision && hasSameHeader(cached.origin, origin)) return cached.bytes;
   const bytes = encodeWatchResponse({ origin, revision, watchId: SHARED_ID, events });
-  if (events.length === 1) ENCODED.set(events, { origin, revision, bytes });
+  if (events.length === 1) RESPONSE_CACHE.set(events, { origin, revision, bytes });
   return bytes;
 }
 
-function hasSameHeader(one: WatchOrigin, other: WatchOrigin): boolean {
-  return one.clusterId === other.clusterId && one.memberId === other.memberId && one.term === other.term;
+function hasSameHeader(origin: WatchOrigin, other: WatchOrigin): boolean {
+  return origin.clusterId === other.clusterId && origin.memberId === other.memberId && origin.term === other.term;
 }

@@ -1,6 +1,10 @@
 import { Deque } from "@quorate/base";
 
-/** Begins a wait, which may end at once. @returns A function that cancels it. */
+/**
+ * A function that starts a wait, and calls `done` when it is over, possibly at once. It returns a function that cancels the wait.
+ *
+ * @returns A function that cancels it.
+ */
 export type Wait = (done: () => void) => () => void;
 
 /** Returns a wait that begins `second` when `first` has ended. */

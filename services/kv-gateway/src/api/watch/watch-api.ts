@@ -19,17 +19,17 @@ import { LeaderProbe } from "./leader-probe";
 export interface WatchApiOptions {
   /** 64 random bits, new at each start. They are part of the subjects on which this gateway receives events. */
   readonly gateway: bigint;
-  /** The fan-out in the same process, if there is one. It is asked first. */
+  /** The id of the fan-out in the same process, if there is one. It is tried first. */
   readonly nearFanout?: bigint | undefined;
   /** The interval of progress notifications in milliseconds. Each stream adds up to a tenth at random. */
   readonly watchProgressNotifyMs: number;
   /** The nodes' minimum election timeout in milliseconds. Streams that require a leader check for one at this interval. */
   readonly electionTimeoutMs: number;
-  /** Answers above this size are split if the client accepts fragments. */
+  /** Responses above this size are split if the client accepts fragments. */
   readonly fragmentBytes: number;
   /** Bytes of events in flight to one stream or waiting for its client. */
   readonly watchStreamWindowBytes: number;
-  /** A new stream gets at most this, divided by the number of streams. Default: no limit. */
+  /** The budget for the windows of all streams: a new stream's window is at most this, divided by the number of streams. Default: no limit. */
   readonly watchWindowsBytes?: number | undefined;
   /** The most watchers that one stream may have. */
   readonly watchStreamWatchersMax: number;
@@ -46,7 +46,7 @@ export interface WatchApiDependencies {
   readonly prng: Prng;
   readonly tracker: LeaderTracker;
   readonly queries: NodeQueries;
-  /** Returns the member that answer headers name. */
+  /** Returns the member id to put into response headers. */
   readonly answerAs: () => AnswerAs;
   readonly newest: WatchStreamDependencies["newest"];
   readonly quotas?: Pick<WatcherQuotas, "isOn" | "claim">;
@@ -54,32 +54,29 @@ export interface WatchApiDependencies {
 }
 
 const HEARTBEAT_MS = 1000;
-/**
- * The first streams send their heartbeats at common moments, at which the process is awake anyway. With more streams, the
- * heartbeats of one moment would hold up other work.
- */
-const SHARED_HEARTBEATS = { gridMs: 500, streamsMax: 200 };
-const ANSWER_MS = 1000;
+/** The first `streamsMax` streams align their heartbeats to a common grid, on which the process is awake anyway. With more streams, simultaneous heartbeats would delay other work. */
+const ALIGNED_HEARTBEATS = { gridMs: 500, streamsMax: 200 };
+const FANOUT_TIMEOUT_MS = 1000;
 /** Half the longest string of the JavaScript engine, because a response may be converted to JSON. */
 const WATCH_ANSWER_BYTES_MAX = 256 * 1024 * 1024;
 const SHARED_WINDOW_BYTES_MIN = 16 * 1024;
-/** For this long after a fan-out was found cut off, the near one is not preferred. It may be the one. */
-const AVOID_NEAR_MS = 10_000;
-const OWN_SHARE = shareOfSender({});
+/** For this long after a fan-out was found to be cut off, the local fan-out isn't preferred, because it may be that one. */
+const AVOID_LOCAL_FANOUT_MS = 10_000;
+const GATEWAY_FLOW = shareOfSender({});
 
 /** Opens watch streams. Each has its own stream from a fan-out. */
 export class WatchApi {
-  /** Tells whether watches work. */
+  /** Checks whether watches work. */
   readonly probe: WatchProbe;
   readonly #unserved: UnservedStreams<WatchStream>;
   readonly #streams = new Set<WatchStream>();
   readonly #leaderProbe: LeaderProbe;
-  readonly #answers: AnswerBudget;
-  readonly #turns: WatchTurns;
+  readonly #responseBudget: AnswerBudget;
+  readonly #schedulers: WatchTurns;
   readonly #openRequests: Pick<Transport, "request">;
-  readonly #allWaiting = { bytes: 0 };
-  #opened = 0;
-  #foundCutOffAt = -Infinity;
+  readonly #queuedRequestMemory = { bytes: 0 };
+  #openedCount = 0;
+  #lastCutOffAt = -Infinity;
 
   constructor(
     private readonly options: WatchApiOptions,
@@ -88,28 +85,28 @@ export class WatchApi {
     const { transport, subjects, clock, scheduler, tracker, queries } = dependencies;
     const fanouts = new InstanceChoice({}, transport, clock);
     this.#openRequests = {
-      request: (subject, ...rest) =>
-        (subject === subjects.watchOpen ? fanouts : transport).request(subject, ...rest),
+      request: (subject, ...args) =>
+        (subject === subjects.watchOpen ? fanouts : transport).request(subject, ...args),
     };
-    this.#turns = newWatchTurns(scheduler);
+    this.#schedulers = newWatchTurns(scheduler);
     this.probe = new WatchProbe(
       (delivered) =>
-        this.#connect(OWN_SHARE, (_items, _delivery, { isCutOff }) => {
+        this.#connect(GATEWAY_FLOW, (_items, _delivery, { isCutOff }) => {
           // Without any leader there are no events to miss.
-          if (isCutOff === true && tracker.leader !== undefined) this.#foundCutOffAt = clock.now();
+          if (isCutOff === true && tracker.leader !== undefined) this.#lastCutOffAt = clock.now();
           else delivered();
         }),
       clock,
     );
     this.#unserved = new UnservedStreams({
       clock,
-      isLed: (timeoutMs, tell) => {
+      isLed: (timeoutMs, done) => {
         const member = tracker.leader?.member;
-        if (member === undefined) return tell(false);
-        queries.status(member, timeoutMs, (status) => tell(status?.leader !== undefined));
+        if (member === undefined) return done(false);
+        queries.status(member, timeoutMs, (status) => done(status?.leader !== undefined));
       },
       move: (stream) => {
-        this.#foundCutOffAt = clock.now();
+        this.#lastCutOffAt = clock.now();
         stream.move();
       },
       giveUp: (stream) =>
@@ -118,7 +115,7 @@ export class WatchApi {
         ),
     });
     // A revision grows only as fast as its client reads, so the others must be able to pass it.
-    this.#answers = new AnswerBudget({ bytesMax: options.largeAnswerBytesMax, behindPart: 1 });
+    this.#responseBudget = new AnswerBudget({ bytesMax: options.largeAnswerBytesMax, behindPart: 1 });
     this.#leaderProbe = new LeaderProbe(options.electionTimeoutMs, { clock, tracker, queries });
     tracker.onLoss(() => {
       for (const stream of [...this.#streams]) if (stream.requiresLeader) stream.fail(definite("no-leader"));
@@ -161,11 +158,13 @@ export class WatchApi {
   }
 
   /**
+   * Opens a watch stream. Returns `undefined` if it has failed at once.
+   *
    * @param requireLeader Ends the stream if there is no leader now, or none for longer than a failover takes.
    * @param startSpan Set if the watchers of this stream may be traced.
    * @param answerBytesMax The largest response that the caller accepts.
    * @param watchable The ranges that the caller may watch. `undefined`: all.
-   * @param share The caller. Default: the gateway itself.
+   * @param flow The caller. Default: the gateway itself.
    */
   open(
     sink: WatchSink,
@@ -173,9 +172,9 @@ export class WatchApi {
     startSpan?: WatchStreamDependencies["startSpan"],
     answerBytesMax = WATCH_ANSWER_BYTES_MAX,
     watchable?: WatchableRanges,
-    share = OWN_SHARE,
+    flow = GATEWAY_FLOW,
   ): WatchStream | undefined {
-    const { prng, tracker, clock, answerAs, newest } = this.dependencies;
+    const { prng, tracker, clock, answerAs: headerMemberId, newest: newestSeen } = this.dependencies;
     if (requireLeader && tracker.isLeaderless) {
       sink.fail(definite("no-leader"));
       return undefined;
@@ -184,8 +183,8 @@ export class WatchApi {
     const jitter = 1 + (prng.next() % 1000) / 10_000;
     const stream: WatchStream = new WatchStream(
       {
-        share,
-        isOwn: share === OWN_SHARE,
+        share: flow,
+        isOwn: flow === GATEWAY_FLOW,
         progressNotifyMs: watchProgressNotifyMs * jitter,
         requiresLeader: requireLeader,
         fragmentBytes,
@@ -195,16 +194,16 @@ export class WatchApi {
       {
         clock,
         sink,
-        answerAs,
-        newest,
-        answers: this.#answers,
-        turns: this.#turns,
-        allWaiting: this.#allWaiting,
+        answerAs: headerMemberId,
+        newest: newestSeen,
+        answers: this.#responseBudget,
+        turns: this.#schedulers,
+        allWaiting: this.#queuedRequestMemory,
         memory: this.dependencies.clientMemory,
         watchable,
         quotas: this.dependencies.quotas,
         connect: (consumer) =>
-          this.#connect(share, consumer, () => {
+          this.#connect(flow, consumer, () => {
             stream.fanoutLost();
             this.#unserved.lost(stream);
           }),
@@ -230,30 +229,30 @@ export class WatchApi {
 
   #newWindowBytes(): number {
     const { watchStreamWindowBytes, watchWindowsBytes = Infinity } = this.options;
-    const share = Math.floor(watchWindowsBytes / (this.#streams.size + 1));
-    return Math.min(watchStreamWindowBytes, Math.max(SHARED_WINDOW_BYTES_MIN, share));
+    const fairShare = Math.floor(watchWindowsBytes / (this.#streams.size + 1));
+    return Math.min(watchStreamWindowBytes, Math.max(SHARED_WINDOW_BYTES_MIN, fairShare));
   }
 
   #connect(
-    share: Share,
+    flow: Share,
     consumer: ConstructorParameters<typeof WatchConnection>[1]["consumer"],
     lost?: () => void,
   ): WatchConnection {
     const { subjects, prng, clock } = this.dependencies;
-    const nearFanout =
-      clock.now() - this.#foundCutOffAt < AVOID_NEAR_MS ? undefined : this.options.nearFanout;
-    this.#opened += 1;
+    const localFanout =
+      clock.now() - this.#lastCutOffAt < AVOID_LOCAL_FANOUT_MS ? undefined : this.options.nearFanout;
+    this.#openedCount += 1;
     return new WatchConnection(
       {
-        share,
+        share: flow,
         openSubject: subjects.watchOpen,
-        nearOpenSubject: nearFanout === undefined ? undefined : subjects.watchOpenAt(nearFanout),
+        nearOpenSubject: localFanout === undefined ? undefined : subjects.watchOpenAt(localFanout),
         controlSubject: (source) => subjects.watchControl(source),
-        deliverSubject: subjects.watchDelivery(this.options.gateway, this.#opened.toString(36)),
+        deliverSubject: subjects.watchDelivery(this.options.gateway, this.#openedCount.toString(36)),
         windowBytes: this.#newWindowBytes(),
         heartbeatMs: HEARTBEAT_MS,
-        heartbeatGridMs: this.#streams.size < SHARED_HEARTBEATS.streamsMax ? SHARED_HEARTBEATS.gridMs : 1,
-        answerMs: ANSWER_MS,
+        heartbeatGridMs: this.#streams.size < ALIGNED_HEARTBEATS.streamsMax ? ALIGNED_HEARTBEATS.gridMs : 1,
+        answerMs: FANOUT_TIMEOUT_MS,
       },
       {
         ...this.dependencies,

@@ -7,16 +7,13 @@ export const NO_FANOUT = "no fan-out serves watches";
 /** The broker may give an attempt to a fan-out that is stuck while another one works. So each round adds an attempt. */
 const PROBE = { rounds: 10, roundMs: 250 };
 /** For this long after a failed probe, callers get its result without waiting for the next one. */
-const FAULT_KEPT_MS = 1000;
+const FAILURE_CACHE_MS = 1000;
 /** A stream ends after this many rounds without a fan-out. A restarted one is back sooner. */
 const UNSERVED = { rounds: 8, roundMs: 1000 };
-/** The rounds at a fan-out that is cut off. After an outage of the whole cluster, the gateway usually hears within 2 s that this is over. */
+/** A stream ends after this many rounds at a fan-out that is cut off. After an outage of the whole cluster, the gateway usually learns within 2 s that it is over. */
 const CUT_OFF_ROUNDS = 4;
 
-/**
- * Opens a stream at a fan-out as a client's watch does, and waits for its first delivery. The stream has no watcher, so it needs no
- * user and no majority, and writes nothing. It runs only when somebody asks.
- */
+/** A health check for watches: opens a stream at a fan-out as a client's watch does, and waits for its first delivery. The stream has no watcher, so it needs no user and no quorum, and writes nothing. The probe runs only on demand. */
 export class WatchProbe {
   #waiting: HealthVerdict[] | undefined;
   #failedAt = -Infinity;
@@ -27,17 +24,17 @@ export class WatchProbe {
     private readonly clock: Clock,
   ) {}
 
-  check(verdict: HealthVerdict): void {
+  check(onResult: HealthVerdict): void {
     const isRunning = this.#waiting !== undefined;
     const waiting = (this.#waiting ??= []);
-    if (this.clock.now() - this.#failedAt < FAULT_KEPT_MS) {
+    if (this.clock.now() - this.#failedAt < FAILURE_CACHE_MS) {
       this.#failedAt = Infinity; // until the probe ends
-      verdict(NO_FANOUT);
-    } else waiting.push(verdict);
+      onResult(NO_FANOUT);
+    } else waiting.push(onResult);
     if (!isRunning) this.#probe(waiting);
   }
 
-  /** The gateway stops, and its transport may close before the next round. */
+  /** Stops probing. Called when the gateway stops, because its transport may close before the next round. */
   close(): void {
     this.#isClosed = true;
   }
@@ -50,7 +47,7 @@ export class WatchProbe {
       for (const attempt of attempts) attempt.close();
       this.#waiting = undefined;
       this.#failedAt = fault === undefined ? -Infinity : this.clock.now();
-      for (const verdict of waiting) verdict(fault);
+      for (const onResult of waiting) onResult(fault);
     };
     const round = (): void => {
       if (this.#isClosed || attempts.length === PROBE.rounds) return end(NO_FANOUT);
@@ -64,26 +61,23 @@ export class WatchProbe {
 }
 
 export interface UnservedStream {
-  /** True while it looks for a fan-out. */
+  /** True while the stream has no fan-out and searches for one. */
   readonly isUnserved: boolean;
-  /** True while its fan-out answers, but reaches no leader. */
+  /** True while its fan-out responds, but reaches no leader. */
   readonly isCutOff: boolean;
 }
 
-/**
- * Moves streams away from a fan-out that is cut off, and ends those that no fan-out serves although the cluster works. Their clients would take the silence for a store without
- * changes. While the cluster itself is away, nothing changes, and the streams wait for it.
- */
+/** Moves streams away from a fan-out that is cut off, and ends those that no fan-out serves although the cluster works. Their clients would mistake the lack of events for a store without changes. While the cluster itself is down, no keys change, and the streams wait for it. */
 export class UnservedStreams<Stream extends UnservedStream> {
-  /** The rounds that each has waited. */
+  /** How many rounds each stream has waited. */
   readonly #rounds = new Map<Stream, number>();
   #timer: Timer | undefined;
 
   constructor(
     private readonly dependencies: {
       readonly clock: Clock;
-      /** Asks whether a leader answers. */
-      readonly isLed: (timeoutMs: number, tell: (isLed: boolean) => void) => void;
+      /** Checks whether a leader responds. */
+      readonly isLed: (timeoutMs: number, done: (checkLeader: boolean) => void) => void;
       /** Asks a stream to leave its fan-out, which is cut off from a leader that this gateway reaches. */
       readonly move: (stream: Stream) => void;
       readonly giveUp: (stream: Stream) => void;
@@ -103,18 +97,18 @@ export class UnservedStreams<Stream extends UnservedStream> {
   }
 
   #round(): void {
-    const { clock, isLed, move, giveUp } = this.dependencies;
+    const { clock, isLed: checkLeader, move, giveUp } = this.dependencies;
     this.#timer = clock.setTimer(UNSERVED.roundMs, () => this.#round());
     for (const stream of this.#rounds.keys()) if (!stream.isUnserved && !stream.isCutOff) this.forget(stream);
     if (this.#rounds.size === 0) return;
-    isLed(UNSERVED.roundMs, (led) => {
+    checkLeader(UNSERVED.roundMs, (hasLeader) => {
       for (const [stream, rounds] of this.#rounds) {
-        this.#rounds.set(stream, led ? rounds + 1 : 0);
-        const isOver = stream.isUnserved
+        this.#rounds.set(stream, hasLeader ? rounds + 1 : 0);
+        const hasTimedOut = stream.isUnserved
           ? rounds + 1 >= UNSERVED.rounds
           : stream.isCutOff && rounds + 1 >= CUT_OFF_ROUNDS;
-        if (led && isOver) giveUp(stream);
-        else if (led && stream.isCutOff && !stream.isUnserved) move(stream);
+        if (hasLeader && hasTimedOut) giveUp(stream);
+        else if (hasLeader && stream.isCutOff && !stream.isUnserved) move(stream);
       }
     });
   }

@@ -11,12 +11,12 @@ export function watchMethod(api: WatchApi, traces: RequestTraces): StreamMethod 
   return (context, sink) => {
     let isFull = false;
     let isBusy = false;
-    const steer = (): void => (isFull || isBusy ? sink.pause() : sink.resume());
+    const pauseOrResume = (): void => (isFull || isBusy ? sink.pause() : sink.resume());
     // A client that doesn't read can't send requests either, or their responses would pile up here.
-    const pauseIfFull = (hasRoom: boolean): boolean => {
-      if (hasRoom) return true;
+    const pauseIfFull = (canSendMore: boolean): boolean => {
+      if (canSendMore) return true;
       isFull = true;
-      steer();
+      pauseOrResume();
       return false;
     };
     const { requireLeader, answerBytesMax, watchable } = context;
@@ -26,11 +26,11 @@ export function watchMethod(api: WatchApi, traces: RequestTraces): StreamMethod 
         write: (answer, followingBytes) => pauseIfFull(sink.send(answer, followingBytes)),
         writeShared: (shared) => pauseIfFull(sink.sendShared(shared)),
         fail: (failure) => sink.end(failure),
-        busy: (is) => {
-          isBusy = is;
-          // A stream that resumes inside the turn of its last request could give another stream its turn, and so on without a limit.
-          if (isBusy) steer();
-          else queueMicrotask(steer);
+        busy: (busy) => {
+          isBusy = busy;
+          // Resuming synchronously, inside the scheduled work of the last request, could run another stream's work, and so on in an unlimited recursion.
+          if (isBusy) pauseOrResume();
+          else queueMicrotask(pauseOrResume);
         },
       },
       requireLeader,
@@ -55,7 +55,7 @@ export function watchMethod(api: WatchApi, traces: RequestTraces): StreamMethod 
       endOfRequests: () => undefined,
       drained: () => {
         isFull = false;
-        steer();
+        pauseOrResume();
         stream.drained();
       },
       cancel: () => stream.end(),

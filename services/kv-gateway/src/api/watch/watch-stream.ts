@@ -46,9 +46,17 @@ import { costOfItems, untilTurn, type WatchTurns } from "./watch-turns";
 export interface WatchSink {
   /** True if a response may be written in parts. */
   readonly takesParts?: boolean | undefined;
-  /** Takes an encoded WatchResponse, like `StreamSink.send`. @returns false if the stream should wait for `drained`. */
+  /**
+   * Writes an encoded WatchResponse, like `StreamSink.send`. Returns false if the stream should wait for `drained`.
+   *
+   * @returns false if the stream should wait for `drained`.
+   */
   write(answer: Uint8Array, followingBytes?: number): boolean;
-  /** Takes as many of the responses as there is room for. @returns The same as `write`. */
+  /**
+   * Writes as many of the responses as the client's buffer takes. Returns false if the stream should wait for `drained`.
+   *
+   * @returns The same as `write`.
+   */
   writeShared(shared: SharedMessages): boolean;
   /** Ends the stream. Nothing is written afterwards. */
   fail(failure: RequestFailure): void;
@@ -58,7 +66,7 @@ export interface WatchSink {
 
 export interface WatchStreamOptions {
   readonly share: Share;
-  /** True if the gateway watches for a lock or an election. That call was admitted already, so its watchers need no room in memory. */
+  /** True if the gateway itself watches, for a lock or an election. That call was admitted already, so its watchers skip the memory check. */
   readonly isOwn: boolean;
   readonly progressNotifyMs: number;
   /** True if the client wants the stream to end when the cluster has no leader. */
@@ -73,7 +81,7 @@ export interface WatchStreamOptions {
 export interface WatchStreamDependencies {
   readonly clock: Clock;
   readonly sink: WatchSink;
-  /** Returns the member that answer headers name. */
+  /** Returns the member id to put into response headers. */
   readonly answerAs: () => AnswerAs;
   readonly newest: SeenRevision & { note(revision: number): void };
   /** Memory for revisions that come in parts. */
@@ -87,10 +95,10 @@ export interface WatchStreamDependencies {
   ) => WatchConnection;
   /** Set if tracing is on. Returns `undefined` for a trace that isn't sampled. */
   readonly startSpan?: ((range: KeyRange) => CallTrace | undefined) | undefined;
-  /** Called when the fan-out begins to say that it reaches no leader. */
+  /** Called when the fan-out starts to report that it reaches no leader. */
   readonly cutOff: () => void;
   readonly ended: () => void;
-  /** `undefined`: the gateway watches for itself, and no event reaches a client. */
+  /** The ranges that the client may watch. `undefined`: the gateway watches for itself, and no event reaches a client. */
   readonly watchable?: WatchableRanges | undefined;
   readonly quotas?: Pick<WatcherQuotas, "isOn" | "claim"> | undefined;
 }
@@ -123,7 +131,7 @@ interface ClientWatcher {
   large: LargeRevision | undefined;
 }
 
-/** A create request without a response yet. Answers come in the order of the requests. */
+/** A create request without a response yet. Responses come in the order of the requests. */
 type PendingCreate =
   | { readonly kind: "watcher"; readonly watcher: ClientWatcher }
   | { readonly kind: "refused"; readonly refusal: Refusal };
@@ -133,12 +141,12 @@ type Outgoing =
   | AnswerPart
   | { readonly shared: SharedMessages }
   | { readonly consumed: number }
-  | PartOfRevision
+  | RevisionPart
   | { readonly relay: RevisionRelay }
   /** The client has read the whole revision. */
   | { readonly sent: LargeRevision; readonly timer: Timer };
 
-interface PartOfRevision {
+interface RevisionPart {
   readonly part: EventsItem;
   readonly watcher: ClientWatcher;
   readonly large: LargeRevision;
@@ -148,7 +156,7 @@ type EventsItem = Extract<WatchItem, { kind: "events" }>;
 
 /** The id in responses to refused create requests, and in those about all watchers. No watcher has it. */
 const NO_WATCH_ID = -1n;
-/** The memory for requests that wait for their turn or check, for one stream and for all. At either limit, a stream stops reading. */
+/** The memory limits for queued requests, for one stream and for all. At either limit, a stream stops reading. */
 const WAITING_BYTES_MAX = { own: 1024 * 1024, all: 16 * 1024 * 1024 };
 /** The memory of a stream without watchers. */
 const STREAM_BYTES = 6 * 1024;
@@ -156,14 +164,14 @@ const STREAM_BYTES = 6 * 1024;
  * The time after which a large revision no longer counts against the budget if its client doesn't read. Other streams wait for
  * it.
  */
-const UNREAD_MS = 30_000;
+const UNREAD_TIMEOUT_MS = 30_000;
 
-const REFUSED_REVISION = inEtcdsWords(definite("compacted"));
-const REFUSED_RANGE = inEtcdsWords(definite("malformed", "mvcc: watcher range is empty"));
-const REFUSED_ID = inEtcdsWords(
+const REFUSED_REVISION = etcdRefusal(definite("compacted"));
+const REFUSED_RANGE = etcdRefusal(definite("malformed", "mvcc: watcher range is empty"));
+const REFUSED_ID = etcdRefusal(
   definite("malformed", "mvcc: duplicate watch ID provided on the WatchStream"),
 );
-const REFUSED_NUMBER = withName(definite("too-many-streams", "quorate: too many watchers on this stream"));
+const REFUSED_TOO_MANY = quorateRefusal(definite("too-many-streams", "quorate: too many watchers on this stream"));
 
 /** Why a watcher is not created, and the fields of the response that say so. */
 interface Refusal {
@@ -171,13 +179,13 @@ interface Refusal {
   readonly fields: Pick<WatchResponse, "cancelReason" | "failure">;
 }
 
-function inEtcdsWords(failure: RequestFailure): Refusal {
+function etcdRefusal(failure: RequestFailure): Refusal {
   return { failure, fields: { cancelReason: statusOf(failure).message } };
 }
 
-/** Only a refusal that etcd doesn't have carries its name. All other responses stay as etcd's are. */
-function withName(failure: RequestFailure): Refusal {
-  return { failure, fields: { ...inEtcdsWords(failure).fields, failure: identityOf(failure) } };
+/** Builds a refusal that etcd doesn't have. Only these carry the failure's name, so that all other responses stay as etcd's are. */
+function quorateRefusal(failure: RequestFailure): Refusal {
+  return { failure, fields: { ...etcdRefusal(failure).fields, failure: identityOf(failure) } };
 }
 
 /**
@@ -196,7 +204,7 @@ export class WatchStream {
   readonly #creates = new Deque<PendingCreate>();
   readonly #requests: RequestLine;
   readonly #deliveries = new WaitingLine();
-  /** Made when the client first asks for progress. */
+  /** Created with the client's first progress request. */
   #progress: ProgressRequests | undefined;
   #lastDelivery = 0;
   #isCutOff = false;
@@ -207,36 +215,36 @@ export class WatchStream {
   #bytes = 0;
   /** The memory that the fan-out will need for the watchers that it has not confirmed yet. */
   #expectedBytes = 0;
-  readonly #outgoing = new Deque<Outgoing>();
-  /** For each delivery in `#outgoing`: the revision up to which the client has its events when it is written. */
-  readonly #unwritten = new Deque<number>();
+  readonly #outputQueue = new Deque<Outgoing>();
+  /** For each delivery in `#outputQueue`: the revision up to which the client has its events once it is written. */
+  readonly #unwrittenRevisions = new Deque<number>();
   #origin: WatchOrigin = { clusterId: 0n, memberId: 0n, term: 0, authVersion: 0 };
   #nextId = 0n;
-  /** Shared by the watchers that were created at these revisions. */
-  #seen: SeenRevision | undefined;
+  /** The newest revisions that the gateway had seen at the last create request. Watchers share this object, which saves memory. */
+  #seenRevision: SeenRevision | undefined;
   #isBlocked = false;
   /** The revision whose next part waits for memory. The output queue waits with it. */
-  #waiting: LargeRevision | undefined;
+  #awaitingMemory: LargeRevision | undefined;
   #progressTimer: Timer | undefined;
   #isEnded = false;
-  readonly #forgetPermissions: (() => void) | undefined;
+  readonly #unsubscribeFromPermissions: (() => void) | undefined;
 
   constructor(
     private readonly options: WatchStreamOptions,
     private readonly dependencies: WatchStreamDependencies,
   ) {
     this.#connection = dependencies.connect((items, delivery, origin) =>
-      this.#admit(items, delivery, origin),
+      this.#enqueueDelivery(items, delivery, origin),
     );
     this.#requests = new RequestLine({
-      untilCurrent: this.#untilCurrent(undefined),
-      costOf: waitingBytesOf,
+      untilCurrent: this.#waitForAuthState(undefined),
+      costOf: queuedRequestBytes,
       untilTurn: (cost) => untilTurn(dependencies.turns.requests, options.share, cost),
-      untilCounted: (refused) => this.#untilCounted(refused),
+      untilCounted: (refused) => this.#waitForQuota(refused),
       handle: (request, overQuota) => this.#handle(request, overQuota),
     });
-    this.#count(STREAM_BYTES);
-    this.#forgetPermissions = dependencies.watchable?.onChange(() => this.#cancelForbidden());
+    this.#trackMemory(STREAM_BYTES);
+    this.#unsubscribeFromPermissions = dependencies.watchable?.onChange(() => this.#cancelForbidden());
   }
 
   get watcherCount(): number {
@@ -249,7 +257,7 @@ export class WatchStream {
 
   /** True while no fan-out serves it. */
   get isUnserved(): boolean {
-    const next = this.#outgoing.peek();
+    const next = this.#outputQueue.peek();
     return this.#connection.isUnserved || (next !== undefined && "relay" in next && next.relay.isUnserved);
   }
 
@@ -257,12 +265,12 @@ export class WatchStream {
     return this.#isCutOff;
   }
 
-  /** Goes on at another fan-out, if there is a better one. The client notices nothing. */
+  /** Moves the stream to another fan-out, if there is a better one. The client notices nothing. */
   move(): void {
     this.#connection.move();
   }
 
-  /** Called when the stream has lost its fan-out. What that one has said no longer counts. */
+  /** Called when the stream has lost its fan-out, whose cut-off report then no longer applies. */
   fanoutLost(): void {
     this.#isCutOff = false;
   }
@@ -274,7 +282,7 @@ export class WatchStream {
   /** Revisions by which the client is behind because it doesn't read; 0 if nothing waits. */
   get lagRevisions(): number {
     const newest = this.#newestRevision;
-    return Math.max(0, newest - (this.#unwritten.peek() ?? newest));
+    return Math.max(0, newest - (this.#unwrittenRevisions.peek() ?? newest));
   }
 
   get #newestRevision(): Revision {
@@ -283,12 +291,12 @@ export class WatchStream {
 
   receive(request: WatchRequest): void {
     if (this.#isEnded) return;
-    this.#countWaiting(waitingBytesOf(request));
+    this.#countWaiting(queuedRequestBytes(request));
     this.#requests.add(request);
-    const { own, all } = WAITING_BYTES_MAX;
-    const isTooMuch = this.#waitingBytes >= own || this.dependencies.allWaiting.bytes >= all;
+    const { own: perStream, all } = WAITING_BYTES_MAX;
+    const isOverLimit = this.#waitingBytes >= perStream || this.dependencies.allWaiting.bytes >= all;
     // A stream resumes when its last waiting request is done. Without a waiting request, it would never resume.
-    if (isTooMuch && this.#waitingBytes > 0) this.#setBusy(true);
+    if (isOverLimit && this.#waitingBytes > 0) this.#setBusy(true);
   }
 
   #countWaiting(bytes: number): void {
@@ -296,7 +304,7 @@ export class WatchStream {
     this.dependencies.allWaiting.bytes += bytes;
   }
 
-  #untilCounted(refused: (refusal: QuotaRefusal) => void): Wait | undefined {
+  #waitForQuota(refused: (refusal: QuotaRefusal) => void): Wait | undefined {
     const { watchable, quotas } = this.dependencies;
     const user = quotas?.isOn === true ? watchable?.user() : undefined;
     if (user === undefined) return undefined;
@@ -307,7 +315,7 @@ export class WatchStream {
       });
   }
 
-  #untilCurrent(authVersion: number | undefined): Wait | undefined {
+  #waitForAuthState(authVersion: number | undefined): Wait | undefined {
     const { watchable } = this.dependencies;
     return watchable && ((done) => watchable.whenCurrent(authVersion, done));
   }
@@ -319,12 +327,12 @@ export class WatchStream {
   }
 
   #handle(request: WatchRequest, overQuota: QuotaRefusal | undefined): void {
-    this.#countWaiting(-waitingBytesOf(request));
-    this.#carryOut(request, overQuota);
+    this.#countWaiting(-queuedRequestBytes(request));
+    this.#execute(request, overQuota);
     if (this.#waitingBytes === 0 && !this.#isEnded) this.#setBusy(false);
   }
 
-  #carryOut(request: WatchRequest, overQuota: QuotaRefusal | undefined): void {
+  #execute(request: WatchRequest, overQuota: QuotaRefusal | undefined): void {
     switch (request.kind) {
       case "create":
         return this.#create(request, overQuota);
@@ -350,20 +358,20 @@ export class WatchStream {
   /** Frees everything. The client gets no more responses. Idempotent. */
   end(): void {
     if (this.#isEnded) return;
-    this.#count(-this.#bytes);
-    this.#expect(-this.#expectedBytes);
+    this.#trackMemory(-this.#bytes);
+    this.#trackExpectedMemory(-this.#expectedBytes);
     this.#isEnded = true;
     this.#progressTimer?.cancel();
     this.#progress?.close();
-    this.#forgetPermissions?.();
+    this.#unsubscribeFromPermissions?.();
     this.#requests.clear();
     this.#countWaiting(-this.#waitingBytes);
     this.#deliveries.clear();
     this.#connection.close();
-    for (const each of this.#outgoing.drain()) {
-      if ("part" in each) each.large.release();
-      else if ("relay" in each) each.relay.close();
-      else if ("sent" in each) release(each);
+    for (const entry of this.#outputQueue.drain()) {
+      if ("part" in entry) entry.large.release();
+      else if ("relay" in entry) entry.relay.close();
+      else if ("sent" in entry) release(entry);
     }
     for (const { span, large } of this.#byNumber.values()) {
       span?.left();
@@ -383,23 +391,23 @@ export class WatchStream {
     const packed = PackedRange.of(request.range);
     const forbidden = this.dependencies.watchable?.refusalOfNew(request.range);
     const refusal =
-      this.#refusal(request, forbidden) ??
-      (overQuota && withName(quotaExceeded(overQuota))) ??
-      this.#refusalForMemory(packed);
+      this.#validateCreate(request, forbidden) ??
+      (overQuota && quorateRefusal(quotaExceeded(overQuota))) ??
+      this.#checkMemory(packed);
     const span = this.dependencies.startSpan?.(request.range);
     if (refusal !== undefined) {
       span?.end(refusal.failure);
       this.#creates.push({ kind: "refused", refusal });
       this.#connection.open();
-      return this.#answerCreates();
+      return this.#respondToCreates();
     }
     const { revision, compactRevision } = this.dependencies.newest;
-    if (this.#seen?.revision !== revision || this.#seen.compactRevision !== compactRevision)
-      this.#seen = { revision, compactRevision };
+    if (this.#seenRevision?.revision !== revision || this.#seenRevision.compactRevision !== compactRevision)
+      this.#seenRevision = { revision, compactRevision };
     const { prevKv, noPut, noDelete, startRevision, progressNotify, fragment } = request;
     const spec = { range: packed, prevKv, noPut, noDelete };
-    const number = this.#connection.create(spec, startRevision, traceHeaders(span?.context), this.#seen);
-    const watchId = request.watchId === 0n ? this.#takeId() : request.watchId;
+    const number = this.#connection.create(spec, startRevision, traceHeaders(span?.context), this.#seenRevision);
+    const watchId = request.watchId === 0n ? this.#allocateId() : request.watchId;
     const watcher: ClientWatcher = {
       watchId,
       idBytes: undefined,
@@ -416,39 +424,39 @@ export class WatchStream {
       span,
       large: undefined,
     };
-    this.#count(bytesOf(packed));
-    this.#expect(hubBytesOf(packed));
+    this.#trackMemory(watcherMemory(packed));
+    this.#trackExpectedMemory(hubBytesOf(packed));
     this.#byId.set(watcher.watchId, watcher);
     this.#byNumber.set(number, watcher);
     this.#creates.push({ kind: "watcher", watcher });
     if (progressNotify) this.#startProgress();
   }
 
-  #refusal(
+  #validateCreate(
     { startRevision, range, watchId }: CreateRequest,
     forbidden: FailureCode | undefined,
   ): Refusal | undefined {
     if (startRevision < 0) return REFUSED_REVISION;
     if (forbidden !== undefined)
-      return { failure: definite(forbidden), fields: { cancelReason: reasonOf(forbidden) } };
+      return { failure: definite(forbidden), fields: { cancelReason: formatCancelReason(forbidden) } };
     if (isEmptyRange(range)) return REFUSED_RANGE;
     if (watchId !== 0n && this.#byId.has(watchId)) return REFUSED_ID;
-    return this.#byId.size >= this.options.watchersMax ? REFUSED_NUMBER : undefined;
+    return this.#byId.size >= this.options.watchersMax ? REFUSED_TOO_MANY : undefined;
   }
 
-  #refusalForMemory(range: PackedRange): Refusal | undefined {
-    const { isOwn, share } = this.options;
-    const text = isOwn ? undefined : this.dependencies.memory?.refusalOf(share, bytesOf(range));
-    return text === undefined ? undefined : withName(definite("too-many-streams", text));
+  #checkMemory(range: PackedRange): Refusal | undefined {
+    const { isOwn: isInternal, share: flow } = this.options;
+    const text = isInternal ? undefined : this.dependencies.memory?.refusalOf(flow, watcherMemory(range));
+    return text === undefined ? undefined : quorateRefusal(definite("too-many-streams", text));
   }
 
-  #count(bytes: number): void {
+  #trackMemory(bytes: number): void {
     if (this.#isEnded) return;
     this.#bytes += bytes;
     this.dependencies.memory?.count(this.options.share, bytes);
   }
 
-  #expect(bytes: number): void {
+  #trackExpectedMemory(bytes: number): void {
     if (this.#isEnded) return;
     this.#expectedBytes += bytes;
     this.dependencies.memory?.expect(bytes);
@@ -460,13 +468,13 @@ export class WatchStream {
       const forbidden = this.dependencies.watchable?.refusalOfOpen(watcher.spec.range.unpacked());
       if (forbidden === undefined) continue;
       watcher.isCanceled = true;
-      watcher.cancelReason = reasonOf(forbidden);
+      watcher.cancelReason = formatCancelReason(forbidden);
       if (watcher.createdAt !== undefined) this.#finishCancel(watcher);
     }
     this.#flush();
   }
 
-  #takeId(): bigint {
+  #allocateId(): bigint {
     while (this.#byId.has(this.#nextId)) this.#nextId += 1n;
     const id = this.#nextId;
     this.#nextId += 1n;
@@ -486,13 +494,13 @@ export class WatchStream {
 
   #finishCancel(watcher: ClientWatcher): void {
     const { cancelReason } = watcher;
-    // A client may go on after the revision in the header, so that must not pass events which this watcher has not got.
+    // A client may resume after the revision in the header, so that revision must not skip events which this watcher has not got.
     const mayLackEvents =
       cancelReason !== undefined || this.#deliveries.size > 0 || this.#connection.isBehind(watcher.number);
-    if (this.#byId.delete(watcher.watchId)) this.#count(-bytesOf(watcher.spec.range));
+    if (this.#byId.delete(watcher.watchId)) this.#trackMemory(-watcherMemory(watcher.spec.range));
     if (this.#byNumber.has(watcher.number)) this.#connection.cancel(watcher.number);
     this.#forget(watcher);
-    this.#answerWith({
+    this.#queueResponse({
       watchId: watcher.watchId,
       revision: mayLackEvents ? Math.min(watcher.reached, this.#newestRevision) : this.#newestRevision,
       canceled: true,
@@ -504,54 +512,54 @@ export class WatchStream {
     this.#byNumber.delete(number);
     if (large === undefined || large.isComplete) return;
     large.release();
-    if (this.#waiting === large) this.#waiting = undefined;
+    if (this.#awaitingMemory === large) this.#awaitingMemory = undefined;
   }
 
-  /** A delivery waits until this gateway knows the users and roles under which its events were written. */
-  #admit(items: readonly WatchItem[], delivery: number, origin: WatchOrigin): void {
+  /** Queues a delivery from the fan-out. It waits until this gateway knows the users and roles under which its events were written. */
+  #enqueueDelivery(items: readonly WatchItem[], delivery: number, origin: WatchOrigin): void {
     const wasCutOff = this.#isCutOff;
     this.#isCutOff = origin.isCutOff === true;
     if (this.#isCutOff && !wasCutOff) this.dependencies.cutOff();
-    // A position repeats the last number. It is of no use while deliveries wait. The next one follows within a second.
+    // A delivery that only reports the position repeats the last number. It is of no use while deliveries wait, and the next one follows within a second.
     if (delivery === this.#lastDelivery && this.#deliveries.size > 0) return;
     this.#lastDelivery = delivery;
     const { authVersion } = origin;
-    const mayPass = this.dependencies.watchable?.knows(authVersion) === true;
-    const turn =
+    const knowsAuthState = this.dependencies.watchable?.knows(authVersion) === true;
+    const schedulerWait =
       items.length === 0
         ? undefined
         : untilTurn(this.dependencies.turns.deliveries, this.options.share, costOfItems(items));
-    const wait = inSequence(mayPass ? undefined : this.#untilCurrent(authVersion), turn);
+    const wait = inSequence(knowsAuthState ? undefined : this.#waitForAuthState(authVersion), schedulerWait);
     this.#deliveries.add(() => this.#deliver(items, delivery, origin), wait);
   }
 
   #deliver(items: readonly WatchItem[], delivery: number, origin: WatchOrigin): void {
     this.#origin = { ...origin, memberId: this.dependencies.answerAs() ?? origin.memberId };
     if (items.length > 0) this.dependencies.newest.note(this.#connection.revision);
-    for (const item of items) this.#take(item);
+    for (const item of items) this.#handleItem(item);
     const next = items.findLast((item) => item.kind === "events")?.next;
-    this.#unwritten.push(next === undefined ? this.#connection.revision : next - 1);
-    this.#outgoing.push({ consumed: delivery });
-    this.#answerCreates(); // the response to a refused create may have waited for a revision
+    this.#unwrittenRevisions.push(next === undefined ? this.#connection.revision : next - 1);
+    this.#outputQueue.push({ consumed: delivery });
+    this.#respondToCreates(); // the response to a refused create may have waited for a revision
     this.#flush();
   }
 
-  #take(item: WatchItem): void {
-    if (item.kind === "progress") return this.#takeProgress(item.revision, item.watchers);
-    if (item.kind === "events") return this.#takeEvents(item);
+  #handleItem(item: WatchItem): void {
+    if (item.kind === "progress") return this.#handleProgress(item.revision, item.watchers);
+    if (item.kind === "events") return this.#handleEvents(item);
     const watcher = this.#byNumber.get(item.watcher);
     if (watcher === undefined) return; // it was cancelled
     switch (item.kind) {
       case "created":
         watcher.createdAt = item.revision;
         watcher.reached = (item.next - 1) as Revision;
-        this.#expect(-hubBytesOf(watcher.spec.range));
+        this.#trackExpectedMemory(-hubBytesOf(watcher.spec.range));
         watcher.span?.end(undefined, item.revision);
         watcher.span = undefined;
-        return this.#answerCreates();
+        return this.#respondToCreates();
       case "compacted":
         this.#forget(watcher); // as in etcd, its id stays in use until the client cancels it
-        return this.#answerWith({
+        return this.#queueResponse({
           watchId: watcher.watchId,
           revision: 0,
           canceled: true,
@@ -562,15 +570,15 @@ export class WatchStream {
     }
   }
 
-  /** Answers create requests in order, up to the first one whose result isn't known yet. */
-  #answerCreates(): void {
+  /** Responds to create requests in order, up to the first one whose result isn't known yet. */
+  #respondToCreates(): void {
     const { revision } = this.#connection;
     if (revision === 0) return;
     for (let next = this.#creates.peek(); next !== undefined; next = this.#creates.peek()) {
       if (next.kind === "watcher" && next.watcher.createdAt === undefined) break;
       this.#creates.shift();
       if (next.kind === "refused") {
-        this.#answerWith({
+        this.#queueResponse({
           watchId: NO_WATCH_ID,
           revision: this.#newestRevision,
           created: true,
@@ -581,122 +589,122 @@ export class WatchStream {
       }
       // Not the current revision: clients may resume from this one, and later events haven't been sent yet.
       const { watchId, createdAt = revision } = next.watcher;
-      this.#answerWith({ watchId, revision: createdAt, created: true });
+      this.#queueResponse({ watchId, revision: createdAt, created: true });
       if (next.watcher.isCanceled) this.#finishCancel(next.watcher);
     }
     this.#flush();
   }
 
-  #takeEvents(item: EventsItem): void {
+  #handleEvents(item: EventsItem): void {
     const { watchers, revision, events, nextSub } = item;
     const idBytes: Uint8Array[] = [];
     for (const number of watchers) {
       const watcher = this.#byNumber.get(number);
       if (watcher === undefined) continue; // it was cancelled
       watcher.isActive = true;
-      if (nextSub !== undefined || watcher.large?.isComplete === false) this.#takePart(watcher, item);
-      else if (watcher.fragment) this.#answerInFragments(watcher, revision, events);
+      if (nextSub !== undefined || watcher.large?.isComplete === false) this.#handlePart(watcher, item);
+      else if (watcher.fragment) this.#respondInFragments(watcher, revision, events);
       else if (watchers.length === 1 && events.length === 1)
-        this.#answerWithEvent(watcher, revision, events[0]!);
-      else idBytes.push((watcher.idBytes ??= ownIdBytes(watcher.watchId)));
+        this.#respondWithEvent(watcher, revision, events[0]!);
+      else idBytes.push((watcher.idBytes ??= copyEncodedId(watcher.watchId)));
       watcher.reached = revision;
     }
     if (idBytes.length === 0) return;
-    const rest = sharedAnswer(this.#origin, revision, events);
-    this.#outgoing.push({ shared: new SharedMessages(idBytes, rest) });
+    const sharedBody = sharedAnswer(this.#origin, revision, events);
+    this.#outputQueue.push({ shared: new SharedMessages(idBytes, sharedBody) });
   }
 
-  /** The most frequent answer. Its event is not copied here. */
-  #answerWithEvent({ watchId }: ClientWatcher, revision: Revision, event: Uint8Array): void {
+  /** Queues a response with a single event, which is the most frequent case. The event is not copied here. */
+  #respondWithEvent({ watchId }: ClientWatcher, revision: Revision, event: Uint8Array): void {
     const head = encodeBeforeEvent({ origin: this.#origin, revision, watchId }, event);
-    this.#outgoing.push({ shared: new SharedMessages([head], event) });
+    this.#outputQueue.push({ shared: new SharedMessages([head], event) });
   }
 
-  #takePart(watcher: ClientWatcher, part: EventsItem): void {
+  #handlePart(watcher: ClientWatcher, part: EventsItem): void {
     const { watchId, number } = watcher;
-    const { answers } = this.dependencies;
-    const { answerBytesMax, share } = this.options;
+    const { answers: responseBudget } = this.dependencies;
+    const { answerBytesMax, share: flow } = this.options;
     if (watcher.large?.isComplete !== false) {
-      const form = this.#formFor(watcher);
-      watcher.large = new LargeRevision({ revision: part.next, share, form, answerBytesMax }, answers);
+      const form = this.#responseFormat(watcher);
+      watcher.large = new LargeRevision({ revision: part.next, share: flow, form, answerBytesMax }, responseBudget);
     }
     const { large } = watcher;
     const cancelReason = large.announce(part.events);
     if (cancelReason !== undefined) {
       this.#connection.cancel(number);
       this.#forget(watcher);
-      return this.#answerWith({
+      return this.#queueResponse({
         watchId,
         revision: watcher.reached,
         canceled: true,
-        ...withName(definite("message-too-large", cancelReason)).fields,
+        ...quorateRefusal(definite("message-too-large", cancelReason)).fields,
       });
     }
     large.isComplete = part.nextSub === undefined;
-    this.#outgoing.push({ part, watcher, large });
+    this.#outputQueue.push({ part, watcher, large });
   }
 
-  #formFor({ fragment }: ClientWatcher): AnswerForm {
+  #responseFormat({ fragment }: ClientWatcher): AnswerForm {
     if (fragment) return { kind: "fragments", bytesMax: this.options.fragmentBytes };
     return { kind: this.dependencies.sink.takesParts === true ? "parts" : "whole" };
   }
 
   /** Adds the part at the head of the queue to its revision, when there is memory for it. */
-  #hold(held: PartOfRevision): void {
-    const { part, large } = held;
-    let isLater = false;
-    this.#waiting = large;
+  #bufferPart(entry: RevisionPart): void {
+    const { part, large } = entry;
+    let isAsync = false;
+    this.#awaitingMemory = large;
     large.add(
       part.events,
       (refusal) => {
-        this.#waiting = undefined;
-        // All streams that hold memory wait for more. The client reopens this one and continues with the same revision.
+        this.#awaitingMemory = undefined;
+        // All streams that hold memory wait for more, so this one is ended. The client reopens it and continues with the same revision.
         if (refusal !== undefined) return this.fail(definite("stopped"));
-        this.#outgoing.shift();
-        if (part.nextSub === undefined) this.#sendNext(held);
-        if (isLater) this.#flush();
+        this.#outputQueue.shift();
+        if (part.nextSub === undefined) this.#queueCompleteRevision(entry);
+        if (isAsync) this.#flush();
       },
       part.nextSub === undefined,
     );
-    isLater = true;
+    isAsync = true;
   }
 
   /** Puts the responses of a complete revision before everything else in the queue. */
-  #sendNext({ part: { revision }, watcher: { watchId, spec }, large }: PartOfRevision): void {
-    const behind = this.#outgoing.drain();
-    const answers = new RevisionAnswers(large.options.form, large.size.bytes, (fragment) =>
+  #queueCompleteRevision({ part: { revision }, watcher: { watchId, spec }, large }: RevisionPart): void {
+    const laterEntries = this.#outputQueue.drain();
+    const builder = new RevisionAnswers(large.options.form, large.size.bytes, (fragment) =>
       encodeWatchResponse({ origin: this.#origin, revision, watchId, fragment }),
     );
-    if (large.mustBeReadAgain) this.#outgoing.push({ relay: this.#relay(spec, large, answers) });
+    if (large.mustBeReadAgain) this.#outputQueue.push({ relay: this.#relay(spec, large, builder) });
     else {
-      for (const part of answers.partsOf(large.take())) this.#outgoing.push(part);
-      const timer = this.dependencies.clock.setTimer(UNREAD_MS, () => large.release());
-      this.#outgoing.push({ sent: large, timer });
+      for (const part of builder.partsOf(large.take())) this.#outputQueue.push(part);
+      const timer = this.dependencies.clock.setTimer(UNREAD_TIMEOUT_MS, () => large.release());
+      this.#outputQueue.push({ sent: large, timer });
     }
-    for (const each of behind) this.#outgoing.push(each);
+    for (const entry of laterEntries) this.#outputQueue.push(entry);
   }
 
-  #relay(spec: WatcherSpec, { options, size }: LargeRevision, answers: RevisionAnswers): RevisionRelay {
+  #relay(spec: WatcherSpec, { options, size }: LargeRevision, builder: RevisionAnswers): RevisionRelay {
     return new RevisionRelay(
-      { spec, revision: options.revision, events: size.events, answers },
+      { spec, revision: options.revision, events: size.events, answers: builder },
       {
         connect: this.dependencies.connect,
         arrived: () => this.#flush(),
-        // A response that has begun can't be taken back. The client reopens the stream, and then hears of the compaction.
+        // A response that has begun can't be taken back. The client reopens the stream, and then learns of the compaction.
         compacted: () => this.fail(definite("stopped")),
       },
     );
   }
 
-  #answerInFragments({ watchId }: ClientWatcher, revision: Revision, events: readonly Uint8Array[]): void {
+  #respondInFragments({ watchId }: ClientWatcher, revision: Revision, events: readonly Uint8Array[]): void {
     const parts = fragmentsOf(events, this.options.fragmentBytes);
-    parts.forEach((part, at) => {
-      this.#answerWith({ watchId, revision, events: part, fragment: at < parts.length - 1 });
+    parts.forEach((part, index) => {
+      this.#queueResponse({ watchId, revision, events: part, fragment: index < parts.length - 1 });
     });
   }
 
-  /** Progress follows all events up to `revision` of these watchers. */
-  #takeProgress(revision: Revision, numbers: readonly WatcherNumber[]): void {
+  /** Handles a progress item: these watchers have been sent all events up to `revision`. */
+  #handleProgress(revision: Revision, numbers: readonly WatcherNumber[]): void {
     const hasBegun = ({ startRevision }: ClientWatcher): boolean => revision >= startRevision;
     if (numbers.length === 0) {
       if (this.#progress?.answered(revision) === false) return;
@@ -704,13 +712,13 @@ export class WatchStream {
         ![...this.#byNumber.values()].every((watcher) => watcher.createdAt !== undefined && hasBegun(watcher))
       )
         return;
-      if (this.#byNumber.size > 0) this.#answerWith({ watchId: NO_WATCH_ID, revision });
+      if (this.#byNumber.size > 0) this.#queueResponse({ watchId: NO_WATCH_ID, revision });
       return;
     }
     for (const number of numbers) {
       const watcher = this.#byNumber.get(number);
       if (watcher !== undefined && !watcher.isActive && hasBegun(watcher)) {
-        this.#answerWith({ watchId: watcher.watchId, revision });
+        this.#queueResponse({ watchId: watcher.watchId, revision });
       }
     }
   }
@@ -720,19 +728,19 @@ export class WatchStream {
     this.#progressTimer = this.dependencies.clock.setTimer(this.options.progressNotifyMs, () => {
       this.#progressTimer = undefined;
       const notified = [...this.#byNumber.values()].filter(({ progressNotify }) => progressNotify);
-      const quiet = notified.filter((watcher) => watcher.createdAt !== undefined && !watcher.isActive);
+      const idle = notified.filter((watcher) => watcher.createdAt !== undefined && !watcher.isActive);
       for (const watcher of notified) watcher.isActive = false;
-      if (quiet.length > 0) this.#connection.progress(quiet.map(({ number }) => number));
+      if (idle.length > 0) this.#connection.progress(idle.map(({ number }) => number));
       if (notified.length > 0) this.#startProgress();
     });
   }
 
-  #answerWith(answer: Omit<WatchResponse, "origin">): void {
+  #queueResponse(answer: Omit<WatchResponse, "origin">): void {
     this.dependencies.newest.note(answer.revision);
-    this.#outgoing.push({ answer: encodeWatchResponse({ origin: this.#origin, ...answer }) });
+    this.#outputQueue.push({ answer: encodeWatchResponse({ origin: this.#origin, ...answer }) });
   }
 
-  /** An error ends only this stream. */
+  /** Writes the output queue. An exception ends only this stream. */
   #flush(): void {
     try {
       this.#write();
@@ -743,11 +751,11 @@ export class WatchStream {
 
   #write(): void {
     const { sink } = this.dependencies;
-    while (!this.#isBlocked && this.#waiting === undefined && !this.#isEnded) {
-      const next = this.#outgoing.peek();
+    while (!this.#isBlocked && this.#awaitingMemory === undefined && !this.#isEnded) {
+      const next = this.#outputQueue.peek();
       if (next === undefined) return;
       if ("part" in next) {
-        this.#hold(next);
+        this.#bufferPart(next);
         continue;
       }
       if ("relay" in next && !next.relay.isDone) {
@@ -760,9 +768,9 @@ export class WatchStream {
         this.#isBlocked = !sink.writeShared(next.shared);
         if (next.shared.left > 0) continue;
       }
-      this.#outgoing.shift();
+      this.#outputQueue.shift();
       if ("consumed" in next) {
-        this.#unwritten.shift();
+        this.#unwrittenRevisions.shift();
         this.#connection.consumed(next.consumed);
       } else if ("sent" in next) release(next);
       else if ("answer" in next) this.#writePart(next);
@@ -776,23 +784,23 @@ export class WatchStream {
 }
 
 /** Copies the encoded id out of the encoder's pool, which it would keep in memory. */
-function ownIdBytes(watchId: bigint): Uint8Array {
+function copyEncodedId(watchId: bigint): Uint8Array {
   return new Uint8Array(encodeWatchId(watchId));
 }
 
 /** Returns the memory of a watcher. Its keys are copied on their way to the fan-out. */
-function bytesOf({ keyBytes }: PackedRange): number {
+function watcherMemory({ keyBytes }: PackedRange): number {
   return 512 + 3 * keyBytes;
 }
 
-/** Returns the memory of a request that waits, which is also its cost in a turn. */
-function waitingBytesOf(request: WatchRequest): number {
+/** Returns the memory of a queued request, which is also its cost for the scheduler. */
+function queuedRequestBytes(request: WatchRequest): number {
   const { key, rangeEnd } = request.kind === "create" ? request.range : {};
   return 1024 + 3 * ((key?.length ?? 0) + (rangeEnd?.length ?? 0));
 }
 
-/** Go clients log in again when they find etcd's whole text. */
-function reasonOf(refusal: FailureCode): string {
+/** Formats a cancel reason as a Go client prints the error. Go clients log in again when they find etcd's complete text. */
+function formatCancelReason(refusal: FailureCode): string {
   return goErrorText(statusOf(definite(refusal)));
 }
 

@@ -4,30 +4,30 @@ import type { Share } from "@quorate/protocol";
 import type { WatchItem } from "@quorate/watch";
 import type { Wait } from "./waiting-line";
 
-/** Costs are in bytes. A put needs several turns of the event loop, so each must be short. */
-const TURN_COST = { requests: 128 * 1024, deliveries: 256 * 1024 };
+/** The work, in bytes, that each scheduler does in one turn of the event loop. A put needs several turns, so each must be short. */
+const COST_PER_TURN = { requests: 128 * 1024, deliveries: 256 * 1024 };
 /** The cost of a delivery, and of each response that is encoded for it, besides the events. */
 const ENCODING_COST = 1024;
 /** The cost of copying an encoded response for a watcher, besides the events. */
 const COPY_COST = 64;
-/** The memory of the requests that wait for their turn. Deliveries need no such limit, because each stream has a window. */
+/** The memory limit for the requests that wait in the scheduler. Deliveries need no such limit, because each stream has a window. */
 const WAITING_REQUEST_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Clients take turns at creating watchers, and at getting events. */
+/** The fair schedulers that share the thread among clients: one for creating watchers, and one for delivering events. */
 export type WatchTurns = Readonly<Record<"requests" | "deliveries", WorkTurns>>;
 
 export function newWatchTurns(scheduler: Scheduler): WatchTurns {
   return {
     requests: new WorkTurns(
-      { turnCost: TURN_COST.requests, waitingCostMax: WAITING_REQUEST_BYTES_MAX },
+      { turnCost: COST_PER_TURN.requests, waitingCostMax: WAITING_REQUEST_BYTES_MAX },
       scheduler,
     ),
-    deliveries: new WorkTurns({ turnCost: TURN_COST.deliveries }, scheduler),
+    deliveries: new WorkTurns({ turnCost: COST_PER_TURN.deliveries }, scheduler),
   };
 }
 
-export function untilTurn(turns: WorkTurns, share: Share, cost: number): Wait {
-  return (run) => turns.add(share, { cost, run });
+export function untilTurn(scheduler: WorkTurns, flow: Share, cost: number): Wait {
+  return (run) => scheduler.add(flow, { cost, run });
 }
 
 /** Returns the cost of writing the items to a client. */

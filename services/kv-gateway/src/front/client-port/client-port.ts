@@ -26,15 +26,15 @@ export type ConnectionTaker = (socket: Socket, isEncrypted: boolean) => void;
 export interface ProtocolServers {
   readonly http1: ConnectionTaker;
   readonly http2: ConnectionTaker;
-  /** For refused clients and replaced certificates. */
+  /** Logs refused clients and replaced certificates. */
   readonly logger?: Pick<Logger, "info" | "warn">;
 }
 
-/** Clients send their first bytes at once. Silent connections must not pile up. */
+/** How long a new connection may take to send its first bytes. Clients send them at once, and idle connections must not pile up. */
 const SNIFF_MS = 10_000;
 
 /** The response to `http://` on a TLS port, as Go's servers send it. */
-const NOT_ENCRYPTED =
+const PLAINTEXT_ON_TLS_RESPONSE =
   "HTTP/1.0 400 Bad Request\r\nConnection: close\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
 
 /**
@@ -42,11 +42,11 @@ const NOT_ENCRYPTED =
  * not all clients negotiate the protocol (ALPN).
  */
 export class ClientPort implements AsyncDisposable {
-  readonly #undecided = new Set<Socket>();
+  readonly #sniffing = new Set<Socket>();
   readonly #sniffMs: number;
   readonly #server: Server;
   readonly #tls: TlsTermination | undefined;
-  readonly #takesPlain: boolean;
+  readonly #acceptsPlain: boolean;
   readonly #limits: ConnectionLimits | undefined;
   #url: string;
 
@@ -57,7 +57,7 @@ export class ClientPort implements AsyncDisposable {
     this.#url = options.url;
     this.#sniffMs = options.sniffMs ?? SNIFF_MS;
     this.#limits = options.limits;
-    this.#takesPlain = options.plain ?? options.tls === undefined;
+    this.#acceptsPlain = options.plain ?? options.tls === undefined;
     this.#tls =
       options.tls &&
       new TlsTermination(options.tls, {
@@ -78,8 +78,8 @@ export class ClientPort implements AsyncDisposable {
    * @throws {ListenError} The address can't be used.
    * @throws {TlsFilesError} The certificates are invalid.
    */
-  static async listen(options: ClientPortOptions, takers: ProtocolServers): Promise<ClientPort> {
-    const clientPort = new ClientPort(options, takers);
+  static async listen(options: ClientPortOptions, servers: ProtocolServers): Promise<ClientPort> {
+    const clientPort = new ClientPort(options, servers);
     clientPort.#url = await listenOn(clientPort.#server, options.url);
     return clientPort;
   }
@@ -97,7 +97,7 @@ export class ClientPort implements AsyncDisposable {
   /** Accepts no more connections and closes those whose protocol isn't known yet. Idempotent. */
   stop(): void {
     this.#server.close();
-    for (const socket of this.#undecided) socket.destroy();
+    for (const socket of this.#sniffing) socket.destroy();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -110,7 +110,7 @@ export class ClientPort implements AsyncDisposable {
       else refuse(socket); // TLS clients report this at once
       return;
     }
-    if (!isEncrypted && !this.#takesPlain) return refuse(socket, protocol === "http1" ? NOT_ENCRYPTED : "");
+    if (!isEncrypted && !this.#acceptsPlain) return refuse(socket, protocol === "http1" ? PLAINTEXT_ON_TLS_RESPONSE : "");
     // An HTTP/2 client that has closed its side is gone.
     if (protocol === "http2") socket.allowHalfOpen = false;
     this.takers[protocol](socket, isEncrypted);
@@ -120,15 +120,15 @@ export class ClientPort implements AsyncDisposable {
     let received: Buffer | undefined;
     const drop = (): void => void socket.destroy();
     const forget = (): void => {
-      tooLate.cancel();
-      this.#undecided.delete(socket);
+      sniffTimer.cancel();
+      this.#sniffing.delete(socket);
       this.#limits?.heard(socket);
     };
-    const tooLate = startTimer(this.#sniffMs, () => {
+    const sniffTimer = startTimer(this.#sniffMs, () => {
       this.#limits?.tooLate();
       drop();
     });
-    this.#undecided.add(socket);
+    this.#sniffing.add(socket);
     this.#limits?.awaitFirstBytes(socket);
     const decide = (chunk: Buffer): void => {
       received = received === undefined ? chunk : Buffer.concat([received, chunk]);
@@ -169,19 +169,19 @@ export function sniffProtocol(start: Uint8Array): SniffedProtocol | undefined {
   return common < PREFACE.length ? undefined : "http2";
 }
 
-const REASON = "too many connections";
-const HTTP1_ANSWER = `HTTP/1.1 429 Too Many Requests\r\nConnection: close\r\nRetry-After: 1\r\nContent-Length: ${REASON.length + 1}\r\n\r\n${REASON}\n`;
-/** The time that a refused client has to read why. */
-const ANSWER_MS = 1000;
+const REFUSAL_REASON = "too many connections";
+const HTTP1_REFUSAL = `HTTP/1.1 429 Too Many Requests\r\nConnection: close\r\nRetry-After: 1\r\nContent-Length: ${REFUSAL_REASON.length + 1}\r\n\r\n${REFUSAL_REASON}\n`;
+/** The time that a refused client has to read the reason. */
+const REFUSAL_LINGER_MS = 1000;
 
 /** Tells a client that the gateway has too many connections, and closes the client's connection. A TLS client isn't told: the handshake costs too much. */
 function refuseAtLimit(socket: Socket, protocol: SniffedProtocol): void {
   socket.on("error", () => socket.destroy());
   if (protocol === "tls") return void socket.destroy();
-  const closing = startTimer(ANSWER_MS, () => socket.destroy());
-  socket.once("close", () => closing.cancel());
+  const closeTimer = startTimer(REFUSAL_LINGER_MS, () => socket.destroy());
+  socket.once("close", () => closeTimer.cancel());
   // Unread bytes of the client would make the system drop the response.
   socket.on("end", () => socket.destroy()).resume();
-  if (protocol === "http2") refuseConnection(socket, REASON);
-  else socket.end(HTTP1_ANSWER);
+  if (protocol === "http2") refuseConnection(socket, REFUSAL_REASON);
+  else socket.end(HTTP1_REFUSAL);
 }

@@ -31,7 +31,7 @@ export interface ClientPortsOptions extends TlsSettings, AutoTlsSettings, Omit<A
   /** If set, HTTP is served here, and the client URLs serve only gRPC. */
   readonly listenClientHttpUrls?: readonly string[] | undefined;
   readonly listenMetricsUrls?: readonly string[] | undefined;
-  /** If set, the page is served only here. */
+  /** If set, the web UI is served only here. */
   readonly listenPageUrls?: readonly string[] | undefined;
   readonly grpcKeepaliveMinTimeMs: number;
   readonly grpcKeepaliveIntervalMs: number;
@@ -44,7 +44,7 @@ export interface ClientPortsOptions extends TlsSettings, AutoTlsSettings, Omit<A
 
 export interface ClientPortsDependencies extends Omit<GrpcServerDependencies, "others" | "admitsPage"> {
   readonly api: HttpApi;
-  /** Default: no page is served. */
+  /** Loads the code of the web UI. Default: no web UI is served. */
   readonly page?: (() => PageCode | undefined) | undefined;
   readonly logger: Logger;
   readonly limitReached: LimitListener;
@@ -59,7 +59,7 @@ export interface ClientPortUrls {
   readonly metrics: readonly string[];
 }
 
-/** The response to gRPC calls at an address without gRPC is UNIMPLEMENTED, which names the service. */
+/** The methods of an address without gRPC. A gRPC call there gets UNIMPLEMENTED, which names the service. */
 const NO_METHODS: ClientPortsDependencies["methods"] = { unary: {}, streams: {} };
 
 const METRICS_CONNECTIONS_MAX = 1000;
@@ -67,15 +67,15 @@ const METRICS_CONNECTIONS_MAX = 1000;
 const refuseHttp: HttpHandler = (_request, response) =>
   answerText(response, 415, "This address serves only gRPC. JSON and pages have an address of their own.\n");
 
-/** Everything that a gateway serves to etcd's clients, at all its addresses. */
+/** The listeners and servers for all addresses at which a gateway serves etcd's clients. */
 export class ClientPorts {
   readonly #ports: ClientPort[] = [];
   readonly #servers: ClientPortServer[] = [];
   #urls: ClientPortUrls = { client: [], http: [], page: [], metrics: [] };
-  /** One for all addresses, since `--auto-tls` may make a certificate each time. */
+  /** The TLS options, shared by all addresses, since `--auto-tls` may generate a certificate each time they are built. */
   #tls: TlsOptions | undefined;
   readonly #limits: ConnectionLimits;
-  /** Counted apart, so that a flood of clients can't hide itself from the monitoring. */
+  /** The limits for connections to the metrics addresses. They are separate, so that a flood of clients can't lock out the monitoring. */
   readonly #metricsLimits: ConnectionLimits;
 
   private constructor(
@@ -107,7 +107,7 @@ export class ClientPorts {
       listenMetricsUrls = [],
       listenPageUrls = [],
     } = options;
-    const { api, methods, page } = dependencies;
+    const { api, methods, page: loadWebUi } = dependencies;
     const ownUrls = [
       ...(options.advertiseClientUrls ?? []),
       ...[listenClientUrls, listenClientHttpUrls, listenPageUrls, listenMetricsUrls].flat(),
@@ -119,16 +119,16 @@ export class ClientPorts {
       corsOrigins: options.corsOrigins,
       ownUrls: [...ownUrls, ...whitelisted],
     });
-    const withPage = page ? withLivePage(page, api.everything) : api.everything;
-    const everything = listenPageUrls.length === 0 ? withPage : api.everything;
-    const http = listenClientHttpUrls.length > 0 ? refuseHttp : everything;
+    const withWebUi = loadWebUi ? withLivePage(loadWebUi, api.everything) : api.everything;
+    const httpHandler = listenPageUrls.length === 0 ? withWebUi : api.everything;
+    const http = listenClientHttpUrls.length > 0 ? refuseHttp : httpHandler;
     for (const warning of tlsWarnings(options)) dependencies.logger.warn(warning);
     const ports = new ClientPorts(options, dependencies);
     try {
       ports.#urls = {
         client: await ports.#open(listenClientUrls, methods, http, access),
-        http: await ports.#open(listenClientHttpUrls, NO_METHODS, everything, access),
-        page: await ports.#open(listenPageUrls, NO_METHODS, withPage, access),
+        http: await ports.#open(listenClientHttpUrls, NO_METHODS, httpHandler, access),
+        page: await ports.#open(listenPageUrls, NO_METHODS, withWebUi, access),
         metrics: await ports.#open(
           listenMetricsUrls,
           NO_METHODS,
@@ -153,7 +153,7 @@ export class ClientPorts {
     return this.#limits.count;
   }
 
-  /** Accepts no more connections. Those that exist are served on. Idempotent. */
+  /** Stops accepting connections. Existing ones are still served. Idempotent. */
   close(): void {
     for (const port of this.#ports) port.stop();
   }
@@ -215,7 +215,7 @@ export class ClientPorts {
   }
 }
 
-/** As in etcd, `http://` and `https://` may share an address. */
+/** Groups URLs by host and port. As in etcd, `http://` and `https://` may share an address. */
 function groupByAddress(urls: readonly string[]): string[][] {
   const groups = new Map<string, string[]>();
   for (const url of urls) {
@@ -228,7 +228,7 @@ function groupByAddress(urls: readonly string[]): string[][] {
 export type ClientPortServerOptions = GrpcServerOptions & Http1ServerOptions;
 
 export interface ClientPortServerDependencies extends Omit<GrpcServerDependencies, "others"> {
-  /** Answers every request that is no gRPC call. */
+  /** Handles every request that isn't a gRPC call. */
   readonly http: ConnectionHandler;
 }
 

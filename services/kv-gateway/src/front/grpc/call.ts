@@ -34,7 +34,7 @@ import type { CallMeter } from "../../middleware/metrics/call-meters";
 import type { CallContext } from "../../call/api-method";
 
 export interface GrpcCallOptions {
-  /** `etcdserverpb.KV/Range` */
+  /** The full name of the method, such as `etcdserverpb.KV/Range`. */
   readonly name: string;
   /** The time until the caller's deadline, in milliseconds; Infinity: there is none. */
   readonly timeoutMs: number;
@@ -47,17 +47,17 @@ export interface GrpcCallDependencies {
   readonly headers: IncomingHttpHeaders;
   readonly meter: CallMeter;
   readonly failed: FailureListener;
-  /** Limits the messages that arrive in part. Default: nothing does. */
+  /** Limits the memory and time of partly received messages. Default: no limit. */
   readonly incomplete?: IncompleteRequests | undefined;
-  /** Set if a large message must wait for its turn. */
+  /** The admission queue for large messages. Set if they must wait for memory. */
   readonly largeRequests?: LargeRequests | undefined;
-  /** The client whose turn a large message waits for. A token's user is known only after the message has arrived. */
+  /** The client under which a large message is queued. A token's user is known only after the message has arrived. */
   readonly sender?: Sender;
 }
 
 /** Receives the messages of a caller. */
 export interface GrpcCallHandler {
-  /** True if it keeps its message until the end of the requests. The message counts as incomplete until then. */
+  /** True if the handler buffers its message until the end of the requests. The message counts as incomplete until then. */
   readonly keepsMessage?: boolean;
   receive(message: Uint8Array): void;
   endOfRequests(): void;
@@ -65,8 +65,8 @@ export interface GrpcCallHandler {
   cancel(): void;
 }
 
-/** A smaller message takes less memory than its stream. Counting it would slow down all calls. */
-const KEPT_BYTES_MIN = 1024;
+/** The size from which a buffered message counts as incomplete. A smaller one takes less memory than its stream, and counting it would slow down all calls. */
+const COUNTED_BYTES_MIN = 1024;
 
 /** One gRPC call on an HTTP/2 stream: reads its messages, watches its deadline, and ends it exactly once. */
 export class GrpcCall implements IncompleteRequest, LargeRequest {
@@ -108,27 +108,27 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     const fault = encodingFault(encoding);
     if (fault !== undefined) return this.#abort(definite(fault.code, fault.detail));
     const reader = new MessageReader(encoding, this.options.messageBytesMax);
-    let keptBytes = 0;
+    let bufferedBytes = 0;
     stream.on("data", (chunk: Buffer) => {
       reader.push(chunk);
       for (let next = this.#open && reader.next(); next; next = this.#open && reader.next()) {
         if (!(next instanceof Uint8Array)) return this.#abort(definite(next.code, next.detail));
-        if (handler.keepsMessage === true && next.length >= KEPT_BYTES_MIN) keptBytes = next.length;
+        if (handler.keepsMessage === true && next.length >= COUNTED_BYTES_MIN) bufferedBytes = next.length;
         handler.receive(next);
         // One frame may hold thousands of small messages. Those after a pause stay in the reader.
         if (this.#open && stream.isPaused && reader.isPartial) {
-          if (this.#isIncomplete) this.#noteIncomplete(0);
+          if (this.#isIncomplete) this.#trackIncomplete(0);
           return stream.callAgainOnResume();
         }
       }
       if (reader.isPartial) reader.compact();
-      const bytes = reader.partialBytes + (stream.clientHasEnded ? 0 : keptBytes);
-      if (this.#open && (bytes > 0 || this.#isIncomplete)) this.#noteIncomplete(bytes);
-      if (this.#isIncomplete && !this.#isLarge) this.#awaitTurn(reader.announcedBytes);
+      const bytes = reader.partialBytes + (stream.clientHasEnded ? 0 : bufferedBytes);
+      if (this.#open && (bytes > 0 || this.#isIncomplete)) this.#trackIncomplete(bytes);
+      if (this.#isIncomplete && !this.#isLarge) this.#queueIfLarge(reader.announcedBytes);
     });
     stream.on("end", () => {
       if (!this.#open) return;
-      if (this.#isIncomplete) this.#noteIncomplete(0);
+      if (this.#isIncomplete) this.#trackIncomplete(0);
       if (reader.isPartial) this.#abort(definite("unreadable-message", "grpc: unexpected end of a message"));
       else handler.endOfRequests();
     });
@@ -142,9 +142,9 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     this.dependencies.stream.widen(bytes);
   }
 
-  giveUp(why: "too-late" | "too-many"): void {
+  giveUp(reason: "too-late" | "too-many"): void {
     this.#abort(
-      why === "too-many"
+      reason === "too-many"
         ? tooManyRequests(RETRY_MS)
         : definite("late-message", "grpc: the rest of a message did not arrive in time"),
     );
@@ -176,7 +176,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
     this.#finish(this.#status, last);
   }
 
-  #awaitTurn(bytes: number): void {
+  #queueIfLarge(bytes: number): void {
     const { largeRequests, stream, sender = {} } = this.dependencies;
     if (
       largeRequests === undefined ||
@@ -184,15 +184,16 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
       operationNamed(this.options.name)?.large !== "request"
     )
       return;
-    this.#isLarge = stream.holdsWindow = true;
+    stream.holdsWindow = true;
+    this.#isLarge = true;
     largeRequests.enter(this, bytes, shareOfSender(sender));
   }
 
-  #noteIncomplete(bytes: number): void {
-    const { incomplete } = this.dependencies;
+  #trackIncomplete(bytes: number): void {
+    const { incomplete: incompleteRequests } = this.dependencies;
     this.#isIncomplete = bytes > 0;
-    if (bytes > 0) incomplete?.hold(this, bytes);
-    else incomplete?.release(this);
+    if (bytes > 0) incompleteRequests?.hold(this, bytes);
+    else incompleteRequests?.release(this);
   }
 
   #finish(status: GrpcStatus, last: Uint8Array | undefined): void {
@@ -225,7 +226,7 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
 
   #close(code: number): void {
     this.#open = false;
-    if (this.#isIncomplete) this.#noteIncomplete(0);
+    if (this.#isIncomplete) this.#trackIncomplete(0);
     if (this.#isLarge) this.dependencies.largeRequests?.leave(this);
     this.#deadline?.cancel();
     this.dependencies.meter.end(this.#startedAt, code);
@@ -235,7 +236,11 @@ export class GrpcCall implements IncompleteRequest, LargeRequest {
 /** The largest message that a gRPC client can be configured to accept. A client with a lower limit refuses the response itself. */
 export const SEND_BYTES_MAX = 2 ** 31 - 1;
 
-/** Reads the deadline, the token and the other options of a call. @returns An error text if a header is malformed. */
+/**
+ * Reads the deadline, the token and the other options of a call.
+ *
+ * @returns An error text if a header is malformed.
+ */
 export function contextOf(headers: IncomingHttpHeaders): CallContext | string {
   const timeout = firstValue(headers["grpc-timeout"]);
   const timeoutMs = timeoutMsOf(timeout);

@@ -9,7 +9,7 @@ import { type GrpcCall, SEND_BYTES_MAX } from "./call";
 /** Runs one call of a method. */
 export type GrpcMethod = (call: GrpcCall, stream: Http2Stream, context: CallContext) => void;
 
-/** Serves a method with one request and one answer. */
+/** Serves a method with one request and one response. */
 export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
   return (call, stream, context) => {
     let request: Uint8Array | undefined;
@@ -26,17 +26,17 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
           return call.end(definite("unreadable-message", "grpc: no message was sent"));
         pending = method(request, context, (outcome) => {
           if (outcome.kind === "failed") return call.end(outcome.failure);
-          const { bytes, pieces, hold } = outcome;
+          const { bytes, pieces: chunks, hold: memoryHandle } = outcome;
           parts = outcome.parts;
           if (!call.isOpen) return parts?.close(); // the client has left while its response waited for memory
           // A large response is sent without a copy. It counts as memory in use until the client has it.
-          hold?.keep();
-          if (hold !== undefined) stream.once("close", () => hold.release());
+          memoryHandle?.keep();
+          if (memoryHandle !== undefined) stream.once("close", () => memoryHandle.release());
           if (parts !== undefined) return sendInParts(call, stream, bytes, parts);
-          if (hold === undefined) return call.end(undefined, framed(bytes));
+          if (memoryHandle === undefined) return call.end(undefined, framed(bytes));
           call.begin();
-          stream.write(prefixOf(bytes.length + (pieces?.length ?? 0)));
-          for (const piece of [bytes, ...(pieces?.pieces ?? [])]) stream.write(piece, returnWhenSent(piece));
+          stream.write(prefixOf(bytes.length + (chunks?.length ?? 0)));
+          for (const chunk of [bytes, ...(chunks?.pieces ?? [])]) stream.write(chunk, returnWhenSent(chunk));
           call.end();
         });
       },
@@ -50,7 +50,7 @@ export function unaryGrpcMethod(method: ApiMethod): GrpcMethod {
 
 /** Passes on the parts of a response as they come from a member, as fast as the client reads. */
 function sendInParts(call: GrpcCall, stream: Http2Stream, header: Uint8Array, parts: AnswerParts): void {
-  const kept = new Uint8Array(header); // the header is valid only during the callback
+  const headerCopy = new Uint8Array(header); // the header is valid only during the callback
   let begun = false;
   const next = (): void =>
     parts.next((part) => {
@@ -59,7 +59,7 @@ function sendInParts(call: GrpcCall, stream: Http2Stream, header: Uint8Array, pa
       if (part.kind === "lost")
         return begun && !parts.isOfWrite ? stream.closeConnection() : call.end(part.failure);
       if (!begun) {
-        const length = kept.length + part.totalBytes;
+        const length = headerCopy.length + part.totalBytes;
         if (length > SEND_BYTES_MAX) {
           parts.close();
           if (!parts.isOfWrite) return call.end(definite("answer-too-large"));
@@ -70,11 +70,11 @@ function sendInParts(call: GrpcCall, stream: Http2Stream, header: Uint8Array, pa
         begun = true;
         call.begin();
         stream.write(prefixOf(length));
-        stream.write(kept);
+        stream.write(headerCopy);
       }
-      const goesOn = stream.write(part.content);
+      const canSendMore = stream.write(part.content);
       if (part.isLast) call.end();
-      else if (goesOn) next();
+      else if (canSendMore) next();
       else stream.once("drain", next);
     });
   next();

@@ -42,10 +42,10 @@ export interface GrpcServerOptions {
 }
 
 /**
- * Answers a request that is no gRPC call.
+ * Handles a request that isn't a gRPC call.
  *
  * @param isEncrypted Whether its connection uses TLS.
- * @param address The address of the client, as `addressOf` spells it.
+ * @param address The address of the client, as `formatAddress` returns it.
  */
 export type OtherRequest = (
   stream: Http2Stream,
@@ -60,18 +60,18 @@ export interface GrpcServerDependencies {
   readonly meters: CallMeters;
   readonly failed: FailureListener;
   readonly others: OtherRequest;
-  /** Judges a call that has an `Origin`, as those of gRPC-web have. If it says false, the call goes to `others`, which refuses it. */
+  /** Checks the `Origin` of a call, which gRPC-web calls have. If it returns false, the call goes to `nonGrpcHandler`, which refuses it. */
   readonly admitsPage?: (headers: IncomingHttpHeaders, isEncrypted: boolean) => boolean;
   /** Called when a client reaches a limit. */
   readonly limitReached?: LimitListener;
-  /** See `FirstChecks`. Here it ends a connection. */
+  /** Is called with an unexpected exception, which ends its connection. See `FirstChecks`. */
   readonly metBug?: (error: unknown) => void;
   readonly incomplete?: IncompleteRequests;
   readonly slowReaders?: SlowReaders;
   readonly largeRequests?: LargeRequests | undefined;
 }
 
-interface Served {
+interface RegisteredMethod {
   readonly name: string;
   readonly run: GrpcMethod;
   readonly meter: CallMeter;
@@ -84,19 +84,19 @@ const CONNECTION_WINDOW_BYTES = 4 * 1024 * 1024;
  * How many calls a client may reset, at once and per second. Attackers flood HTTP/2 servers with resets. But clients with short deadlines
  * also reset many calls when a leader is lost.
  */
-const RESETS = { burst: 10_000, perSecond: 2000 };
+const RESET_RATE_LIMIT = { burst: 10_000, perSecond: 2000 };
 const STREAMS_MAX = 20_000;
-/** What HTTP/2 can announce at most. */
+/** The highest stream limit that HTTP/2 can announce. */
 const STREAMS_UNLIMITED = 2 ** 32 - 1;
 /** Added to the deadline of a method, so that the gRPC server notices a late call first and answers with gRPC's own error. */
 const DEADLINE_MARGIN_MS = 1000;
 
 /**
- * Serves the gRPC calls of HTTP/2 connections, and passes all other requests to `others`. This server does not listen: `ClientPort`
+ * Serves the gRPC calls of HTTP/2 connections, and passes all other requests to `nonGrpcHandler`. This server does not listen: `ClientPort`
  * hands it connections, plain or already inside TLS.
  */
 export class GrpcServer implements AsyncDisposable {
-  readonly #methods = new Map<string, Served>();
+  readonly #methods = new Map<string, RegisteredMethod>();
   readonly #sessions = new Set<Http2Connection>();
   readonly #chunks = new ChunkPool();
 
@@ -117,7 +117,7 @@ export class GrpcServer implements AsyncDisposable {
     const options = {
       streamWindowBytes: this.dependencies.largeRequests === undefined ? STREAM_WINDOW_BYTES : FIRST_BYTES,
       connectionWindowBytes: CONNECTION_WINDOW_BYTES,
-      resets: RESETS,
+      resets: RESET_RATE_LIMIT,
       streamsMax: (this.options.streamsMax ?? STREAMS_MAX) || STREAMS_UNLIMITED,
       headersMs: HEADERS_MS,
     };
@@ -133,11 +133,11 @@ export class GrpcServer implements AsyncDisposable {
       (session) => new Promise<void>((resolve) => void session.once("close", resolve)),
     );
     for (const session of sessions) session.close();
-    const tooLong = startTimer(graceMs, () => {
+    const graceTimer = startTimer(graceMs, () => {
       for (const session of sessions) session.destroy();
     });
     await Promise.all(closed);
-    tooLong.cancel();
+    graceTimer.cancel();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -155,18 +155,18 @@ export class GrpcServer implements AsyncDisposable {
     address: string,
   ): void {
     const client: ClientOrigin = { protocol: "grpc", address };
-    const { clock, others, admitsPage, metBug } = this.dependencies;
+    const { clock, others: nonGrpcHandler, admitsPage: isOriginAllowed, metBug: onBug } = this.dependencies;
     this.#sessions.add(session);
     this.dependencies.slowReaders?.add(session, session);
     keepAlive(session, this.options.keepalive ?? KEEPALIVE, clock, isEncrypted);
     session.on("close", () => this.#sessions.delete(session));
     session.on("limit", (limit: Http2Limit) => this.dependencies.limitReached?.(limit));
-    if (metBug !== undefined) session.on("bug", metBug);
+    if (onBug !== undefined) session.on("bug", onBug);
     session.on("stream", (stream: Http2Stream, headers: IncomingHttpHeaders) => {
       if (stream.closed) return; // the client has already reset it
-      const isRefused = headers.origin !== undefined && admitsPage?.(headers, isEncrypted) === false;
+      const isRefused = headers.origin !== undefined && isOriginAllowed?.(headers, isEncrypted) === false;
       if (isGrpc(headers) && !isRefused) this.#call(stream, headers, client, certifiedName);
-      else others(stream, headers, isEncrypted, address);
+      else nonGrpcHandler(stream, headers, isEncrypted, address);
     });
   }
 
@@ -177,12 +177,12 @@ export class GrpcServer implements AsyncDisposable {
     certifiedName: string | undefined,
   ): void {
     const path = String(headers[":path"]);
-    const served = this.#methods.get(path);
-    if (served === undefined) return refuseCall(stream, this.#unimplemented(path));
+    const method = this.#methods.get(path);
+    if (method === undefined) return refuseCall(stream, this.#unimplemented(path));
     const context = contextOf(headers);
     if (typeof context === "string") return refuseCall(stream, definite("unreadable-message", context));
-    const { failed, incomplete, largeRequests } = this.dependencies;
-    const { name, meter } = served;
+    const { failed, incomplete: incompleteRequests, largeRequests } = this.dependencies;
+    const { name, meter } = method;
     const call = new GrpcCall(
       { name, timeoutMs: context.timeoutMs, messageBytesMax: this.options.messageBytesMax },
       {
@@ -190,13 +190,13 @@ export class GrpcServer implements AsyncDisposable {
         headers,
         meter,
         failed,
-        incomplete,
+        incomplete: incompleteRequests,
         largeRequests,
         sender: { certifiedName, address: client.address },
       },
     );
 
-    served.run(call, stream, {
+    method.run(call, stream, {
       timeoutMs: context.timeoutMs + DEADLINE_MARGIN_MS,
       requireLeader: context.requireLeader,
       answerBytesMax: context.answerBytesMax,
@@ -208,7 +208,7 @@ export class GrpcServer implements AsyncDisposable {
     });
   }
 
-  /** The texts are grpc-go's. */
+  /** Returns the failure for an unknown service or method, with grpc-go's texts. */
   #unimplemented(path: string): RequestFailure {
     const [, service = "", method = ""] = path.split("/");
     const isKnown = [...this.#methods.keys()].some((known) => known.startsWith(`/${service}/`));

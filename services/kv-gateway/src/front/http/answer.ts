@@ -27,7 +27,7 @@ export function answerError(
   answerJson(response, httpStatus, utf8(JSON.stringify(body)), all);
 }
 
-/** Returns the value of this header, which has whole seconds. */
+/** Returns the value of a `Retry-After` header, which has whole seconds. */
 export function retryAfter(retryMs: number): string {
   return `${Math.ceil(retryMs / 1000)}`;
 }

@@ -28,9 +28,9 @@ export interface HttpApiOptions {
   /** The largest request once it is encoded. */
   readonly messageBytesMax: number;
 
-  /** Default: true. False: only the pages are served. */
+  /** Default: true. If false, only the metrics, health and version endpoints are served. */
   readonly servesJson?: boolean;
-  /** True if the addresses for metrics show names although authentication is on. */
+  /** True if the metrics addresses show the names of prefixes and users although authentication is on. */
   readonly metricsWithNames?: boolean;
 }
 
@@ -59,22 +59,22 @@ export interface HttpApiDependencies {
  */
 const BODY_BYTES_PER_MESSAGE_BYTE = 2;
 
-const NO_RESERVE = "NO RESERVE: the witness can't be used";
-/** What `/health` says although the cluster is healthy, by the state of the witness. */
+const WITNESS_UNUSABLE_WARNING = "NO RESERVE: the witness can't be used";
+/** The warnings that `/health` adds although the cluster is healthy, by the state of the witness. */
 const WITNESS_WARNINGS: Readonly<Record<string, string | undefined>> = {
   claimed: "NO RESERVE: half of the voters serve alone, and new writes may be only on their disks",
-  missing: NO_RESERVE,
-  unknown: NO_RESERVE,
-  none: NO_RESERVE,
+  missing: WITNESS_UNUSABLE_WARNING,
+  unknown: WITNESS_UNUSABLE_WARNING,
+  none: WITNESS_UNUSABLE_WARNING,
   changing: "NO RESERVE: not all voters have the witness's new object yet",
 };
 
 export interface HttpApi {
-  /** Serves etcd's JSON paths and all pages. */
+  /** Serves etcd's JSON paths and all monitoring endpoints. */
   readonly everything: HttpHandler;
-  /** Serves only the metrics, health and version pages, for `--listen-metrics-urls`. */
+  /** Serves only the metrics, health and version endpoints, for `--listen-metrics-urls`. */
   readonly pages: HttpHandler;
-  /** All metrics, for the collector that the operator has named. */
+  /** All metrics, for the collector that the operator has configured. */
   readonly metrics: MetricSource;
   /** The checks of `/livez`. */
   readonly liveChecks: readonly HealthCheck[];
@@ -84,7 +84,7 @@ export interface HttpApi {
 
 /** Builds what is served over HTTP: etcd's JSON paths, health, version and metrics. */
 export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependencies): HttpApi {
-  const { gateway, registry, meters, failed, methods, incomplete } = dependencies;
+  const { gateway, registry, meters, failed, methods, incomplete: incompleteRequests } = dependencies;
   const { messageBytesMax } = options;
 
   const checks = new HealthChecks({
@@ -96,13 +96,13 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     range: gateway.kv.range,
     tracker: gateway.tracker,
     directory: gateway.directory,
-    alarms: (tell) => {
+    alarms: (done) => {
       const member = gateway.directory.homeMember ?? gateway.tracker.leader?.member;
-      if (member === undefined) return tell([]);
+      if (member === undefined) return done([]);
       gateway.queries.status(member, NODE_ANSWER_MS, (status) => {
         const active =
           status === undefined ? [] : alarmsOfCluster(status).map(({ type }) => ALARM_NAMES[type]);
-        tell(active, WITNESS_WARNINGS[status?.witness ?? ""]);
+        done(active, WITNESS_WARNINGS[status?.witness ?? ""]);
       });
     },
   });
@@ -112,42 +112,46 @@ export function httpApi(options: HttpApiOptions, dependencies: HttpApiDependenci
     registry,
     dependencies.namedMetrics,
   );
-  const named = (): string => dependencies.namedMetrics?.text() ?? "";
-  // /metrics asks for no user. So nobody may learn names there that roles hide.
-  const namedIfOpen = (): string => (gateway.users.access?.state.isEnabled === false ? named() : "");
+  const namedMetrics = (): string => dependencies.namedMetrics?.text() ?? "";
+  // /metrics needs no login. So it must not reveal the names that roles hide.
+  const namedMetricsIfAuthOff = (): string => (gateway.users.access?.state.isEnabled === false ? namedMetrics() : "");
   const pages = new Map([
     ["/version", versionPage],
-    ["/metrics", metricsPage(metrics, options.metricsWithNames === true ? named : namedIfOpen)],
-    healthPage(registry, (query, tell) =>
-      checks.overall(query.getAll("exclude"), query.get("serializable") === "true", tell),
+    ["/metrics", metricsPage(metrics, options.metricsWithNames === true ? namedMetrics : namedMetricsIfAuthOff)],
+    healthPage(registry, (query, done) =>
+      checks.overall(query.getAll("exclude"), query.get("serializable") === "true", done),
     ),
     ...probePages("livez", checks.livez, registry),
     ...probePages("readyz", [...checks.readyz, ...(dependencies.memberChecks ?? [])], registry),
   ]);
-  const clientPages = new Map([...pages, ["/metrics", metricsPage(metrics, namedIfOpen)]]);
+  const clientPages = new Map([...pages, ["/metrics", metricsPage(metrics, namedMetricsIfAuthOff)]]);
   const rpcs = rpcRoutes(methods, {
     failed,
     meters,
     bodyBytesMax: BODY_BYTES_PER_MESSAGE_BYTE * messageBytesMax,
     messageBytesMax,
     entriesMax: gateway.entriesMax,
-    incomplete,
+    incomplete: incompleteRequests,
     largeRequests: dependencies.largeRequests,
   });
   return {
     everything:
       options.servesJson === false ? pageHandler(clientPages) : apiHandler(rpcs.handlers, clientPages),
     pages: pageHandler(pages),
-    metrics: (done) => metrics.collect((text) => done(text + named())),
+    metrics: (done) => metrics.collect((text) => done(text + namedMetrics())),
     liveChecks: checks.livez,
     stop: () => rpcs.stop(),
   };
 }
 
-/** `/metrics`, for Prometheus. @param more Returns further metrics. */
-export function metricsPage(metrics: Pick<GatewayMetrics, "collect">, more: () => string): HttpHandler {
+/**
+ * Serves `/metrics`, for Prometheus.
+ *
+ * @param extraMetrics Returns further metrics.
+ */
+export function metricsPage(metrics: Pick<GatewayMetrics, "collect">, extraMetrics: () => string): HttpHandler {
   return (_request, response) =>
-    metrics.collect((text) => answer(response, 200, METRICS_CONTENT_TYPE, utf8(text + more())));
+    metrics.collect((text) => answer(response, 200, METRICS_CONTENT_TYPE, utf8(text + extraMetrics())));
 }
 
 const VERSIONS = utf8(

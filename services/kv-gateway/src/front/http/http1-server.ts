@@ -11,7 +11,7 @@ export interface Http1ServerOptions {
   readonly headersMs?: number;
 }
 
-/** Node's codes of the errors after which it has answered 431 and 408. */
+/** The client limits that Node's error codes stand for. Node has already responded with 431 or 408 then. */
 const LIMIT_OF_ERROR: ReadonlyMap<unknown, ClientLimit> = new Map([
   ["HPE_HEADER_OVERFLOW", "header-bytes"],
   ["ERR_HTTP_REQUEST_TIMEOUT", "header-time"],
@@ -22,17 +22,14 @@ const LIMIT_OF_ERROR: ReadonlyMap<unknown, ClientLimit> = new Map([
  * first, a request could already be on its way and would fail.
  */
 const KEEP_ALIVE_MS = 5 * 60_000;
-/**
- * A client that has closed its side of the connection may still read the response, or it is gone: nobody can tell. So its requests are given up
- * when nothing was sent to it for this long.
- */
+/** How long a half-closed connection is kept while nothing is sent on it. Its client may still read the response, or may be gone: the server can't tell. */
 const HALF_CLOSED_MS = 1000;
 
 /** Serves HTTP/1. It does not listen: `ClientPort` hands it connections. */
 export class Http1Server implements AsyncDisposable {
   readonly #server: Server;
   #running = 0;
-  #stopping: (() => void) | undefined;
+  #checkStopped: (() => void) | undefined;
 
   constructor(
     { headersMs = HEADERS_MS }: Http1ServerOptions,
@@ -49,7 +46,7 @@ export class Http1Server implements AsyncDisposable {
   /** Serves a connection, and owns it from now on. */
   take(socket: Socket): void {
     this.#server.emit("connection", socket);
-    socket.once("end", () => closeWhenSilent(socket));
+    socket.once("end", () => closeWhenIdle(socket));
     socket.once("close", () => {
       const limit = LIMIT_OF_ERROR.get((socket.errored as NodeJS.ErrnoException | null)?.code);
       if (limit !== undefined) this.limitReached(limit);
@@ -61,13 +58,13 @@ export class Http1Server implements AsyncDisposable {
   async stop(graceMs: number): Promise<void> {
     await new Promise<void>((resolve) => {
       const timer = startTimer(graceMs, resolve);
-      this.#stopping = () => {
+      this.#checkStopped = () => {
         if (this.#running > 0) return;
         timer.cancel();
         resolve();
       };
       this.#server.closeIdleConnections();
-      this.#stopping();
+      this.#checkStopped();
     });
     this.#server.closeAllConnections();
     this.#server.close();
@@ -81,15 +78,15 @@ export class Http1Server implements AsyncDisposable {
     this.#running += 1;
     response.on("close", () => {
       this.#running -= 1;
-      this.#stopping?.();
+      this.#checkStopped?.();
     });
     // While the server stops, it closes each connection after the response. Otherwise new requests could keep it running.
-    if (this.#stopping !== undefined) response.shouldKeepAlive = false;
+    if (this.#checkStopped !== undefined) response.shouldKeepAlive = false;
     this.handler(request, response, (request.socket as Partial<TLSSocket>).encrypted === true);
   }
 }
 
-function closeWhenSilent(socket: Socket): void {
+function closeWhenIdle(socket: Socket): void {
   let sentBytes = socket.bytesWritten;
   const timer = setInterval(() => {
     if (socket.writableLength === 0 && socket.bytesWritten === sentBytes) socket.destroy();

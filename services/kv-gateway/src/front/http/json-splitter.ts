@@ -1,6 +1,6 @@
 import { compactLast, textOf } from "@quorate/base";
 
-/** The request stream is no sequence of JSON objects, or one of them is too large. */
+/** The request stream isn't a sequence of JSON objects, or one of them is too large. */
 export class JsonStreamError extends Error {
   override readonly name = "JsonStreamError";
 
@@ -23,8 +23,8 @@ const WHITESPACE = [0x20, 0x0a, 0x0d, 0x09];
  * JSON parser finds other faults. These bytes never occur inside a multi-byte character, so a chunk may end anywhere.
  */
 export class JsonSplitter {
-  #kept: Uint8Array[] = [];
-  #keptBytes = 0;
+  #buffered: Uint8Array[] = [];
+  #bufferedBytes = 0;
   #depth = 0;
   #inString = false;
   #escaped = false;
@@ -38,8 +38,8 @@ export class JsonSplitter {
   push(chunk: Uint8Array): string[] {
     const texts: string[] = [];
     let start = 0;
-    for (let at = 0; at < chunk.length; at += 1) {
-      const byte = chunk[at]!;
+    for (let index = 0; index < chunk.length; index += 1) {
+      const byte = chunk[index]!;
       if (this.#depth === 0) {
         if (WHITESPACE.includes(byte)) continue;
         if (byte !== OPEN[0]) {
@@ -48,22 +48,22 @@ export class JsonSplitter {
             `expected an object, given ${JSON.stringify(String.fromCharCode(byte))}`,
           );
         }
-        start = at;
+        start = index;
       }
       this.#step(byte);
       if (this.#depth === 0) {
-        texts.push(this.#take(chunk.subarray(start, at + 1)));
-        start = at + 1;
+        texts.push(this.#finishObject(chunk.subarray(start, index + 1)));
+        start = index + 1;
       }
     }
-    if (this.#depth > 0) this.#keep(new Uint8Array(chunk.subarray(start)));
-    compactLast(this.#kept);
+    if (this.#depth > 0) this.#buffer(new Uint8Array(chunk.subarray(start)));
+    compactLast(this.#buffered);
     return texts;
   }
 
   /** The bytes of the object that isn't complete yet. */
   get partialBytes(): number {
-    return this.#keptBytes;
+    return this.#bufferedBytes;
   }
 
   /** @throws {JsonStreamError} The stream ended inside an object. */
@@ -81,22 +81,22 @@ export class JsonSplitter {
     else if (CLOSE.includes(byte)) this.#depth -= 1;
   }
 
-  #keep(part: Uint8Array): void {
-    this.#keptBytes += part.length;
-    if (this.#keptBytes > this.bytesMax) {
+  #buffer(part: Uint8Array): void {
+    this.#bufferedBytes += part.length;
+    if (this.#bufferedBytes > this.bytesMax) {
       throw new JsonStreamError(
         "message-too-large",
         `http: message larger than max (${this.bytesMax} bytes)`,
       );
     }
-    this.#kept.push(part);
+    this.#buffered.push(part);
   }
 
-  #take(last: Uint8Array): string {
-    this.#keep(last);
-    const text = textOf(this.#kept.length === 1 ? last : Buffer.concat(this.#kept));
-    this.#kept = [];
-    this.#keptBytes = 0;
+  #finishObject(last: Uint8Array): string {
+    this.#buffer(last);
+    const text = textOf(this.#buffered.length === 1 ? last : Buffer.concat(this.#buffered));
+    this.#buffered = [];
+    this.#bufferedBytes = 0;
     return text;
   }
 }

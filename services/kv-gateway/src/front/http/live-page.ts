@@ -6,26 +6,26 @@ import type { PageCode } from "./page-code";
 const DECODER_PATH = "/web-ui-decoder.js";
 
 /**
- * Serves the page to browsers at `/`, and its second script. All other requests go to `others`, so programs get etcd's 404 there.
+ * Serves the web UI to browsers at `/`, and its second script. All other requests go to `fallback`, so programs get etcd's 404 there.
  *
- * @param load Called when the first browser comes, since most members never see one.
+ * @param load Called at the first request of a browser, since most members never get one.
  */
-export function withLivePage(load: () => PageCode | undefined, others: HttpHandler): HttpHandler {
-  let page: HttpHandler | undefined;
+export function withLivePage(load: () => PageCode | undefined, fallback: HttpHandler): HttpHandler {
+  let webUi: HttpHandler | undefined;
   return (request, response) => {
-    if (!wantsPage(request)) return others(request, response);
+    if (!isWebUiRequest(request)) return fallback(request, response);
     try {
-      const code = page === undefined ? load() : undefined;
-      page ??= code && pageOf(code);
+      const code = webUi === undefined ? load() : undefined;
+      webUi ??= code && createWebUiHandler(code);
     } catch {
       // A file that can't be read must not end the member.
       return answer(response, 503, "text/plain", utf8("The code of the web UI can't be loaded.\n"));
     }
-    return (page ?? others)(request, response);
+    return (webUi ?? fallback)(request, response);
   };
 }
 
-function pageOf({ script, style, decoder }: PageCode): HttpHandler {
+function createWebUiHandler({ script, style, decoder }: PageCode): HttpHandler {
   const html = utf8(`<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -39,8 +39,8 @@ function pageOf({ script, style, decoder }: PageCode): HttpHandler {
   // The browser runs only these two scripts, and refuses to make markup of any string. So a stored value can't become code.
   const policy = [
     "default-src 'none'",
-    `script-src ${hashOf(script)} ${hashOf(decoder)}`,
-    `style-src ${hashOf(style)}`,
+    `script-src ${cspHash(script)} ${cspHash(decoder)}`,
+    `style-src ${cspHash(style)}`,
     "connect-src 'self'",
     "img-src data:",
     "base-uri 'none'",
@@ -61,13 +61,13 @@ function pageOf({ script, style, decoder }: PageCode): HttpHandler {
       : answer(response, 200, "text/html; charset=utf-8", html, headers);
 }
 
-function wantsPage(request: HttpRequest): boolean {
+function isWebUiRequest(request: HttpRequest): boolean {
   const { method, headers } = request;
   if (method !== "GET" && method !== "HEAD") return false;
   const path = pathOf(request);
   return path === DECODER_PATH || (path === "/" && /text\/html/i.test(headers.accept ?? ""));
 }
 
-function hashOf(code: string): string {
+function cspHash(code: string): string {
   return `'sha256-${createHash("sha256").update(code).digest("base64")}'`;
 }

@@ -1,17 +1,17 @@
-/** The bundled code of libs/web-ui. */
+/** The bundled code of the web UI. */
 export interface PageCode {
   readonly script: string;
   readonly style: string;
-  /** The script that decodes and compares values. The page fetches it for the first view that shows values. */
+  /** The script that decodes and compares values. The web UI fetches it for the first view that shows values. */
   readonly decoder: string;
 }
 
-/** infra/scripts/bundle-programs.mjs sets these. */
+/** Constants that infra/scripts/bundle-programs.mjs defines when it bundles the program. */
 declare const PAGE_SCRIPT: string | undefined;
 declare const PAGE_STYLE: string;
 declare const PAGE_DECODER: string;
 
-/** Returns `undefined` if this code runs without a bundle, as in specs. */
+/** Returns the bundled web UI, or `undefined` if this code runs without a bundle, as in specs. */
 export function bundledPage(): PageCode | undefined {
   return typeof PAGE_SCRIPT === "undefined"
     ? undefined

@@ -23,25 +23,25 @@ export interface RouteDependencies {
   readonly bodyBytesMax: number;
   /** The largest request once it is encoded. */
   readonly messageBytesMax: number;
-  /** See `parseJson`. */
+  /** The most entries in all lists of a request. See `parseJson`. */
   readonly entriesMax?: number;
   readonly incomplete: IncompleteRequests;
-  /** Set if large bodies must wait for their turn. */
+  /** The admission queue for large bodies. Set if they must wait for memory. */
   readonly largeRequests?: LargeRequests | undefined;
 }
 
-/** The standard way to ask a server to refuse what it could ignore (RFC 7240, section 4.4). */
-const STRICT = /(?:^|[,;])\s*handling\s*=\s*"?strict"?\s*(?:[,;]|$)/i;
+/** Matches `Prefer: handling=strict`, the standard way to ask a server to refuse what it could ignore (RFC 7240, section 4.4). */
+const PREFER_STRICT = /(?:^|[,;])\s*handling\s*=\s*"?strict"?\s*(?:[,;]|$)/i;
 
 /** What a route sets for all its calls. */
 export interface RouteOptions {
   /** True: each request is read as if it had `Prefer: handling=strict`. */
   readonly isStrict?: boolean | undefined;
-  /** See `CallContext`. */
+  /** The largest response that the caller can receive. See `CallContext`. */
   readonly answerBytesMax?: number;
 }
 
-type CallHead = Pick<HttpRequest, "headers" | "clientAddress" | "socket">;
+type RequestHead = Pick<HttpRequest, "headers" | "clientAddress" | "socket">;
 
 /**
  * Reads the deadline, the token and the other options of a call. As in grpc-gateway, gRPC metadata has the prefix `Grpc-Metadata-`, and
@@ -50,7 +50,7 @@ type CallHead = Pick<HttpRequest, "headers" | "clientAddress" | "socket">;
  * @returns An error text if a header is malformed.
  */
 export function contextOf(
-  head: CallHead,
+  head: RequestHead,
   { isStrict, answerBytesMax }: RouteOptions = {},
 ): CallContext | string {
   const { headers } = head;
@@ -62,12 +62,12 @@ export function contextOf(
   const token = tokenOf(firstValue(headers["grpc-metadata-token"]) ?? headers.authorization);
   const client: ClientOrigin = { protocol: "http", address: clientAddressOf(head) };
   const prefer = headers["prefer"];
-  const isAsked = prefer !== undefined && STRICT.test(String(prefer));
-  const json = isStrict === true || isAsked ? { strict: true } : undefined;
+  const prefersStrict = prefer !== undefined && PREFER_STRICT.test(String(prefer));
+  const json = isStrict === true || prefersStrict ? { strict: true } : undefined;
   return { timeoutMs, requireLeader, answerBytesMax, client, traceparent, token, json };
 }
 
-export function clientAddressOf({ clientAddress, socket }: CallHead): string {
+export function clientAddressOf({ clientAddress, socket }: RequestHead): string {
   return clientAddress ?? addressOf(socket ?? {});
 }
 
@@ -80,18 +80,18 @@ export type BodyResult = Uint8Array | "too-large" | "too-late" | "too-many" | "g
  */
 const DISCARD_FACTOR = 4;
 
-/** Leaves a large body in its socket until it is its turn, and keeps its place until the response. */
+/** Leaves a large body in its socket until the admission queue admits it, and keeps its slot until the response is sent. */
 export function awaitTurn(
   request: HttpRequest,
   response: HttpResponse,
   { largeRequests, bodyBytesMax }: RouteDependencies,
-  settled: (isAdmitted: boolean) => void,
+  onSettled: (isAdmitted: boolean) => void,
 ): void {
   // A paused stream of HTTP/2 would hold up its whole connection.
   const bytes = request.socket === undefined ? 0 : Number(request.headers["content-length"]);
-  if (largeRequests === undefined || !(bytes > FIRST_BYTES && bytes <= bodyBytesMax)) return settled(true);
+  if (largeRequests === undefined || !(bytes > FIRST_BYTES && bytes <= bodyBytesMax)) return onSettled(true);
   const settle = (isAdmitted: boolean): void => {
-    settled(isAdmitted);
+    onSettled(isAdmitted);
     request.resume();
   };
   const large: LargeRequest = {
@@ -106,11 +106,15 @@ export function awaitTurn(
   largeRequests.enter(large, bytes, shareOfSender({ address: addressOf(request.socket ?? {}) }));
 }
 
-/** Reads a whole body. `done` is called once. @param incomplete Limits the bodies that have arrived in part. */
+/**
+ * Reads a complete body. `done` is called once.
+ *
+ * @param incompleteRequests Limits the bodies that have arrived in part.
+ */
 export function readBody(
   request: HttpRequest,
   bytesMax: number,
-  incomplete: IncompleteRequests,
+  incompleteRequests: IncompleteRequests,
   done: (result: BodyResult) => void,
 ): void {
   const chunks: Buffer[] = [];
@@ -119,31 +123,31 @@ export function readBody(
   const finish = (result: BodyResult): void => {
     if (!open) return;
     open = false;
-    incomplete.release(held);
+    incompleteRequests.release(incompleteRequest);
     done(result);
     chunks.length = 0;
   };
-  const held: IncompleteRequest = { host: hostOf(clientAddressOf(request)), giveUp: finish };
+  const incompleteRequest: IncompleteRequest = { host: hostOf(clientAddressOf(request)), giveUp: finish };
   // Node's parser of HTTP/1 ends a body when it has this length. One of HTTP/2 stays open until its client ends it.
-  const wholeBytes = request.socket === undefined ? NaN : Number(request.headers["content-length"]);
+  const contentLength = request.socket === undefined ? NaN : Number(request.headers["content-length"]);
   request.on("data", (chunk: Buffer) => {
     bytes += chunk.length;
     if (bytes > bytesMax) chunks.length = 0;
     else if (open) {
       compactLast(chunks);
       chunks.push(chunk);
-      if (bytes !== wholeBytes) incomplete.hold(held, bytes);
+      if (bytes !== contentLength) incompleteRequests.hold(incompleteRequest, bytes);
     }
     if (bytes > DISCARD_FACTOR * bytesMax) request.destroy();
   });
-  request.on("end", () => finish(bytes > bytesMax ? "too-large" : whole(chunks)));
+  request.on("end", () => finish(bytes > bytesMax ? "too-large" : joinChunks(chunks)));
   request.on("close", () => finish("gone"));
   // The time for the body begins with the end of the headers. Most bodies come with them, and need no timer.
   process.nextTick(() => {
-    if (open && bytes !== wholeBytes) incomplete.hold(held, bytes > bytesMax ? 0 : bytes);
+    if (open && bytes !== contentLength) incompleteRequests.hold(incompleteRequest, bytes > bytesMax ? 0 : bytes);
   });
 }
 
-function whole(chunks: readonly Buffer[]): Uint8Array {
+function joinChunks(chunks: readonly Buffer[]): Uint8Array {
   return chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks);
 }

@@ -18,7 +18,7 @@ export interface RpcRoutes {
 /** Makes a handler for every path in the proto files. A spec makes sure that each of their operations has a method. */
 export function rpcRoutes({ unary, streams }: ApiMethods, dependencies: RouteDependencies): RpcRoutes {
   const openStreams: OpenStreams = new Set();
-  const handlerOf = ({ name }: DeclaredRpc): HttpHandler => {
+  const createHandler = ({ name }: DeclaredRpc): HttpHandler => {
     const call = unary[name];
     if (call !== undefined) return unaryRoute(name, call, dependencies);
     return streamRoute(name, streams[name]!, openStreams, dependencies);
@@ -28,8 +28,8 @@ export function rpcRoutes({ unary, streams }: ApiMethods, dependencies: RouteDep
     handlers: new Map(
       served.flatMap((rpc) => {
         const handler = operationNamed(rpc.name)?.waitsForOthers
-          ? whileClientSends(handlerOf(rpc))
-          : handlerOf(rpc);
+          ? abortOnHalfClose(createHandler(rpc))
+          : createHandler(rpc);
         return rpc.httpPaths.map((path) => [path, handler] as const);
       }),
     ),
@@ -39,47 +39,47 @@ export function rpcRoutes({ unary, streams }: ApiMethods, dependencies: RouteDep
   };
 }
 
-/** Takes a client that closes its side of the connection for gone at once. */
-function whileClientSends(handler: HttpHandler): HttpHandler {
+/** Wraps a handler so that a client which half-closes its connection counts as disconnected at once. */
+function abortOnHalfClose(handler: HttpHandler): HttpHandler {
   return (request, response) => {
     const { socket } = request;
-    const breakOff = (): void => void response.destroy();
-    socket?.once("end", breakOff);
-    response.on("close", () => void socket?.off("end", breakOff));
+    const abort = (): void => void response.destroy();
+    socket?.once("end", abort);
+    response.on("close", () => void socket?.off("end", abort));
     handler(request, response);
   };
 }
 
 /**
- * Serves etcd's JSON paths and the pages, over every version of HTTP.
+ * Serves etcd's JSON paths and the monitoring endpoints, over every version of HTTP.
  *
  * @param rpcs The JSON paths, for `POST`.
- * @param pages The pages by path, for `GET`.
+ * @param pages The monitoring endpoints by path, for `GET`.
  */
 export function apiHandler(
   rpcs: ReadonlyMap<string, HttpHandler>,
   pages: ReadonlyMap<string, HttpHandler>,
 ): HttpHandler {
-  const answerPage = pageHandler(pages);
+  const servePage = pageHandler(pages);
   return (request, response) => {
-    const path = currentPath(pathOf(request));
-    if (!path.startsWith("/v3/") || request.method === "OPTIONS") return answerPage(request, response);
+    const path = normalizePath(pathOf(request));
+    if (!path.startsWith("/v3/") || request.method === "OPTIONS") return servePage(request, response);
     const rpc = rpcs.get(path);
     if (rpc === undefined) {
       const status = { code: GrpcCode.NOT_FOUND, message: "Not Found" };
       answerError(response, status, {}, httpStatusOf(status));
     } else if (request.method === "POST") rpc(request, response);
-    else answerWrongMethod(response);
+    else sendMethodNotAllowed(response);
   };
 }
 
-/** `/v3beta/` is the name that `/v3/` had in etcd 3.3. */
-function currentPath(path: string): string {
+/** Rewrites `/v3beta/`, the prefix of etcd 3.3, to `/v3/`. */
+function normalizePath(path: string): string {
   return path.startsWith("/v3beta/") ? `/v3/${path.slice("/v3beta/".length)}` : path;
 }
 
-/** Answers 405, as etcd up to 3.5 does, but with the body of later versions, which answer 501. */
-function answerWrongMethod(response: HttpResponse): void {
+/** Responds with 405, as etcd up to 3.5 does, but with the body of later versions, which respond with 501. */
+function sendMethodNotAllowed(response: HttpResponse): void {
   const status = { code: GrpcCode.UNIMPLEMENTED, message: "Method Not Allowed" };
   answerError(response, status, { Allow: "POST" }, 405);
 }

@@ -31,13 +31,13 @@ export type OpenStreams = Set<{ abort(failure: RequestFailure): void }>;
  * Serves a streaming method over HTTP. The body of the request is a sequence of JSON objects. The response has a line `{"result":…}` for
  * each response, and a last line `{"error":…}` after a failure.
  *
- * @param name `etcdserverpb.Watch/Watch`
+ * @param name The full name of the method, such as `etcdserverpb.Watch/Watch`
  */
 export function streamRoute(
   name: string,
   method: StreamMethod,
   openStreams: OpenStreams,
-  { failed, meters, bodyBytesMax, incomplete }: RouteDependencies,
+  { failed, meters, bodyBytesMax, incomplete: incompleteRequests }: RouteDependencies,
 ): HttpHandler {
   const schema = rpcSchemaOf(name);
   const meter = meters.ofRpc(name);
@@ -51,7 +51,7 @@ export function streamRoute(
       meter,
       bytesMax: bodyBytesMax,
       ended,
-      incomplete,
+      incomplete: incompleteRequests,
     });
     openStreams.add(stream);
     stream.open(method);
@@ -67,7 +67,7 @@ interface HttpStreamDependencies {
   readonly incomplete: IncompleteRequests;
 }
 
-/** One stream. Invariant: after its end, nothing of its call is called. */
+/** One streaming call over HTTP. Invariant: after the stream ends, no method of its `StreamCall` is called. */
 class HttpStream implements StreamSink, IncompleteRequest {
   readonly host: string;
   readonly #splitter: JsonSplitter;
@@ -169,26 +169,26 @@ class HttpStream implements StreamSink, IncompleteRequest {
           this.#call.endOfRequests();
         } else this.#call.receive(messageFromJson(request, parseJson(next), this.#json));
       }
-      if (this.#open) this.#noteIncomplete();
+      if (this.#open) this.#trackIncomplete();
     } catch (error) {
-      this.abort(unreadable(request, error));
+      this.abort(toParseFailure(request, error));
     }
   }
 
-  giveUp(why: "too-late" | "too-many"): void {
+  giveUp(reason: "too-late" | "too-many"): void {
     this.abort(
-      why === "too-many"
+      reason === "too-many"
         ? definite("too-many-requests")
         : definite("late-message", "http: the rest of a message did not arrive in time"),
     );
   }
 
-  #noteIncomplete(): void {
-    const { incomplete } = this.dependencies;
+  #trackIncomplete(): void {
+    const { incomplete: incompleteRequests } = this.dependencies;
     const { partialBytes } = this.#splitter;
     // While the stream is paused, the client can't send the rest of its object.
-    if (partialBytes > 0 && !this.#isPaused) incomplete.hold(this, partialBytes);
-    else incomplete.release(this);
+    if (partialBytes > 0 && !this.#isPaused) incompleteRequests.hold(this, partialBytes);
+    else incompleteRequests.release(this);
   }
 
   #close(status: GrpcStatus): void {
@@ -203,19 +203,19 @@ class HttpStream implements StreamSink, IncompleteRequest {
   #discardRest(): void {
     const { request } = this;
     if (request.complete) return;
-    const tooLong = setTimeout(() => request.destroy(), LINGER_MS);
-    request.on("close", () => clearTimeout(tooLong)).resume();
+    const lingerTimer = setTimeout(() => request.destroy(), LINGER_MS);
+    request.on("close", () => clearTimeout(lingerTimer)).resume();
   }
 }
 
-function unreadable(type: string, error: unknown): RequestFailure {
+function toParseFailure(type: string, error: unknown): RequestFailure {
   if (error instanceof JsonStreamError && error.code === "message-too-large") {
     return definite(error.code, error.message);
   }
   return definite("malformed", `Cannot read JSON of ${type}: ${messageOf(error)}`);
 }
 
-/** Has the fields of all etcd versions: 3.5 and earlier send the first four, later versions the last ones. */
+/** Encodes a stream's error line with the fields of all etcd versions: 3.5 and earlier send the first four, later versions the last ones. */
 function errorLine(status: GrpcStatus): Uint8Array {
   const { code, message } = status;
   const httpCode = httpStatusOf(status);

@@ -20,27 +20,27 @@ import { awaitTurn, contextOf, readBody, type RouteDependencies, type RouteOptio
 /**
  * Serves one method by `POST` with JSON. The content type is ignored, because command-line tools send different ones.
  *
- * @param name `etcdserverpb.KV/Range`
+ * @param name The full name of the method, such as `etcdserverpb.KV/Range`
  */
 export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteDependencies): HttpHandler {
-  const { failed, meters, bodyBytesMax, messageBytesMax, entriesMax, incomplete } = dependencies;
+  const { failed, meters, bodyBytesMax, messageBytesMax, entriesMax, incomplete: incompleteRequests } = dependencies;
   const messages = { ...rpcSchemaOf(name), entriesMax, takesPieces: true };
   const call = metered(jsonMethod(limited(method, messageBytesMax), messages), meters.ofRpc(name));
   const tooLarge = `http: request body larger than max (${bodyBytesMax} bytes)`;
-  const refused = metered(
+  const rejectTooLarge = metered(
     (_request, _context, done) => fail(done, "message-too-large", tooLarge),
     meters.ofRpc(name),
   );
   const route: RouteOptions = { isStrict: operationNamed(name)?.isStrict, answerBytesMax: Infinity };
   const serve: HttpHandler = (request, response) => {
     const context = contextOf(request, route);
-    readBody(request, bodyBytesMax, incomplete, (body) => {
-      const done = (outcome: CallOutcome): void => show(response, name, outcome, failed);
+    readBody(request, bodyBytesMax, incompleteRequests, (body) => {
+      const done = (outcome: CallOutcome): void => sendOutcome(response, name, outcome, failed);
       if (body === "gone") return;
-      if (body === "too-late") return answerTooLate(response);
+      if (body === "too-late") return sendRequestTimeout(response);
       if (body === "too-many") return fail(done, "too-many-requests");
       if (typeof context === "string") return fail(done, "malformed", context);
-      if (body === "too-large") return void refused(new Uint8Array(0), context, done);
+      if (body === "too-large") return void rejectTooLarge(new Uint8Array(0), context, done);
       const pending = call(body, context, done);
       if (pending === undefined) return;
       response.on("close", () => {
@@ -52,11 +52,11 @@ export function unaryRoute(name: string, method: ApiMethod, dependencies: RouteD
   return (request, response) =>
     awaitTurn(request, response, dependencies, (isAdmitted) => {
       if (isAdmitted) void serve(request, response);
-      else show(response, name, { kind: "failed", failure: tooManyRequests(RETRY_MS) }, failed);
+      else sendOutcome(response, name, { kind: "failed", failure: tooManyRequests(RETRY_MS) }, failed);
     });
 }
 
-function show(response: HttpResponse, name: string, outcome: CallOutcome, failed: FailureListener): void {
+function sendOutcome(response: HttpResponse, name: string, outcome: CallOutcome, failed: FailureListener): void {
   if (outcome.kind === "ok" && outcome.json !== undefined) return sendText(response, outcome.json);
   if (outcome.kind === "ok") return answerJson(response, 200, outcome.bytes);
   const status = statusOf(outcome.failure);
@@ -67,23 +67,23 @@ function show(response: HttpResponse, name: string, outcome: CallOutcome, failed
   });
 }
 
-/** Makes a long text as fast as the client reads it. Other work gets a turn of the event loop after each piece. */
+/** Produces and sends a long JSON text as fast as the client reads it. Other work gets a turn of the event loop after each chunk. */
 function sendText(response: HttpResponse, json: JsonText): void {
   response.on("close", () => json.close());
   beginStream(response, 200);
   const next = (): void => {
     if (response.destroyed) return;
-    const piece = json.next();
-    if (piece === "unreadable") response.destroy();
-    else if (piece === undefined) response.end();
-    else if (response.write(piece)) setImmediate(next);
+    const chunk = json.next();
+    if (chunk === "unreadable") response.destroy();
+    else if (chunk === undefined) response.end();
+    else if (response.write(chunk)) setImmediate(next);
     else response.once("drain", next);
   };
   next();
 }
 
-/** Closes the connection: the rest of the body may still come, so it can't take another request. */
-function answerTooLate(response: HttpResponse): void {
+/** Responds with 408 and closes the connection: the rest of the body may still come, so it can't take another request. */
+function sendRequestTimeout(response: HttpResponse): void {
   const status = statusOf(definite("malformed", "http: the request body did not arrive in time"));
   answerError(response, status, { Connection: "close" }, 408);
 }

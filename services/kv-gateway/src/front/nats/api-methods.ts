@@ -34,7 +34,7 @@ export interface NatsMethod {
   readonly rpc?: string;
 }
 
-/** NATS only, so no proto file declares it as an operation. */
+/** The name of the batch method. It exists only over NATS, so no proto file declares it as an operation. */
 const BATCH = "quorate.KV/Batch";
 
 /**
@@ -49,7 +49,7 @@ export function natsMethods(
   messageBytesMax: number,
   audit?: RequestAudit,
 ): readonly NatsMethod[] {
-  const { kv, rates, traces, entriesMax, metBug } = gateway;
+  const { kv, rates, traces, entriesMax, metBug: onBug } = gateway;
   const methods = operationNames().flatMap((name): NatsMethod[] => {
     const subject = natsSubjectOf(name);
     const call = HANDLERS[name].natsCall ?? HANDLERS[name].call;
@@ -63,10 +63,10 @@ export function natsMethods(
       audit,
     );
     const json = { ...rpcSchemaOf(name), entriesMax };
-    const first = limited(checkedFirst(checked, json.request, gateway), messageBytesMax);
-    return [{ service, method, call: traces.method(name, first), json, rpc: name }];
+    const limitedMethod = limited(checkedFirst(checked, json.request, gateway), messageBytesMax);
+    return [{ service, method, call: traces.method(name, limitedMethod), json, rpc: name }];
   });
-  const inBatch = (kind: BatchCall["kind"]): ApiMethod => {
+  const createBatchedMethod = (kind: BatchCall["kind"]): ApiMethod => {
     const name = batchOperation(kind);
     const method = guardedInBatch(OPERATIONS[name].permission, kv.methodOf(kind), login);
     return traces.method(
@@ -74,12 +74,12 @@ export function natsMethods(
       rates.method(name, limited(audit?.method(name, method) ?? method, messageBytesMax)),
     );
   };
-  const batched: Partial<Record<BatchCall["kind"], ApiMethod>> = {};
+  const batchedMethods: Partial<Record<BatchCall["kind"], ApiMethod>> = {};
   const batch = checkedMethod(
     BATCH,
     "keys",
     batchMethod(
-      (kind) => (batched[kind] ??= inBatch(kind)),
+      (kind) => (batchedMethods[kind] ??= createBatchedMethod(kind)),
       new BatchMemory(gateway.answers.bytesMax / 4, gateway.delivery),
     ),
     login,
@@ -88,7 +88,7 @@ export function natsMethods(
   const call = checkedFirst(
     traces.batch(batch),
     BATCH,
-    { entriesMax: BATCH_SIZE * entriesMax, metBug },
+    { entriesMax: BATCH_SIZE * entriesMax, metBug: onBug },
     BATCH_LISTS,
   );
   return [...methods, { service: "kv", method: "batch", call, json: undefined }];

@@ -1,10 +1,7 @@
 /**
- * Makes the response to a batch, which is one message with the responses to all its calls.
+ * Builds the response to a batch, which is one message with the responses to all its calls.
  *
- * A thousand small calls may each return a large value. If each response took its place in the budget for large responses as it comes, some
- * half-answered batches could fill that budget and wait for each other. So large responses stay *unread* at their members, and are only
- * measured. Once all calls are answered, the size of the response is known. It then waits for all its memory at once. A response that is
- * too large for one message needs no such memory: the client fetches it in parts, and the responses are read as it does.
+ * A thousand small calls may each return a large value. If each response reserved memory from the budget for large responses as it arrives, some half-finished batches could fill that budget and wait for each other. So large responses stay *unread* at their members, and are only measured. Once all calls have completed, the size of the batch's response is known. It then waits for all its memory at once. A response that is too large for one message needs no such memory: the client fetches it in parts, and the responses are read as it does.
  */
 import { EMPTY_BYTES, JoinedBytes } from "@quorate/base";
 import { batchAnswerHead, encodeBatchResponse, type BatchAnswer } from "@quorate/protocol";
@@ -22,15 +19,15 @@ import { definite, identityOf, statusOf, type RequestFailure } from "../../call/
 import type { AnswerHold, CallOutcome } from "../../call/routed-call";
 import { shareOf } from "../../call/shares";
 
-/** A member holds a response several times while it is read. So a batch begins no further one beyond this. */
-const READING_BYTES = 1024 * 1024;
+/** A batch starts to read no further response while this many bytes are being read. A member holds several copies of a response during that time. */
+const READING_BYTES_MAX = 1024 * 1024;
 
-/** What all batches of a gateway share. */
+/** The memory accounting that all batches of a gateway share. */
 export class BatchMemory {
-  /** The responses that batches have in memory until they are sent. Unread answers don't count. */
+  /** The bytes of the responses that batches buffer until they are sent. Unread responses don't count. */
   keptBytes = 0;
 
-  /** @param keptBytesMax Once the responses of one batch have this size, its further ranges are answered "too many requests". */
+  /** @param bufferedBytesMax Once the responses of one batch have this size, its further ranges fail with "too many requests". */
   constructor(
     readonly keptBytesMax: number,
     readonly delivery: Pick<LargeAnswerDelivery, "claimWhole" | "claimPassing">,
@@ -43,14 +40,14 @@ export class BatchMemory {
 
 /** Collects the responses to the calls of one batch. */
 export class BatchAnswers {
-  /** Of an unread answer, this has the header. */
+  /** The responses in the order of their calls. For an unread response, this has only the header. */
   readonly #answers: BatchAnswer[];
-  /** By the position of their calls. */
+  /** The responses that are still at their members, by the index of their calls. */
   #unread: Map<number, AnswerParts> | undefined;
-  #missing: number;
-  #keptBytes = 0;
-  /** The place of a lone call's response in the budget. */
-  #hold: AnswerHold | undefined;
+  #pendingCalls: number;
+  #bufferedBytes = 0;
+  /** The memory handle of the response, if the batch has only one call. */
+  #memoryHandle: AnswerHold | undefined;
 
   constructor(
     calls: number,
@@ -59,149 +56,152 @@ export class BatchAnswers {
     private readonly done: AnswerCallback,
   ) {
     this.#answers = new Array<BatchAnswer>(calls);
-    this.#missing = calls;
+    this.#pendingCalls = calls;
   }
 
-  add(at: number, isRange: boolean, outcome: CallOutcome): void {
-    this.#answers[at] =
-      outcome.kind === "ok" ? this.#keep(at, isRange, outcome) : failedAnswer(outcome.failure);
-    this.#missing -= 1;
-    if (this.#missing > 0) return;
-    if (this.#unread !== undefined || this.#keptBytes >= PACED_BYTES_MIN) return this.#respondLarge();
-    this.memory.keptBytes -= this.#keptBytes;
+  add(index: number, isRange: boolean, outcome: CallOutcome): void {
+    this.#answers[index] =
+      outcome.kind === "ok" ? this.#buffer(index, isRange, outcome) : failedAnswer(outcome.failure);
+    this.#pendingCalls -= 1;
+    if (this.#pendingCalls > 0) return;
+    if (this.#unread !== undefined || this.#bufferedBytes >= PACED_BYTES_MIN) return this.#respondLarge();
+    this.memory.keptBytes -= this.#bufferedBytes;
     this.done({ kind: "ok", bytes: encodeBatchResponse(this.#answers) });
   }
 
-  #keep(at: number, isRange: boolean, { bytes, parts, hold }: CallOutcome & { kind: "ok" }): BatchAnswer {
+  #buffer(index: number, isRange: boolean, { bytes, parts, hold: memoryHandle }: CallOutcome & { kind: "ok" }): BatchAnswer {
     if (parts !== undefined && isRange && parts.totalBytes > ANSWER_BYTES_MAX) {
       parts.close();
       return failedAnswer(definite("answer-too-large"));
     }
-    if (parts !== undefined) (this.#unread ??= new Map()).set(at, parts);
-    else if (isRange && this.#keptBytes >= this.memory.keptBytesMax)
+    if (parts !== undefined) (this.#unread ??= new Map()).set(index, parts);
+    else if (isRange && this.#bufferedBytes >= this.memory.keptBytesMax)
       return failedAnswer(definite("too-many-requests"));
-    this.#keptBytes += bytes.length;
+    this.#bufferedBytes += bytes.length;
     this.memory.keptBytes += bytes.length;
-    // Without a hold, the bytes are valid only during this callback. A small response may be a view of much more memory.
-    if (hold === undefined || bytes.length < PACED_BYTES_MIN)
+    // Without a memory handle, the bytes are valid only during this callback. A small response may be a view of much more memory.
+    if (memoryHandle === undefined || bytes.length < PACED_BYTES_MIN)
       return { ok: true, bytes: new Uint8Array(bytes) };
-    if (this.#answers.length === 1) (this.#hold = hold).keep();
+    if (this.#answers.length === 1) {
+      this.#memoryHandle = memoryHandle;
+      memoryHandle.keep();
+    }
     return { ok: true, bytes };
   }
 
   #respondLarge(): void {
     const unread = [...(this.#unread?.values() ?? [])];
-    const pieces = this.#pieces();
-    const length = pieces.reduce((sum, piece) => sum + lengthOf(piece), 0);
+    const chunks = this.#chunks();
+    const length = chunks.reduce((sum, chunk) => sum + lengthOf(chunk), 0);
     const { delivery } = this.memory;
-    const share = shareOf(this.context);
+    const flow = shareOf(this.context);
     const isOfWrite = unread.some((parts) => parts.isOfWrite);
     if (length > MESSAGE_BYTES_MAX) {
-      const enter: Enter = (admitted) => delivery.claimPassing(share, isOfWrite, admitted);
-      const stream = new ResponseStream(pieces, length, enter, () => this.#release());
+      const acquireSlot: AcquireSlot = (admitted) => delivery.claimPassing(flow, isOfWrite, admitted);
+      const stream = new ResponseStream(chunks, length, acquireSlot, () => this.#release());
       return this.done({ kind: "ok", bytes: EMPTY_BYTES, stream });
     }
-    if (unread.length === 0) return this.#respondWhole(undefined);
+    if (unread.length === 0) return this.#respondInOneMessage(undefined);
     const bytes = unread.reduce((sum, { totalBytes }) => sum + totalBytes, 0);
-    delivery.claimWhole(share, isOfWrite, bytes, (claim) => this.#readAll(() => this.#respondWhole(claim)));
+    delivery.claimWhole(flow, isOfWrite, bytes, (reservation) => this.#readAll(() => this.#respondInOneMessage(reservation)));
   }
 
-  #pieces(): Piece[] {
-    return this.#answers.flatMap((answer, at): Piece[] => {
+  #chunks(): Chunk[] {
+    return this.#answers.flatMap((answer, index): Chunk[] => {
       if (!answer.ok) return [encodeBatchResponse([answer])];
-      const parts = this.#unread?.get(at);
+      const parts = this.#unread?.get(index);
       const head = batchAnswerHead(answer.bytes.length + (parts?.totalBytes ?? 0));
       return parts === undefined ? [head, answer.bytes] : [head, answer.bytes, parts];
     });
   }
 
-  /** Reads the unread answers into memory, a few at a time. One that is lost fails only its own call. */
+  /** Reads the unread responses into memory, a few at a time. A lost response fails only its own call. */
   #readAll(done: () => void): void {
     const waiting = [...this.#unread!];
     this.#unread = undefined;
     let reading = 0;
     let readingBytes = 0;
     const readMore = (): void => {
-      while (waiting.length > 0 && reading < JOINED_MAX && readingBytes < READING_BYTES) {
-        const [at, parts] = waiting.shift()!;
-        const { bytes: header } = this.#answers[at] as BatchAnswer & { ok: true };
+      while (waiting.length > 0 && reading < JOINED_MAX && readingBytes < READING_BYTES_MAX) {
+        const [index, parts] = waiting.shift()!;
+        const { bytes: header } = this.#answers[index] as BatchAnswer & { ok: true };
         reading += 1;
         readingBytes += parts.totalBytes;
-        const joined = (whole: Uint8Array | RequestFailure): void => {
-          this.#answers[at] = whole instanceof Uint8Array ? { ok: true, bytes: whole } : failedAnswer(whole);
+        const onJoined = (result: Uint8Array | RequestFailure): void => {
+          this.#answers[index] = result instanceof Uint8Array ? { ok: true, bytes: result } : failedAnswer(result);
           reading -= 1;
           readingBytes -= parts.totalBytes;
           if (reading === 0 && waiting.length === 0) done();
           else readMore();
         };
-        parts.next((first) => joinParts(header, first, parts, joined));
+        parts.next((first) => joinParts(header, first, parts, onJoined));
       }
     };
     readMore();
   }
 
-  #respondWhole(claim: Pick<AnswerClaim, "release"> | undefined): void {
-    const pieces = new JoinedBytes(this.#pieces() as Uint8Array[]);
+  #respondInOneMessage(reservation: Pick<AnswerClaim, "release"> | undefined): void {
+    const chunks = new JoinedBytes(this.#chunks() as Uint8Array[]);
     const release = (): void => {
       this.#release();
-      claim?.release();
+      reservation?.release();
     };
-    answerHolding(EMPTY_BYTES, { release }, this.done, { pieces });
+    answerHolding(EMPTY_BYTES, { release }, this.done, { pieces: chunks });
   }
 
   #release(): void {
-    this.memory.keptBytes -= this.#keptBytes;
-    this.#keptBytes = 0;
-    this.#hold?.release();
+    this.memory.keptBytes -= this.#bufferedBytes;
+    this.#bufferedBytes = 0;
+    this.#memoryHandle?.release();
   }
 }
 
-type Piece = Uint8Array | AnswerParts;
-type Enter = (admitted: (place: Pick<AnswerClaim, "release">) => void) => void;
+type Chunk = Uint8Array | AnswerParts;
+type AcquireSlot = (admitted: (slot: Pick<AnswerClaim, "release">) => void) => void;
 
-/** Reads a response piece by piece. It takes its turn only at the first request, because a client that has given up sends none. */
+/** Reads a response chunk by chunk. It acquires its streaming slot only at the first request, because a client that has given up sends none. */
 class ResponseStream implements AnswerStream {
-  #at = 0;
-  #place: Pick<AnswerClaim, "release"> | undefined;
+  #index = 0;
+  #slot: Pick<AnswerClaim, "release"> | undefined;
   #isClosed = false;
 
   constructor(
-    private readonly pieces: Piece[],
+    private readonly pieces: Chunk[],
     readonly length: number,
-    private readonly enter: Enter,
+    private readonly enter: AcquireSlot,
     private readonly closed: () => void,
   ) {}
 
-  next(done: (piece: Uint8Array) => void): void {
+  next(done: (chunk: Uint8Array) => void): void {
     if (this.#isClosed) return;
-    if (this.#place === undefined)
-      return this.enter((place) => {
-        this.#place = place;
-        if (this.#isClosed) place.release();
+    if (this.#slot === undefined)
+      return this.enter((slot) => {
+        this.#slot = slot;
+        if (this.#isClosed) slot.release();
         this.next(done);
       });
-    const piece = this.pieces[this.#at]!;
-    if (piece instanceof Uint8Array) {
-      this.pieces[this.#at++] = EMPTY_BYTES;
-      return done(piece);
+    const chunk = this.pieces[this.#index]!;
+    if (chunk instanceof Uint8Array) {
+      this.pieces[this.#index++] = EMPTY_BYTES;
+      return done(chunk);
     }
-    piece.next((part) => {
+    chunk.next((part) => {
       if (part.kind === "lost") return this.close();
-      if (part.isLast) this.#at += 1;
+      if (part.isLast) this.#index += 1;
       done(part.content);
     });
   }
 
   close(): void {
     this.#isClosed = true;
-    for (const piece of this.pieces.splice(0)) if (!(piece instanceof Uint8Array)) piece.close();
-    this.#place?.release();
+    for (const chunk of this.pieces.splice(0)) if (!(chunk instanceof Uint8Array)) chunk.close();
+    this.#slot?.release();
     this.closed();
   }
 }
 
-function lengthOf(piece: Piece): number {
-  return piece instanceof Uint8Array ? piece.length : piece.totalBytes;
+function lengthOf(chunk: Chunk): number {
+  return chunk instanceof Uint8Array ? chunk.length : chunk.totalBytes;
 }
 
 export function failedAnswer(failure: RequestFailure): BatchAnswer {

@@ -5,10 +5,7 @@ import { type ApiMethod, type CallContext, fail, PACED_BYTES_MIN } from "../../c
 import { isBudgeted } from "../../call/routed-call";
 import { BatchAnswers, type BatchMemory, failedAnswer } from "./batch-answers";
 
-/**
- * Answers `kv.batch`: many independent calls in one message. Each is validated, sent and answered like a single call. The response to
- * the message waits for all of them.
- */
+/** Serves `kv.batch`: many independent calls in one message. Each is validated, sent and completed like a single call. The response to the message waits for all of them. */
 export function batchMethod(
   methodOf: (kind: BatchCall["kind"]) => ApiMethod,
   memory: BatchMemory,
@@ -23,7 +20,7 @@ export function batchMethod(
     if (calls.length === 0) return void done({ kind: "ok", bytes: encodeBatchResponse([]) });
     if (calls.length === 1) {
       const { kind, bytes } = calls[0]!;
-      return methodOf(kind)(bytes, contextOf(calls[0]!, context), (outcome) => {
+      return methodOf(kind)(bytes, withCallTrace(calls[0]!, context), (outcome) => {
         if (outcome.kind === "ok" && isBudgeted(outcome.hold) && outcome.bytes.length >= PACED_BYTES_MIN)
           return new BatchAnswers(1, context, memory, done).add(0, false, outcome);
         const answer =
@@ -33,12 +30,12 @@ export function batchMethod(
         done({ kind: "ok", bytes: encodeBatchResponse([answer]) });
       });
     }
-    const answers = new BatchAnswers(calls.length, context, memory, done);
-    // Such a compaction waits until earlier responses are read, so these must not wait for it.
-    const shared = calls.some(isPhysicalCompaction) ? context : { ...context, batch: memory };
-    calls.forEach((call, at) => {
-      methodOf(call.kind)(call.bytes, contextOf(call, shared), (outcome) =>
-        answers.add(at, call.kind === "range", outcome),
+    const collector = new BatchAnswers(calls.length, context, memory, done);
+    // A physical compaction waits until earlier responses are read, so these must not stay unread until it completes.
+    const batchContext = calls.some(isPhysicalCompaction) ? context : { ...context, batch: memory };
+    calls.forEach((call, index) => {
+      methodOf(call.kind)(call.bytes, withCallTrace(call, batchContext), (outcome) =>
+        collector.add(index, call.kind === "range", outcome),
       );
     });
     return undefined;
@@ -49,6 +46,6 @@ function isPhysicalCompaction({ kind, bytes }: BatchCall): boolean {
   return kind === "compact" && tryDecode(decodeCompactRequest, bytes)?.physical === true;
 }
 
-function contextOf({ traceparent }: BatchCall, message: CallContext): CallContext {
+function withCallTrace({ traceparent }: BatchCall, message: CallContext): CallContext {
   return traceparent === undefined ? message : { ...message, traceparent };
 }

@@ -46,31 +46,31 @@ export interface NatsCaller {
   readonly reply: string;
   /** False: a plain NATS client, which takes a response in one message only. */
   readonly takesParts: boolean;
-  /** Counts the request as failed, for service discovery. Everybody can read `why`. */
-  readonly countError: (why: string) => void;
+  /** Counts the request as failed, for service discovery. Everybody can read the `reason`. */
+  readonly countError: (reason: string) => void;
 }
 
-type Answer = Extract<CallOutcome, { readonly kind: "ok" }>;
+type OkOutcome = Extract<CallOutcome, { readonly kind: "ok" }>;
 
 /** The broker spreads calls over the gateways in this queue group. */
-const QUEUE = SERVICE_QUEUE.gateway;
+const QUEUE_GROUP = SERVICE_QUEUE.gateway;
 
 /** The services that gateways answer. `watch` belongs to the watch-fanout. */
 const SERVICES: readonly ApiService[] = ["kv", "cluster", "maintenance", "lease", "auth", "lock", "election"];
 
-/** The calls of the other services are always spread: each gateway has limits of its own for locks, elections and logins. */
-const FREQUENT: readonly ApiService[] = ["kv", "lease"];
+/** The services for which a client may stick to one gateway. The calls of the others are always load-balanced: each gateway has limits of its own for locks, elections and logins. */
+const STICKY_SERVICES: readonly ApiService[] = ["kv", "lease"];
 
-/** These have methods that a member can answer without a quorum. */
-const WITH_LOCAL_READS: readonly ApiService[] = ["kv", "cluster", "maintenance"];
+/** The services with methods that a member can serve without a quorum. */
+const SERVICES_WITH_LOCAL_READS: readonly ApiService[] = ["kv", "cluster", "maintenance"];
 
-/** What is different for the encodings in JSON. Mistakes that etcd ignores are refused. */
-const JSON_CALLS = {
+/** The parser options and response headers for each JSON encoding. Mistakes that etcd ignores are refused. */
+const JSON_ENCODINGS = {
   json: { options: { strict: true }, headers: { "Content-Type": "application/json" } },
   "text-json": { options: { strict: true, text: true }, headers: { "Content-Type": "text/json" } },
 } as const;
 
-type JsonCall = (typeof JSON_CALLS)[keyof typeof JSON_CALLS];
+type JsonEncoding = (typeof JSON_ENCODINGS)[keyof typeof JSON_ENCODINGS];
 
 /** Decides which clients come to this gateway. See `ServiceEndpoint` and `InstanceOptions`. */
 export type OwnClients = Pick<ServiceEndpoint, "takesOwnClients" | "takesOwnReads"> &
@@ -107,16 +107,16 @@ export class NatsApi {
       name: SERVICE_NAME.gateway,
       version: QUORATE_VERSION,
       description: "The key-value API of a Quorate cluster: etcd's requests over NATS, in protobuf or JSON.",
-      queue: QUEUE,
+      queue: QUEUE_GROUP,
       metadata: this.metadata,
       endpoints: SERVICES.map((service) => ({
         name: service,
         subject: this.subjects.api(service, "*"),
         metadata: requestFieldsOf(this.methods.filter((method) => method.service === service)),
-        takesOwnClients: FREQUENT.includes(service) ? this.own.takesOwnClients : undefined,
-        takesOwnReads: WITH_LOCAL_READS.includes(service) ? this.own.takesOwnReads : undefined,
-        instance: this.#instanceOf(service),
-        handler: this.#dispatcherOf(service),
+        takesOwnClients: STICKY_SERVICES.includes(service) ? this.own.takesOwnClients : undefined,
+        takesOwnReads: SERVICES_WITH_LOCAL_READS.includes(service) ? this.own.takesOwnReads : undefined,
+        instance: this.#instanceOptions(service),
+        handler: this.#createDispatcher(service),
       })),
     });
     await this.transport.flush().catch((error: unknown) => {
@@ -124,30 +124,30 @@ export class NatsApi {
     });
   }
 
-  /** Takes no more calls. Running calls are still answered. Idempotent. */
+  /** Stops accepting calls. Running calls still get their responses. Idempotent. */
   async stop(): Promise<void> {
     const handle = this.#handle;
     this.#handle = undefined;
     await handle?.stop();
   }
 
-  #instanceOf(service: ApiService): InstanceOptions {
+  #instanceOptions(service: ApiService): InstanceOptions {
     const { state = () => "ready", sawRequestOfGroup } = this.own;
     const methods = this.methods.filter((method) => method.service === service);
     return {
       subjects: methods.map(({ method }) => this.subjects.api(service, method)),
       state: () => {
-        const own = state();
-        return own === "ready" && !FREQUENT.includes(service) ? "spread" : own;
+        const current = state();
+        return current === "ready" && !STICKY_SERVICES.includes(service) ? "spread" : current;
       },
       sawRequestOfGroup,
     };
   }
 
-  #dispatcherOf(service: ApiService): ServiceEndpoint["handler"] {
+  #createDispatcher(service: ApiService): ServiceEndpoint["handler"] {
     const handlers = new Map<string, Handler>();
     for (const method of this.methods) {
-      if (method.service === service) handlers.set(method.method, this.#handlerOf(method));
+      if (method.service === service) handlers.set(method.method, this.#createHandler(method));
     }
     return (message, countError) => {
       const { reply } = message;
@@ -161,14 +161,14 @@ export class NatsApi {
     };
   }
 
-  #handlerOf({ service, method, call, json }: NatsMethod): Handler {
+  #createHandler({ service, method, call, json }: NatsMethod): Handler {
     const name = `${service}.${method}`;
     const asJson = json === undefined ? undefined : jsonMethod(call, json);
     return (message, caller) => {
       const contentType = contentTypeOf(message.headers);
       if (contentType === "protobuf") return this.#run(name, call, message, caller, undefined);
       if (contentType !== undefined && asJson !== undefined)
-        return this.#run(name, asJson, message, caller, JSON_CALLS[contentType]);
+        return this.#run(name, asJson, message, caller, JSON_ENCODINGS[contentType]);
       const supported = asJson === undefined ? "application/protobuf" : CONTENT_TYPE_NAMES;
       const text = `${name} takes ${supported}, not ${headerOf(message.headers, "content-type") ?? "this"}`;
       this.#fail(name, caller, definite("unsupported-content-type", text));
@@ -180,7 +180,7 @@ export class NatsApi {
     call: ApiMethod,
     message: InboundMessage,
     caller: NatsCaller,
-    json: JsonCall | undefined,
+    json: JsonEncoding | undefined,
   ): void {
     const traceparent = headerOf(message.headers, "traceparent");
     const requireLeader = headerOf(message.headers, "hasleader") === "true";
@@ -212,16 +212,16 @@ export class NatsApi {
     // The payload is valid only in this handler, but the call keeps its bytes until the batch is made. The payload may be a Buffer, and
     // `slice` would not copy that.
     call(new Uint8Array(message.payload), context, (outcome) =>
-      this.#answer(name, caller, json?.headers, outcome),
+      this.#respond(name, caller, json?.headers, outcome),
     );
   }
 
-  #answer(name: string, caller: NatsCaller, headers: Headers | undefined, outcome: CallOutcome): void {
+  #respond(name: string, caller: NatsCaller, headers: Headers | undefined, outcome: CallOutcome): void {
     const bytesMax = this.transport.wholeBytesMax;
     if (outcome.kind === "failed") {
-      const isEndless = outcome.failure.code === "answer-too-large" && name === "kv.range";
-      const isPlain = !caller.takesParts && bytesMax !== undefined;
-      return this.#fail(name, caller, isEndless && isPlain ? endlessAnswer(bytesMax) : outcome.failure);
+      const isRangeTooLarge = outcome.failure.code === "answer-too-large" && name === "kv.range";
+      const isPlainClient = !caller.takesParts && bytesMax !== undefined;
+      return this.#fail(name, caller, isRangeTooLarge && isPlainClient ? endlessAnswer(bytesMax) : outcome.failure);
     }
     const isSent = this.#send(caller.reply, outcome, { whole: !caller.takesParts, headers });
     if (isSent || this.transport.status !== "connected") return;
@@ -232,22 +232,22 @@ export class NatsApi {
     );
   }
 
-  /** A large response counts as memory in use until it has left this process. */
-  #send(reply: string, { bytes, pieces, stream, hold }: Answer, options: PublishOptions): boolean {
+  /** Publishes a response. A large one counts as memory in use until it has left this process. */
+  #send(reply: string, { bytes, pieces: chunks, stream, hold: memoryHandle }: OkOutcome, options: PublishOptions): boolean {
     const { transport } = this;
     if (stream !== undefined) {
       if (options.whole !== true && transport.publishStream?.(reply, stream, options) === true) return true;
       stream.close();
       return false;
     }
-    const payload = pieces ?? bytes;
-    if (!isBudgeted(hold) || payload.length < PACED_BYTES_MIN || transport.publishPaced === undefined)
-      return transport.publish(reply, pieces?.subarray(0, pieces.length) ?? bytes, options);
+    const payload = chunks ?? bytes;
+    if (!isBudgeted(memoryHandle) || payload.length < PACED_BYTES_MIN || transport.publishPaced === undefined)
+      return transport.publish(reply, chunks?.subarray(0, chunks.length) ?? bytes, options);
     const isSent = transport.publishPaced(reply, payload, options, (isUnused) => {
-      if (isUnused) for (const piece of piecesOf(payload)) returnMemory(piece);
-      hold.release();
+      if (isUnused) for (const chunk of piecesOf(payload)) returnMemory(chunk);
+      memoryHandle.release();
     });
-    if (isSent) hold.keep();
+    if (isSent) memoryHandle.keep();
     return isSent;
   }
 
@@ -272,7 +272,7 @@ export class NatsApi {
   }
 }
 
-/** Makes one line of a text, which may quote a client's request. */
+/** Makes a text fit for a header by removing line breaks. The text may quote a client's request. */
 function headerText(text: string): string {
   return text.replace(/[\r\n]+/g, " ").toWellFormed();
 }

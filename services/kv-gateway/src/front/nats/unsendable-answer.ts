@@ -1,7 +1,7 @@
 import { OPERATIONS, operationAt } from "@quorate/protocol";
 import { definite, type RequestFailure } from "../../call/request-failure";
 
-/** How to get a smaller answer, for the methods that have a way. */
+/** Advice on how to get a smaller response, for the methods where that is possible. */
 const ADVICE: Readonly<Record<string, string>> = {
   "kv.range": "use limit, and go on with the next key",
   "kv.txn": "use limit in its ranges, and leave out prev_kv",
@@ -9,7 +9,7 @@ const ADVICE: Readonly<Record<string, string>> = {
   "kv.put": "leave out prev_kv",
   "kv.deleterange": "leave out prev_kv, and use limit to read the keys before",
 };
-const ELSEWHERE = "ask over HTTP or with the client library, which take larger answers";
+const GENERAL_ADVICE = "ask over HTTP or with the client library, which take larger answers";
 
 /**
  * Returns the failure of a call whose response doesn't fit into one message.
@@ -24,7 +24,7 @@ export function unsendableAnswer(name: string, bytes: number, bytesMax: number |
   return {
     code: "message-too-large",
     unknownOutcome: true,
-    detail: `quorate: ${name} was carried out, but ${size}: ${adviceOf(name)}`,
+    detail: `quorate: ${name} was carried out, but ${size}: ${formatAdvice(name)}`,
   };
 }
 
@@ -41,10 +41,10 @@ function isRead(subject: string): boolean {
 }
 
 function refusal(name: string, size: string): RequestFailure {
-  return definite("message-too-large", `quorate: cannot answer ${name}: ${size}: ${adviceOf(name)}`);
+  return definite("message-too-large", `quorate: cannot answer ${name}: ${size}: ${formatAdvice(name)}`);
 }
 
-function adviceOf(name: string): string {
+function formatAdvice(name: string): string {
   const advice = ADVICE[name];
-  return advice === undefined ? ELSEWHERE : `${advice}, or ${ELSEWHERE}`;
+  return advice === undefined ? GENERAL_ADVICE : `${advice}, or ${GENERAL_ADVICE}`;
 }

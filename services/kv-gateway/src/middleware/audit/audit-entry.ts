@@ -1,7 +1,7 @@
 /** What a request did, or tried to do, with a key or a range of keys. */
 export type KeyAction = "compare" | "read" | "put" | "delete" | "watch" | "grant" | "revoke";
 
-/** One key or range that a request names. Texts are spelled as `keyText` does. */
+/** One key or range of a request. Keys are formatted by `keyText`. */
 export interface AuditedKey {
   readonly do: KeyAction;
   readonly key: string;
@@ -10,7 +10,7 @@ export interface AuditedKey {
   /** Set if `key` is longer than `KEY_BYTES_MAX`: its length and hash. The text is its beginning. */
   readonly keyBytes?: number;
   readonly keySha256?: string;
-  /** The same for `end`. */
+  /** Set if `end` is longer than `KEY_BYTES_MAX`: its length and hash. */
   readonly endBytes?: number;
   readonly endSha256?: string;
   /** The lease that a put attaches the key to, in hexadecimal. */
@@ -22,6 +22,7 @@ export interface AuditedKey {
 }
 
 /**
+ * How a request ended:
  * - `denied`: a check of users and permissions refused the request
  * - `unknown`: the request may have taken effect, but the caller got no response that says so
  */
@@ -42,16 +43,16 @@ export interface AuditEntry extends AuditedRequest {
   readonly time: string;
   /** The name of the gateway or member that wrote the entry. */
   readonly gateway: string;
-  /** Counts the entries of a gateway since its start, so that a missing one is noticed. */
+  /** The sequence number of the entry since the gateway's start, so that a missing one is noticed. */
   readonly n: number;
   /** Absent without users, and for a caller who could not be identified. */
   readonly user?: string;
   readonly protocol?: "grpc" | "http" | "nats";
-  /** IP address and port. Over NATS the inbox of the caller, because the broker tells no address. */
+  /** IP address and port. Over NATS it is the caller's inbox, because the broker doesn't reveal addresses. */
   readonly address?: string;
   /** The name that a NATS client gives itself. Nobody has checked it. */
   readonly service?: string | undefined;
-  /** The name of the method in etcd's API, such as `DeleteRange`, or one of {@link OwnOperation}. */
+  /** The name of the method in etcd's API, such as `DeleteRange`, or one of {@link SystemOperation}. */
   readonly operation: string;
   /** The request that this one is a part of, such as `Unlock`. */
   readonly within?: string;
@@ -69,8 +70,8 @@ export interface AuditEntry extends AuditedRequest {
 }
 
 /**
- * Entries that tell of no request:
- * - `AuditStart`, `AuditStop`: the gateway has started or stopped in order
+ * The operations of the entries that don't belong to a request:
+ * - `AuditStart`, `AuditStop`: the gateway has started or shut down gracefully
  * - `EntriesLost`: entries could not be written. `details` says how many
  * - `LeaseExpired`: the cluster ended a lease that nobody renewed, and deleted its keys
  */

@@ -7,18 +7,18 @@ import type { Logger } from "@quorate/telemetry";
 export interface AuditFileOptions {
   /** The file that is written. Earlier ones are called `path.1`, `path.2` and so on, the newest first. */
   readonly path: string;
-  /** The file is replaced before it would grow beyond this size, in bytes. */
+  /** The file is rotated before it would grow beyond this size, in bytes. */
   readonly fileBytesMax: number;
   /** How many files are kept, with the current one. */
   readonly filesMax: number;
 }
 
-/** Lines that may wait for the disk, in bytes. */
+/** The limit for the lines that wait to be written, in bytes. */
 export const BACKLOG_BYTES_MAX = 16 * 1024 * 1024;
 /** How long the file waits after a failed write before it tries again. */
 const RETRY_MS = 1000;
-/** A write first checks that the file is still in its place, unless the last check is more recent than this. */
-const CHECK_MS = 1000;
+/** How often, at most, a write first checks that the file wasn't deleted, renamed or truncated. */
+const FILE_CHECK_INTERVAL_MS = 1000;
 const LINE_FEED = 0x0a;
 
 // The last lines are written at the exit of the process, which needs a plain descriptor.
@@ -28,41 +28,41 @@ const fstatAsync = promisify(fstat);
 const writeAsync = promisify(write);
 
 /**
- * A file of lines that is replaced when it is full. All lines of one turn of the event loop are written together, without
+ * A file of lines that is rotated when it is full. All lines of one turn of the event loop are written together, without
  * waiting for the disk. Lines that can't be written wait until they can.
  */
 export class AuditFile {
   #descriptor: number;
   #size: number;
-  #waiting: string[] = [];
+  #pendingLines: string[] = [];
   /** Bytes of the lines that wait, and of those that are being written. */
   #backlogBytes = 0;
-  /** What is being written, or was when a write failed. */
+  /** The bytes that are being written, or were when a write failed. */
   #chunk: Buffer | undefined;
   #written = 0;
   #writing = Promise.resolve();
   #isScheduled = false;
-  #hasRefused = false;
+  #hasDroppedLines = false;
   #retry: Timer | undefined;
   #checkedAt = -Infinity;
   /** True while the chunk waits for a check. */
   #isChecking = false;
   #failure: string | undefined;
-  #idle: (() => void) | undefined;
+  #onIdle: (() => void) | undefined;
 
   /** @throws {NodeJS.ErrnoException} The file can't be opened. */
   constructor(
     private readonly options: AuditFileOptions,
     private readonly clock: Clock,
     private readonly logger: Pick<Logger, "info" | "warn" | "error">,
-    /** Called when there is room again after {@link AuditFile.append} has refused a line. */
+    /** Called when the backlog has shrunk after {@link AuditFile.append} has refused a line. */
     private readonly roomAgain: () => void,
   ) {
     // eslint-disable-next-line quorate/no-blocking-calls -- at the start
     this.#descriptor = openSync(options.path, "a+", 0o600);
     // eslint-disable-next-line quorate/no-blocking-calls -- at the start
     this.#size = fstatSync(this.#descriptor).size;
-    if (this.#endsWithinLine()) this.#waiting.push("");
+    if (this.#endsWithinLine()) this.#pendingLines.push("");
     process.on("exit", this.#onExit);
   }
 
@@ -79,31 +79,35 @@ export class AuditFile {
   append(line: string): boolean {
     const bytes = Buffer.byteLength(line) + 1;
     if (this.#backlogBytes + bytes > BACKLOG_BYTES_MAX) {
-      this.#hasRefused = true;
+      this.#hasDroppedLines = true;
       return false;
     }
     this.#backlogBytes += bytes;
-    this.#waiting.push(line);
+    this.#pendingLines.push(line);
     this.#schedule();
     return true;
   }
 
-  /** Writes what waits, unless the disk refuses it. @returns The number of lines that were not written. */
+  /**
+   * Writes the pending lines, unless the disk refuses them.
+   *
+   * @returns The number of lines that were not written.
+   */
   async close(): Promise<number> {
     await this.#writing; // it may be another try after a failure
-    if (this.#failure === undefined && (this.#chunk !== undefined || this.#waiting.length > 0)) {
-      const idle = new Promise<void>((resolve) => (this.#idle = resolve));
+    if (this.#failure === undefined && (this.#chunk !== undefined || this.#pendingLines.length > 0)) {
+      const idle = new Promise<void>((resolve) => (this.#onIdle = resolve));
       this.#schedule();
       await idle;
     }
     this.#retry?.cancel();
     process.off("exit", this.#onExit);
     await closeAsync(this.#descriptor);
-    const left = this.#chunk?.subarray(this.#written).filter((byte) => byte === LINE_FEED).length ?? 0;
-    return left + this.#waiting.length;
+    const unwrittenLines = this.#chunk?.subarray(this.#written).filter((byte) => byte === LINE_FEED).length ?? 0;
+    return unwrittenLines + this.#pendingLines.length;
   }
 
-  /** An unexpected error ends the process at once, but its last entries matter most. */
+  /** Writes the pending lines synchronously at exit. An unexpected error ends the process at once, but its last entries matter most. */
   readonly #onExit = (): void => {
     // A chunk of which a part is written ends within a line.
     if (this.#chunk !== undefined && this.#written > 0) return;
@@ -111,9 +115,9 @@ export class AuditFile {
       // eslint-disable-next-line quorate/no-blocking-calls -- the process ends
       if (this.#isChecking) writeSync(this.#descriptor, this.#chunk!);
       // eslint-disable-next-line quorate/no-blocking-calls -- the process ends
-      if (this.#waiting.length > 0) writeSync(this.#descriptor, linesOf(this.#waiting));
+      if (this.#pendingLines.length > 0) writeSync(this.#descriptor, encodeLines(this.#pendingLines));
     } catch {
-      // Nobody is left to be told.
+      // The process is exiting, so the error can't be reported.
     }
   };
 
@@ -122,35 +126,39 @@ export class AuditFile {
     this.#isScheduled = true;
     setImmediate(() => {
       this.#isScheduled = false;
-      this.#next();
+      this.#writeNextChunk();
     });
   }
 
-  #next(): void {
+  #writeNextChunk(): void {
     if (this.#chunk !== undefined) return;
-    if (this.#waiting.length === 0) {
-      this.#idle?.();
+    if (this.#pendingLines.length === 0) {
+      this.#onIdle?.();
       return;
     }
-    this.#chunk = linesOf(this.#waiting);
-    this.#waiting = [];
+    this.#chunk = encodeLines(this.#pendingLines);
+    this.#pendingLines = [];
     this.#written = 0;
     this.#writing = this.#write(this.#chunk);
   }
 
-  /** @param isRetry An earlier write of this chunk has failed. */
+  /**
+   * Writes a chunk, and rotates the file first if needed.
+   *
+   * @param isRetry An earlier write of this chunk has failed.
+   */
   async #write(chunk: Buffer, isRetry = false): Promise<void> {
     try {
-      if (isRetry || this.#isFullFor(chunk) || this.clock.now() - this.#checkedAt >= CHECK_MS) {
+      if (isRetry || this.#needsRotation(chunk) || this.clock.now() - this.#checkedAt >= FILE_CHECK_INTERVAL_MS) {
         this.#checkedAt = this.clock.now();
         this.#isChecking = true;
         await this.#checkFile(chunk).finally(() => (this.#isChecking = false));
       }
-      if (this.#isFullFor(chunk)) await this.#replace();
+      if (this.#needsRotation(chunk)) await this.#rotate();
       // A full disk takes the first part of a chunk, and refuses the rest in the next call.
       while (this.#written < chunk.length) {
-        const left = chunk.length - this.#written;
-        const { bytesWritten } = await writeAsync(this.#descriptor, chunk, this.#written, left, null);
+        const remainingBytes = chunk.length - this.#written;
+        const { bytesWritten } = await writeAsync(this.#descriptor, chunk, this.#written, remainingBytes, null);
         this.#size += bytesWritten;
         this.#written += bytesWritten;
       }
@@ -160,7 +168,7 @@ export class AuditFile {
     this.#succeeded(chunk);
   }
 
-  #isFullFor(chunk: Buffer): boolean {
+  #needsRotation(chunk: Buffer): boolean {
     return this.#written === 0 && this.#size > 0 && this.#size + chunk.length > this.options.fileBytesMax;
   }
 
@@ -170,11 +178,11 @@ export class AuditFile {
     const { path } = this.options;
     if (this.#failure !== undefined) this.logger.info("the audit log is written again", { path });
     this.#failure = undefined;
-    if (this.#hasRefused) {
-      this.#hasRefused = false;
+    if (this.#hasDroppedLines) {
+      this.#hasDroppedLines = false;
       this.roomAgain();
     }
-    this.#next();
+    this.#writeNextChunk();
   }
 
   #failed(error: Error): void {
@@ -185,16 +193,16 @@ export class AuditFile {
         reason: error.message,
       });
     this.#failure = error.message;
-    if (this.#idle !== undefined) return this.#idle();
+    if (this.#onIdle !== undefined) return this.#onIdle();
     this.#retry = this.clock.setTimer(RETRY_MS, () => {
       this.#writing = this.#write(this.#chunk!, true);
     });
   }
 
-  /** Somebody may have deleted, renamed or truncated the file. Writing then goes on with a whole line. */
+  /** Handles a file that somebody has deleted, renamed or truncated. Writing then resumes at the start of a line. */
   async #checkFile(chunk: Buffer): Promise<void> {
     const { path } = this.options;
-    const current = await stat(path).catch(unlessMissing);
+    const current = await stat(path).catch(ignoreNotFound);
     const { ino, dev, size } = await fstatAsync(this.#descriptor);
     if (current?.ino !== ino || current.dev !== dev) {
       await this.#open();
@@ -206,13 +214,13 @@ export class AuditFile {
     if (this.#written > 0) this.#written = chunk.lastIndexOf(LINE_FEED, this.#written - 1) + 1;
   }
 
-  /** Renames all files by one, deletes the oldest, and begins a new one. */
-  async #replace(): Promise<void> {
+  /** Rotates the files: deletes the oldest, shifts the numbers of the others, and opens a new one. */
+  async #rotate(): Promise<void> {
     const { path, filesMax } = this.options;
-    const nameOf = (age: number): string => (age === 0 ? path : `${path}.${age}`);
-    await rm(nameOf(filesMax - 1), { force: true });
+    const rotatedPath = (age: number): string => (age === 0 ? path : `${path}.${age}`);
+    await rm(rotatedPath(filesMax - 1), { force: true });
     for (let age = filesMax - 2; age >= 0; age -= 1)
-      await rename(nameOf(age), nameOf(age + 1)).catch(unlessMissing);
+      await rename(rotatedPath(age), rotatedPath(age + 1)).catch(ignoreNotFound);
     await this.#open();
   }
 
@@ -233,11 +241,11 @@ export class AuditFile {
   }
 }
 
-function unlessMissing(error: unknown): undefined {
+function ignoreNotFound(error: unknown): undefined {
   if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
   return undefined;
 }
 
-function linesOf(lines: readonly string[]): Buffer {
+function encodeLines(lines: readonly string[]): Buffer {
   return Buffer.from(`${lines.join("\n")}\n`);
 }

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ListenError, listenOn } from "@quorate/http-server";
 
-/** A longer path can't be one of a unix socket on all systems. */
+/** The longest path that a unix socket may have on all systems. */
 const SOCKET_PATH_BYTES_MAX = 100;
 
 /**
@@ -30,8 +30,8 @@ export async function lockAuditLog(path: string): Promise<Server> {
 }
 
 function lockPathOf(path: string): string {
-  const beside = `${path}.lock`;
-  if (Buffer.byteLength(beside) <= SOCKET_PATH_BYTES_MAX) return beside;
+  const siblingPath = `${path}.lock`;
+  if (Buffer.byteLength(siblingPath) <= SOCKET_PATH_BYTES_MAX) return siblingPath;
   return join(tmpdir(), `quorate-audit-${createHash("sha256").update(path).digest("hex").slice(0, 16)}.lock`);
 }
 

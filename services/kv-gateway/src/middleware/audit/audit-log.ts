@@ -9,15 +9,12 @@ export interface AuditLogOptions extends AuditFileOptions {
   readonly gateway: string;
 }
 
-/** What the caller tells of an entry. The log adds the rest. */
+/** The fields of an entry that the caller provides. The log adds the rest. */
 export type NewEntry = Omit<AuditEntry, "time" | "gateway" | "n" | "part">;
 
-/** The other fields of a key in an entry, about. */
+/** The approximate size of a key's other fields in an entry. */
 const KEY_FIELDS_BYTES = 80;
-/**
- * Keys in one entry, in bytes. A request with more has several entries, so that no key is left out and no entry is larger than
- * 64 KiB.
- */
+/** The limit for the keys of one entry, in bytes. A request with more has several entries, so that no key is left out and no entry is larger than 64 KiB. */
 const ENTRY_KEY_BYTES_MAX = 32 * 1024 + KEY_FIELDS_BYTES;
 /** A request with fewer keys fits into one entry, whatever they are. */
 const ALWAYS_FITTING_KEYS = 5;
@@ -28,7 +25,7 @@ export class AuditLog {
   #number = 0;
   /** Entries that were lost since the last `EntriesLost`. */
   #lost = 0;
-  /** For metrics. */
+  /** The totals since the start, for metrics. */
   readonly counters = { entries: 0, lost: 0 };
 
   /** @throws {NodeJS.ErrnoException} The file can't be opened. */
@@ -38,12 +35,12 @@ export class AuditLog {
     /** Wall-clock time in milliseconds. */
     private readonly wallClock: () => number,
     private readonly logger: Pick<Logger, "info" | "warn" | "error">,
-    /** Sends each line to those who listen, too. */
+    /** Also publishes each line to subscribers. */
     private readonly publish?: (line: string) => void,
   ) {
-    const roomAgain = (): void => this.#tellLost();
-    this.#file = new AuditFile(options, clock, logger, roomAgain);
-    this.#recordOwn("AuditStart");
+    const onRecovered = (): void => this.#reportLost();
+    this.#file = new AuditFile(options, clock, logger, onRecovered);
+    this.#recordSystemEntry("AuditStart");
   }
 
   /** True if entries wait because the disk refuses them or is too slow. */
@@ -51,14 +48,14 @@ export class AuditLog {
     return this.#file.isBehind;
   }
 
-  /** An entry that meets a bug here counts as lost. */
+  /** Appends an entry. If that throws, the entry counts as lost. */
   record(entry: NewEntry): void {
     try {
       this.#appendInParts(entry);
     } catch (error) {
       this.counters.lost += 1;
       telemetryFailed("auditing", error);
-      this.#recordOwn("EntriesLost", { entries: "1" });
+      this.#recordSystemEntry("EntriesLost", { entries: "1" });
     }
   }
 
@@ -66,25 +63,25 @@ export class AuditLog {
     const { keys } = entry;
     if (keys === undefined || keys.length < ALWAYS_FITTING_KEYS) return this.#append(entry);
     let part = 1;
-    for (const some of slicesBySize(keys, sizeOf, ENTRY_KEY_BYTES_MAX)) {
-      this.#append(part === 1 ? { ...entry, keys: some } : { ...entry, keys: some, part });
+    for (const slice of slicesBySize(keys, sizeOf, ENTRY_KEY_BYTES_MAX)) {
+      this.#append(part === 1 ? { ...entry, keys: slice } : { ...entry, keys: slice, part });
       part += 1;
     }
   }
 
   /** Writes the last entries. Nothing may be recorded afterwards. */
   async close(): Promise<void> {
-    this.#recordOwn("AuditStop");
-    const left = await this.#file.close();
-    if (left === 0) return;
+    this.#recordSystemEntry("AuditStop");
+    const unwrittenLines = await this.#file.close();
+    if (unwrittenLines === 0) return;
     const { path } = this.options;
     this.logger.error("the last entries of the audit log could not be written", {
       path,
-      entries: left,
+      entries: unwrittenLines,
     });
   }
 
-  #recordOwn(operation: OwnOperation, details?: Readonly<Record<string, string>>): void {
+  #recordSystemEntry(operation: OwnOperation, details?: Readonly<Record<string, string>>): void {
     contained("auditing", () => this.#append({ operation, ...(details && { details }), outcome: "ok" }));
   }
 
@@ -106,15 +103,15 @@ export class AuditLog {
     this.counters.lost += 1;
   }
 
-  #tellLost(): void {
+  #reportLost(): void {
     const lost = this.#lost;
     this.#lost = 0;
     this.logger.error("entries of the audit log were lost", { entries: lost });
-    this.#recordOwn("EntriesLost", { entries: String(lost) });
+    this.#recordSystemEntry("EntriesLost", { entries: String(lost) });
   }
 }
 
-/** The size of a key in an entry, about. */
+/** Estimates the size of a key in an entry. */
 function sizeOf({ key, end }: AuditedKey): number {
   return Buffer.byteLength(key) + Buffer.byteLength(end ?? "") + KEY_FIELDS_BYTES;
 }

@@ -2,29 +2,29 @@ import { keyOfText } from "@quorate/inspection";
 import type { AuditEntry } from "./audit-entry";
 import { isSelected, selectKey, selectPrefix, type KeySelection } from "./key-selection";
 
-/** Which entries somebody wants to see. An entry must fit all fields that are given. */
+/** A search of the audit log. An entry must match all fields that are set. */
 export interface AuditQuery {
-  /** A key, spelled as `keyText` does. A range with this key fits, too. */
+  /** A key, formatted by `keyText`. A range that contains this key matches, too. */
   readonly key?: string;
-  /** The beginning of keys, spelled in the same way. */
+  /** A key prefix, in the same format. */
   readonly prefix?: string;
   readonly user?: string;
   /** The name of an operation, such as `DeleteRange`, or what it did with a key, such as `delete`. Case doesn't count. */
   readonly operation?: string;
   /** True: only refused requests. */
   readonly denied?: boolean;
-  /** A time as in entries. */
+  /** The earliest time, in the format of the entries. */
   readonly since?: string;
-  /** Only what granted or ended these leases, in hexadecimal. */
+  /** Only the entries that granted or ended these leases, in hexadecimal. */
   readonly leases?: readonly string[];
   /** The largest number of entries. The newest ones are chosen. */
   readonly limit: number;
 }
 
-/** Entries that tell of the beginning and the end of a lease. */
+/** The operations that begin or end a lease. */
 const LEASE_OPERATIONS: ReadonlySet<string> = new Set(["LeaseGrant", "LeaseRevoke", "LeaseExpired"]);
 
-/** Returns a function that tells whether an entry fits. */
+/** Returns a predicate for the entries that match the query. */
 export function entryMatcher(query: AuditQuery): (entry: AuditEntry) => boolean {
   const { key, prefix, user, denied, since } = query;
   const selections: KeySelection[] = [];
@@ -38,24 +38,24 @@ export function entryMatcher(query: AuditQuery): (entry: AuditEntry) => boolean 
     if (denied === true && entry.outcome !== "denied") return false;
     if (leases !== undefined && !(LEASE_OPERATIONS.has(entry.operation) && leases.has(entry.lease ?? "")))
       return false;
-    const named = (entry.keys ?? []).filter((one) => selections.every((each) => isSelected(one, each)));
-    if (selections.length > 0 && named.length === 0) return false;
+    const matchingKeys = (entry.keys ?? []).filter((key) => selections.every((selection) => isSelected(key, selection)));
+    if (selections.length > 0 && matchingKeys.length === 0) return false;
     return (
       operation === undefined ||
       entry.operation.toLowerCase() === operation ||
-      named.some((one) => one.do === operation)
+      matchingKeys.some((auditedKey) => auditedKey.do === operation)
     );
   };
 }
 
-/** Returns a quick test that no line fails whose entry fits. Most lines need not be parsed then. */
+/** Returns a fast prefilter on raw lines, without false negatives. Most lines then need not be parsed. */
 export function linePrefilter({ key, prefix, since, leases }: AuditQuery): (line: string) => boolean {
   const text = key === undefined || prefix !== undefined ? undefined : JSON.stringify(key);
-  const wanted = leases && new Set(leases);
+  const leaseIds = leases && new Set(leases);
   return (line) => {
     if (since !== undefined && line.startsWith(TIME_FIELD) && line.slice(TIME_FIELD.length) < since)
       return false;
-    if (wanted !== undefined) return line.match(LEASE_FIELDS)?.some((lease) => wanted.has(lease)) === true;
+    if (leaseIds !== undefined) return line.match(LEASE_FIELDS)?.some((lease) => leaseIds.has(lease)) === true;
     return (
       text === undefined || line.includes(text) || line.includes('"end":') || line.includes('"keySha256":')
     );

@@ -12,9 +12,9 @@ const LINE_FEED = 0x0a;
 export interface AuditSearchResult {
   /** The lines of the entries as they are in the files, oldest first. */
   readonly lines: readonly string[];
-  /** True: there are older entries that fit, beyond the limit. */
+  /** True if the result was truncated: older entries match too, beyond the limit. */
   readonly isCut: boolean;
-  /** Lines that are no entries, such as the rest of one whose process was killed. */
+  /** The number of lines that aren't valid entries, such as a partial line of a process that was killed. */
   readonly unreadableLines: number;
 }
 
@@ -25,28 +25,28 @@ export interface AuditSearchResult {
  * @throws {NodeJS.ErrnoException} There is no such file, or it can't be read.
  */
 export function searchAuditLog(path: string, query: AuditQuery): AuditSearchResult {
-  const files = openedFiles(path);
-  const found = new NewestLines(query.limit);
-  const mayFit = linePrefilter(query);
-  const fits = entryMatcher(query);
+  const files = openAllFiles(path);
+  const matches = new NewestLines(query.limit);
+  const mayMatch = linePrefilter(query);
+  const isMatch = entryMatcher(query);
   let unreadableLines = 0;
   try {
     for (const file of files.reverse()) {
       if (query.since !== undefined && fstatSync(file).mtime.toISOString() < query.since) continue;
       forEachLine(file, (line) => {
-        if (line === "" || !mayFit(line)) return;
+        if (line === "" || !mayMatch(line)) return;
         const entry = entryOf(line);
         if (entry === undefined) unreadableLines += 1;
-        else if (fits(entry)) found.add(line);
+        else if (isMatch(entry)) matches.add(line);
       });
     }
   } finally {
     for (const file of files) closeSync(file);
   }
-  return { lines: found.lines.drain(), isCut: found.isCut, unreadableLines };
+  return { lines: matches.lines.drain(), isCut: matches.isCut, unreadableLines };
 }
 
-/** Returns `undefined` for a line that is no entry. */
+/** Parses a line. Returns `undefined` if it isn't a valid entry. */
 export function entryOf(line: string): AuditEntry | undefined {
   try {
     const entry = JSON.parse(line) as Partial<AuditEntry> | null;
@@ -59,16 +59,16 @@ export function entryOf(line: string): AuditEntry | undefined {
 }
 
 /** Opens all files before one is read, newest first: the gateway may rename them meanwhile. */
-function openedFiles(path: string): number[] {
+function openAllFiles(path: string): number[] {
   const files = [openSync(path, "r")];
-  const known = new Set([fstatSync(files[0]!).ino]);
+  const seenInodes = new Set([fstatSync(files[0]!).ino]);
   for (let age = 1; ; age += 1) {
     try {
       const file = openSync(`${path}.${age}`, "r");
       const { ino } = fstatSync(file);
-      if (known.has(ino)) closeSync(file);
+      if (seenInodes.has(ino)) closeSync(file);
       else files.push(file);
-      known.add(ino);
+      seenInodes.add(ino);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return files;
       for (const file of files) closeSync(file);
@@ -79,18 +79,18 @@ function openedFiles(path: string): number[] {
 
 function forEachLine(file: number, visit: (line: string) => void): void {
   const chunk = Buffer.alloc(CHUNK_BYTES);
-  let rest: Buffer[] = [];
+  let partialLine: Buffer[] = [];
   for (let read = readSync(file, chunk); read > 0; read = readSync(file, chunk)) {
     let from = 0;
     for (let to = chunk.indexOf(LINE_FEED); to !== -1 && to < read; to = chunk.indexOf(LINE_FEED, from)) {
       const end = chunk.toString("utf8", from, to);
-      visit(rest.length === 0 ? end : Buffer.concat([...rest, chunk.subarray(from, to)]).toString("utf8"));
-      rest = [];
+      visit(partialLine.length === 0 ? end : Buffer.concat([...partialLine, chunk.subarray(from, to)]).toString("utf8"));
+      partialLine = [];
       from = to + 1;
     }
-    if (from < read) rest.push(Buffer.from(chunk.subarray(from, read)));
+    if (from < read) partialLine.push(Buffer.from(chunk.subarray(from, read)));
   }
-  if (rest.length > 0) visit(Buffer.concat(rest).toString("utf8"));
+  if (partialLine.length > 0) visit(Buffer.concat(partialLine).toString("utf8"));
 }
 
 /** Keeps the last lines within both limits. */

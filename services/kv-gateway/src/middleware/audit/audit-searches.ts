@@ -8,16 +8,16 @@ export interface AuditSearchTask {
   readonly query: AuditQuery;
 }
 
-/** A text says why the search has failed. */
+/** The result of a search, or a string that says why it has failed. */
 export type AuditSearchAnswer = AuditSearchResult | string;
 
-/** Searches that may wait for the thread. */
+/** The limit for searches that wait for the thread. */
 const WAITING_MAX = 16;
 
 /** Searches the audit log in a thread of its own, one search after another. */
 export class AuditSearches {
   #worker: Worker | undefined;
-  /** Oldest first: the thread answers in the order of the searches. */
+  /** The callbacks of the waiting searches, oldest first: the thread responds in this order. */
   readonly #waiting: ((answer: AuditSearchAnswer) => void)[] = [];
 
   /** @param path The current file of the audit log. */
@@ -40,7 +40,7 @@ export class AuditSearches {
 
   close(): void {
     void this.#worker?.terminate();
-    this.#ended("the gateway stops");
+    this.#failAll("the gateway stops");
   }
 
   #start(): Worker {
@@ -49,13 +49,13 @@ export class AuditSearches {
       // A late response of a thread that has failed belongs to no waiting search.
       if (worker === this.#worker) this.#waiting.shift()?.(answer);
     });
-    worker.on("error", (error) => this.#ended(messageOf(error)));
+    worker.on("error", (error) => this.#failAll(messageOf(error)));
     return worker;
   }
 
   /** Fails all waiting searches. The next search starts another thread. */
-  #ended(why: string): void {
+  #failAll(reason: string): void {
     this.#worker = undefined;
-    for (const done of this.#waiting.splice(0)) done(why);
+    for (const done of this.#waiting.splice(0)) done(reason);
   }
 }

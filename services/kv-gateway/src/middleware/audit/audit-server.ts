@@ -25,14 +25,14 @@ export interface AuditServerOptions {
   /** A random id of this gateway. */
   readonly id: string;
   readonly gateway: string;
-  /** Returns its id in hexadecimal. */
+  /** Returns the id of the home member in hexadecimal. */
   readonly homeMember: () => string | undefined;
 }
 
-/** The lines of one message, in characters. A single line may be longer. */
+/** The limit for the lines of one message, in characters. A single line may be longer. */
 const MESSAGE_CHARACTERS = 128 * 1024;
 
-/** Answers searches of the audit log. The broker lets only administrators ask. */
+/** Serves searches of the audit log. The broker lets only administrators send them. */
 export class AuditServer {
   readonly #subscription: Subscription;
 
@@ -59,20 +59,20 @@ export class AuditServer {
     const { id: from, gateway, homeMember } = this.options;
     const send = (message: AuditMessage): void =>
       void contained("auditing", () => this.transport.publish(reply, utf8(JSON.stringify(message))));
-    const query = queryOf(payload);
+    const query = parseQuery(payload);
     if (query === undefined) return send({ kind: "failed", from, reason: "the question can't be read" });
     send({ kind: "searching", from, gateway, member: homeMember(), members: this.members() });
     this.searches.run(query, (answer) => {
       if (typeof answer === "string") return send({ kind: "failed", from, reason: answer });
       const { lines, isCut } = answer;
-      for (const some of slicesBySize(lines, (line) => line.length, MESSAGE_CHARACTERS))
-        send({ kind: "lines", from, lines: some });
+      for (const slice of slicesBySize(lines, (line) => line.length, MESSAGE_CHARACTERS))
+        send({ kind: "lines", from, lines: slice });
       send({ kind: "done", from, sent: lines.length, isCut });
     });
   }
 }
 
-function queryOf(payload: Uint8Array): AuditQuery | undefined {
+function parseQuery(payload: Uint8Array): AuditQuery | undefined {
   try {
     const query = JSON.parse(textOf(payload)) as AuditQuery;
     return Number.isSafeInteger(query.limit) && query.limit > 0 ? query : undefined;

@@ -51,18 +51,20 @@ import { keyTextOf } from "./key-text";
 export interface DescribedOperation {
   readonly kind: AuditKind | ((request: Uint8Array) => AuditKind);
   /**
-   * @param answer The encoded response; `undefined` without one, or if it comes in parts.
+   * Extracts the fields of an entry from a request and its response.
+   *
+   * @param response The encoded response; `undefined` without one, or if it comes in parts.
    * @throws {DecodeError}
    */
-  readonly describe?: (request: Uint8Array, answer: Uint8Array | undefined) => AuditedRequest;
+  readonly describe?: (request: Uint8Array, response: Uint8Array | undefined) => AuditedRequest;
   /** True if the response begins with etcd's header, which has the revision. */
   readonly hasHeader?: boolean;
   /** True: the parts of the request have entries of their own. It gets one itself only if it fails before them. */
   readonly inParts?: true;
   /**
-   * Other streams get their entry when they end.
+   * How a stream is recorded. Without this field, it gets its entry when it ends.
    *
-   * - `requests`: the requests of the stream have entries of their own, as if it were {@link inParts}
+   * - `requests`: the requests of the stream have entries of their own, as if it were {@link hasPartEntries}
    * - `endlessly`: the stream goes on until its caller leaves, so it has succeeded with its first response
    */
   readonly streams?: "requests" | "endlessly";
@@ -71,21 +73,21 @@ export interface DescribedOperation {
 /** Longest name of a user, role or member in an entry, in characters. */
 const NAME_CHARACTERS_MAX = 256;
 
-interface Message<T> {
+interface Decoder<T> {
   decode(bytes: Uint8Array): T;
 }
 
-/** Describes a request by names in it. */
-function named<T>(
-  type: Message<T>,
+/** Builds a description whose `details` come from the decoded request. */
+function describeByDetails<T>(
+  type: Decoder<T>,
   details: (request: T) => Readonly<Record<string, string>>,
 ): Pick<DescribedOperation, "describe"> {
   return {
-    describe: (bytes) => ({ details: shortened(details(decodeMessage("request", type, bytes))) }),
+    describe: (bytes) => ({ details: truncateValues(details(decodeMessage("request", type, bytes))) }),
   };
 }
 
-function shortened(details: Readonly<Record<string, string>>): Record<string, string> {
+function truncateValues(details: Readonly<Record<string, string>>): Record<string, string> {
   return Object.fromEntries(
     Object.entries(details).map(([name, text]) => [
       name,
@@ -94,12 +96,12 @@ function shortened(details: Readonly<Record<string, string>>): Record<string, st
   );
 }
 
-const idOf = (id: WireInt64): string => hexId(unsignedId(id));
-/** The name of a lock or an election is a part of its keys. */
-const nameText = (name: Uint8Array): string => keyText(name.subarray(0, NAME_CHARACTERS_MAX));
+const formatId = (id: WireInt64): string => hexId(unsignedId(id));
+/** Formats the name of a lock or an election like a key, because it is a part of their keys. */
+const formatName = (name: Uint8Array): string => keyText(name.subarray(0, NAME_CHARACTERS_MAX));
 
 /** What the rows of `OPERATIONS` can't say: keys, details that come from the response, and kinds that depend on the request. */
-const SPECIAL: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
+const OVERRIDES: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
   "etcdserverpb.KV/Range": {
     describe: (bytes) => ({ keys: [auditedKey("read", decodeRangeRequest(bytes))] }),
   },
@@ -124,8 +126,8 @@ const SPECIAL: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
       if (answer !== undefined) {
         return { keys: txnKeys(request, decodeMessage("answer", etcdserverpb.TxnResponse, answer)) };
       }
-      const isOpen = request.success.length > 0 && request.failure.length > 0;
-      return { keys: txnKeys(request, undefined), ...(isOpen && { details: { branch: "unknown" } }) };
+      const isBranchUnknown = request.success.length > 0 && request.failure.length > 0;
+      return { keys: txnKeys(request, undefined), ...(isBranchUnknown && { details: { branch: "unknown" } }) };
     },
   },
   "etcdserverpb.KV/Compact": {
@@ -143,11 +145,11 @@ const SPECIAL: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
   "etcdserverpb.Lease/LeaseGrant": {
     describe: (bytes, answer) => {
       const { id, ttlSeconds } = decodeLeaseGrantRequest(bytes);
-      const drawn =
+      const grantedId =
         answer === undefined
           ? id
           : signedId(decodeMessage("answer", etcdserverpb.LeaseGrantResponse, answer).ID);
-      return { lease: hexId(drawn), details: { ttlSeconds: String(ttlSeconds) } };
+      return { lease: hexId(grantedId), details: { ttlSeconds: String(ttlSeconds) } };
     },
   },
   "etcdserverpb.Lease/LeaseRevoke": {
@@ -170,23 +172,23 @@ const SPECIAL: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
         details: {
           action: String(AlarmAction[action] ?? action),
           alarm: String(etcdserverpb.AlarmType[alarm] ?? alarm),
-          member: idOf(memberID),
+          member: formatId(memberID),
         },
       };
     },
   },
-  "quorate.api.v1.Witness/Set": named(quorate.api.v1.SetWitnessRequest, ({ address }) => ({
+  "quorate.api.v1.Witness/Set": describeByDetails(quorate.api.v1.SetWitnessRequest, ({ address }) => ({
     address: hideCredentials(address),
   })),
-  "quorate.api.v1.Quotas/QuotaSet": named(quorate.api.v1.QuotaSetRequest, quotaDetails),
-  "quorate.api.v1.Quotas/QuotaRemove": named(quorate.api.v1.QuotaRemoveRequest, quotaDetails),
-  "etcdserverpb.Maintenance/Downgrade": named(etcdserverpb.DowngradeRequest, ({ action, version }) => ({
+  "quorate.api.v1.Quotas/QuotaSet": describeByDetails(quorate.api.v1.QuotaSetRequest, quotaDetails),
+  "quorate.api.v1.Quotas/QuotaRemove": describeByDetails(quorate.api.v1.QuotaRemoveRequest, quotaDetails),
+  "etcdserverpb.Maintenance/Downgrade": describeByDetails(etcdserverpb.DowngradeRequest, ({ action, version }) => ({
     action: String(etcdserverpb.DowngradeRequest.DowngradeAction[action] ?? action),
     version,
   })),
 
   "etcdserverpb.Auth/UserGet": {
-    // A hash lets its reader try passwords.
+    // A password hash allows offline guessing, so reading one is an administrative action.
     kind: (bytes) =>
       decodeMessage("request", etcdserverpb.AuthUserGetRequest, bytes).withHashedPassword ? "admin" : "read",
   },
@@ -194,23 +196,23 @@ const SPECIAL: Partial<Record<OperationName, Partial<DescribedOperation>>> = {
     describe: (bytes) => {
       const type = etcdserverpb.AuthRoleGrantPermissionRequest;
       const { name, perm } = decodeMessage("request", type, bytes);
-      if (perm == null) return { details: shortened({ role: name }) };
+      if (perm == null) return { details: truncateValues({ role: name }) };
       const { access, key, rangeEnd } = permissionOf(perm);
-      return { keys: [auditedKey("grant", { key, rangeEnd })], details: shortened({ role: name, access }) };
+      return { keys: [auditedKey("grant", { key, rangeEnd })], details: truncateValues({ role: name, access }) };
     },
   },
   "etcdserverpb.Auth/RoleRevokePermission": {
     describe: (bytes) => {
       const type = etcdserverpb.AuthRoleRevokePermissionRequest;
       const { role, key, rangeEnd } = decodeMessage("request", type, bytes);
-      return { keys: [auditedKey("revoke", rangeOf(key, rangeEnd))], details: shortened({ role }) };
+      return { keys: [auditedKey("revoke", rangeOf(key, rangeEnd))], details: truncateValues({ role }) };
     },
   },
 
   // The keys of locks and elections are in the entries of the transactions that the gateway runs for them.
-  "v3electionpb.Election/Proclaim": named(v3electionpb.ProclaimRequest, leaderDetails),
+  "v3electionpb.Election/Proclaim": describeByDetails(v3electionpb.ProclaimRequest, leaderDetails),
   "v3electionpb.Election/Observe": { streams: "endlessly" },
-  "v3electionpb.Election/Resign": named(v3electionpb.ResignRequest, leaderDetails),
+  "v3electionpb.Election/Resign": describeByDetails(v3electionpb.ResignRequest, leaderDetails),
 };
 
 /** Every operation that the audit log records, by its gRPC name. */
@@ -220,9 +222,9 @@ export const DESCRIBED_OPERATIONS: Readonly<Record<string, DescribedOperation>> 
       const { audit: kind, logs } = OPERATIONS[name];
       if (kind === "none") return [];
       const logged =
-        logs && named(messageClassOf(rpcSchemaOf(name).request), (request) => loggedFields(logs, request));
+        logs && describeByDetails(messageClassOf(rpcSchemaOf(name).request), (request) => loggedFields(logs, request));
       const hasHeader = beginsWithHeader(rpcSchemaOf(name).response);
-      return [[name, { kind, hasHeader, ...logged, ...SPECIAL[name] }]];
+      return [[name, { kind, hasHeader, ...logged, ...OVERRIDES[name] }]];
     }),
   ),
   /** Only over NATS. */
@@ -247,10 +249,10 @@ function loggedFields(
 }
 
 function fieldText(value: unknown): string {
-  if (value instanceof Uint8Array) return nameText(value);
+  if (value instanceof Uint8Array) return formatName(value);
   if (Array.isArray(value)) return value.join();
   // Only a field of 64 bits is an object, and those are ids.
-  return typeof value === "object" ? idOf(value as WireInt64) : String(value as string | number | boolean);
+  return typeof value === "object" ? formatId(value as WireInt64) : String(value as string | number | boolean);
 }
 
 function leaderDetails({
@@ -258,21 +260,25 @@ function leaderDetails({
 }: {
   readonly leader?: v3electionpb.LeaderKey.$Properties | null | undefined;
 }): Readonly<Record<string, string>> {
-  return leader?.name == null ? {} : { name: nameText(leader.name) };
+  return leader?.name == null ? {} : { name: formatName(leader.name) };
 }
 
-/** @param range Keys as etcd's requests name them. */
+/**
+ * Describes a key or range for an entry.
+ *
+ * @param range The keys as in etcd's requests.
+ */
 export function auditedKey(action: KeyAction, { key, rangeEnd }: KeyRange): AuditedKey {
-  const { text, cut } = keyTextOf(key);
-  const own: AuditedKey = {
+  const { text, cut: truncated } = keyTextOf(key);
+  const audited: AuditedKey = {
     do: action,
     key: text,
-    ...(cut && { keyBytes: cut.bytes, keySha256: cut.sha256 }),
+    ...(truncated && { keyBytes: truncated.bytes, keySha256: truncated.sha256 }),
   };
-  if (rangeEnd === undefined || rangeEnd.length === 0) return own;
+  if (rangeEnd === undefined || rangeEnd.length === 0) return audited;
   const end = keyTextOf(rangeEnd);
   return {
-    ...own,
+    ...audited,
     end: end.text,
     ...(end.cut && { endBytes: end.cut.bytes, endSha256: end.cut.sha256 }),
   };
@@ -296,11 +302,11 @@ function quotaDetails(request: quorate.api.v1.QuotaSetRequest.$Properties): Reco
 
 /** Returns the compared keys and those of the branch that ran. Without a result, those of both branches. */
 function txnKeys({ compare, success, failure }: TxnRequest, result: TxnResult | undefined): AuditedKey[] {
-  const keys = compare.map((one) => auditedKey("compare", one));
+  const keys = compare.map((comparison) => auditedKey("compare", comparison));
   const branch =
     result === undefined ? [...success, ...failure] : result.succeeded === true ? success : failure;
-  for (const [at, operation] of branch.entries()) {
-    for (const key of operationKeys(operation, result?.responses?.[at])) keys.push(key);
+  for (const [index, operation] of branch.entries()) {
+    for (const key of operationKeys(operation, result?.responses?.[index])) keys.push(key);
   }
   return keys;
 }
@@ -316,8 +322,8 @@ function operationKeys(
       return [putKey(operation.request)];
     case "delete-range": {
       const key = auditedKey("delete", operation.request);
-      const answer = response?.responseDeleteRange;
-      return [answer == null ? key : { ...key, deleted: saturatingNumber(answer.deleted ?? 0) }];
+      const deleteResponse = response?.responseDeleteRange;
+      return [deleteResponse == null ? key : { ...key, deleted: saturatingNumber(deleteResponse.deleted ?? 0) }];
     }
     case "txn":
       return txnKeys(operation.request, response?.responseTxn ?? undefined);

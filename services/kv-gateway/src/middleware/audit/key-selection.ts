@@ -3,7 +3,7 @@ import { afterPrefix, binaryString, bytesOfBinaryString } from "@quorate/base";
 import { keyOfText } from "@quorate/inspection";
 import type { AuditedKey } from "./audit-entry";
 
-/** The keys that a filter asks for. Binary strings have the order of their bytes. */
+/** The range of keys that a filter selects. The bounds are binary strings, which sort like their bytes. */
 export interface KeySelection {
   readonly start: string;
   /** The first key after the selection; `undefined`: it has no end. */
@@ -22,7 +22,7 @@ export function selectKey(key: Uint8Array): KeySelection {
 
 export function selectPrefix(prefix: Uint8Array): KeySelection {
   const start = binaryString(prefix);
-  return { start, end: afterText(start) };
+  return { start, end: prefixEnd(start) };
 }
 
 /** True if the request named one of the selected keys, or a range with one of them. */
@@ -34,16 +34,16 @@ export function isSelected(audited: AuditedKey, { start, end, sha256 }: KeySelec
   return (end === undefined || from < end) && (to === undefined || start < to);
 }
 
-/** A key or an end that was cut stands for all that begin like it, so a selection rather has an entry too many. */
+/** Returns the exclusive end of an entry's range. A truncated key or end stands for all keys with that prefix, so a selection may include an entry too many, but misses none. */
 function endOf({ end, keySha256, endSha256 }: AuditedKey, from: string): string | undefined {
-  if (end === undefined) return keySha256 === undefined ? `${from}\0` : afterText(from);
+  if (end === undefined) return keySha256 === undefined ? `${from}\0` : prefixEnd(from);
   const to = binaryString(keyOfText(end));
   if (to === NO_END) return undefined;
-  return endSha256 === undefined ? to : afterText(to);
+  return endSha256 === undefined ? to : prefixEnd(to);
 }
 
 /** Returns the first binary string after all that begin with `prefix`; `undefined` if there is none. */
-function afterText(prefix: string): string | undefined {
+function prefixEnd(prefix: string): string | undefined {
   const after = afterPrefix(bytesOfBinaryString(prefix));
   return after && binaryString(after);
 }

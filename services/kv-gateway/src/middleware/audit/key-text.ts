@@ -1,18 +1,18 @@
 import { createHash } from "node:crypto";
 import { keyText } from "@quorate/inspection";
 
-/** Bytes of a key that an entry holds. A longer key is cut there, and its length and hash stand beside it. */
+/** How many bytes of a key an entry holds. A longer key is truncated, and its length and hash are added. */
 export const KEY_BYTES_MAX = 1024;
 
 /** A key, or the end of a range, in an entry. */
 export interface KeyText {
-  /** As {@link keyText} spells it. */
+  /** The key, formatted by {@link keyText}. */
   readonly text: string;
-  /** Set if the key was cut. */
+  /** The full length and hash, if the key was truncated. */
   readonly cut?: { readonly bytes: number; readonly sha256: string };
 }
 
-/** Returns the text of a key, cut after {@link KEY_BYTES_MAX}. */
+/** Formats a key for an entry, truncated after {@link KEY_BYTES_MAX}. */
 export function keyTextOf(key: Uint8Array): KeyText {
   if (key.length <= KEY_BYTES_MAX) return { text: keyText(key) };
   return {

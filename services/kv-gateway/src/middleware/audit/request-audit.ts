@@ -10,7 +10,7 @@ import type { AuditFilter } from "./audit-filter";
 import type { AuditLog } from "./audit-log";
 import { auditedKey, DESCRIBED_OPERATIONS, type DescribedOperation } from "./described-operations";
 
-/** The failures with which a check of users and permissions ends. */
+/** The failures of authentication and authorization. */
 const DENIALS: ReadonlySet<FailureCode> = new Set([
   "permission-denied",
   "invalid-auth-token",
@@ -24,7 +24,7 @@ export interface RequestAuditDependencies {
   readonly filter: AuditFilter;
 }
 
-/** Puts an entry into the audit log for each request that the filter wants, whatever way it came. */
+/** Puts an entry into the audit log for each request that passes the filter, whatever its protocol. */
 export class RequestAudit {
   constructor(
     /** Whether requests are refused while their entries can't be written. */
@@ -32,9 +32,13 @@ export class RequestAudit {
     private readonly dependencies: RequestAuditDependencies,
   ) {}
 
-  /** @param name `etcdserverpb.KV/Put`: a key of {@link DESCRIBED_OPERATIONS}. */
+  /**
+   * Wraps a method so that its calls are audited.
+   *
+   * @param name A key of {@link DESCRIBED_OPERATIONS}, such as `etcdserverpb.KV/Put`.
+   */
   method(name: string, method: ApiMethod): ApiMethod {
-    const operation = operationOf(name);
+    const operation = findOperation(name);
     if (operation === undefined) return method;
     return (request, context, done) => {
       if (this.#mustRefuse(operation, request))
@@ -49,7 +53,7 @@ export class RequestAudit {
   }
 
   stream(name: string, method: StreamMethod): StreamMethod {
-    const operation = operationOf(name);
+    const operation = findOperation(name);
     if (operation === undefined) return method;
     const streamed = operation.streams === "requests" ? { ...operation, inParts: true as const } : operation;
     return (context, sink) => {
@@ -58,24 +62,24 @@ export class RequestAudit {
         return ENDED;
       }
       const call = new AuditedCall(streamed, context, this.dependencies);
-      let first: Uint8Array | undefined;
+      let firstRequest: Uint8Array | undefined;
       const audited: StreamSink = {
         send: (answer, followingBytes) => {
-          if (operation.streams === "endlessly") call.served(first ?? NO_REQUEST);
+          if (operation.streams === "endlessly") call.served(firstRequest ?? NO_REQUEST);
           return sink.send(answer, followingBytes);
         },
         sendShared: (shared) => sink.sendShared(shared),
         pause: () => sink.pause(),
         resume: () => sink.resume(),
         end: (failure) => {
-          call.ended(first ?? NO_REQUEST, failure);
+          call.ended(firstRequest ?? NO_REQUEST, failure);
           sink.end(failure);
         },
       };
       const stream = method({ ...context, observer: call }, audited);
       return {
         receive: (request) => {
-          first ??= request;
+          firstRequest ??= request;
           if (!this.#mustRefuse(operation, request) || !addsWatcher(operation, request))
             return stream.receive(request);
           // Clients give up a watcher that is refused by itself, but they open a stream again after UNAVAILABLE.
@@ -85,7 +89,7 @@ export class RequestAudit {
         endOfRequests: () => stream.endOfRequests(),
         drained: () => stream.drained(),
         cancel: () => {
-          call.left(first ?? NO_REQUEST);
+          call.left(firstRequest ?? NO_REQUEST);
           stream.cancel();
         },
       } satisfies StreamCall;
@@ -109,35 +113,35 @@ export class RequestAudit {
 const NO_REQUEST = new Uint8Array(0);
 
 interface NamedOperation extends DescribedOperation {
-  /** `DeleteRange` */
+  /** The method name without its service, such as `DeleteRange`. */
   readonly name: string;
 }
 
-/** Returns `undefined` for health checks, which are never recorded. */
-function operationOf(name: string): NamedOperation | undefined {
+/** Looks up an operation. Returns `undefined` for health checks, which are never recorded. */
+function findOperation(name: string): NamedOperation | undefined {
   const described = DESCRIBED_OPERATIONS[name];
   return described && { ...described, name: name.slice(name.indexOf("/") + 1) };
 }
 
 function addsWatcher({ streams, describe }: DescribedOperation, request: Uint8Array): boolean {
-  return streams === "requests" && decoded(() => describe?.(request, undefined))?.keys !== undefined;
+  return streams === "requests" && decodeOrUndefined(() => describe?.(request, undefined))?.keys !== undefined;
 }
 
-function abandonable(pending: Abandonable, left: () => void): Abandonable {
+function abandonable(pending: Abandonable, onAbandon: () => void): Abandonable {
   return {
     abandon: () => {
-      left();
+      onAbandon();
       pending.abandon();
     },
   };
 }
 
-/** One request on its way. It gets one entry, when its outcome is known or its caller has left. */
+/** One audited request in flight. It gets one entry, when its outcome is known or its caller has disconnected. */
 class AuditedCall implements CallObserver {
   #user: string | undefined;
   #hasParts = false;
-  #isServed = false;
-  #isOver = false;
+  #hasSentResponse = false;
+  #isFinished = false;
 
   constructor(
     private readonly operation: NamedOperation,
@@ -146,11 +150,11 @@ class AuditedCall implements CallObserver {
   ) {}
 
   get user(): string | undefined {
-    return this.#user ?? this.#whole?.user;
+    return this.#user ?? this.#parent?.user;
   }
 
   /** The request that this one is a part of. */
-  get #whole(): AuditedCall | undefined {
+  get #parent(): AuditedCall | undefined {
     const { observer } = this.context;
     return observer instanceof AuditedCall ? observer : undefined;
   }
@@ -161,42 +165,46 @@ class AuditedCall implements CallObserver {
 
   watchChecked(range: KeyRange, refusal: FailureCode | undefined): void {
     this.#hasParts = true;
-    const result: Result = refusal === undefined ? { outcome: "ok" } : { outcome: "denied", error: refusal };
+    const result: AuditResult = refusal === undefined ? { outcome: "ok" } : { outcome: "denied", error: refusal };
     this.#record(() => ({ keys: [auditedKey("watch", range)] }), "read", result);
   }
 
   answered(request: Uint8Array, outcome: CallOutcome): void {
     if (outcome.kind === "failed") return this.ended(request, outcome.failure);
-    if (this.#isOver || this.operation.inParts === true) return;
-    this.#isOver = true;
+    if (this.#isFinished || this.operation.inParts === true) return;
+    this.#isFinished = true;
     const { bytes, parts } = outcome;
     this.#finish(request, { outcome: "ok" }, bytes, parts === undefined);
   }
 
-  /** An endless stream sends a response. After the first one, only the loss of its permission gets a further entry. */
+  /** Called when an endless stream sends a response. After the first one, only the loss of its permission gets a further entry. */
   served(request: Uint8Array): void {
-    if (this.#isOver || this.#isServed) return;
+    if (this.#isFinished || this.#hasSentResponse) return;
     this.#finish(request, { outcome: "ok" });
-    this.#isServed = true;
+    this.#hasSentResponse = true;
   }
 
   ended(request: Uint8Array, failure: RequestFailure | undefined): void {
-    if (this.#isOver || (this.operation.inParts === true && (failure === undefined || this.#hasParts)))
+    if (this.#isFinished || (this.operation.inParts === true && (failure === undefined || this.#hasParts)))
       return;
-    this.#isOver = true;
-    this.#finish(request, failure === undefined ? { outcome: "ok" } : resultOf(failure));
+    this.#isFinished = true;
+    this.#finish(request, failure === undefined ? { outcome: "ok" } : toAuditResult(failure));
   }
 
-  /** The caller waits no longer. Its request may have been carried out. */
+  /** Called when the caller stops waiting. Its request may have been carried out. */
   left(request: Uint8Array): void {
-    if (this.#isOver || this.operation.inParts === true) return;
-    this.#isOver = true;
+    if (this.#isFinished || this.operation.inParts === true) return;
+    this.#isFinished = true;
     this.#finish(request, { outcome: "unknown", error: "caller-left" });
   }
 
-  /** @param isComplete False: only the header of the response has come. */
-  #finish(request: Uint8Array, result: Result, answer?: Uint8Array, isComplete = true): void {
-    if (this.#isServed && result.outcome !== "denied") return;
+  /**
+   * Records the entry for this request.
+   *
+   * @param isComplete False if only the header of the response has arrived.
+   */
+  #finish(request: Uint8Array, result: AuditResult, answer?: Uint8Array, isComplete = true): void {
+    if (this.#hasSentResponse && result.outcome !== "denied") return;
     const { kind, describe } = this.operation;
     this.#record(
       () => describe?.(request, isComplete ? answer : undefined) ?? {},
@@ -209,13 +217,13 @@ class AuditedCall implements CallObserver {
   #record(
     describe: () => AuditedRequest,
     kind: AuditKind | (() => AuditKind),
-    result: Result,
+    result: AuditResult,
     answer?: Uint8Array,
   ): void {
     const { operation, user } = this;
     const { filter } = this.dependencies;
-    const whole = this.#whole;
-    if (whole !== undefined) whole.#hasParts = true;
+    const parent = this.#parent;
+    if (parent !== undefined) parent.#hasParts = true;
     try {
       if (!filter.wants(operation.name, typeof kind === "string" ? kind : kind(), result.outcome, user))
         return;
@@ -224,7 +232,7 @@ class AuditedCall implements CallObserver {
       const revision = answer !== undefined && operation.hasHeader === true ? headerRevisionOf(answer) : 0;
       this.#write(request, revision, result);
     } catch (error) {
-      // Nobody can say what a request is about that can't be decoded. It had no effect.
+      // A request that can't be decoded can't be described, and it had no effect.
       if (error instanceof DecodeError && result.outcome !== "ok") return;
       telemetryFailed("auditing", error);
       // Whether the filter wants it may be unknown. An entry too many does less harm than a missing one.
@@ -235,17 +243,17 @@ class AuditedCall implements CallObserver {
   #write(
     request: AuditedRequest | Pick<AuditEntry, "incomplete">,
     revision: number,
-    { outcome, error }: Result,
+    { outcome, error }: AuditResult,
   ): void {
     const { operation, user } = this;
     const { client, traceparent } = this.context;
-    const whole = this.#whole;
+    const parent = this.#parent;
     const trace = traceparent === undefined ? undefined : traceIdsOf(traceparent)?.traceId;
     this.dependencies.log.record({
       ...(user !== undefined && { user }),
       ...client,
       operation: operation.name,
-      ...(whole !== undefined && whole.operation.inParts !== true && { within: whole.operation.name }),
+      ...(parent !== undefined && parent.operation.inParts !== true && { within: parent.operation.name }),
       ...request,
       ...(revision > 0 && { revision }),
       outcome,
@@ -255,22 +263,22 @@ class AuditedCall implements CallObserver {
   }
 }
 
-interface Result {
+interface AuditResult {
   readonly outcome: AuditOutcome;
   readonly error?: string;
 }
 
-function resultOf({ code, unknownOutcome }: RequestFailure): Result {
+function toAuditResult({ code, unknownOutcome }: RequestFailure): AuditResult {
   if (unknownOutcome) return { outcome: "unknown", error: code };
   return { outcome: DENIALS.has(code) ? "denied" : "failed", error: code };
 }
 
 function kindOf({ kind }: DescribedOperation, request: Uint8Array): AuditKind | undefined {
-  return typeof kind === "string" ? kind : decoded(() => kind(request));
+  return typeof kind === "string" ? kind : decodeOrUndefined(() => kind(request));
 }
 
-/** Returns `undefined` for a request that can't be decoded. */
-function decoded<T>(decode: () => T): T | undefined {
+/** Runs `decode`, and returns `undefined` if the request can't be decoded. */
+function decodeOrUndefined<T>(decode: () => T): T | undefined {
   try {
     return decode();
   } catch (error) {

@@ -6,14 +6,14 @@ export function* slicesBySize<T>(
 ): Generator<readonly T[]> {
   let from = 0;
   let size = 0;
-  for (const [at, item] of items.entries()) {
-    const own = sizeOf(item);
-    if (at > from && size + own > sizeMax) {
-      yield items.slice(from, at);
-      from = at;
+  for (const [index, item] of items.entries()) {
+    const itemSize = sizeOf(item);
+    if (index > from && size + itemSize > sizeMax) {
+      yield items.slice(from, index);
+      from = index;
       size = 0;
     }
-    size += own;
+    size += itemSize;
   }
   if (from < items.length) yield items.slice(from);
 }

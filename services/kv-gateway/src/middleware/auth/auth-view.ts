@@ -17,36 +17,36 @@ export type AuthCallback = (result: AuthSnapshot | RequestFailure) => void;
 
 export type AccessCallback = (result: Pick<AuthSnapshot, "access"> | RequestFailure) => void;
 
-/** Somebody who waits for newer users and roles. */
+/** A caller that waits for newer users and roles. */
 interface Waiter {
-  /** The version that is enough. `undefined`: only a linearizable read is. */
+  /** The version that satisfies the waiter. `undefined`: only a linearizable read does. */
   readonly version: number | undefined;
   readonly done: () => void;
 }
 
-/** How long a request that must work without a majority waits for one. The page shows a lost member within two seconds. */
-const RECENT_MS = 250;
-/** How long a watch in a cluster without users waits for a majority. */
-const WITHOUT_USERS_MS = 1000;
-/** How long a login for health waits for a majority. */
-const LOGIN_MS = 1000;
+/** How long a request that must work without a quorum waits for one. It is short so that the web UI shows a lost member within two seconds. */
+const RECENT_TIMEOUT_MS = 250;
+/** How long a watch in a cluster without users waits for a quorum. */
+const NO_USERS_TIMEOUT_MS = 1000;
+/** How long a login for a health token waits for a quorum. */
+const LOGIN_TIMEOUT_MS = 1000;
 const RETRY_MS = 100;
 /** How often the users and roles are read. A gateway learns of a change by another gateway within this time. */
 const REFRESH_MS = 2000;
 
-/** The users and roles as this gateway knows them. Callers choose how fresh they must be. None of the ways takes "unknown" for "off". */
+/** This gateway's cache of the users and roles. Callers choose how fresh they must be. No method treats an unknown state as "authentication is off". */
 export class AuthView {
-  #row: Uint8Array = EMPTY_BYTES;
+  #encodedState: Uint8Array = EMPTY_BYTES;
   #access: AccessControl | undefined;
   readonly #listeners = new Set<() => void>();
   readonly #waiters = new Set<Waiter>();
-  #isAsking = false;
+  #isReading = false;
   #timer: Timer | undefined;
   #retry: Timer | undefined;
   #isClosed = false;
-  /** 0 until a member has answered. */
+  /** The cluster's id; 0 until a member has responded. */
   clusterId = 0n;
-  /** Gets what each response tells about quotas, once the cluster version has them. So following them needs no reads of its own. */
+  /** Is called with the quota digest of each response, once the cluster version supports quotas. So following them needs no reads of its own. */
   onQuotaDigest: ((digest: number) => void) | undefined;
 
   constructor(
@@ -64,55 +64,56 @@ export class AuthView {
     this.#refreshLater(0);
   }
 
-  /** `undefined` until a member has answered. */
+  /** The last known users and roles; `undefined` until a member has responded. */
   get access(): AccessControl | undefined {
     return this.#access;
   }
 
-  /** Calls `listener` after each change of users, roles, or of whether they count. @returns A function that ends this. */
+  /**
+   * Calls `listener` after each change of users or roles, and when authentication is turned on or off. Returns a function that unsubscribes.
+   *
+   * @returns A function that ends this.
+   */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Answers with the last known users and roles, or those of any member. Enough for requests that members check again. */
+  /** Provides the last known users and roles, or else those of any member. That is enough for requests that members check again. */
   known(done: AccessCallback): void {
     if (this.#access !== undefined) return done({ access: this.#access });
     this.#read("serializable", this.requestTimeoutMs, done, { isUnseen: true });
   }
 
-  /**
-   * Answers with the users and roles that the home member has applied, or else the leader. This needs no round of
-   * heartbeats. It tells who may log in as well as {@link recent} does, because such a change waits for {@link whenAllApplied}.
-   */
+  /** Provides the users and roles that the home member has applied, or else the leader. This needs no round of heartbeats. For checking a login it is as good as {@link recent}, because a change that affects logins waits for {@link whenAllApplied}. */
   applied(done: AccessCallback): void {
     const member = this.directory.homeMember ?? this.tracker.leader?.member;
     if (member === undefined) return this.known(done);
     // A learner has no read index, so no change waits for it.
     if (this.directory.isLearner(member)) return this.recent(done);
-    this.queries.status(member, RECENT_MS, (status) => {
+    this.queries.status(member, RECENT_TIMEOUT_MS, (status) => {
       const access = this.#access;
       if (access !== undefined && authVersionOf(access.state) === status?.authVersion) done({ access });
       else this.recent(done);
     });
   }
 
-  /** Waits until each member has applied all that is acknowledged. A member that is too slow for {@link recent} is passed over. */
+  /** Waits until each member has applied all acknowledged writes. A member that is too slow for {@link recent} is skipped. */
   whenAllApplied(done: () => void): void {
     const members = this.directory.heardOf;
-    let awaited = members.length;
-    if (awaited === 0) return done();
+    let pendingCount = members.length;
+    if (pendingCount === 0) return done();
     for (const member of members)
-      this.queries.confirm(member, RECENT_MS, () => {
-        awaited -= 1;
-        if (awaited === 0) done();
+      this.queries.confirm(member, RECENT_TIMEOUT_MS, () => {
+        pendingCount -= 1;
+        if (pendingCount === 0) done();
       });
   }
 
-  /** Like {@link current} if a majority answers soon, otherwise like {@link known}. */
+  /** Like {@link current} if a quorum responds soon, otherwise like {@link known}. */
   recent(done: AccessCallback): void {
     if (this.tracker.leader === undefined) return this.known(done);
-    this.#read("linearizable", RECENT_MS, (result) => ("code" in result ? this.known(done) : done(result)), {
+    this.#read("linearizable", RECENT_TIMEOUT_MS, (result) => ("code" in result ? this.known(done) : done(result)), {
       isUnseen: true,
     });
   }
@@ -122,18 +123,22 @@ export class AuthView {
     this.#read("linearizable", this.requestTimeoutMs, done);
   }
 
-  /** Like {@link recent}, for a login: it waits longer, and says whether a majority has answered. */
+  /** Like {@link recent}, for a login: it waits longer, and reports whether a quorum has responded. */
   currentOrKnown(done: (result: AuthSnapshot | RequestFailure, isCurrent: boolean) => void): void {
-    const known = (): void =>
+    const fallBackToKnown = (): void =>
       this.known((result) => done("code" in result ? result : { ...result, header: {} }, false));
-    if (this.tracker.isLeaderless) return known();
-    // A leader that was killed counts as the leader until a write misses it.
-    this.#read("linearizable", LOGIN_MS, (result) => ("code" in result ? known() : done(result, true)));
+    if (this.tracker.isLeaderless) return fallBackToKnown();
+    // The timeout is needed because a killed leader still counts as the leader until a write to it fails.
+    this.#read("linearizable", LOGIN_TIMEOUT_MS, (result) => ("code" in result ? fallBackToKnown() : done(result, true)));
   }
 
-  /** Reads the users and roles at any member. @param isUnseen No client gets the header. */
-  atAnyMember(done: AuthCallback, isUnseen = false): void {
-    this.#read("serializable", this.requestTimeoutMs, done, { isUnseen });
+  /**
+   * Reads the users and roles at any member.
+   *
+   * @param isRevisionHidden True if no client gets the header.
+   */
+  atAnyMember(done: AuthCallback, isRevisionHidden = false): void {
+    this.#read("serializable", this.requestTimeoutMs, done, { isUnseen: isRevisionHidden });
   }
 
   /** True if {@link access} has this version or a later one. */
@@ -145,18 +150,18 @@ export class AuthView {
 
   /**
    * Calls `done` when {@link access} is as fresh as after {@link current}, however long that takes. All who wait share one read. As in
-   * etcd, a cluster without users needs no majority for it.
+   * etcd, a cluster without users needs no quorum for it.
    *
    * @param version A version that is fresh enough, too.
    * @returns A function that ends the wait.
    */
   whenCurrent(version: number | undefined, done: () => void): () => void {
     const waiter = { version, done };
-    const isLeaderless = this.tracker.leader === undefined;
-    if (this.knows(version) || (isLeaderless && this.#needsNoMajority(waiter))) done();
+    const hasNoLeader = this.tracker.leader === undefined;
+    if (this.knows(version) || (hasNoLeader && this.#needsNoQuorum(waiter))) done();
     else {
       this.#waiters.add(waiter);
-      this.#ask();
+      this.#readForWaiters();
     }
     return () => this.#waiters.delete(waiter);
   }
@@ -171,27 +176,27 @@ export class AuthView {
     return this.#access?.state.users.size === 0 && !this.#access.state.isEnabled;
   }
 
-  #needsNoMajority({ version }: Waiter): boolean {
+  #needsNoQuorum({ version }: Waiter): boolean {
     return version === undefined && this.#hasNoUsers;
   }
 
-  #ask(): void {
-    if (this.#isAsking || this.#isClosed || this.#waiters.size === 0) return;
-    this.#isAsking = true;
-    const asked = [...this.#waiters];
-    const askAgain = (): void => {
-      this.#isAsking = false;
-      this.#ask();
+  #readForWaiters(): void {
+    if (this.#isReading || this.#isClosed || this.#waiters.size === 0) return;
+    this.#isReading = true;
+    const coveredWaiters = [...this.#waiters];
+    const readAgain = (): void => {
+      this.#isReading = false;
+      this.#readForWaiters();
     };
-    const answered: AuthCallback = (result) => {
+    const onResult: AuthCallback = (result) => {
       if (this.#isClosed) return;
       const hasFailed = "code" in result;
-      this.#release(hasFailed ? asked.filter((waiter) => this.#needsNoMajority(waiter)) : asked);
-      if (hasFailed) this.#retry = this.clock.setTimer(RETRY_MS, askAgain);
-      else askAgain();
+      this.#release(hasFailed ? coveredWaiters.filter((waiter) => this.#needsNoQuorum(waiter)) : coveredWaiters);
+      if (hasFailed) this.#retry = this.clock.setTimer(RETRY_MS, readAgain);
+      else readAgain();
     };
-    const timeoutMs = this.#hasNoUsers ? WITHOUT_USERS_MS : this.requestTimeoutMs;
-    this.#read("linearizable", timeoutMs, answered, { isUnseen: true });
+    const timeoutMs = this.#hasNoUsers ? NO_USERS_TIMEOUT_MS : this.requestTimeoutMs;
+    this.#read("linearizable", timeoutMs, onResult, { isUnseen: true });
   }
 
   #release(waiters: readonly Waiter[]): void {
@@ -212,19 +217,19 @@ export class AuthView {
     reader: "linearizable" | "serializable",
     timeoutMs: number,
     done: AuthCallback,
-    { isUnseen = false } = {},
+    { isUnseen: isRevisionHidden = false } = {},
   ): void {
     const startedAt = this.clock.now();
     const before = this.#access;
     const call: ReadCall = new RoutedCall({
       kind: "auth",
-      isUnseen,
+      isUnseen: isRevisionHidden,
       bytes: EMPTY_BYTES,
       startedAt,
       deadline: startedAt + timeoutMs,
       done: (outcome) => {
         if (outcome.kind === "failed") return done(outcome.failure);
-        let told: { readonly access: AccessControl; readonly row: Uint8Array } & Pick<AuthSnapshot, "header">;
+        let received: { readonly access: AccessControl; readonly row: Uint8Array } & Pick<AuthSnapshot, "header">;
         try {
           const {
             header,
@@ -233,32 +238,32 @@ export class AuthView {
           } = decodeMessage("AuthState", quorate.internal.v1.AuthState, outcome.bytes);
           this.clusterId = unsignedId(header?.clusterId ?? 0);
           if (quotaDigest != null) this.onQuotaDigest?.(counterOf(quotaDigest, "quota_digest"));
-          const known = equalBytes(row, this.#row) ? this.#access : undefined;
-          told = { access: known ?? new AccessControl(decodeAuth(row)), row, header: header ?? {} };
+          const cached = equalBytes(row, this.#encodedState) ? this.#access : undefined;
+          received = { access: cached ?? new AccessControl(decodeAuth(row)), row, header: header ?? {} };
         } catch (error) {
           return done(definite("internal", `cannot read the users of the cluster: ${messageOf(error)}`));
         }
         // Older users come from a member that lags, or from a restored cluster. Only a linearizable read tells which.
-        const isOlder = this.knows(authVersionOf(told.access.state) + 1);
+        const isOlder = this.knows(authVersionOf(received.access.state) + 1);
         if (!isOlder || (reader === "linearizable" && before === this.#access))
-          this.#note(told.access, told.row);
+          this.#update(received.access, received.row);
         else if (reader === "serializable") this.recent(() => undefined);
-        done({ access: this.#access!, header: told.header });
+        done({ access: this.#access!, header: received.header });
       },
     });
     this[reader].tell(call);
   }
 
-  #note(access: AccessControl, row: Uint8Array): void {
+  #update(access: AccessControl, encodedState: Uint8Array): void {
     if (access === this.#access) return;
-    this.#row = new Uint8Array(row);
+    this.#encodedState = new Uint8Array(encodedState);
     this.#access = access;
     // Forbidden watches end before their events are released.
     for (const listener of [...this.#listeners]) listener();
-    const isLeaderless = this.tracker.leader === undefined;
+    const hasNoLeader = this.tracker.leader === undefined;
     this.#release(
       [...this.#waiters].filter(
-        (waiter) => this.knows(waiter.version) || (isLeaderless && this.#needsNoMajority(waiter)),
+        (waiter) => this.knows(waiter.version) || (hasNoLeader && this.#needsNoQuorum(waiter)),
       ),
     );
   }

@@ -12,7 +12,7 @@ const MAY_BE_OUTDATED: ReadonlySet<RequestFailure["code"]> = new Set([
   "invalid-auth-token",
 ]);
 
-/** Lets only those callers through who have `permission`, and tells the members who they are. */
+/** Wraps a method so that it admits only callers with `permission`, and passes their identity on to the members. */
 export function guardedMethod(permission: Permission, method: ApiMethod, login: Login): ApiMethod {
   if (permission === "anyone") return method;
   return (request, context, done) => {
@@ -34,7 +34,7 @@ interface GuardedRequest {
 class GuardedCall implements Abandonable {
   #call: Abandonable | undefined;
   #isAbandoned = false;
-  /** That of the last check. With "current", the cluster itself has just told the users and roles, so a refusal is final. */
+  /** The freshness of the last check. With "current", the users and roles come from a linearizable read, so a refusal is final. */
   #freshness: Freshness = "known";
 
   constructor(
@@ -48,7 +48,7 @@ class GuardedCall implements Abandonable {
     if (this.#needsNoLeader && login.admitsToHealth(context)) {
       if (this.permission === "last-known-root" && !login.isHealthTokenOfRoot(context))
         return this.fields.done({ kind: "failed", failure: definite("permission-denied") });
-      // Without a caller, the method tells nothing that is for root.
+      // Without a caller, the method reveals nothing that is only for root.
       this.#call = this.method(this.fields.request, context, this.fields.done);
       return;
     }
@@ -91,16 +91,16 @@ class GuardedCall implements Abandonable {
     if (refusal !== undefined) {
       // The member may lag behind a change that admits the caller.
       if (this.#freshness === "applied") return this.#check("recent");
-      // A majority was asked already. Without one, the refusal must not wait for it.
+      // Checks that need no leader have tried a quorum already. Without one, the refusal must not wait for it.
       const isFinal = this.#freshness === "current" || this.#needsNoLeader;
       return isFinal ? refuse(refusal) : this.#check("current");
     }
     const { caller } = result;
-    const known = caller === undefined ? context : { ...context, caller };
-    this.#call = this.method(request, known, (outcome) => this.#answered(outcome));
+    const callerContext = caller === undefined ? context : { ...context, caller };
+    this.#call = this.method(request, callerContext, (outcome) => this.#onOutcome(outcome));
   }
 
-  #answered(outcome: CallOutcome): void {
+  #onOutcome(outcome: CallOutcome): void {
     const isOutdated =
       this.#freshness !== "current" && outcome.kind === "failed" && MAY_BE_OUTDATED.has(outcome.failure.code);
     if (isOutdated) this.#check("current");
@@ -110,11 +110,11 @@ class GuardedCall implements Abandonable {
 
 const NO_REQUEST = new Uint8Array(0);
 
-/** Lets only those callers open a stream who have `permission`, and tells the members who they are. */
+/** Wraps a stream method so that it admits only callers with `permission`, and passes their identity on to the members. */
 export function guardedStream(permission: Permission, method: StreamMethod, login: Login): StreamMethod {
   if (permission === "anyone") return method;
-  return (given, sink) => {
-    const context = { ...given, watchable: login.watchable(given) };
+  return (originalContext, sink) => {
+    const context = { ...originalContext, watchable: login.watchable(originalContext) };
     // As in etcd, every caller may open a stream of watches. Each watch gets its own refusal.
     if (permission === "watch" || !login.isNeeded(permission, context)) return method(context, sink);
     const stream = new GuardedStream(permission, method, login, context, sink);
@@ -123,11 +123,11 @@ export function guardedStream(permission: Permission, method: StreamMethod, logi
   };
 }
 
-/** A stream that waits until its caller is known. Requests that come before that are kept. */
+/** A stream that waits until its caller is known. Requests that come before that are buffered. */
 class GuardedStream implements StreamCall {
   #stream: StreamCall | undefined;
   #waiting: ((stream: StreamCall) => void)[] = [];
-  #isOver = false;
+  #isEnded = false;
 
   constructor(
     private readonly permission: Permission,
@@ -144,11 +144,11 @@ class GuardedStream implements StreamCall {
   }
 
   receive(request: Uint8Array): void {
-    this.#pass((stream) => stream.receive(request));
+    this.#forward((stream) => stream.receive(request));
   }
 
   endOfRequests(): void {
-    this.#pass((stream) => stream.endOfRequests());
+    this.#forward((stream) => stream.endOfRequests());
   }
 
   drained(): void {
@@ -156,18 +156,18 @@ class GuardedStream implements StreamCall {
   }
 
   cancel(): void {
-    this.#isOver = true;
+    this.#isEnded = true;
     this.#stream?.cancel();
   }
 
-  #pass(task: (stream: StreamCall) => void): void {
-    if (this.#isOver) return;
+  #forward(task: (stream: StreamCall) => void): void {
+    if (this.#isEnded) return;
     if (this.#stream === undefined) this.#waiting.push(task);
     else task(this.#stream);
   }
 
   #open(result: LoggedIn | RequestFailure, isCurrent: boolean): void {
-    if (this.#isOver) return;
+    if (this.#isEnded) return;
     if ("code" in result) return this.#refuse(result);
     this.context.observer?.identified(result.caller?.user ?? "");
     this.context.trace?.identified(result.caller?.user ?? "");
@@ -186,7 +186,7 @@ class GuardedStream implements StreamCall {
   }
 
   #refuse(failure: RequestFailure): void {
-    this.#isOver = true;
+    this.#isEnded = true;
     this.#waiting = [];
     this.sink.end(failureFor(this.permission, failure));
   }

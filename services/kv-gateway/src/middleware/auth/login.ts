@@ -17,14 +17,14 @@ export class Login {
     private readonly wallClock: () => number,
   ) {}
 
-  /** False if the caller claims to be nobody, and members will refuse the request if authentication is on. */
+  /** Whether the gateway must authenticate the caller. It needn't if the caller has no credentials, and the members will refuse the request if authentication is on. */
   isNeeded(permission: Permission, { token, certifiedName }: CallContext): boolean {
     if (token !== undefined || certifiedName !== undefined || freshnessOf(permission) !== "known")
       return true;
     return this.view.access?.state.isEnabled === true;
   }
 
-  /** True if the caller has a valid token for health. */
+  /** True if the caller has a valid health token. */
   admitsToHealth({ token, observer, trace }: CallContext): boolean {
     const state = this.view.access?.state;
     if (token === undefined || state === undefined) return false;
@@ -35,7 +35,7 @@ export class Login {
     return true;
   }
 
-  /** Whether the owner of a valid token for health has the role root. */
+  /** Whether the owner of a valid health token has the role root. */
   isHealthTokenOfRoot({ token = "" }: CallContext): boolean {
     const { state } = this.view.access!;
     return (
@@ -43,7 +43,7 @@ export class Login {
     );
   }
 
-  /** Answers by users and roles that are as fresh as asked. With "known" that is at once, except after a start or a change. */
+  /** Identifies the caller, by users and roles of the requested freshness. With "known" it completes at once, except after a start or a change. */
   of(context: CallContext, freshness: Freshness, done: (result: LoggedIn | RequestFailure) => void): void {
     const waits = freshness === "current" || this.view.access === undefined;
     if (waits && context.requireLeader && this.tracker.isLeaderless) return done(definite("no-leader"));
@@ -52,7 +52,7 @@ export class Login {
       const { access } = result;
       const caller = access.state.isEnabled ? this.#callerOf(access, context) : undefined;
       if (typeof caller !== "string") done({ access, caller });
-      // Only the newest users and roles can prove that a token is false.
+      // Only the newest users and roles can prove that a token is invalid.
       else if (freshness !== "current") this.of(context, "current", done);
       else done(definite(caller));
     });

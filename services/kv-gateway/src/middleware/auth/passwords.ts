@@ -16,14 +16,14 @@ export interface PasswordsOptions {
   readonly cost: number;
 }
 
-/** Places for passwords that wait for a thread. Each takes about 0.1 seconds. */
+/** The capacity of the queue of passwords, in slots. Hashing a password takes about 0.1 seconds. */
 const WAITING_MAX = 10_000;
-/** Those of one client. */
+/** The slots that one client may use. */
 const CLIENT_WAITING_MAX = 2000;
-/** A waiting request stays in memory, so a large one takes a place for each of these parts. */
-const PLACE_BYTES = 8 * 1024;
+/** A waiting request stays in memory, so a large one uses one more slot for each of these many bytes. */
+const SLOT_BYTES = 8 * 1024;
 const THREADS_MAX = 4;
-/** bcrypt ignores everything behind. */
+/** bcrypt ignores all bytes after this length. */
 export const PASSWORD_BYTES_MAX = 72;
 
 /** A password that is compared with a hash. */
@@ -43,7 +43,7 @@ interface WaitingTask {
   readonly done: (result: string | boolean | undefined) => void;
 }
 
-/** Hashes passwords in a few threads, which leave half of the processors to other work. Clients take turns. */
+/** Hashes passwords in a pool of threads, which leaves half of the CPUs to other work. Clients are queued fairly. */
 export class Passwords {
   readonly #threadsMax = Math.min(THREADS_MAX, Math.max(1, Math.floor(availableParallelism() / 2)));
   readonly #waiting = new FairQueue<WaitingTask>();
@@ -54,12 +54,14 @@ export class Passwords {
   constructor(private readonly options: PasswordsOptions) {}
 
   /**
+   * Hashes a password.
+   *
    * @param client The address of the client.
    * @returns False if too many passwords wait. Then `done` isn't called.
    */
   hash(client: string, password: string, done: (hash: string | undefined) => void): boolean {
     const task = { password, cost: this.options.cost };
-    return this.#ask(client, {
+    return this.#enqueue(client, {
       task,
       done: (result) => done(typeof result === "string" ? result : undefined),
     });
@@ -71,31 +73,31 @@ export class Passwords {
    * @returns False if too many passwords wait. Then `done` isn't called.
    */
   compare(
-    { client, password, hash, requestBytes, isWanted }: PasswordComparison,
-    done: (isRight: boolean) => void,
+    { client, password, hash, requestBytes, isWanted: shouldProceed }: PasswordComparison,
+    done: (isMatch: boolean) => void,
   ): boolean {
     // A longer text would take longer, and its end doesn't matter.
     const task = { password: password.slice(0, PASSWORD_BYTES_MAX + 1), hash, cost: this.options.cost };
-    const places = 1 + Math.floor(requestBytes / PLACE_BYTES);
-    return this.#ask(client, { task, isWanted, done: (result) => done(result === true) }, places);
+    const slots = 1 + Math.floor(requestBytes / SLOT_BYTES);
+    return this.#enqueue(client, { task, isWanted: shouldProceed, done: (result) => done(result === true) }, slots);
   }
 
-  /** Answers everybody who waits. */
+  /** Fails all waiting and running tasks, and stops the threads. */
   close(): void {
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift())
       next.done(undefined);
     for (const worker of this.#idle.splice(0)) void worker.terminate();
     for (const worker of [...this.#running.keys()]) {
       void worker.terminate();
-      this.#ended(worker);
+      this.#onThreadExit(worker);
     }
   }
 
-  #ask(client: string, waiting: WaitingTask, places = 1): boolean {
+  #enqueue(client: string, waiting: WaitingTask, slots = 1): boolean {
     const queue = this.#waiting;
-    if (queue.waitingCost() + places > WAITING_MAX) return false;
-    if (queue.waitingCost([client]) + places > CLIENT_WAITING_MAX) return false;
-    queue.push([client], waiting, places);
+    if (queue.waitingCost() + slots > WAITING_MAX) return false;
+    if (queue.waitingCost([client]) + slots > CLIENT_WAITING_MAX) return false;
+    queue.push([client], waiting, slots);
     this.#runNext();
     return true;
   }
@@ -117,29 +119,29 @@ export class Passwords {
       const task = this.#running.get(worker);
       this.#running.delete(worker);
       this.#idle.push(worker);
-      // A wrong password must count before the next one is let in.
+      // A wrong password must be counted before the next comparison starts.
       task?.done(result);
       this.#runNext();
     });
     worker.on("error", () => {
-      this.#ended(worker);
+      this.#onThreadExit(worker);
       this.#runNext();
     });
     return worker;
   }
 
-  /** Answers whoever waits for this thread. The next password starts another one. */
-  #ended(worker: Worker): void {
-    const lost = this.#running.get(worker);
+  /** Fails the task of a thread that has exited. The next task starts another thread. */
+  #onThreadExit(worker: Worker): void {
+    const task = this.#running.get(worker);
     this.#running.delete(worker);
-    lost?.done(undefined);
+    task?.done(undefined);
   }
 }
 
-/** The method and the cost, such as `$2b$10$`. */
+/** The length of a hash's prefix with the algorithm and the cost, such as `$2b$10$`. */
 const PREFIX_CHARACTERS = 7;
-/** A salt and the hash of no password. */
-const NOBODYS_HASH = "N9qo8uLOickgx2ZMRZoMyeIjZAgcfl7p92ldGxad68LJZdL17lhWy";
+/** A salt and a hash that match no password. */
+const DUMMY_HASH = "N9qo8uLOickgx2ZMRZoMyeIjZAgcfl7p92ldGxad68LJZdL17lhWy";
 
 /**
  * Returns a hash with which the password of an unknown user is compared, so that the time of the response doesn't tell who exists. It costs as
@@ -150,5 +152,5 @@ export function hashForUnknown(name: string, users: Iterable<User>): string {
     Boolean,
   );
   const number = Array.from(name).reduce((sum, character) => sum + character.codePointAt(0)!, 0);
-  return `${prefixes[number % prefixes.length] ?? "$2b$10$"}${NOBODYS_HASH}`;
+  return `${prefixes[number % prefixes.length] ?? "$2b$10$"}${DUMMY_HASH}`;
 }

@@ -19,7 +19,7 @@ const FRESHNESS: Readonly<Record<Permission, Freshness>> = {
   keys: "known",
   recipe: "known",
   "lease-keys": "known",
-  // Operators need these most when there is no majority.
+  // Operators need these most when there is no quorum.
   user: "recent",
   health: "recent",
   status: "applied",
@@ -41,7 +41,7 @@ export function failureFor(permission: Permission, failure: RequestFailure): Req
   return permission === "recipe" ? { ...failure, indirect: true } : failure;
 }
 
-/** Returns why the caller may not call an operation. `keys` are left to the members, which know the store. */
+/** Returns why the caller may not call an operation, or `undefined` if it may. The permission `keys` is left to the members, which know the store. */
 export function refusalOf(
   permission: Permission,
   request: Uint8Array,
@@ -75,8 +75,8 @@ export function refusalOf(
     }
     case "own-role": {
       const { role } = decodeMessage("AuthRoleGetRequest", etcdserverpb.AuthRoleGetRequest, request);
-      const own = access.state.users.get(caller?.user ?? "")?.roles ?? [];
-      return role !== ROOT && own.includes(role)
+      const callerRoles = access.state.users.get(caller?.user ?? "")?.roles ?? [];
+      return role !== ROOT && callerRoles.includes(role)
         ? access.refusalOfUser(caller)
         : access.refusalOfRoot(caller);
     }

@@ -8,34 +8,35 @@ export interface ConnectionLimitsOptions {
   readonly connectionsMax: number;
   /** The most connections at once from one IP address. */
   readonly addressConnectionsMax: number;
-  /** They are still served when file descriptors are too short for clients. */
+  /** True for connections of the monitoring. They are still served when too few file descriptors are left for clients. */
   readonly isForMonitoring?: boolean;
 }
 
 /**
+ * What happens with a new connection:
  * - "served": it is within the limits.
- * - "refused": its client should be told so.
- * - "dropped": so many clients are being told that this one isn't.
+ * - "refused": it is over a limit, and its client gets an error.
+ * - "dropped": so many clients are getting that error that this one is just disconnected.
  */
 export type Admission = "served" | "refused" | "dropped";
 
-/** One address can't take the last places, so that others can still connect. */
-const ADDRESS_SHARE_MAX = 0.9;
-/** The part of all connections that may be silent. */
-const SILENT_SHARE_MAX = 0.25;
-const SILENT_MAX = 5000;
+/** The fraction of all connections that one address may use, so that others can still connect. */
+const ADDRESS_FRACTION_MAX = 0.9;
+/** The fraction of all connections that may be pending: accepted, but without their first bytes yet. */
+const PENDING_FRACTION_MAX = 0.25;
+const PENDING_MAX = 5000;
 /** Every client gets this time for its first bytes, since thousands of real ones may connect at the same moment after a restart. */
-const SILENT_MS_MIN = 1000;
-/** Refused clients that are told so at once. Each keeps a file open for a moment. */
+const PENDING_MS_MIN = 1000;
+/** How many refused clients may be sent an error at the same time. Each keeps a file descriptor open for a moment. */
 const REFUSED_MAX = 100;
 
 /** Counts the connections of clients at all ports of a gateway, and decides which ones are served. */
 export class ConnectionLimits {
   readonly #addressMax: number;
-  readonly #silentMax: number;
+  readonly #pendingMax: number;
   readonly #byAddress = new Map<string, number>();
   /** Connections whose clients haven't sent enough to know the protocol, with their start. The oldest come first. */
-  readonly #silent = new Map<Socket, Instant>();
+  readonly #pending = new Map<Socket, Instant>();
   #count = 0;
   #refused = 0;
 
@@ -45,8 +46,8 @@ export class ConnectionLimits {
     private readonly clock: Pick<Clock, "now"> = systemClock,
   ) {
     const { connectionsMax, addressConnectionsMax } = options;
-    this.#addressMax = Math.min(addressConnectionsMax, Math.ceil(connectionsMax * ADDRESS_SHARE_MAX));
-    this.#silentMax = Math.min(SILENT_MAX, Math.ceil(connectionsMax * SILENT_SHARE_MAX));
+    this.#addressMax = Math.min(addressConnectionsMax, Math.ceil(connectionsMax * ADDRESS_FRACTION_MAX));
+    this.#pendingMax = Math.min(PENDING_MAX, Math.ceil(connectionsMax * PENDING_FRACTION_MAX));
   }
 
   /** The number of connections that are served. */
@@ -58,53 +59,55 @@ export class ConnectionLimits {
   admit(socket: Socket): Admission {
     // A Unix socket has no address. All its clients are on this machine.
     const { remoteAddress: address = "" } = socket;
-    const ofAddress = this.#byAddress.get(address) ?? 0;
-    const isFull = this.#count >= this.options.connectionsMax && !this.#dropOldestSilent();
-    const isAddressFull = address !== "" && ofAddress >= this.#addressMax && !this.#dropOldestSilent(address);
+    const addressCount = this.#byAddress.get(address) ?? 0;
+    const isFull = this.#count >= this.options.connectionsMax && !this.#dropOldestPending();
+    const isAddressFull = address !== "" && addressCount >= this.#addressMax && !this.#dropOldestPending(address);
     if (isFull || isAddressFull) {
       this.reached(isFull ? "connections" : "address-connections");
       return this.#refuse(socket);
     }
-    if (!this.#hasFile(socket)) {
+    if (!this.#reserveDescriptor(socket)) {
       this.reached("connections");
       return this.#refuse(socket);
     }
     this.#count += 1;
-    this.#byAddress.set(address, ofAddress + 1);
+    this.#byAddress.set(address, addressCount + 1);
     socket.once("close", () => {
       this.#count -= 1;
-      const left = this.#byAddress.get(address)! - 1;
-      if (left === 0) this.#byAddress.delete(address);
-      else this.#byAddress.set(address, left);
+      const remaining = this.#byAddress.get(address)! - 1;
+      if (remaining === 0) this.#byAddress.delete(address);
+      else this.#byAddress.set(address, remaining);
     });
     return "served";
   }
 
-  /**
-   * Notes that a client must say something first. If too many are silent, or all places are taken, the one that has been silent for the
-   * longest time is disconnected: real clients send at once.
-   */
+  /** Marks a connection as pending until its first bytes arrive. If too many are pending, or the connection limit is reached, the oldest pending one is disconnected: real clients send at once. */
   awaitFirstBytes(socket: Socket): void {
-    this.#silent.set(socket, this.clock.now());
-    if (this.#silent.size > this.#silentMax) this.#dropOldestSilent();
+    this.#pending.set(socket, this.clock.now());
+    if (this.#pending.size > this.#pendingMax) this.#dropOldestPending();
   }
 
-  /** The client has sent its first bytes, or is gone. */
+  /** Ends the pending state: the client has sent its first bytes, or has disconnected. */
   heard(socket: Socket): void {
-    this.#silent.delete(socket);
+    this.#pending.delete(socket);
   }
 
-  /** The client has sent nothing for too long. */
+  /** Counts a client that has sent nothing for too long. */
   tooLate(): void {
     this.reached("first-bytes");
   }
 
-  /** @param address Only its connections count. Default: all. @returns False if none has been silent for long enough. */
-  #dropOldestSilent(address?: string): boolean {
-    for (const [socket, since] of this.#silent) {
+  /**
+   * Disconnects the oldest pending connection.
+   *
+   * @param address Only its connections count. Default: all.
+   * @returns False if none has been pending for long enough.
+   */
+  #dropOldestPending(address?: string): boolean {
+    for (const [socket, since] of this.#pending) {
       if (address !== undefined && socket.remoteAddress !== address) continue;
-      if (this.clock.now() - since < SILENT_MS_MIN) return false;
-      this.#silent.delete(socket);
+      if (this.clock.now() - since < PENDING_MS_MIN) return false;
+      this.#pending.delete(socket);
       this.reached("silent-connections");
       socket.destroy();
       return true;
@@ -112,11 +115,11 @@ export class ConnectionLimits {
     return false;
   }
 
-  /** A silent connection gives up its descriptor only a moment later, so the new one borrows from the reserve. */
-  #hasFile(socket: Socket): boolean {
+  /** Reserves a file descriptor. A dropped connection frees its own only a moment later, so the new one borrows from the reserve. */
+  #reserveDescriptor(socket: Socket): boolean {
     if (PROCESS_FILES.admit(socket, this.options.isForMonitoring === true ? "monitoring" : "client"))
       return true;
-    return this.#dropOldestSilent() && PROCESS_FILES.admit(socket, "monitoring");
+    return this.#dropOldestPending() && PROCESS_FILES.admit(socket, "monitoring");
   }
 
   #refuse(socket: Socket): Admission {
@@ -127,10 +130,10 @@ export class ConnectionLimits {
   }
 }
 
-/** The part of a process's files that client connections may take. The rest is for the store, the broker and other members. */
-const CONNECTIONS_SHARE = 0.75;
+/** The fraction of a process's file descriptors that client connections may use. The rest is for the store, the broker and other members. */
+const CONNECTIONS_FRACTION = 0.75;
 
 /** Returns how many connections the process can serve, by the files that the system lets it open. */
-export function connectionsWithinOpenFiles(wanted: number): number {
-  return Math.min(wanted, Math.floor((openFilesMax() ?? Infinity) * CONNECTIONS_SHARE));
+export function connectionsWithinOpenFiles(configuredMax: number): number {
+  return Math.min(configuredMax, Math.floor((openFilesMax() ?? Infinity) * CONNECTIONS_FRACTION));
 }

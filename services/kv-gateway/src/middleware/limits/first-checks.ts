@@ -3,16 +3,16 @@ import type { ApiMethod } from "../../call/api-method";
 import { definite, unknownOutcome, type RequestFailure } from "../../call/request-failure";
 import { ENDED, type StreamCall, type StreamMethod } from "../../call/stream-method";
 
-// What stands before all else that reads a request, even before the audit log and the check of the caller.
+// The checks that run before anything else reads a request, even before the audit log and authentication.
 
 export interface FirstChecks {
   /** The most entries in all lists of a request. */
   readonly entriesMax: number;
-  /** Gets an exception that reading a request has caused. That request ends, and the gateway serves on. */
+  /** Is called with an exception that reading a request has caused. That request fails, and the gateway keeps serving. */
   readonly metBug: (error: unknown) => void;
 }
 
-const BUG = "quorate: this request has met a bug of the server, whose log has the details";
+const BUG_MESSAGE = "quorate: this request has met a bug of the server, whose log has the details";
 
 /** Returns the failure for a request of this type with too many entries. */
 export function tooManyEntries(type: string, entriesMax: number): RequestFailure {
@@ -21,34 +21,38 @@ export function tooManyEntries(type: string, entriesMax: number): RequestFailure
     : definite("message-too-large", `quorate: the lists of a request may have ${entriesMax} entries`);
 }
 
-/** @param type The full name of the request's message. */
+/**
+ * Wraps a method with the first checks: it limits the list entries of a request, and contains exceptions.
+ *
+ * @param type The full name of the request's message.
+ */
 export function checkedFirst(
   method: ApiMethod,
   type: string,
-  { entriesMax, metBug }: FirstChecks,
+  { entriesMax, metBug: onBug }: FirstChecks,
   lists: Lists | undefined = REQUEST_LISTS[type],
 ): ApiMethod {
   return (request, context, done) => {
     if (lists !== undefined && hasMoreEntries(request, lists, entriesMax))
       return void done({ kind: "failed", failure: tooManyEntries(type, entriesMax) });
-    let isAnswered = false;
-    const answer: typeof done = (outcome) => {
-      if (isAnswered) return;
-      isAnswered = true;
+    let hasResponded = false;
+    const respondOnce: typeof done = (outcome) => {
+      if (hasResponded) return;
+      hasResponded = true;
       done(outcome);
     };
     try {
-      return method(request, context, answer);
+      return method(request, context, respondOnce);
     } catch (error) {
-      metBug(error);
-      return void answer({ kind: "failed", failure: { ...unknownOutcome("internal"), detail: BUG } });
+      onBug(error);
+      return void respondOnce({ kind: "failed", failure: { ...unknownOutcome("internal"), detail: BUG_MESSAGE } });
     }
   };
 }
 
-/** The same for each request of a stream. */
+/** Wraps a stream method so that each of its requests passes the first checks. */
 export function streamCheckedFirst(method: StreamMethod, type: string, checks: FirstChecks): StreamMethod {
-  const { entriesMax, metBug } = checks;
+  const { entriesMax, metBug: onBug } = checks;
   const lists = REQUEST_LISTS[type];
   return (context, sink) => {
     let call: StreamCall = ENDED;
@@ -60,8 +64,8 @@ export function streamCheckedFirst(method: StreamMethod, type: string, checks: F
       try {
         work();
       } catch (error) {
-        metBug(error);
-        abort(definite("internal", BUG));
+        onBug(error);
+        abort(definite("internal", BUG_MESSAGE));
       }
     };
     contain(() => (call = method(context, sink)));

@@ -9,18 +9,18 @@ const STREAM_BYTES = 5 * 1024;
 /** Counts the open streams of a method, and refuses those for which there is no memory. */
 export function withinMemory(name: string, method: StreamMethod, memory: ClientMemory): StreamMethod {
   return (context, sink) => {
-    // Each method counts apart, so that a connection with many watchers can still renew its leases.
+    // Each method is counted separately, so that a connection with many watchers can still renew its leases.
     const [client, connection] = shareOf(context);
-    const share = [client, `${connection} ${name}`] as const;
-    const refusal = memory.refusalOf(share, STREAM_BYTES);
+    const flow = [client, `${connection} ${name}`] as const;
+    const refusal = memory.refusalOf(flow, STREAM_BYTES);
     if (refusal !== undefined) {
       sink.end(definite("too-many-streams", refusal));
       return ENDED;
     }
-    memory.count(share, STREAM_BYTES);
+    memory.count(flow, STREAM_BYTES);
     let isOpen = true;
     const ended = (): void => {
-      if (isOpen) memory.count(share, -STREAM_BYTES);
+      if (isOpen) memory.count(flow, -STREAM_BYTES);
       isOpen = false;
     };
     const call = method(context, {

@@ -24,9 +24,9 @@ export interface QuotaGuardDependencies {
 export class QuotaGuard {
   readonly rates: RateQuotas;
   readonly watchers: WatcherQuotas;
-  /** Grows with each change of a quota that this gateway makes or hears of. */
+  /** Counts the quota changes that this gateway makes or is notified of. */
   changes = 0;
-  /** `undefined`: the quotas have changed. */
+  /** The cached watcher limits by user; `undefined` after the quotas have changed. */
   #watcherLimits: Map<string, number> | undefined;
   #subscription: Subscription | undefined;
 
@@ -38,9 +38,9 @@ export class QuotaGuard {
     const { view, watchersByUser: held } = dependencies;
     this.rates = new RateQuotas({
       ...dependencies,
-      share: (uses) => this.#tell({ rates: { sender: id, uses } }),
+      share: (uses) => this.#broadcast({ rates: { sender: id, uses } }),
     });
-    const limits = (): Map<string, number> => (this.#watcherLimits ??= watcherLimitsOf(view));
+    const limits = (): Map<string, number> => (this.#watcherLimits ??= collectWatcherLimits(view));
     this.watchers = new WatcherQuotas(id, { ...dependencies, held, limits });
     view.onChange(() => {
       this.#watcherLimits = undefined;
@@ -51,7 +51,7 @@ export class QuotaGuard {
   start(): void {
     const { transport, subjects } = this.dependencies;
     this.#subscription = transport.subscribe(subjects.tokenUses, ({ payload }) =>
-      tryDecode((bytes) => this.#heard(bytes), payload),
+      tryDecode((bytes) => this.#onMessage(bytes), payload),
     );
     this.watchers.start();
   }
@@ -62,7 +62,7 @@ export class QuotaGuard {
     this.watchers.close();
   }
 
-  /** Makes the other gateways follow a QuotaSet or QuotaRemove at once. One that misses this learns of it within seconds. */
+  /** Wraps QuotaSet or QuotaRemove so that the other gateways are notified of the change at once. One that misses the notification learns of it within seconds. */
   announcing(change: "set" | "remove", method: ApiMethod): ApiMethod {
     return (request, context, done) =>
       method(request, context, (outcome) => {
@@ -72,13 +72,13 @@ export class QuotaGuard {
               ? QuotaSetResponse.decode(outcome.bytes).quota
               : QuotaRemoveRequest.decode(request);
           this.changes += 1;
-          this.#tell({ changedQuota: { sender: this.id, quota: Quota.encode(quota ?? {}).finish() } });
+          this.#broadcast({ changedQuota: { sender: this.id, quota: Quota.encode(quota ?? {}).finish() } });
         }
         done(outcome);
       });
   }
 
-  #heard(payload: Uint8Array): void {
+  #onMessage(payload: Uint8Array): void {
     const { rates, changedQuota } = decodeMessage("TokenUses", Message, payload);
     if (changedQuota?.quota != null && changedQuota.sender !== this.id) {
       this.changes += 1;
@@ -96,13 +96,13 @@ export class QuotaGuard {
       });
   }
 
-  #tell(message: quorate.internal.v1.TokenUses.$Properties): void {
+  #broadcast(message: quorate.internal.v1.TokenUses.$Properties): void {
     const { transport, subjects } = this.dependencies;
     transport.publish(subjects.tokenUses, Message.encode(message).finish());
   }
 }
 
-function watcherLimitsOf({ users }: QuotaView): Map<string, number> {
+function collectWatcherLimits({ users }: QuotaView): Map<string, number> {
   const limits = new Map<string, number>();
   for (const [user, quota] of users)
     if (quota.limits.watchers !== undefined) limits.set(user, quota.limits.watchers);

@@ -10,11 +10,11 @@ import {
 import { encodeQuotaQuery, quotaDefinitionOf } from "@quorate/wire";
 import { RoutedCall, type ReadCall } from "../../call/routed-call";
 
-/** After reading many quotas the gateway pauses. Otherwise it would read all of them again and again while thousands are being set. */
+/** The pause after a reload, for each page that it read. Without it, the gateway would reload all quotas continually while thousands are being set. */
 const PAUSE_MS_PER_PAGE = 150;
 
 /**
- * The live quotas as this gateway knows them: those with a rate or a limit of watchers. Each read of the users brings their digest, so
+ * The live quotas as this gateway knows them: those with a rate or a limit of watchers. Each read of the users returns the quotas' digest, so
  * a change at another gateway is known as soon as a change of users is. The quotas are read only if the digest differs.
  */
 export class QuotaView {
@@ -24,8 +24,8 @@ export class QuotaView {
   #digest = 0;
   #pausedUntil = 0;
   readonly #listeners = new Set<() => void>();
-  /** Set while the quotas are read: the changes by this gateway since the read began, which its pages may lack. */
-  #meanwhile: QuotaDefinition[] | undefined;
+  /** Set during a reload: the changes that this gateway has made since it began, which its pages may lack. */
+  #changesDuringReload: QuotaDefinition[] | undefined;
 
   constructor(
     private readonly requestTimeoutMs: number,
@@ -33,30 +33,34 @@ export class QuotaView {
     private readonly linearizable: ActorRef<ReadCall>,
   ) {}
 
-  /** Calls `listener` after each change. @returns A function that ends this. */
+  /**
+   * Calls `listener` after each change. Returns a function that unsubscribes.
+   *
+   * @returns A function that ends this.
+   */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** A member has told its digest. */
+  /** Handles a digest from a member, and reloads the quotas if it differs. */
   heard(digest: number): void {
-    if (digest === this.#digest || this.#meanwhile !== undefined || this.clock.now() < this.#pausedUntil)
+    if (digest === this.#digest || this.#changesDuringReload !== undefined || this.clock.now() < this.#pausedUntil)
       return;
-    this.#meanwhile = [];
+    this.#changesDuringReload = [];
     this.#readFrom(EMPTY_BYTES, []);
   }
 
-  /** This gateway has set a quota, and keeps it. One without limits was removed. */
+  /** Applies a change of a quota without a reload, and keeps the object. A quota without limits was removed. */
   changed(quota: QuotaDefinition): void {
-    this.#meanwhile?.push(quota);
+    this.#changesDuringReload?.push(quota);
     const before = this.#digest;
     this.#set(quota);
-    if (this.#digest !== before) this.#tell();
+    if (this.#digest !== before) this.#notifyListeners();
   }
 
-  /** After a failure the next digest starts it again. */
-  #readFrom(from: Uint8Array, found: QuotaDefinition[]): void {
+  /** Reads the quotas page by page. After a failure, the next digest starts the reload again. */
+  #readFrom(from: Uint8Array, loaded: QuotaDefinition[]): void {
     const startedAt = this.clock.now();
     const call: ReadCall = new RoutedCall({
       kind: "quotas",
@@ -66,11 +70,11 @@ export class QuotaView {
       deadline: startedAt + this.requestTimeoutMs,
       done: (outcome) => {
         const page = outcome.kind === "ok" ? tryDecode(decodePage, outcome.bytes) : undefined;
-        if (page === undefined) return void (this.#meanwhile = undefined);
+        if (page === undefined) return void (this.#changesDuringReload = undefined);
         for (const quota of page.quotas.map(quotaDefinitionOf))
-          found.push({ ...quota, prefix: copyOf(quota.prefix) });
-        if (page.next.length > 0) this.#readFrom(page.next, found);
-        else this.#replace([...found, ...this.#meanwhile!]);
+          loaded.push({ ...quota, prefix: copyOf(quota.prefix) });
+        if (page.next.length > 0) this.#readFrom(page.next, loaded);
+        else this.#replace([...loaded, ...this.#changesDuringReload!]);
       },
     });
     this.linearizable.tell(call);
@@ -82,22 +86,22 @@ export class QuotaView {
     this.prefixes = new PrefixTable();
     this.users = new Map();
     this.#digest = 0;
-    this.#meanwhile = undefined;
+    this.#changesDuringReload = undefined;
     for (const quota of quotas) this.#set(quota);
-    if (this.#digest !== before) this.#tell();
+    if (this.#digest !== before) this.#notifyListeners();
   }
 
   #set(quota: QuotaDefinition): void {
     const { prefix, user, limits } = quota;
-    const known = user === "" ? this.prefixes.get(prefix) : this.users.get(user);
-    this.#digest += liveDigestOf(quota) - (known === undefined ? 0 : liveDigestOf(known));
+    const previous = user === "" ? this.prefixes.get(prefix) : this.users.get(user);
+    this.#digest += liveDigestOf(quota) - (previous === undefined ? 0 : liveDigestOf(previous));
     if (user === "" && isLiveQuota(limits)) this.prefixes.set(prefix, quota);
     else if (user === "") this.prefixes.delete(prefix);
     else if (isLiveQuota(limits)) this.users.set(user, quota);
     else this.users.delete(user);
   }
 
-  #tell(): void {
+  #notifyListeners(): void {
     for (const listener of [...this.#listeners]) listener();
   }
 }
