@@ -39,7 +39,7 @@ const COLUMNS = {
   verdict: 0,
 };
 
-const drawing = (flags: string, text: string): Option =>
+const randomPlanOption = (flags: string, text: string): Option =>
   new Option(flags, text).argParser(wholeNumber).conflicts(["topology", "event", "singleFailures", "runs"]);
 
 const command: Command = new Command("npm run drill --")
@@ -56,8 +56,8 @@ const command: Command = new Command("npm run drill --")
   .addOption(
     new Option("--runs <number>", "play each cell so often, and print the medians").argParser(wholeNumber),
   )
-  .addOption(drawing("--seed <number>", "the topology and events that this seed draws").conflicts("minutes"))
-  .addOption(drawing("--minutes <number>", "begin runs with new seeds for so long"))
+  .addOption(randomPlanOption("--seed <number>", "the topology and events that this seed draws").conflicts("minutes"))
+  .addOption(randomPlanOption("--minutes <number>", "begin runs with new seeds for so long"))
   .option("--keep", "keep the logs and data of all runs, not only of those that fail")
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2));
 
@@ -70,7 +70,7 @@ async function main(flags: Flags): Promise<void> {
   const { runs = 1, minutes } = flags;
   if (runs === 0) command.error("--runs must be at least 1.");
   const plans =
-    minutes === undefined ? Array.from({ length: runs }, () => fixedPlans(flags)).flat() : newPlans(minutes);
+    minutes === undefined ? Array.from({ length: runs }, () => fixedPlans(flags)).flat() : randomPlans(minutes);
   const onKept = flags.keep === true ? (folder: string) => print(`Kept in ${folder}`) : undefined;
   const failures: string[] = [];
   const cells: Cell[] = [];
@@ -82,10 +82,10 @@ async function main(flags: Flags): Promise<void> {
   for (const plan of plans) {
     const { seed, topology, events } = plan;
     if (seed !== undefined) print(`Seed ${seed}: ${events.join(", ")}`);
-    const surprises = await runPlan(plan, { onCell, onKept });
-    const again =
+    const unexpected = await runPlan(plan, { onCell, onKept });
+    const repeatFlags =
       seed === undefined ? `--topology ${topology} --event ${events.join(" ")}` : `--seed ${seed}`;
-    if (surprises.length > 0) failures.push("", ...surprises, `Again: npm run drill -- ${again}`);
+    if (unexpected.length > 0) failures.push("", ...unexpected, `Again: npm run drill -- ${repeatFlags}`);
   }
   if (runs > 1) printMedians(cells);
   print(failures.length === 0 ? "\nNothing failed unexpectedly." : failures.join("\n"));
@@ -95,24 +95,24 @@ async function main(flags: Flags): Promise<void> {
 function fixedPlans({
   seed,
   topology: topologies = TOPOLOGIES,
-  event: named,
+  event: namedEvents,
   singleFailures,
 }: Flags): Plan[] {
-  const events = named ?? (singleFailures === true ? SINGLE_FAILURES : EVENTS);
+  const events = namedEvents ?? (singleFailures === true ? SINGLE_FAILURES : EVENTS);
   if (seed !== undefined) return [drawPlan(seed)];
   const plans = topologies.map((topology) => ({
     topology,
     events: events.filter((event) => eventsOf(topology).includes(event)),
   }));
-  for (const event of named ?? []) {
-    const having = TOPOLOGIES.filter((topology) => eventsOf(topology).includes(event));
-    if (!having.some((topology) => topologies.includes(topology)))
-      command.error(`The event ${event} needs --topology ${having.join(" or ")}.`);
+  for (const event of namedEvents ?? []) {
+    const topologiesWithEvent = TOPOLOGIES.filter((topology) => eventsOf(topology).includes(event));
+    if (!topologiesWithEvent.some((topology) => topologies.includes(topology)))
+      command.error(`The event ${event} needs --topology ${topologiesWithEvent.join(" or ")}.`);
   }
   return plans;
 }
 
-function* newPlans(minutes: number): Generator<Plan> {
+function* randomPlans(minutes: number): Generator<Plan> {
   const until = performance.now() + minutes * 60_000;
   do yield drawPlan(randomInt(SEED_MAX));
   while (performance.now() < until);
@@ -125,8 +125,9 @@ function wholeNumber(text: string): number {
 
 function printCell(cell: Cell): void {
   const { topology, event, slowest, afterRepair, lost, findings } = cell;
-  const surprises = surprisesIn(cell);
-  const verdict = surprises.length > 0 ? "FAILED" : findings.length > 0 ? "expected failure" : "ok";
+  const unexpected = surprisesIn(cell);
+  let verdict = findings.length > 0 ? "expected failure" : "ok";
+  if (unexpected.length > 0) verdict = "FAILED";
   printRow(
     topology,
     event,
@@ -135,7 +136,7 @@ function printCell(cell: Cell): void {
     `${lost}`,
     verdict,
   );
-  for (const line of [...knownFaultsIn(cell), ...surprises]) print(`    ${line}`);
+  for (const line of [...knownFaultsIn(cell), ...unexpected]) print(`    ${line}`);
 }
 
 function printMedians(cells: readonly Cell[]): void {
@@ -143,12 +144,12 @@ function printMedians(cells: readonly Cell[]): void {
   for (const name of new Set(cells.map(({ topology, event }) => `${topology} ${event}`))) {
     const runs = cells.filter(({ topology, event }) => `${topology} ${event}` === name);
     const waits = runs.map(({ slowest }) => slowest.waitedMs);
-    const later = runs.flatMap(({ afterRepair }) => afterRepair?.waitedMs ?? []);
+    const waitsAfterRepair = runs.flatMap(({ afterRepair }) => afterRepair?.waitedMs ?? []);
     const range = [Math.min(...waits), Math.max(...waits)].map((ms) => seconds(ms).trim()).join(" to ");
     printRow(
       ...name.split(" "),
       `${seconds(median(waits))} (${range})`,
-      later.length === 0 ? "" : seconds(median(later)),
+      waitsAfterRepair.length === 0 ? "" : seconds(median(waitsAfterRepair)),
       `${median(runs.map(({ lost }) => lost))}`,
       `${runs.filter(({ findings }) => findings.length === 0).length} of ${runs.length} ok`,
     );
@@ -162,7 +163,7 @@ function seconds(ms: number): string {
 function printRow(...texts: readonly string[]): void {
   print(
     Object.values(COLUMNS)
-      .map((width, at) => texts[at]!.padEnd(width))
+      .map((width, index) => texts[index]!.padEnd(width))
       .join(" "),
   );
 }

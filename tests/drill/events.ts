@@ -16,10 +16,10 @@ import { check, type Scenario } from "./scenario";
 import { endure, FAULT_MIN_MS } from "./single-failure";
 import type { EventName } from "./table";
 
-/** A disaster waits for so many puts that the survivors don't get. Otherwise it might lose nothing, and prove nothing. */
-const DOOMED_PUTS = 5;
+/** The number of puts that a disaster waits for, and that the survivors don't get. Without them it might lose nothing, and prove nothing. */
+const PUTS_TO_LOSE = 5;
 
-/** Each event begins with a healthy cluster, and ends when the operator has done what the product advises. */
+/** The script of each event. It begins with a healthy cluster, and ends when the operator has done what the product advises. */
 export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<void>>> = {
   crash: (scenario) => loseOneMachine(scenario, "crash"),
 
@@ -28,23 +28,23 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
   async pause(scenario) {
     const victim = await chooseVictim(scenario);
     scenario.failure?.clients.excuseClientOf(victim);
-    await freeze(scenario, scenario.installation.unitsOn([victim]), () => serveWithout(scenario, victim));
+    await freeze(scenario, scenario.installation.unitsOn([victim]), () => checkServesWithout(scenario, victim));
   },
 
   async partition(scenario) {
     const victim = await chooseVictim(scenario);
     const { operator, voters } = scenario.installation;
     await endure(scenario, {
-      cause: () => cutOff(scenario, [victim]),
+      cause: () => isolate(scenario, [victim]),
       async meanwhile() {
         // With a witness either side may win, and both are unready until one has.
         const loser = await operator.until("one side of the partition to be unready", async () => {
           const areReady = await Promise.all(voters.map(({ name }) => operator.isReady(name)));
-          const unready = voters.filter((_, at) => !areReady[at]);
+          const unready = voters.filter((_, index) => !areReady[index]);
           return unready.length === 1 && (voters.length === 2 || unready[0] === victim) && unready[0];
         });
         scenario.failure?.clients.excuseClientOf(loser);
-        await serveWithout(scenario, loser);
+        await checkServesWithout(scenario, loser);
       },
       repair: () => scenario.network.heal(),
     });
@@ -52,14 +52,14 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
 
   async "silent-member"(scenario) {
     const victim = await chooseVictim(scenario);
-    await freezeInMember(scenario, victim, "member", () => serveWithout(scenario, victim));
+    await freezeInMember(scenario, victim, "member", () => checkServesWithout(scenario, victim));
   },
 
   async "silent-broker"(scenario) {
     const { installation } = scenario;
     if (installation.topology === "services")
       return freeze(scenario, [(await busiestLink(installation, "raft-node")).broker]);
-    // A member restarts a broker that hangs, so `doctor` need not miss it.
+    // A member restarts a broker that hangs, so `doctor` need not report the member as missing.
     await freezeInMember(scenario, await chooseVictim(scenario), "broker", () =>
       checkApplicationWorks(scenario),
     );
@@ -77,7 +77,7 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
 
   "silent-leader": async (scenario) => freezeRaftNode(scenario, await scenario.installation.leader()),
 
-  // No election tells the gateway of this loss.
+  // A follower freezes, so there is no election from which its gateway could learn of the failure.
   async "silent-home-member"(scenario) {
     const leader = await scenario.installation.leader();
     await freezeRaftNode(
@@ -137,7 +137,7 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
     const survivor = await chooseVictim(scenario);
     await killAgents(scenario);
     await installation.crash([survivor]);
-    await untilDoomedPuts(scenario);
+    await waitForPutsToLose(scenario);
     await installation.destroy(installation.voters.filter((machine) => machine !== survivor));
     if (installation.standbys.length === 0) {
       await recoverAt(scenario, survivor);
@@ -155,16 +155,16 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
     const { installation, application } = scenario;
     const survivor = await chooseVictim(scenario);
     await installation.crash([survivor]);
-    await untilDoomedPuts(scenario);
+    await waitForPutsToLose(scenario);
     const { revision } = application.etcd.puts.acknowledged.at(-1)!;
     await untilBackedUp(installation, revision);
     await installation.destroy(installation.machines.filter((machine) => machine !== survivor));
-    const kept = await recoverAt(scenario, survivor);
-    if (kept < revision)
-      scenario.findings.push(`loss: revision ${revision} was backed up, but the recovery keeps only ${kept}`);
+    const keptRevision = await recoverAt(scenario, survivor);
+    if (keptRevision < revision)
+      scenario.findings.push(`loss: revision ${revision} was backed up, but the recovery keeps only ${keptRevision}`);
     await bootEmptyMachines(scenario, survivor);
     if (survivor.site === "west") return;
-    // The members' flags have given the first site its votes back. The command advises a switch for that.
+    // The members' flags have made the first site the voting site again. For this case, `quorate recover` advises a site switch.
     const { operator, names } = installation;
     for (const name of names) await operator.until(`${name} to be ready`, () => operator.isReady(name));
     await operator.until(
@@ -182,11 +182,11 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
     await killAgents(scenario);
     // With a witness, a voter that lacks no write would serve alone.
     await installation.crash([first]);
-    await untilDoomedPuts(scenario);
+    await waitForPutsToLose(scenario);
     await installation.destroy(installation.machines.filter((machine) => ![first, second].includes(machine)));
     await installation.crash([second]);
     await recoverAt(scenario, first);
-    await untilDoomedPuts(scenario);
+    await waitForPutsToLose(scenario);
     await installation.destroy([first]);
     await recoverAt(scenario, second);
     await bootEmptyMachines(scenario, second);
@@ -194,10 +194,10 @@ export const PLAYS: Readonly<Record<EventName, (scenario: Scenario) => Promise<v
 
   async restore({ installation, application }) {
     await installation.destroy(installation.machines);
-    const goneAt = performance.now();
+    const downAt = performance.now();
     const { id, revision } = await newestBackup(installation);
     await installation.restore(id);
-    application.ledger.announce({ goneAt, keptRevision: revision });
+    application.ledger.announce({ goneAt: downAt, keptRevision: revision });
   },
 
   async switch(scenario) {
@@ -230,7 +230,7 @@ async function loseOneMachine(scenario: Scenario, how: "crash" | "destroy"): Pro
   scenario.failure?.clients.excuseClientOf(victim);
   await endure(scenario, {
     cause: () => scenario.installation[how]([victim]),
-    meanwhile: () => serveWithout(scenario, victim),
+    meanwhile: () => checkServesWithout(scenario, victim),
     repair: () => scenario.installation.boot([victim]),
   });
 }
@@ -250,11 +250,11 @@ function freeze(
 
 function freezeRaftNode(scenario: Scenario, victim: Machine): Promise<void> {
   return freeze(scenario, scenario.installation.unitsOn([victim], "raft-node"), () =>
-    serveWithout(scenario, victim),
+    checkServesWithout(scenario, victim),
   );
 }
 
-/** Either process takes the member's gateway with it, because that gateway has no other broker. */
+/** Freezes a member's own process or its broker. Either takes the member's gateway down too, because that gateway has no other broker. */
 function freezeInMember(
   scenario: Scenario,
   victim: Machine,
@@ -271,7 +271,7 @@ function freezeInMember(
 }
 
 /** Separates machines from the others. The application, the backups and the witness stay within reach of both sides. */
-function cutOff({ network, installation }: Scenario, machines: readonly Machine[]): Promise<void> {
+function isolate({ network, installation }: Scenario, machines: readonly Machine[]): Promise<void> {
   const others = installation.machines.filter((machine) => !machines.includes(machine));
   return network.separate(namesOf(machines), namesOf(others));
 }
@@ -280,8 +280,8 @@ async function checkApplicationWorks({ application, findings }: Scenario): Promi
   findings.push(...(await application.stalledParts()).map((finding) => `${finding} during the event`));
 }
 
-/** Checks that the application works while a voter is missing, and that the others are ready, but admit that they are degraded. */
-async function serveWithout(scenario: Scenario, missing: Machine): Promise<void> {
+/** Checks that the application works while a voter is missing, and that the other voters are ready, but report that they are degraded. */
+async function checkServesWithout(scenario: Scenario, missing: Machine): Promise<void> {
   const { operator, voters } = scenario.installation;
   const others = namesOf(voters.filter((machine) => machine !== missing));
   await checkApplicationWorks(scenario);
@@ -295,7 +295,11 @@ async function serveWithout(scenario: Scenario, missing: Machine): Promise<void>
   });
 }
 
-/** @returns The problems that `doctor` has found, with its advice. */
+/**
+ * Checks that `doctor` reports the quorum loss, and that the member is not ready.
+ *
+ * @returns The problems that `doctor` has found, with its advice.
+ */
 async function checkOutageIsReported(scenario: Scenario, { name }: Machine): Promise<string> {
   const { operator } = scenario.installation;
   let advice = "";
@@ -310,20 +314,24 @@ async function checkOutageIsReported(scenario: Scenario, { name }: Machine): Pro
   return advice;
 }
 
-/** Then no backup is newer than a survivor that crashes afterwards. */
+/** Kills all backup agents, so that no backup is newer than the data of a survivor that crashes afterwards. */
 async function killAgents({ installation }: Scenario): Promise<void> {
   await Promise.all(installation.unitsOn(installation.machines, "backup-agent").map((agent) => agent.kill()));
 }
 
-/** Starts the only machine that has data, without its agent, and recovers it. @returns The last revision that is said to be kept. */
+/**
+ * Starts the only machine that has data, without its agent, and recovers the cluster from it.
+ *
+ * @returns The last revision that the recovery says it has kept.
+ */
 async function recoverAt(scenario: Scenario, survivor: Machine): Promise<number> {
   const { installation, application } = scenario;
-  const goneAt = performance.now();
+  const downAt = performance.now();
   for (const unit of installation.unitsOn([survivor])) if (unit.service !== "backup-agent") unit.start();
   const keptRevision = keptRevisionIn(
     await installation.recover(survivor, await checkOutageIsReported(scenario, survivor)),
   );
-  application.ledger.announce({ goneAt, keptRevision });
+  application.ledger.announce({ goneAt: downAt, keptRevision });
   await check(scenario, "health", () =>
     installation.operator.untilDoctor(
       survivor.name,
@@ -334,7 +342,7 @@ async function recoverAt(scenario: Scenario, survivor: Machine): Promise<number>
   return keptRevision;
 }
 
-/** If no initial member has data, the runbook lets one of them rejoin first. */
+/** Starts the wiped machines. If no initial member has data, the runbook lets one of them rejoin first. */
 async function bootEmptyMachines({ installation }: Scenario, survivor: Machine): Promise<void> {
   const { operator, machines } = installation;
   if (survivor.site === "east") {
@@ -344,16 +352,16 @@ async function bootEmptyMachines({ installation }: Scenario, survivor: Machine):
   installation.boot(machines);
 }
 
-function untilDoomedPuts({ application }: Scenario): Promise<unknown> {
+function waitForPutsToLose({ application }: Scenario): Promise<unknown> {
   const { acknowledged } = application.etcd.puts;
-  const target = acknowledged.length + DOOMED_PUTS;
+  const target = acknowledged.length + PUTS_TO_LOSE;
   return eventually("more puts", { withinMs: WORKS_WITHIN_MS }, () => acknowledged.length >= target);
 }
 
 async function loseMainSite(scenario: Scenario): Promise<void> {
   const { installation, network } = scenario;
-  await cutOff(scenario, installation.voters);
-  await untilDoomedPuts(scenario);
+  await isolate(scenario, installation.voters);
+  await waitForPutsToLose(scenario);
   await installation.crash(installation.voters);
   await network.heal();
   await checkOutageIsReported(scenario, installation.standbys[0]!);
@@ -363,26 +371,26 @@ async function loseMainSite(scenario: Scenario): Promise<void> {
 /** Makes the standbys the cluster while the main site is down, and then starts that site again. */
 async function failOver(scenario: Scenario): Promise<void> {
   const { installation, application } = scenario;
-  const at = installation.standbys[0]!;
-  const goneAt = performance.now();
-  await untilLeaderMissed(installation.operator, at.name);
-  const output = await installation.command(at, "site", "failover", "--yes");
-  application.ledger.announce({ goneAt, keptRevision: keptRevisionIn(output) });
-  installation.votingSite = at.site;
+  const standby = installation.standbys[0]!;
+  const downAt = performance.now();
+  await untilLeaderMissed(installation.operator, standby.name);
+  const output = await installation.command(standby, "site", "failover", "--yes");
+  application.ledger.announce({ goneAt: downAt, keptRevision: keptRevisionIn(output) });
+  installation.votingSite = standby.site;
   await checkApplicationWorks(scenario);
   installation.boot(installation.standbys);
 }
 
 async function switchSite({ installation }: Scenario): Promise<void> {
-  const at = installation.standbys[0]!;
+  const standby = installation.standbys[0]!;
   await installation.untilHealthy();
   // The manual advises this rehearsal.
-  await installation.command(at, "site", "failover", "--dry-run");
+  await installation.command(standby, "site", "failover", "--dry-run");
   await installation.operator.until(
-    `site ${at.site} to keep up`,
-    () => installation.command(at, "site", "switch", at.site, "--dry-run"),
+    `site ${standby.site} to keep up`,
+    () => installation.command(standby, "site", "switch", standby.site, "--dry-run"),
     1000,
   );
-  await installation.command(at, "site", "switch", at.site);
-  installation.votingSite = at.site;
+  await installation.command(standby, "site", "switch", standby.site);
+  installation.votingSite = standby.site;
 }

@@ -22,7 +22,7 @@ export const EXPECTED_FAILURES: readonly ExpectedFailure[] = [
   },
 ];
 
-/** Returns the findings that no entry explains, and the entries whose fault has not shown. */
+/** Returns the findings that no expected failure explains. If there are none, it returns the expected failures that did not occur. */
 export function surprisesIn(cell: Cell, list = EXPECTED_FAILURES): string[] {
   const expected = entriesFor(cell, list);
   const unexplained = cell.findings.filter(
@@ -30,18 +30,18 @@ export function surprisesIn(cell: Cell, list = EXPECTED_FAILURES): string[] {
   );
   // Another failure may have ended the event before a known fault could show.
   if (unexplained.length > 0) return unexplained;
-  const mended = expected.filter((entry) => entry.dependsOn === undefined && !hasShown(entry, cell));
-  return mended.map(({ fault }) => `An expected failure did not occur. Remove it if it is mended: ${fault}`);
+  const fixed = expected.filter((entry) => entry.dependsOn === undefined && !hasOccurred(entry, cell));
+  return fixed.map(({ fault }) => `An expected failure did not occur. Remove it if it is mended: ${fault}`);
 }
 
 export function knownFaultsIn(cell: Cell): string[] {
-  return entriesFor(cell, EXPECTED_FAILURES).flatMap((entry) => (hasShown(entry, cell) ? entry.fault : []));
+  return entriesFor(cell, EXPECTED_FAILURES).flatMap((entry) => (hasOccurred(entry, cell) ? entry.fault : []));
 }
 
 function entriesFor({ topology, event }: Cell, list: readonly ExpectedFailure[]): ExpectedFailure[] {
   return list.filter(({ topologies, events }) => topologies.includes(topology) && events.includes(event));
 }
 
-function hasShown(entry: ExpectedFailure, { findings }: Cell): boolean {
+function hasOccurred(entry: ExpectedFailure, { findings }: Cell): boolean {
   return findings.some((finding) => entry.findings.test(finding));
 }

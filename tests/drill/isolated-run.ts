@@ -27,12 +27,12 @@ void main(process.argv[2]!, JSON.parse(process.argv[3]!) as Plan);
 
 async function main(folder: string, plan: Plan): Promise<void> {
   const scenario = await setUp(folder, plan);
-  for (const [at, event] of plan.events.entries()) {
-    if (event === "upgrade" && at > 0) break;
+  for (const [index, event] of plan.events.entries()) {
+    if (event === "upgrade" && index > 0) break;
     note(`== ${event}`);
-    const { cell, canGoOn } = await judge(scenario, event, PLAYS[event]);
+    const { cell, canGoOn: canContinue } = await judge(scenario, event, PLAYS[event]);
     writeSync(CELLS_FD, `${JSON.stringify(cell)}\n`);
-    if (!canGoOn) break;
+    if (!canContinue) break;
   }
   process.exit(0);
 }

@@ -30,16 +30,17 @@ export async function rotateCertificates(scenario: Scenario): Promise<void> {
 
 export async function rotatePasswords(scenario: Scenario): Promise<void> {
   const { installation, application } = scenario;
-  const at = installation.voters[0]!;
+  const machine = installation.voters[0]!;
   const old = await application.password;
   const change = async (name: string): Promise<string> => {
     const password = randomUUID();
-    await installation.operator.client(at.name).call(authMethods.changePassword, { name, password });
+    await installation.operator.client(machine.name).call(authMethods.changePassword, { name, password });
     return password;
   };
   await change("root");
-  await (application.password = change(USER));
-  await installation.command(at, "auth", "replace-token-key");
+  application.password = change(USER);
+  await application.password;
+  await installation.command(machine, "auth", "replace-token-key");
   await checkReplaced(scenario, { credentials: { user: USER, password: old } });
 }
 
@@ -52,7 +53,7 @@ export async function rotateNatsSecrets(scenario: Scenario): Promise<void> {
 }
 
 /** Checks at each broker that a new client gets in with the present credentials, and not with the old ones. */
-async function checkReplaced(scenario: Scenario, old: Partial<ConnectOptions>): Promise<void> {
+async function checkReplaced(scenario: Scenario, oldCredentials: Partial<ConnectOptions>): Promise<void> {
   const read = async (options: Partial<ConnectOptions>): Promise<true> => {
     await using client = await scenario.application.connect(options);
     await client.get(KEYS.count);
@@ -65,7 +66,7 @@ async function checkReplaced(scenario: Scenario, old: Partial<ConnectOptions>): 
         { withinMs: WORKS_WITHIN_MS, everyMs: 500 },
         () => read({ servers }),
       );
-      if (await read({ servers, ...old }).catch(() => false))
+      if (await read({ servers, ...oldCredentials }).catch(() => false))
         throw new Error(`${servers} admits the old credentials`);
     }
   });

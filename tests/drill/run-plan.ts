@@ -24,16 +24,16 @@ const PROGRAM = [
 ];
 /** Every wait in an event has a deadline. This one is for a run that hangs in spite of them. */
 const EVENT_MAX_MS = 10 * 60_000;
-const JOURNAL_SHOWN = 2000;
+const JOURNAL_TAIL_CHARS = 2000;
 
 export interface RunOptions {
   readonly onCell: (cell: Cell) => void;
-  /** Keeps the logs and data of runs without a surprise, too. It is called with each such directory. */
+  /** If set, the logs and data of runs without unexpected failures are kept too. It is called with each such directory. */
   readonly onKept?: ((folder: string) => void) | undefined;
 }
 
 /**
- * Plays all events of a plan. After an event that leaves the cluster or the application broken, the rest gets new ones.
+ * Runs all events of a plan. If an event leaves the cluster or the application broken, the remaining events get a new cluster and application.
  *
  * @returns What the list of expected failures doesn't explain, and where the logs are.
  */
@@ -55,25 +55,25 @@ export async function runPlan(plan: Plan, options: RunOptions): Promise<string[]
     killSignal: "SIGKILL",
   });
   closeSync(journal);
-  const surprises: string[] = [];
-  let played = 0;
+  const unexpected: string[] = [];
+  let eventsDone = 0;
   createInterface({ input: child.stdio[3] as Readable }).on("line", (line) => {
     const cell = JSON.parse(line) as Cell;
-    played += 1;
-    surprises.push(...surprisesIn(cell).map((text) => `${cell.topology} ${cell.event}: ${text}`));
+    eventsDone += 1;
+    unexpected.push(...surprisesIn(cell).map((text) => `${cell.topology} ${cell.event}: ${text}`));
     options.onCell(cell);
   });
   await once(child, "close");
   if (child.exitCode !== 0) {
-    const end = readFileSync(journalPath, "utf8").slice(-JOURNAL_SHOWN);
-    surprises.push(
-      `${plan.topology} ${plan.events[played]}: the set-up failed or the application crashed:\n${end}`,
+    const end = readFileSync(journalPath, "utf8").slice(-JOURNAL_TAIL_CHARS);
+    unexpected.push(
+      `${plan.topology} ${plan.events[eventsDone]}: the set-up failed or the application crashed:\n${end}`,
     );
     // A set-up that has failed would fail again for each further event.
-    played = played === 0 ? plan.events.length : played + 1;
+    eventsDone = eventsDone === 0 ? plan.events.length : eventsDone + 1;
   }
-  if (surprises.length > 0) surprises.push(`The logs and data are in ${folder.path}.`);
+  if (unexpected.length > 0) unexpected.push(`The logs and data are in ${folder.path}.`);
   else if (options.onKept === undefined) await folder[Symbol.asyncDispose]();
   else options.onKept(folder.path);
-  return [...surprises, ...(await runPlan({ ...plan, events: plan.events.slice(played) }, options))];
+  return [...unexpected, ...(await runPlan({ ...plan, events: plan.events.slice(eventsDone) }, options))];
 }

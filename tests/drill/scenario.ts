@@ -5,7 +5,7 @@ import type { Application } from "./application/application";
 import type { Installation } from "./installation/installation";
 import type { SingleFailure } from "./single-failure";
 
-/** What an event and its verdict work with. */
+/** The cluster, the application and the network that an event acts on, and that its checks look at. */
 export interface Scenario {
   readonly network: TestNetwork;
   readonly installation: Installation;
@@ -14,7 +14,7 @@ export interface Scenario {
   readonly isMachineBusy: boolean;
   /** Set while an event is measured as a single failure. */
   readonly failure?: SingleFailure | undefined;
-  /** Those of the present event. */
+  /** The failed checks of the current event. */
   readonly findings: string[];
 }
 

@@ -30,47 +30,47 @@ const OUTAGES: readonly EventName[] = [
 const WAIT_MAX_MS = 15_000;
 /** The longest wait of any client after a single failure. */
 const FAILOVER_MAX_MS = 4000;
-/** On a busy machine, calls take a second now and then without any fault. */
-const BUSY_PROMPT_MS = 5000;
+/** The threshold for a slow call on a busy machine, where calls take a second now and then without any fault. */
+const BUSY_SLOW_CALL_MS = 5000;
 
 type Waits = Pick<Cell, "slowest" | "afterRepair" | "findings">;
 
 /**
- * Plays an event, and judges it as the application and its operator see it.
+ * Runs an event, and judges it as the application and its operator see it.
  *
- * @returns Also whether both are fit for another event.
+ * @returns The result, and whether the cluster and the application are fit for another event.
  */
 export async function judge(
-  setting: Scenario,
+  baseScenario: Scenario,
   event: EventName,
   play: (scenario: Scenario) => Promise<void>,
 ): Promise<{ readonly cell: Cell; readonly canGoOn: boolean }> {
-  const { installation, application, findings, isMachineBusy } = setting;
+  const { installation, application, findings, isMachineBusy } = baseScenario;
   const { etcd, instances, progress } = application;
-  const isSingleFailure = !isMachineBusy && SINGLE_FAILURES.some((one) => one === event);
+  const isSingleFailure = !isMachineBusy && SINGLE_FAILURES.some((name) => name === event);
   await using clients = isSingleFailure ? new ExtraClients(installation, application) : undefined;
   const failure: SingleFailure | undefined = clients && { clients };
-  const scenario = { ...setting, failure };
-  const counted = (): Progress[] => [progress, ...(clients?.progress ?? [])];
-  const parts = (): Part[] => counted().flatMap((one) => one.parts);
+  const scenario = { ...baseScenario, failure };
+  const judgedClients = (): Progress[] => [progress, ...(clients?.progress ?? [])];
+  const parts = (): Part[] => judgedClients().flatMap((client) => client.parts);
   const from = performance.now();
   const sessionsLost = etcd.sessionsLost;
-  const isPlayed =
+  const hasCompleted =
     (await check(scenario, "stalled", async () => clients?.start())) &&
     (await check(scenario, "operator", () => play(scenario)));
-  const duringEvent = findings.length;
+  const findingsDuringEvent = findings.length;
   let lost = 0;
   let to = performance.now();
-  if (isPlayed) {
+  if (hasCompleted) {
     const stalled = await application.stalledParts(parts());
     findings.push(...stalled);
     const { revision } = etcd.puts.acknowledged.at(-1)!;
     await check(scenario, "health", () => installation.untilHealthy());
     to = performance.now();
     // Members that return can disturb the application once more.
-    const again = stalled.length === 0 ? application.stalledParts(parts()) : [];
+    const stalledAgain = stalled.length === 0 ? application.stalledParts(parts()) : [];
     await check(scenario, "store", async () => (lost = await checkData(scenario, revision)));
-    findings.push(...(await again));
+    findings.push(...(await stalledAgain));
     if (etcd.sessionsLost > sessionsLost && !OUTAGES.includes(event))
       findings.push("session: it has expired");
   }
@@ -79,19 +79,19 @@ export async function judge(
     ...installation.units.flatMap((unit) => unit.takeCrashes()).map((crash) => `crash: ${crash}`),
   );
 
-  const canGoOn = isPlayed && findings.length === duringEvent;
+  const canContinue = hasCompleted && findings.length === findingsDuringEvent;
   const waits =
     failure?.period === undefined
-      ? judgeWaits(parts(), { from, to }, event, isMachineBusy ? BUSY_PROMPT_MS : PROMPT_MS)
+      ? judgeWaits(parts(), { from, to }, event, isMachineBusy ? BUSY_SLOW_CALL_MS : PROMPT_MS)
       : judgeSingleFailure(
           // These clients may be connected to the failed process, and then only their own timeouts decide when they leave it.
           parts().filter((part) => !etcd.parts.includes(part)),
-          counted().flatMap(({ losses }) => losses),
+          judgedClients().flatMap(({ losses }) => losses),
           { from, to },
           failure.period,
         );
   return {
-    canGoOn,
+    canGoOn: canContinue,
     cell: {
       topology: installation.topology,
       event,
@@ -106,16 +106,21 @@ export function judgeWaits(
   parts: readonly Part[],
   period: Period,
   event: EventName,
-  promptMs: number,
+  slowCallMs: number,
 ): Waits {
-  const waits = waitsOf(parts, period, (calls) => longestWait(calls, period, promptMs));
+  const waits = waitsOf(parts, period, (calls) => longestWait(calls, period, slowCallMs));
   return {
     slowest: waits[0]!,
-    findings: OUTAGES.includes(event) ? [] : tooLong(waits, WAIT_MAX_MS, "during the event"),
+    findings: OUTAGES.includes(event) ? [] : findingsOverLimit(waits, WAIT_MAX_MS, "during the event"),
   };
 }
 
-/** @param event From the start of the further clients until the cluster was whole again. @param fault From the fault until its repair. */
+/**
+ * Judges the waits and losses around a single failure.
+ *
+ * @param event From the start of the extra clients until the cluster was healthy again.
+ * @param fault From the fault until its repair.
+ */
 export function judgeSingleFailure(
   parts: readonly Part[],
   losses: Progress["losses"],
@@ -127,8 +132,8 @@ export function judgeSingleFailure(
   const repairAt = fault.to - PROMPT_MS;
   const before = waitsOf(parts, { from: event.from, to: faultAt }, longestWait);
   const waits = waitsOf(parts, { from: fault.from, to: repairAt }, waitAfterFault);
-  const later = waitsOf(parts, { from: repairAt, to: event.to }, longestWait);
-  const doubt =
+  const afterRepair = waitsOf(parts, { from: repairAt, to: event.to }, longestWait);
+  const busyHint =
     before[0]!.waitedMs > PROMPT_MS
       ? `. Is the machine too busy? Before the fault: ${describeWait(before[0]!)}`
       : "";
@@ -136,16 +141,20 @@ export function judgeSingleFailure(
   const lost = losses.filter(({ at }) => at >= event.from).map(({ what }) => what);
   return {
     slowest: waits[0]!,
-    afterRepair: later[0]!,
+    afterRepair: afterRepair[0]!,
     findings: [
-      ...tooLong(waits, FAILOVER_MAX_MS, "after the fault").map((finding) => finding + doubt),
-      ...tooLong(later, WAIT_MAX_MS, "after the repair"),
+      ...findingsOverLimit(waits, FAILOVER_MAX_MS, "after the fault").map((finding) => finding + busyHint),
+      ...findingsOverLimit(afterRepair, WAIT_MAX_MS, "after the repair"),
       ...(lost.length === 0 ? [] : [`held: clients have lost ${lost.join(", ")}`]),
     ],
   };
 }
 
-/** @returns The longest first. */
+/**
+ * Measures the wait of each part, and returns the longest first.
+ *
+ * @returns The longest first.
+ */
 function waitsOf(
   parts: readonly Part[],
   period: Period,
@@ -157,10 +166,10 @@ function waitsOf(
       waitedMs: measure(calls, period),
       failedCalls: failedCalls(calls, period),
     }))
-    .sort((one, other) => other.waitedMs - one.waitedMs);
+    .sort((a, b) => b.waitedMs - a.waitedMs);
 }
 
-function tooLong(waits: readonly Wait[], maxMs: number, when: string): string[] {
+function findingsOverLimit(waits: readonly Wait[], maxMs: number, when: string): string[] {
   const late = waits.filter(({ waitedMs }) => waitedMs > maxMs).map(describeWait);
   return late.length === 0 ? [] : [`wait: more than ${maxMs / 1000} s ${when}: ${late.join(", ")}`];
 }
@@ -169,17 +178,22 @@ function describeWait({ part, waitedMs, failedCalls: failed }: Wait): string {
   return `${part} ${(waitedMs / 1000).toFixed(1)} s${failed === 0 ? "" : ` (${failed} failed)`}`;
 }
 
-/** @param revision That of a write after the event. @returns The number of acknowledged writes that are gone. */
+/**
+ * Checks the data, jobs, watches, sessions, backups and telemetry after an event.
+ *
+ * @param revision The revision of a write after the event.
+ * @returns The number of acknowledged writes that are lost.
+ */
 async function checkData(scenario: Scenario, revision: number): Promise<number> {
   const { installation, application } = scenario;
   const { ledger, etcd } = application;
   const store = installation.operator.client(installation.voters[0]!.name);
-  const at = performance.now();
-  const first = await readContents(store);
+  const checkedAt = performance.now();
+  const initialContents = await readContents(store);
   await Promise.all([
-    check(scenario, "jobs", () => untilJobsFinish(store, first)),
+    check(scenario, "jobs", () => untilJobsFinish(store, initialContents)),
     check(scenario, "informer", () => checkInformers(application, store)),
-    check(scenario, "watch", () => untilWatched(application, first)),
+    check(scenario, "watch", () => untilWatched(application, initialContents)),
     check(scenario, "session", () =>
       eventually("the session to hold its lock", WAIT, () => isRenewable(store, etcd.sessionKey)),
     ),
@@ -193,22 +207,22 @@ async function checkData(scenario: Scenario, revision: number): Promise<number> 
   await check(scenario, "loss", async () =>
     checkNone(
       "acknowledged writes are gone unannounced",
-      ledger.missing(stored, at).map(({ key }) => key),
+      ledger.missing(stored, checkedAt).map(({ key }) => key),
     ),
   );
   await check(scenario, "revisions", async () =>
     checkNone("puts are out of order", orderViolations(etcd.puts.acknowledged)),
   );
   scenario.findings.push(...brokenInvariants(contents));
-  return ledger.settle(stored, at);
+  return ledger.settle(stored, checkedAt);
 }
 
-/** After a restore or a recovery, an earlier session keeps its key for a while, but can't be renewed. Its end belongs to this event. */
+/** Whether the session's key exists, and its lease can be renewed. After a restore or a recovery, an earlier session keeps its key for a while, but can't be renewed. Its end must be charged to this event. */
 async function isRenewable(store: EtcdClient, key: string | undefined): Promise<boolean> {
   if (key === undefined) return false;
-  const [held] = (await store.range({ key: Buffer.from(key) })).kvs;
-  if (held === undefined) return false;
-  const [renewed] = await store.leaseKeepAlive([{ ID: held.lease! }]);
+  const [sessionKey] = (await store.range({ key: Buffer.from(key) })).kvs;
+  if (sessionKey === undefined) return false;
+  const [renewed] = await store.leaseKeepAlive([{ ID: sessionKey.lease! }]);
   return Number(renewed?.TTL ?? 0) > 0;
 }
 
@@ -235,10 +249,10 @@ function queuedJobs(contents: Contents): string[] {
 
 function untilJobsFinish(store: EtcdClient, before: Contents): Promise<unknown> {
   return eventually("the jobs to finish", WAIT, async () => {
-    const now = await readContents(store);
+    const contents = await readContents(store);
     checkNone(
       "jobs are stuck",
-      queuedJobs(before).filter((result) => !now.has(result)),
+      queuedJobs(before).filter((result) => !contents.has(result)),
     );
     return true;
   });
@@ -253,12 +267,12 @@ async function checkInformers({ instances }: Application, store: EtcdClient): Pr
 
 function untilWatched({ etcd }: Application, contents: Contents): Promise<unknown> {
   return eventually("the watch to deliver all puts", WAIT, () => {
-    const owed = entriesBelow(contents, KEYS.puts).filter(([, { modRevision }]) =>
+    const undelivered = entriesBelow(contents, KEYS.puts).filter(([, { modRevision }]) =>
       etcd.isEventMissing(modRevision),
     );
     checkNone(
       "events are missing",
-      owed.map(([key]) => key),
+      undelivered.map(([key]) => key),
     );
     return true;
   });

@@ -11,7 +11,7 @@ export type Attempt =
     }
   | { readonly operation: "subscribe"; readonly subject: string; readonly queue: string };
 
-/** Means: without a queue group. */
+/** The queue name that stands for a subscription without a queue group. */
 export const PLAIN = "none";
 
 /** A broker user that tries allowed and forbidden actions, with the plain `nats` package. */
@@ -40,7 +40,7 @@ export class BrokerProbe implements AsyncDisposable {
     this.#denied.clear();
     for (const attempt of attempts) this.#try(attempt);
     await this.connection.flush(); // the broker reports a denial before it answers this
-    await new Promise((resolve) => setImmediate(resolve)); // ... and the event follows some turns later
+    await new Promise((resolve) => setImmediate(resolve)); // ... and the client reports it some turns of the event loop later
     return attempts.map(textOf).filter((text) => this.#denied.has(text));
   }
 
@@ -63,7 +63,7 @@ export class BrokerProbe implements AsyncDisposable {
       // The type of the package lacks some fields.
       const context: { operation: string; subject: string; queue?: string } = permissionContext;
       const { operation, queue = PLAIN } = context;
-      // A member's entrance marks the subjects that it wants the broker to refuse.
+      // A member's NATS proxy adds this prefix to the subjects that it wants the broker to refuse.
       const subject = context.subject.replace(/^not-your-inbox\./, "");
       this.#denied.add(
         textOf(operation === "publish" ? { operation, subject } : { operation: "subscribe", subject, queue }),

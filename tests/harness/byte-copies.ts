@@ -3,8 +3,8 @@ type Method = (this: Bytes, ...parameters: never[]) => unknown;
 
 const TYPED_ARRAY = Object.getPrototypeOf(Uint8Array.prototype) as object;
 
-/** The ways to copy or move bytes in JavaScript, and what each of them reads. */
-const WAYS: readonly (readonly [object, string, (self: Bytes, parameters: unknown[]) => unknown])[] = [
+/** The functions that copy or move bytes in JavaScript: each with its owner, its name, and a function that returns the bytes it reads. */
+const COPY_FUNCTIONS: readonly (readonly [object, string, (self: Bytes, parameters: unknown[]) => unknown])[] = [
   [TYPED_ARRAY, "set", (_self, [source]) => source],
   [TYPED_ARRAY, "slice", (self, bounds) => self.subarray(...(bounds as number[]))],
   [TYPED_ARRAY, "copyWithin", (self, bounds) => self.subarray(...(bounds.slice(1) as number[]))],
@@ -20,7 +20,7 @@ const WAYS: readonly (readonly [object, string, (self: Bytes, parameters: unknow
  * @param onCopy Gets the parts that are copied together.
  */
 export function watchCopies(onCopy: (parts: readonly ArrayBufferView[]) => void): Disposable {
-  /** What a copying function calls itself belongs to the same copy. */
+  /** The nesting depth. Copies that a copying function makes internally count as the same copy. */
   let depth = 0;
   const copying = <T>(source: unknown, copy: () => T): T => {
     depth += 1;
@@ -33,12 +33,12 @@ export function watchCopies(onCopy: (parts: readonly ArrayBufferView[]) => void)
     }
   };
   const undo = new DisposableStack();
-  const replace = (owner: object, name: string, by: unknown): void => {
+  const replace = (owner: object, name: string, replacement: unknown): void => {
     const before: unknown = Reflect.get(owner, name);
-    Reflect.set(owner, name, by);
+    Reflect.set(owner, name, replacement);
     undo.defer(() => void Reflect.set(owner, name, before));
   };
-  for (const [owner, name, sourceOf] of WAYS) {
+  for (const [owner, name, sourceOf] of COPY_FUNCTIONS) {
     const method = Reflect.get(owner, name) as Method;
     replace(owner, name, function (this: Bytes, ...parameters: never[]) {
       return copying(sourceOf(this, parameters), () => method.apply(this, parameters));

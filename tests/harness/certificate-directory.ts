@@ -17,8 +17,8 @@ export function memberTlsFlags(certificates: string): string[] {
 }
 
 export function clientPaths(certificates: string): Record<"trustedCaFile" | "certFile" | "keyFile", string> {
-  const at = (name: string): string => join(certificates, name);
-  return { trustedCaFile: at("ca.crt"), certFile: at("client.crt"), keyFile: at("client.key") };
+  const pathOf = (name: string): string => join(certificates, name);
+  return { trustedCaFile: pathOf("ca.crt"), certFile: pathOf("client.crt"), keyFile: pathOf("client.key") };
 }
 
 /** Returns the flags with which a command reaches members. Without a directory, it uses no TLS. */
@@ -41,11 +41,11 @@ export function clientFiles(certificates: string): Record<"ca" | "key" | "cert",
 
 /** Returns the option `tls` of the package `nats`. Without `host`, the package looks for "localhost" in the certificate. */
 export function natsTls(certificates: string): Record<"caFile" | "certFile" | "keyFile" | "host", string> {
-  const { trustedCaFile, ...own } = clientPaths(certificates);
-  return { ...own, caFile: trustedCaFile, host: "127.0.0.1" };
+  const { trustedCaFile, ...keyPair } = clientPaths(certificates);
+  return { ...keyPair, caFile: trustedCaFile, host: "127.0.0.1" };
 }
 
-/** Without a directory, the client uses no TLS. */
+/** Returns the gRPC credentials of a client. Without a directory, the client uses no TLS. */
 export function clientTls(certificates: string | undefined): ChannelCredentials {
   if (certificates === undefined) return credentials.createInsecure();
   return grpcTls(clientFiles(certificates));

@@ -10,7 +10,7 @@ export interface Finished {
 }
 
 export interface RunOptions {
-  /** The program's standard input. */
+  /** The text for the program's standard input. */
   readonly input?: string;
   /** Milliseconds after which the program is killed. */
   readonly timeoutMs: number;
@@ -21,8 +21,8 @@ export interface RunOptions {
 
 /** Returns the variables of this process without those that steer the tests, of which a member or a service would warn. */
 export function inheritedEnvironment(): NodeJS.ProcessEnv {
-  const ofTests = /^QUORATE_(?:TIER|STEP|SEED|CONTAINERS|PROGRAM|MUTATION|MUTANT_REPORT)$/;
-  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !ofTests.test(name)));
+  const testVariables = /^QUORATE_(?:TIER|STEP|SEED|CONTAINERS|PROGRAM|MUTATION|MUTANT_REPORT)$/;
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !testVariables.test(name)));
 }
 
 /** Runs a program until it ends. A failing program is a normal result. Only a program that can't be started throws. */
@@ -49,8 +49,10 @@ export function run(program: string, args: readonly string[], options: RunOption
 const buildMaxMs = 180_000;
 
 /**
- * Runs a program that must succeed, such as a compiler, git or docker. @returns Its output. @throws {Error} The
- * message contains its output.
+ * Runs a program that must succeed, such as a compiler, git or docker.
+ *
+ * @returns Its standard output.
+ * @throws {Error} It failed. The message contains its output.
  */
 export async function succeed(
   program: string,
@@ -78,18 +80,18 @@ export class CapturedOutput {
   }
 }
 
-const keptCharacters = 256 * 1024;
+const tailLength = 256 * 1024;
 
 function keepTail(text: string): string {
-  return text.length > keptCharacters ? text.slice(-keptCharacters) : text;
+  return text.length > tailLength ? text.slice(-tailLength) : text;
 }
 
 /** Kills a process and waits until it has ended. Does nothing if it has already ended. */
 export async function killAndWait(child: ChildProcess, signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
-  const gone = new Promise((resolve) => child.once("exit", resolve));
+  const exited = new Promise((resolve) => child.once("exit", resolve));
   child.kill(signal);
-  await gone;
+  await exited;
 }
 
 /** True while a process with this id exists and isn't a zombie. */

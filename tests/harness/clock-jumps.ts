@@ -17,13 +17,17 @@ export function clockEnvironment(file: string): Record<string, string> {
   return { LD_PRELOAD: compileLibrary("clock-jumps"), CLOCK_JUMPS_FILE: file };
 }
 
-/** @param aheadMs The difference to this machine's clock, in whole milliseconds. Negative: the clock is slow. */
+/**
+ * Sets the clock in `file`.
+ *
+ * @param aheadMs The difference to this machine's clock, in whole milliseconds. If it is negative, the clock is behind.
+ */
 export function setClock(file: string, aheadMs: number): void {
-  const word = Buffer.alloc(8);
-  word.writeBigInt64LE(BigInt(aheadMs));
+  const offsetBytes = Buffer.alloc(8);
+  offsetBytes.writeBigInt64LE(BigInt(aheadMs));
   const clock = openSync(file, constants.O_RDWR | constants.O_CREAT); // never replaces the file, because processes have mapped it
   try {
-    writeSync(clock, word, 0, word.length, 0);
+    writeSync(clock, offsetBytes, 0, offsetBytes.length, 0);
   } finally {
     closeSync(clock);
   }

@@ -40,20 +40,20 @@ export interface Stall {
 /**
  * Returns environment variables that give a process and its children faulty disks.
  *
- * @param root The directory whose subfolders are the disks. Only its parent must already exist.
+ * @param root The directory whose subdirectories are the disks. Only its parent must already exist.
  */
 export function diskFaultsEnvironment(root: string): Record<string, string> {
   return { LD_PRELOAD: compileLibrary("disk-faults"), DISK_FAULTS_ROOT: canonical(root) };
 }
 
-/** Makes syncs of files and directories fail. As on Linux, unsynced data of before never reach the disk. */
+/** Makes syncs of files and directories fail. As on Linux, the data that were unsynced until then never reach the disk. */
 export function failSyncs(dataDir: string, fault: CallFault = {}): void {
-  setRule(dataDir, syncRuleAt, { ...ruleOf(fault) });
+  setRule(dataDir, syncRuleOffset, { ...ruleOf(fault) });
 }
 
 /** Makes writes fail, and the creation of files and directories. */
 export function failWrites(dataDir: string, fault: CallFault = {}): void {
-  setRule(dataDir, writeRuleAt, { ...ruleOf(fault) });
+  setRule(dataDir, writeRuleOffset, { ...ruleOf(fault) });
 }
 
 /** Makes the disk full until `release`. */
@@ -63,21 +63,21 @@ export function fillDisk(dataDir: string): void {
 
 /** Delays syncs. */
 export function stallSyncs(dataDir: string, { part = "", eachMs }: Stall = {}): void {
-  setRule(dataDir, syncRuleAt, { part, delayMs: eachMs ?? untilReleased, times: 0, error: 0 });
+  setRule(dataDir, syncRuleOffset, { part, delayMs: eachMs ?? untilReleased, times: 0, error: 0 });
 }
 
 /** Makes the disk report syncs as done without doing them. In a power loss, guarantees must then break. */
 export function lieAboutSyncs(dataDir: string): void {
-  setFlag(dataDir, liesAt, 1);
+  setFlag(dataDir, fakeSyncsOffset, 1);
 }
 
 /** Starts recording syncs for `syncsDone`. */
 export function noteSyncs(dataDir: string): void {
   rmSync(join(recordOf(dataDir), "syncs"), { force: true });
-  setFlag(dataDir, notesSyncsAt, 1);
+  setFlag(dataDir, recordSyncsOffset, 1);
 }
 
-/** The syncs since `noteSyncs`, in order, such as `fdatasync raft/000004.log`. */
+/** The syncs since `startRecordingSyncs`, in order, such as `fdatasync raft/000004.log`. */
 export function syncsDone(dataDir: string): string[] {
   const path = join(recordOf(dataDir), "syncs");
   return existsSync(path) ? readFileSync(path, "utf8").split("\n").slice(0, -1) : [];
@@ -85,16 +85,16 @@ export function syncsDone(dataDir: string): string[] {
 
 /** Ends all faults of a disk. */
 export function release(dataDir: string): void {
-  setRule(dataDir, syncRuleAt, noRule);
-  setRule(dataDir, writeRuleAt, noRule);
-  setFlag(dataDir, liesAt, 0);
+  setRule(dataDir, syncRuleOffset, noRule);
+  setRule(dataDir, writeRuleOffset, noRule);
+  setFlag(dataDir, fakeSyncsOffset, 0);
 }
 
 /** The number of calls that failed, were delayed or were falsely reported as done, since the disk was created. */
 export function faultsDone(dataDir: string): number {
   return withControl(dataDir, (file) => {
     const word = Buffer.alloc(4);
-    readSync(file, word, 0, 4, hitsAt);
+    readSync(file, word, 0, 4, faultCountOffset);
     return word.readInt32LE();
   });
 }
@@ -111,15 +111,15 @@ function canonical(path: string): string {
 }
 
 // Offsets in `struct control` of disk-faults.c: two rules of 64 bytes, then 32-bit words.
-const syncRuleAt = 0;
-const writeRuleAt = 64;
-const delayInRule = 4;
-const errorInRule = 8;
-const partInRule = 12;
+const syncRuleOffset = 0;
+const writeRuleOffset = 64;
+const ruleDelayOffset = 4;
+const ruleErrorOffset = 8;
+const rulePartOffset = 12;
 const partBytesMax = 51;
-const liesAt = 128;
-const notesSyncsAt = 132;
-const hitsAt = 136;
+const fakeSyncsOffset = 128;
+const recordSyncsOffset = 132;
+const faultCountOffset = 136;
 const controlBytes = 140;
 const untilReleased = -1;
 const always = -1;
@@ -138,25 +138,25 @@ function ruleOf({ part = "", error = "EIO", times = always }: CallFault): Rule {
 }
 
 /** Writes the parameters of a rule before the field that activates it, because processes read the rule at any time. */
-function setRule(dataDir: string, at: number, { part, times, delayMs, error }: Rule): void {
+function setRule(dataDir: string, offset: number, { part, times, delayMs, error }: Rule): void {
   if (Buffer.byteLength(part) > partBytesMax) throw new Error(`"${part}" is too long for a part of a disk`);
   withControl(dataDir, (file) => {
-    writeSync(file, word(0), 0, 4, at);
-    writeSync(file, word(0), 0, 4, at + delayInRule);
-    const about = Buffer.alloc(writeRuleAt - errorInRule);
-    about.writeInt32LE(error);
-    about.write(part, partInRule - errorInRule);
-    writeSync(file, about, 0, about.length, at + errorInRule);
-    writeSync(file, word(times), 0, 4, at);
-    writeSync(file, word(delayMs), 0, 4, at + delayInRule);
+    writeSync(file, int32(0), 0, 4, offset);
+    writeSync(file, int32(0), 0, 4, offset + ruleDelayOffset);
+    const parameters = Buffer.alloc(writeRuleOffset - ruleErrorOffset);
+    parameters.writeInt32LE(error);
+    parameters.write(part, rulePartOffset - ruleErrorOffset);
+    writeSync(file, parameters, 0, parameters.length, offset + ruleErrorOffset);
+    writeSync(file, int32(times), 0, 4, offset);
+    writeSync(file, int32(delayMs), 0, 4, offset + ruleDelayOffset);
   });
 }
 
-function setFlag(dataDir: string, at: number, value: number): void {
-  withControl(dataDir, (file) => writeSync(file, word(value), 0, 4, at));
+function setFlag(dataDir: string, offset: number, value: number): void {
+  withControl(dataDir, (file) => writeSync(file, int32(value), 0, 4, offset));
 }
 
-function word(value: number): Buffer {
+function int32(value: number): Buffer {
   const bytes = Buffer.alloc(4);
   bytes.writeInt32LE(value);
   return bytes;
@@ -164,9 +164,9 @@ function word(value: number): Buffer {
 
 /** Creates the files if needed, because a fault may be set before the first process uses the disk. */
 function withControl<T>(dataDir: string, use: (file: number) => T): T {
-  const record = recordOf(dataDir);
-  mkdirSync(record, { recursive: true });
-  const path = join(record, "control");
+  const faultsDirectory = recordOf(dataDir);
+  mkdirSync(faultsDirectory, { recursive: true });
+  const path = join(faultsDirectory, "control");
   const isNew = !existsSync(path);
   const file = openSync(path, isNew ? "w+" : "r+");
   try {

@@ -4,13 +4,10 @@ import { join } from "node:path";
 import { succeed } from "./child-process";
 import { nodeExecutable, repositoryRoot } from "./repository";
 
-/** The last release. Its members, services and libraries work beside those of this build. */
+/** The commit of the last release. Its members, services and libraries work beside those of this build. */
 export const lastCommit = "a6b1156420c3a833bf233eadd18ff8cb95cd0414";
 
-/**
- * False if the local history doesn't contain the commit, as in a shallow clone. Ask while the tests are declared, and declare them
- * as skipped then. A test that only returns early would count as passed.
- */
+/** False if the local history doesn't contain the commit, as in a shallow clone. Call it while the tests are declared, and declare them as skipped then. A test that only returns early would count as passed. */
 export function hasCommit(commit: string): boolean {
   if (spawnSync("git", ["-C", repositoryRoot, "cat-file", "-e", `${commit}^{commit}`]).status === 0)
     return true;
@@ -35,9 +32,9 @@ async function checkOut(commit: string, folder: string): Promise<void> {
   await mkdir(folder);
   const archive = `${folder}.tar`;
   const files = ["tsconfig.base.json", "package.json", "package-lock.json", "LICENSE"];
-  const wanted = ["libs", "services", "proto", "infra", ...files];
+  const neededPaths = ["libs", "services", "proto", "infra", ...files];
   // `git archive` refuses a path that the commit lacks.
-  const paths = (await git(["ls-tree", "--name-only", commit, ...wanted])).trim().split("\n");
+  const paths = (await git(["ls-tree", "--name-only", commit, ...neededPaths])).trim().split("\n");
   await git(["archive", "--output", archive, commit, ...paths]);
   await succeed("tar", ["-xf", archive, "-C", folder]);
   await linkPackages(folder);
@@ -46,12 +43,12 @@ async function checkOut(commit: string, folder: string): Promise<void> {
 
 /** Links the installed packages, and the packages of the earlier commit itself in place of today's. */
 async function linkPackages(folder: string): Promise<void> {
-  const own = "@quorate";
+  const scope = "@quorate";
   const from = join(repositoryRoot, "node_modules");
   const to = join(folder, "node_modules");
-  await mkdir(join(to, own), { recursive: true });
+  await mkdir(join(to, scope), { recursive: true });
   for (const name of await readdir(from))
-    if (name !== own && name !== "minio") await symlink(join(from, name), join(to, name));
+    if (name !== scope && name !== "minio") await symlink(join(from, name), join(to, name));
   // The builds of 0.1 import this S3 client, which is no longer installed. No test lets them use S3.
   await mkdir(join(to, "minio"));
   await writeFile(
@@ -60,7 +57,7 @@ async function linkPackages(folder: string): Promise<void> {
   );
   for (const group of ["libs", "services"]) {
     for (const entry of await readdir(join(folder, group), { withFileTypes: true }))
-      if (entry.isDirectory()) await symlink(join("../..", group, entry.name), join(to, own, entry.name));
+      if (entry.isDirectory()) await symlink(join("../..", group, entry.name), join(to, scope, entry.name));
   }
 }
 

@@ -11,12 +11,15 @@ export class EndpointsClient {
   /** The reason of each retry with another endpoint. */
   readonly retries: string[] = [];
   readonly #clients: readonly EtcdClient[];
-  #at: number;
+  #current: number;
 
-  /** @param addresses Each as `host:port`. @param first The index of the first one to use. */
+  /**
+   * @param addresses The endpoints, each as `host:port`.
+   * @param first The index of the first endpoint to use.
+   */
   constructor(addresses: readonly string[], first = 0) {
     this.#clients = addresses.map((address) => new EtcdClient({ address }));
-    this.#at = first;
+    this.#current = first;
   }
 
   put(request: etcdserverpb.PutRequest.$Properties) {
@@ -37,14 +40,14 @@ export class EndpointsClient {
 
   /** Tries each endpoint twice, because an endpoint that answers may be the next one to end. */
   async #try<T>(call: (client: EtcdClient) => Promise<T>): Promise<T> {
-    for (let left = 2 * this.#clients.length; ; left -= 1) {
-      const at = this.#at;
+    for (let attemptsLeft = 2 * this.#clients.length; ; attemptsLeft -= 1) {
+      const index = this.#current;
       try {
-        return await call(this.#clients[at % this.#clients.length]!);
+        return await call(this.#clients[index % this.#clients.length]!);
       } catch (error) {
-        if (!(error instanceof CallError) || error.code !== UNAVAILABLE || left === 1) throw error;
+        if (!(error instanceof CallError) || error.code !== UNAVAILABLE || attemptsLeft === 1) throw error;
         this.retries.push(error.text);
-        if (this.#at === at) this.#at += 1; // another call may have switched already
+        if (this.#current === index) this.#current += 1; // another call may have switched already
       }
     }
   }

@@ -73,7 +73,7 @@ export const etcdMethods = {
   resign: unary("/v3electionpb.Election/Resign", electionpb.ResignRequest, electionpb.ResignResponse),
 } as const;
 
-/** The methods that turn users on. They stand apart, because tests that compare answers go through `etcdMethods`. */
+/** The methods that enable authentication. They are separate, because tests that compare responses iterate over `etcdMethods`. */
 export const authMethods = {
   userAdd: unary("/etcdserverpb.Auth/UserAdd", pb.AuthUserAddRequest, pb.AuthUserAddResponse),
   grantRole: unary(
@@ -107,11 +107,11 @@ export class CallError extends Error {
 }
 
 export interface EtcdClientOptions {
-  /** host:port */
+  /** The server's address, as host:port. */
   readonly address: string;
   /** Milliseconds after which a call fails with DEADLINE_EXCEEDED. Default 15,000. */
   readonly deadlineMs?: number;
-  /** For a server with TLS. */
+  /** The credentials for a server with TLS. */
   readonly tls?: ChannelCredentials;
 }
 
@@ -148,7 +148,7 @@ export class EtcdClient {
     try {
       return await this.#call(method, request, deadlineMs);
     } catch (error) {
-      // Only here, after an `await`, does the stack lead to the test that has called.
+      // Only here, after an `await`, does the stack trace lead to the calling test.
       if (error instanceof CallError) Error.captureStackTrace(error);
       throw error;
     }

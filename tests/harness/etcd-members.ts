@@ -8,13 +8,17 @@ import type { MemberCluster } from "./member-cluster";
 export class EtcdMembers implements AsyncDisposable {
   readonly #running = new Map<string, ChildProcess>();
 
-  /** @param flags For etcd only. */
+  /** @param flags Further flags, which only etcd gets. */
   constructor(
     private readonly members: MemberCluster,
     private readonly flags: readonly string[] = [],
   ) {}
 
-  /** @param dataDir Default: the member's own. */
+  /**
+   * Starts etcd as this member.
+   *
+   * @param dataDir Default: the member's own.
+   */
   start(name: string, dataDir = this.members.planOf(name).dataDir): void {
     this.#running.set(
       name,
@@ -22,7 +26,11 @@ export class EtcdMembers implements AsyncDisposable {
     );
   }
 
-  /** For an etcd that must refuse to start. @returns Its exit code, and then its log. */
+  /**
+   * Runs an etcd that is expected to refuse to start.
+   *
+   * @returns Its exit code, and then its log.
+   */
   async runToEnd(name: string): Promise<string> {
     const flags = this.#flagsOf(name, this.members.planOf(name).dataDir);
     const { exitCode, stderr } = await run(etcdProgram() ?? "etcd", flags, { timeoutMs: 20_000 });
@@ -43,7 +51,7 @@ export class EtcdMembers implements AsyncDisposable {
 
   #flagsOf(name: string, dataDir: string): string[] {
     const { flags } = this.members.planOf(name);
-    const own = flags.filter((flag, at) => !`${flag} ${flags[at - 1]}`.includes("--listen-nats-url"));
-    return [...own, ...this.flags, "--data-dir", dataDir];
+    const etcdFlags = flags.filter((flag, index) => !`${flag} ${flags[index - 1]}`.includes("--listen-nats-url"));
+    return [...etcdFlags, ...this.flags, "--data-dir", dataDir];
   }
 }

@@ -28,7 +28,7 @@ export interface EtcdServerOptions {
   readonly snapshot?: string;
   /** Where the members reach each other. Default: 127.0.0.1. */
   readonly advertised?: AdvertisedHost;
-  /** As for `MemberCluster`. */
+  /** A directory with the files of `writeCertificates`. All URLs are https then, and clients and peers need certificates. */
   readonly certificates?: string | undefined;
 }
 
@@ -133,12 +133,12 @@ export class EtcdServer implements AsyncDisposable {
     );
     try {
       return await eventually("etcd to elect a leader", { withinMs: 20_000 }, async () => {
-        const all = await Promise.all(clients.map((client) => client.status(1000)));
-        const leaders = new Set(all.map(({ leader }) => leader.toString()));
+        const statuses = await Promise.all(clients.map((client) => client.status(1000)));
+        const leaders = new Set(statuses.map(({ leader }) => leader.toString()));
         const [leader] = leaders;
         if (leaders.size !== 1 || leader === "0") return undefined;
-        const at = all.findIndex(({ header }) => header?.memberId?.toString() === leader);
-        return this.addresses[at];
+        const leaderIndex = statuses.findIndex(({ header }) => header?.memberId?.toString() === leader);
+        return this.addresses[leaderIndex];
       });
     } finally {
       for (const client of clients) client.close();

@@ -27,13 +27,13 @@ export class EtcdWatch {
       "grpc.max_receive_message_length": -1,
       "grpc.use_local_subchannel_pool": 1,
     });
-    const sent = new Metadata();
-    for (const [key, value] of Object.entries(metadata)) sent.set(key, value);
+    const grpcMetadata = new Metadata();
+    for (const [key, value] of Object.entries(metadata)) grpcMetadata.set(key, value);
     this.#stream = this.#client.makeBidiStreamRequest(
       "/etcdserverpb.Watch/Watch",
       (message: etcdserverpb.WatchRequest.$Properties) => Buffer.from(WatchRequest.encode(message).finish()),
       (bytes: Buffer) => WatchResponse.decode(bytes),
-      sent,
+      grpcMetadata,
     );
     this.#stream.on("data", (response: etcdserverpb.WatchResponse) => {
       onResponse(response);

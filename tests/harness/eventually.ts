@@ -13,10 +13,9 @@ export interface EventuallyOptions {
 }
 
 /**
- * Calls `look` repeatedly until it returns something other than `undefined` or `false`, and returns that.
+ * Calls `check` repeatedly until it returns something other than `undefined` or `false`, and returns that.
  *
- * An exception of `look` counts as "not yet", because checks of a starting server fail in many ways. That of the last attempt
- * becomes the cause of the final error.
+ * An exception of `check` counts as "not yet", because checks of a starting server fail in many ways. That of the last attempt becomes the cause of the final error.
  *
  * @param what Completes the sentence "Waited in vain for …".
  * @throws {NotInTimeError} The condition was still false after `withinMs`.
@@ -24,14 +23,14 @@ export interface EventuallyOptions {
 export async function eventually<T>(
   what: string,
   options: EventuallyOptions,
-  look: () => Promise<T | undefined | false> | T | undefined | false,
+  check: () => Promise<T | undefined | false> | T | undefined | false,
 ): Promise<T> {
   const deadline = performance.now() + options.withinMs;
   for (;;) {
     let cause: unknown;
     try {
-      const found = await look();
-      if (found !== undefined && found !== false) return found;
+      const result = await check();
+      if (result !== undefined && result !== false) return result;
     } catch (error) {
       cause = error;
     }

@@ -12,16 +12,20 @@ export interface FloodOptions {
   readonly natsUrl: string;
   /** The name of the cluster. */
   readonly cluster: string;
-  /** Requests that always wait for a response. */
+  /** The number of concurrent requests. */
   readonly callers: number;
 }
 
 const PUT = { key: Buffer.from("flood"), value: Buffer.from("v") };
 const PUT_JSON = { key: PUT.key.toString("base64"), value: PUT.value.toString("base64") };
 
-/** Sends puts as fast as they are answered, until `isOver`. @returns The number of responses. */
-export async function flood(options: FloodOptions, isOver: () => boolean): Promise<number> {
-  const { way, address, natsUrl, cluster, callers } = options;
+/**
+ * Sends puts as fast as the member responds, until `isStopped` returns true.
+ *
+ * @returns The number of responses.
+ */
+export async function flood(options: FloodOptions, isStopped: () => boolean): Promise<number> {
+  const { way: protocol, address, natsUrl, cluster, callers } = options;
   const grpc = new EtcdClient({ address });
   const http = new HttpCaller(address);
   await using nats = await NatsCaller.connect(natsUrl);
@@ -34,7 +38,7 @@ export async function flood(options: FloodOptions, isOver: () => boolean): Promi
   let answers = 0;
   await Promise.all(
     Array.from({ length: callers }, async () => {
-      for (; !isOver(); answers += 1) await calls[way]();
+      for (; !isStopped(); answers += 1) await calls[protocol]();
     }),
   );
   grpc.close();

@@ -8,7 +8,7 @@ import { JsonWatch } from "./json-watch";
 export interface GuardedApplicationOptions {
   readonly cluster: string;
   readonly brokerUrl: string;
-  /** The file with the secret for the broker. `undefined`: the broker lets in everybody as a client. */
+  /** The file with the secret for the broker. `undefined`: the broker admits everybody as a client. */
   readonly brokerCredentials: string | undefined;
 }
 
@@ -39,12 +39,12 @@ export class GuardedApplication implements AsyncDisposable {
     request: object,
     token?: string,
   ): Promise<{ readonly text: string; readonly error: string }> {
-    const sent = headers();
-    sent.set("Content-Type", "text/json");
-    if (token !== undefined) sent.set("Authorization", token);
+    const requestHeaders = headers();
+    requestHeaders.set("Content-Type", "text/json");
+    if (token !== undefined) requestHeaders.set("Authorization", token);
     const subject = `quorate.${this.options.cluster}.${method}`;
     const answer = await this.connection.request(subject, JSON.stringify(request), {
-      headers: sent,
+      headers: requestHeaders,
       timeout: 10_000,
     });
     return { text: answer.string(), error: answer.headers?.get("Nats-Service-Error") ?? "" };

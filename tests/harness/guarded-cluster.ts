@@ -79,18 +79,18 @@ export class GuardedCluster implements AsyncDisposable {
 
   /** @param user The user whose credentials the node gets. */
   startNode(name: string, memberId: string, flags: readonly string[], user = `node-${name}`): KeptProcess {
-    return this.#serve(name, [
+    return this.#startProcess(name, [
       ...[nodeExecutable, serviceMain("raft-node"), "--name", name, "--member-id", memberId],
       ...["--cluster", NAME, "--cluster-id", "c1", "--data-dir", join(this.folder.path, name)],
       ...["--snapshot-catchup-entries", "10", "--ballast-bytes", "0"],
-      ...this.#login(user),
+      ...this.#brokerFlags(user),
       ...flags,
     ]);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     const { broker, ...others } = Object.fromEntries(this.#processes);
-    await Promise.all(Object.values(others).map((kept) => kept.kill()));
+    await Promise.all(Object.values(others).map((child) => child.kill()));
     await broker?.kill();
     await this.folder[Symbol.asyncDispose]();
   }
@@ -102,16 +102,16 @@ export class GuardedCluster implements AsyncDisposable {
     const config = join(this.folder.path, "broker.conf");
     const listen = `listen: "${new URL(this.brokerUrl).host}"`;
     writeFileSync(config, `${listen}\nmax_payload: 8MB\ninclude "permissions.conf"\n`);
-    this.#serve("broker", ["nats-server", "-c", config]);
-    for (const [name, id] of founders.split(",").map((one) => one.split("=") as [string, string]))
+    this.#startProcess("broker", ["nats-server", "-c", config]);
+    for (const [name, id] of founders.split(",").map((entry) => entry.split("=") as [string, string]))
       this.startNode(name, id, ["--initial-cluster", founders, "--initial-cluster-state", "new"]);
     const names = (name: string): string[] => ["--name", name, "--cluster", NAME];
     const eventSubjects = ["--event-subjects", "on"];
-    this.#serve("fanout1", [
+    this.#startProcess("fanout1", [
       ...[nodeExecutable, serviceMain("watch-fanout"), ...names("fanout1"), ...eventSubjects],
-      ...this.#login("fanout-fanout1"),
+      ...this.#brokerFlags("fanout-fanout1"),
     ]);
-    this.#serve("gateway1", [
+    this.#startProcess("gateway1", [
       ...[nodeExecutable, serviceMain("kv-gateway"), ...names("gateway1")],
       ...[
         "--listen-client-urls",
@@ -119,19 +119,19 @@ export class GuardedCluster implements AsyncDisposable {
         "--advertise-client-urls",
         `http://${this.address}`,
       ],
-      ...this.#login("gateway-gateway1"),
+      ...this.#brokerFlags("gateway-gateway1"),
     ]);
   }
 
-  #login(user: string): string[] {
+  #brokerFlags(user: string): string[] {
     return ["--nats-url", this.brokerUrl, "--broker-credentials", this.credentials(user)];
   }
 
-  #serve(name: string, command: readonly string[]): KeptProcess {
-    const kept = new KeptProcess({ command, logPath: this.#logPath(name) });
-    this.#processes.set(name, kept);
-    kept.start();
-    return kept;
+  #startProcess(name: string, command: readonly string[]): KeptProcess {
+    const child = new KeptProcess({ command, logPath: this.#logPath(name) });
+    this.#processes.set(name, child);
+    child.start();
+    return child;
   }
 
   #logPath(name: string): string {

@@ -29,11 +29,11 @@ export class HttpCaller {
   async #fetch(path: string, init: RequestInit): Promise<HttpAnswer> {
     const response = await fetch(`http://${this.address}${path}`, init);
     const text = await response.text();
-    return { status: response.status, text, json: parsed(text), headers: response.headers };
+    return { status: response.status, text, json: tryParseJson(text), headers: response.headers };
   }
 }
 
-function parsed(text: string): unknown {
+function tryParseJson(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {

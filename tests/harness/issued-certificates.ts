@@ -10,7 +10,7 @@ import { nodeExecutable, serviceMain } from "./repository";
 export class ClientFiles {
   constructor(private readonly folder: string) {}
 
-  /** For the client library and for commands. */
+  /** The paths of the files, for the client library and for commands. */
   get paths(): ReturnType<typeof clientPaths> {
     return clientPaths(this.folder);
   }
@@ -33,8 +33,8 @@ export class IssuedCertificates {
 
   /** @throws {Error} The command failed. */
   async certs(command: string, ...args: readonly string[]): Promise<void> {
-    const words = [serviceMain("quorate"), "certs", command, "--dir", join(this.folder, "certs"), ...args];
-    const { exitCode, stderr } = await run(nodeExecutable, words, { timeoutMs: 60_000 });
+    const nodeArgs = [serviceMain("quorate"), "certs", command, "--dir", join(this.folder, "certs"), ...args];
+    const { exitCode, stderr } = await run(nodeExecutable, nodeArgs, { timeoutMs: 60_000 });
     if (exitCode !== 0) throw new Error(`quorate certs ${command} failed: ${stderr}`);
   }
 

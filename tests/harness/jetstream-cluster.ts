@@ -10,7 +10,7 @@ import { freePorts } from "./ports";
 import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
 
 /** The first version that can sync each write before it acknowledges it. */
-const SYNCS_FROM = [2, 10] as const;
+const FIRST_SYNCING_VERSION = [2, 10] as const;
 const READY_WITHIN_MS = 30_000;
 
 /** Three NATS servers on this machine. Their JetStream has one key-value bucket with three replicas. */
@@ -40,25 +40,25 @@ export class JetStreamCluster implements AsyncDisposable {
     const folder = await temporaryFolder("jetstream");
     const members = 3;
     const ports = await freePorts(2 * members);
-    const routes = Array.from({ length: members }, (_, at) => `"nats://127.0.0.1:${ports[2 * at + 1]}"`);
-    const started = routes.map((_, at) => {
-      const name = nameOf(at);
+    const routes = Array.from({ length: members }, (_, index) => `"nats://127.0.0.1:${ports[2 * index + 1]}"`);
+    const started = routes.map((_, index) => {
+      const name = nameOf(index);
       mkdirSync(join(folder.path, name));
       const path = join(folder.path, name, "nats-server.conf");
       const interval = isSynced ? ", sync_interval: always" : "";
       writeFileSync(
         path,
         `server_name: ${name}
-listen: "127.0.0.1:${ports[2 * at]}"
+listen: "127.0.0.1:${ports[2 * index]}"
 jetstream { store_dir: "${join(folder.path, name)}"${interval} }
-cluster { name: js, listen: "127.0.0.1:${ports[2 * at + 1]}", routes: [${routes.join(", ")}]
+cluster { name: js, listen: "127.0.0.1:${ports[2 * index + 1]}", routes: [${routes.join(", ")}]
 ${tlsBlock(certificates, "peer")} }
 ${tlsBlock(certificates, "server")}
 ${certificates === undefined ? "" : `authorization ${JSON.stringify(JETSTREAM_LOGIN)}`}
 `,
       );
       const child = spawn(program, ["-c", path], { stdio: ["ignore", "pipe", "pipe"] });
-      return { child, output: new CapturedOutput(child), url: `nats://127.0.0.1:${ports[2 * at]}` };
+      return { child, output: new CapturedOutput(child), url: `nats://127.0.0.1:${ports[2 * index]}` };
     });
     const urls = started.map(({ url }) => url);
     const cluster = new JetStreamCluster(
@@ -86,13 +86,13 @@ ${certificates === undefined ? "" : `authorization ${JSON.stringify(JETSTREAM_LO
     return this.children.flatMap(({ pid }) => pid ?? []);
   }
 
-  /** Returns the place in `urls` and `pids` of the bucket's leader, once its followers are up to date. */
+  /** Returns the index in `urls` and `pids` of the bucket's leader, once its followers are up to date. */
   async leader(): Promise<number> {
     await using bucket = await JetStreamBucket.open(this.urls, this.certificates);
     const name = await eventually("the bucket to have a leader", { withinMs: READY_WITHIN_MS }, () =>
       bucket.settledLeader(),
     );
-    return this.urls.findIndex((_, at) => nameOf(at) === name);
+    return this.urls.findIndex((_, index) => nameOf(index) === name);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -103,16 +103,16 @@ ${certificates === undefined ? "" : `authorization ${JSON.stringify(JETSTREAM_LO
 
 function tlsBlock(certificates: string | undefined, name: string): string {
   if (certificates === undefined) return "";
-  const at = (file: string): string => JSON.stringify(join(certificates, file));
-  return `tls { cert_file: ${at(`${name}.crt`)}, key_file: ${at(`${name}.key`)}, ca_file: ${at("ca.crt")}, verify: true }`;
+  const quotedPath = (file: string): string => JSON.stringify(join(certificates, file));
+  return `tls { cert_file: ${quotedPath(`${name}.crt`)}, key_file: ${quotedPath(`${name}.key`)}, ca_file: ${quotedPath("ca.crt")}, verify: true }`;
 }
 
-function nameOf(at: number): string {
-  return `js${at + 1}`;
+function nameOf(index: number): string {
+  return `js${index + 1}`;
 }
 
 async function canSync(program: string): Promise<boolean> {
   const { stdout, stderr } = await run(program, ["--version"], { timeoutMs: 5000 });
   const [, major, minor] = /v(\d+)\.(\d+)/.exec(stdout + stderr) ?? [];
-  return Number(major) > SYNCS_FROM[0] || (Number(major) === SYNCS_FROM[0] && Number(minor) >= SYNCS_FROM[1]);
+  return Number(major) > FIRST_SYNCING_VERSION[0] || (Number(major) === FIRST_SYNCING_VERSION[0] && Number(minor) >= FIRST_SYNCING_VERSION[1]);
 }

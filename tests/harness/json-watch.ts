@@ -14,7 +14,7 @@ export interface JsonWatchOptions {
   readonly token?: string;
 }
 
-/** A watch of a plain NATS client, in JSON with text. */
+/** A watch over the NATS API with the plain `nats` package. Its messages are JSON, with keys and values as text. */
 export class JsonWatch {
   readonly messages: JsonWatchMessage[] = [];
 
@@ -27,12 +27,12 @@ export class JsonWatch {
     connection.subscribe(inbox, {
       callback: (_error, message) => void this.messages.push(message.json<JsonWatchMessage>()),
     });
-    const sent = headers();
-    sent.set("Content-Type", "text/json");
-    if (token !== undefined) sent.set("Authorization", token);
+    const requestHeaders = headers();
+    requestHeaders.set("Content-Type", "text/json");
+    if (token !== undefined) requestHeaders.set("Authorization", token);
     connection.publish(`quorate.${cluster}.watch.create`, JSON.stringify(request), {
       reply: inbox,
-      headers: sent,
+      headers: requestHeaders,
     });
   }
 

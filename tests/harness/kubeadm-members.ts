@@ -52,9 +52,9 @@ export class KubeadmMembers implements AsyncDisposable {
     const folder = await temporaryFolder("kubeadm");
     writeCertificates(folder.path);
     const ports = await freePorts(9);
-    const places = [0, 1, 2].map((at) => ({ name: `cp${at + 1}`, ports: ports.slice(3 * at, 3 * at + 3) }));
-    const founders = places.map(({ name, ports }) => `${name}=https://127.0.0.2:${ports[1]}`).join();
-    const members = places.map(({ name, ports }) => {
+    const nodes = [0, 1, 2].map((index) => ({ name: `cp${index + 1}`, ports: ports.slice(3 * index, 3 * index + 3) }));
+    const founders = nodes.map(({ name, ports }) => `${name}=https://127.0.0.2:${ports[1]}`).join();
+    const members = nodes.map(({ name, ports }) => {
       const flags = kubeadmFlags().map((flag) =>
         flag.startsWith("--initial-cluster=")
           ? `--initial-cluster=${founders}`
@@ -89,12 +89,12 @@ export class KubeadmMembers implements AsyncDisposable {
   }
 
   /** Runs a command of `quorate` with the certificate of an API server. @returns Its output. */
-  quorate(...words: readonly string[]): Promise<string> {
+  quorate(...args: readonly string[]): Promise<string> {
     const files = { cacert: "ca.crt", cert: "client.crt", key: "client.key" };
     return succeed(nodeExecutable, [
       ...[
         serviceMain("quorate"),
-        ...words,
+        ...args,
         "--endpoints",
         this.members.map(({ clientUrl }) => clientUrl).join(),
       ],

@@ -48,17 +48,17 @@ export class LinkedBrokers implements AsyncDisposable {
     const ports = await freePorts(2 * count);
     const routes: Route[] = [];
     const brokers: Broker[] = [];
-    for (let at = 0; at < count; at += 1) {
-      const name = `broker${at + 1}`;
-      const clientPort = ports[2 * at]!;
-      const routePort = ports[2 * at + 1]!;
+    for (let index = 0; index < count; index += 1) {
+      const name = `broker${index + 1}`;
+      const clientPort = ports[2 * index]!;
+      const routePort = ports[2 * index + 1]!;
       // Each broker connects only to those before it, so that there is one route between two brokers.
-      const own = await Promise.all(
+      const newRoutes = await Promise.all(
         brokers.map(async (other, to) => {
           return { brokers: [name, other.name] as const, link: await linkTo(ports[2 * to + 1]!, ports) };
         }),
       );
-      routes.push(...own);
+      routes.push(...newRoutes);
       mkdirSync(join(folder, name), { recursive: true });
       const path = join(folder, name, "nats-server.conf");
       const url = `nats://127.0.0.1:${clientPort}`;
@@ -67,7 +67,7 @@ export class LinkedBrokers implements AsyncDisposable {
         peerUrl: `nats://127.0.0.1:${routePort}`,
         // Other brokers would connect to the announced address, so this one has no listener.
         advertisedPeerUrl: "nats://127.0.0.1:1",
-        peers: own.map(({ link }) => `nats://127.0.0.1:${link.port}`),
+        peers: newRoutes.map(({ link }) => `nats://127.0.0.1:${link.port}`),
         hidesBrokers: true,
         tls,
       };
@@ -96,10 +96,10 @@ function clientTlsText(tls: BrokerTls | undefined): string {
 }
 
 /** Opens a link on a port that no broker is about to use. */
-async function linkTo(port: number, taken: readonly number[]): Promise<TcpLink> {
+async function linkTo(port: number, reservedPorts: readonly number[]): Promise<TcpLink> {
   const link = await TcpLink.open(port);
-  if (!taken.includes(link.port)) return link;
-  const other = await linkTo(port, taken);
+  if (!reservedPorts.includes(link.port)) return link;
+  const other = await linkTo(port, reservedPorts);
   await link[Symbol.asyncDispose]();
   return other;
 }

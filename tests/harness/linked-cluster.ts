@@ -17,13 +17,11 @@ import { untilWritable } from "./until-writable";
 
 export interface LinkedClusterOptions {
   readonly members: number;
-  /**
-   * The number of brokers. Each member is connected to one of them, in turn. Fan-outs and gateways know all of them.
-   */
+  /** The number of brokers. The members are spread over them round-robin. Fan-outs and gateways know all of them. */
   readonly brokers: number;
   readonly gateways: number;
   readonly fanouts: number;
-  /** False: all messages pass the brokers. */
+  /** Whether services use direct connections. If false, all messages pass the brokers. */
   readonly direct: boolean;
   /** More flags for raft-nodes. */
   readonly nodeFlags?: readonly string[];
@@ -32,8 +30,9 @@ export interface LinkedClusterOptions {
   /** The path of `certificatesFolder`. With it, brokers and gateways demand certificates, and each initial member names its gateway. */
   readonly certificates?: string;
   /**
-   * Returns additional environment variables for the raft-node with this name. @param membersDir The parent of its
-   * data directory.
+   * Returns additional environment variables for the raft-node with this name.
+   *
+   * @param membersDir The parent of its data directory.
    */
   readonly environmentOf?: (membersDir: string, name: string) => Readonly<Record<string, string>>;
 }
@@ -45,15 +44,15 @@ export interface BrokerLink {
   readonly link: TcpLink;
 }
 
-interface Served extends Omit<ClusterProcess, "pid" | "command"> {
+interface ServiceProcess extends Omit<ClusterProcess, "pid" | "command"> {
   readonly kept: KeptProcess;
 }
 
 const NAME = "chaos";
-/** The members listen at 127.0.0.1, and tell others this address, where the links are. */
+/** The address that members advertise, where the links listen. The members themselves listen at 127.0.0.1. */
 const DIRECT_HOST = "127.0.0.2";
 const JOIN_WITHIN_MS = 60_000;
-/** Many processes start at once on a busy machine. */
+/** The deadline for the start. It is long, because many processes start at once on a busy machine. */
 const START_WITHIN_MS = 90_000;
 
 /**
@@ -61,15 +60,15 @@ const START_WITHIN_MS = 90_000;
  * that can be broken. `quorate dev` has only one broker and no such links.
  */
 export class LinkedCluster implements RunningCluster, AsyncDisposable {
-  readonly #served: Served[] = [];
+  readonly #services: ServiceProcess[] = [];
   readonly links: BrokerLink[] = [];
-  /** To the members, for direct connections past the brokers. */
+  /** The links for direct connections to the members, which bypass the brokers. */
   readonly directLinks: TcpLink[] = [];
   readonly #directPorts = new Map<string, number>();
   readonly #clusterId = randomId();
   #founders: readonly { readonly name: string; readonly memberId: string }[] = [];
   #gatewayPorts: readonly number[] = [];
-  #joined = 0;
+  #joinedCount = 0;
 
   private constructor(
     private readonly options: LinkedClusterOptions,
@@ -109,9 +108,9 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
 
   get processes(): readonly ClusterProcess[] {
     const brokers = this.brokers.brokers.map(({ name, url, process }) => {
-      return { service: "nats-server", name, url, ...running(process) } as const;
+      return { service: "nats-server", name, url, ...pidAndCommand(process) } as const;
     });
-    return [...brokers, ...this.#served.map(({ kept, ...facts }) => ({ ...facts, ...running(kept) }))];
+    return [...brokers, ...this.#services.map(({ kept: supervised, ...description }) => ({ ...description, ...pidAndCommand(supervised) }))];
   }
 
   get members(): readonly string[] {
@@ -120,8 +119,8 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
 
   /** Links that must be broken to separate a process from others. Direct ones are shared, so all of them are among these. */
   linksOf(process: string): readonly TcpLink[] {
-    const own = this.links.filter((one) => one.process === process);
-    return [...own.map(({ link }) => link), ...this.directLinks];
+    const brokerLinks = this.links.filter((entry) => entry.process === process);
+    return [...brokerLinks.map(({ link }) => link), ...this.directLinks];
   }
 
   namesOf(service: ClusterProcess["service"]): readonly string[] {
@@ -129,16 +128,16 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   }
 
   process(name: string): ClusterProcess {
-    const found = this.processes.find((process) => process.name === name);
-    if (found === undefined) throw new Error(`The cluster has no process ${name}`);
-    return found;
+    const match = this.processes.find((process) => process.name === name);
+    if (match === undefined) throw new Error(`The cluster has no process ${name}`);
+    return match;
   }
 
   kept(name: string): KeptProcess {
-    const served = this.#served.find((one) => one.name === name)?.kept;
-    const found = served ?? this.brokers.brokers.find((one) => one.name === name)?.process;
-    if (found === undefined) throw new Error(`The cluster has no process ${name}`);
-    return found;
+    const service = this.#services.find((entry) => entry.name === name)?.kept;
+    const supervised = service ?? this.brokers.brokers.find((broker) => broker.name === name)?.process;
+    if (supervised === undefined) throw new Error(`The cluster has no process ${name}`);
+    return supervised;
   }
 
   address(gateway = "gateway1"): string {
@@ -157,18 +156,18 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     return readFileSync(join(this.dataDir, "logs", `${name}.log`), "utf8");
   }
 
-  /** Unlike `quorate dev`, does nothing if the verb doesn't fit the state of the process. */
+  /** Starts, kills, pauses or resumes a process. Unlike `quorate dev`, it does nothing if the command doesn't fit the state of the process. */
   async tell(verb: ProcessVerb, name: string): Promise<void> {
-    const kept = this.kept(name);
+    const supervised = this.kept(name);
     switch (verb) {
       case "start":
-        return kept.start();
+        return supervised.start();
       case "kill":
-        return kept.kill();
+        return supervised.kill();
       case "pause":
-        return kept.pause();
+        return supervised.pause();
       case "resume":
-        return kept.resume();
+        return supervised.resume();
     }
   }
 
@@ -181,9 +180,9 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     for (const { link } of [...this.links, ...this.routes]) link.heal();
     for (const link of this.directLinks) link.heal();
     for (const { name } of this.processes) {
-      const kept = this.kept(name);
-      kept.resume();
-      kept.start();
+      const supervised = this.kept(name);
+      supervised.resume();
+      supervised.start();
     }
   }
 
@@ -191,7 +190,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   async addLearner(
     ...flags: readonly string[]
   ): Promise<{ readonly name: string; readonly memberId: string }> {
-    const name = `joined${(this.#joined += 1)}`;
+    const name = `joined${(this.#joinedCount += 1)}`;
     const client = new EtcdClient({ address: this.address(), ...this.#clientOptions });
     try {
       const { member } = await client.call(etcdMethods.memberAdd, {
@@ -199,7 +198,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
         isLearner: true,
       });
       const memberId = BigInt(String(member?.ID)).toString(16);
-      await this.#startMember({ name, memberId }, this.#joined, [
+      await this.#startMember({ name, memberId }, this.#joinedCount, [
         "--initial-cluster-state",
         "join",
         ...flags,
@@ -216,15 +215,15 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   /** Ends the process of a removed member, and deletes its data. */
   async forget(name: string): Promise<void> {
     await this.kept(name).kill();
-    this.#served.splice(
-      this.#served.findIndex((one) => one.name === name),
+    this.#services.splice(
+      this.#services.findIndex((entry) => entry.name === name),
       1,
     );
     rmSync(this.memberDir(name), { recursive: true, force: true });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.#served.map(({ kept }) => kept.kill()));
+    await Promise.all(this.#services.map(({ kept: supervised }) => supervised.kill()));
     await this.brokers[Symbol.asyncDispose]();
     for (const link of [...this.links.map(({ link }) => link), ...this.directLinks])
       await link[Symbol.asyncDispose]();
@@ -233,20 +232,20 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
 
   async #startAll(): Promise<void> {
     const { members, fanouts, gateways } = this.options;
-    this.#founders = Array.from({ length: members }, (_, at) => {
-      return { name: `n${at + 1}`, memberId: randomId() };
+    this.#founders = Array.from({ length: members }, (_, index) => {
+      return { name: `n${index + 1}`, memberId: randomId() };
     });
     this.#gatewayPorts = await freePorts(gateways);
-    for (const [at, member] of this.#founders.entries())
-      await this.#startMember(member, at, this.#founding("new"));
-    for (let at = 0; at < fanouts; at += 1) await this.#startFanout(`fanout${at + 1}`);
-    for (let at = 0; at < gateways; at += 1) await this.#startGateway(`gateway${at + 1}`, at);
+    for (const [index, member] of this.#founders.entries())
+      await this.#startMember(member, index, this.#initialClusterFlags("new"));
+    for (let index = 0; index < fanouts; index += 1) await this.#startFanout(`fanout${index + 1}`);
+    for (let index = 0; index < gateways; index += 1) await this.#startGateway(`gateway${index + 1}`, index);
     for (const gateway of this.namesOf("kv-gateway"))
       await untilWritable(this.address(gateway), START_WITHIN_MS, this.#clientOptions);
     // From now on, a member without data has lost them and must not vote like a new member.
-    for (const [at, { name, memberId }] of this.#founders.entries()) {
-      const url = await this.#urlOf(name, at);
-      this.kept(name).replan({ command: this.#nodeCommand(name, memberId, url, this.#founding("existing")) });
+    for (const [index, { name, memberId }] of this.#founders.entries()) {
+      const url = await this.#urlOf(name, index);
+      this.kept(name).replan({ command: this.#nodeCommand(name, memberId, url, this.#initialClusterFlags("existing")) });
     }
   }
 
@@ -260,29 +259,29 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     return `${scheme}://127.0.0.1:${this.#gatewayPorts[gateway]}`;
   }
 
-  #founding(state: "new" | "existing"): readonly string[] {
+  #initialClusterFlags(state: "new" | "existing"): readonly string[] {
     const initial = this.#founders.map(({ name, memberId }) => `${name}=${memberId}`).join(",");
     return ["--initial-cluster", initial, "--initial-cluster-state", state];
   }
 
   async #startMember(
     member: { readonly name: string; readonly memberId: string },
-    at: number,
+    index: number,
     flags: readonly string[],
   ): Promise<void> {
     const { name, memberId } = member;
-    const url = await this.#urlOf(name, at);
+    const url = await this.#urlOf(name, index);
     const environment = this.options.environmentOf?.(this.#membersDir, name) ?? {};
     const [port = 0] = await freePorts(1);
     this.directLinks.push(await TcpLink.open(port, { host: DIRECT_HOST, port }));
     this.#directPorts.set(name, port);
     const command = this.#nodeCommand(name, memberId, url, flags);
-    this.#serve({ service: "raft-node", name, memberId }, command, environment);
+    this.#startService({ service: "raft-node", name, memberId }, command, environment);
   }
 
   #nodeCommand(name: string, memberId: string, url: string, flags: readonly string[]): readonly string[] {
-    const at = this.#founders.findIndex((founder) => founder.name === name);
-    const namesGateway = this.options.certificates !== undefined && at in this.#gatewayPorts;
+    const index = this.#founders.findIndex((founder) => founder.name === name);
+    const namesGateway = this.options.certificates !== undefined && index in this.#gatewayPorts;
     return [
       ...[nodeExecutable, serviceMain("raft-node")],
       ...["--name", name, "--member-id", memberId, "--cluster", NAME, "--cluster-id", this.#clusterId],
@@ -292,7 +291,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
         this.options.direct ? `${DIRECT_HOST}:${this.#directPorts.get(name)}` : "off",
       ],
       ...SMALL_BALLAST,
-      ...(namesGateway ? ["--advertise-client-urls", this.#clientUrl(at)] : []),
+      ...(namesGateway ? ["--advertise-client-urls", this.#clientUrl(index)] : []),
       ...brokerLogin(this.options),
       ...flags,
       ...(this.options.nodeFlags ?? []),
@@ -302,13 +301,13 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   async #startFanout(name: string): Promise<void> {
     const urls = await this.#allUrls(name);
     const flags = ["--name", name, "--cluster", NAME, "--nats-url", urls, ...brokerLogin(this.options)];
-    this.#serve({ service: "watch-fanout", name }, [nodeExecutable, serviceMain("watch-fanout"), ...flags]);
+    this.#startService({ service: "watch-fanout", name }, [nodeExecutable, serviceMain("watch-fanout"), ...flags]);
   }
 
-  async #startGateway(name: string, at: number): Promise<void> {
-    const clientUrl = this.#clientUrl(at);
+  async #startGateway(name: string, index: number): Promise<void> {
+    const clientUrl = this.#clientUrl(index);
     const tls = tlsFiles(this.options, "server");
-    const home = this.#founders[at % this.#founders.length]!.memberId;
+    const home = this.#founders[index % this.#founders.length]!.memberId;
     const flags = [
       ...["--name", name, "--cluster", NAME, "--nats-url", await this.#allUrls(name)],
       ...["--listen-client-urls", clientUrl, "--advertise-client-urls", clientUrl, "--home-member", home],
@@ -317,38 +316,38 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
       ...(this.options.gatewayFlags ?? []),
     ];
     const command = [nodeExecutable, serviceMain("kv-gateway"), ...flags];
-    this.#serve({ service: "kv-gateway", name, clientUrl }, command);
+    this.#startService({ service: "kv-gateway", name, clientUrl }, command);
   }
 
-  #serve(
-    facts: Omit<Served, "kept">,
+  #startService(
+    description: Omit<ServiceProcess, "supervised">,
     command: readonly string[],
     environment: Readonly<Record<string, string>> = {},
   ): void {
-    const logPath = join(this.dataDir, "logs", `${facts.name}.log`);
-    const kept = new KeptProcess({ command, logPath, environment });
-    this.#served.push({ ...facts, kept });
-    kept.start();
+    const logPath = join(this.dataDir, "logs", `${description.name}.log`);
+    const supervised = new KeptProcess({ command, logPath, environment });
+    this.#services.push({ ...description, kept: supervised });
+    supervised.start();
   }
 
-  #urlOf(process: string, at: number): Promise<string> {
-    return this.#linked(process, at % this.brokers.brokers.length);
+  #urlOf(process: string, index: number): Promise<string> {
+    return this.#linkUrl(process, index % this.brokers.brokers.length);
   }
 
   async #allUrls(process: string): Promise<string> {
-    const urls = await Promise.all(this.brokers.brokers.map((_, at) => this.#linked(process, at)));
+    const urls = await Promise.all(this.brokers.brokers.map((_, index) => this.#linkUrl(process, index)));
     return urls.join(",");
   }
 
   /** Returns the address of a link from a process to a broker. The link is opened on first use. */
-  async #linked(process: string, at: number): Promise<string> {
-    const { name: broker, clientPort } = this.brokers.brokers[at]!;
-    let found = this.links.find((one) => one.process === process && one.broker === broker);
-    if (found === undefined) {
-      found = { process, broker, link: await TcpLink.open(clientPort) };
-      this.links.push(found);
+  async #linkUrl(process: string, brokerIndex: number): Promise<string> {
+    const { name: broker, clientPort } = this.brokers.brokers[brokerIndex]!;
+    let brokerLink = this.links.find((entry) => entry.process === process && entry.broker === broker);
+    if (brokerLink === undefined) {
+      brokerLink = { process, broker, link: await TcpLink.open(clientPort) };
+      this.links.push(brokerLink);
     }
-    return `nats://127.0.0.1:${found.link.port}`;
+    return `nats://127.0.0.1:${brokerLink.link.port}`;
   }
 }
 
@@ -367,8 +366,8 @@ function brokerLogin(options: LinkedClusterOptions): string[] {
   return tls === undefined ? [] : tlsFlags("broker-", tls);
 }
 
-function running(kept: KeptProcess): Pick<ClusterProcess, "pid" | "command"> {
-  const { pid, command } = kept;
+function pidAndCommand(supervised: KeptProcess): Pick<ClusterProcess, "pid" | "command"> {
+  const { pid, command } = supervised;
   return { command, ...(pid === undefined ? {} : { pid }) };
 }
 

@@ -6,7 +6,7 @@ import { succeed } from "./child-process";
 import { processTree } from "./process-tree";
 import { nodeExecutable } from "./repository";
 
-/** A socket at which a process waits for others. */
+/** A socket on which a process listens. */
 export interface Listener {
   readonly kind: "tcp" | "udp" | "unix";
   /** `HOST:PORT`, with 127.0.0.1 for all addresses; or the path of a unix socket. */
@@ -57,7 +57,7 @@ export function portUseOf(pid: number): (port: number) => Promise<boolean> {
 }
 
 /**
- * Asks for a key at each TCP address from a process without credentials, which belongs to another user if the tests run as root.
+ * Requests a key at each TCP address, from a process without credentials, which belongs to another user if the tests run as root.
  *
  * @param enter The command that enters the network of these addresses.
  * @returns For each address what it gave: `key by PROTOCOL`, `metrics`, and `broker` if a broker took the connection.
@@ -94,6 +94,8 @@ function addressOf(text: string): string {
   const [host = "", port = ""] = text.split(":");
   const isIpv4 = host.length === 8 && host !== "00000000";
   const isLoopback6 = host === "00000000000000000000000001000000";
-  const name = isIpv4 ? Buffer.from(host, "hex").reverse().join(".") : isLoopback6 ? "[::1]" : "127.0.0.1";
+  let name = "127.0.0.1";
+  if (isIpv4) name = Buffer.from(host, "hex").reverse().join(".");
+  else if (isLoopback6) name = "[::1]";
   return `${name}:${parseInt(port, 16)}`;
 }

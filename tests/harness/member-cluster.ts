@@ -12,6 +12,7 @@ import { freePorts } from "./ports";
 import { nodeExecutable, serviceMain } from "./repository";
 import { temporaryFolder, type TemporaryFolder } from "./temporary-directory";
 
+/** The addresses, the data directory and the command line of one member. */
 export interface MemberPlan {
   readonly name: string;
   /** The `host:port` of its gateway. */
@@ -44,12 +45,12 @@ export interface MemberClusterOptions {
   readonly environment?: Readonly<Record<string, string>>;
 }
 
-/** By default each member would write and sync 64 MiB, ten seconds after its start. */
+/** Flags for a small ballast file. By default each member would write and sync 64 MiB, ten seconds after its start. */
 export const SMALL_BALLAST = ["--ballast-bytes", `${1024 * 1024}`];
 
 const TOKEN = "stacked";
-/** The ports of a member: for clients, for peers, of its broker, and for direct connections. */
-const PORTS = 4;
+/** The number of ports of a member: for clients, for peers, of its broker, and for direct connections. */
+const PORTS_PER_MEMBER = 4;
 const ALL_SERVE_MS = 60_000;
 
 /**
@@ -71,17 +72,21 @@ export class MemberCluster implements AsyncDisposable {
     private readonly options: MemberClusterOptions,
   ) {}
 
-  /** @param spare The number of additional members that may join later. */
+  /**
+   * Chooses the ports, directories and flags of all members, without starting them.
+   *
+   * @param spare The number of additional members that may join later.
+   */
   static async plan(options: MemberClusterOptions, spare = 0): Promise<MemberCluster> {
     const folder = await temporaryFolder("members");
-    const ports = await freePorts((options.members + spare) * PORTS);
+    const ports = await freePorts((options.members + spare) * PORTS_PER_MEMBER);
     const { advertised, certificates } = options;
     const scheme = options.isEncrypted === true || certificates !== undefined ? "https" : "http";
     const peerScheme = options.isEncrypted === "peers" ? "https" : scheme;
-    const places = Array.from({ length: options.members + spare }, (_, at) => {
-      const [client, peer, nats, direct] = ports.slice(PORTS * at) as [number, number, number, number];
+    const endpoints = Array.from({ length: options.members + spare }, (_, index) => {
+      const [client, peer, nats, direct] = ports.slice(PORTS_PER_MEMBER * index) as [number, number, number, number];
       return {
-        name: `m${at + 1}`,
+        name: `m${index + 1}`,
         address: `127.0.0.1:${client}`,
         listenPeerUrl: `${peerScheme}://127.0.0.1:${peer}`,
         peerUrl: `${peerScheme}://${advertised?.host ?? "127.0.0.1"}:${peer}`,
@@ -90,16 +95,16 @@ export class MemberCluster implements AsyncDisposable {
         forwarded: [peer, direct],
       };
     });
-    for (const port of places.flatMap(({ forwarded }) => forwarded)) await advertised?.open(port);
-    const named = (count: number): string =>
-      places
+    for (const port of endpoints.flatMap(({ forwarded }) => forwarded)) await advertised?.open(port);
+    const initialCluster = (count: number): string =>
+      endpoints
         .slice(0, count)
         .map(({ name, peerUrl }) => `${name}=${peerUrl}`)
         .join();
-    const plans = places.map(({ name, address, listenPeerUrl, peerUrl, natsUrl, environment }, at) => {
+    const plans = endpoints.map(({ name, address, listenPeerUrl, peerUrl, natsUrl, environment }, index) => {
       const dataDir = join(folder.path, name);
       const clientUrl = `${scheme}://${address}`;
-      const isFounder = at < options.members;
+      const isFounder = index < options.members;
       return {
         name,
         address,
@@ -111,7 +116,7 @@ export class MemberCluster implements AsyncDisposable {
           ...["--name", name, "--data-dir", dataDir, "--initial-cluster-token", TOKEN],
           ...["--listen-client-urls", clientUrl, "--advertise-client-urls", clientUrl],
           ...["--listen-peer-urls", listenPeerUrl, "--initial-advertise-peer-urls", peerUrl],
-          ...["--initial-cluster", named(isFounder ? options.members : at + 1)],
+          ...["--initial-cluster", initialCluster(isFounder ? options.members : index + 1)],
           ...["--initial-cluster-state", isFounder ? "new" : "existing"],
           ...["--listen-nats-url", natsUrl],
           ...(certificates === undefined ? [] : memberTlsFlags(certificates)),
@@ -162,35 +167,34 @@ export class MemberCluster implements AsyncDisposable {
     const clients = this.founders.map((name) => new EtcdClient({ address: this.planOf(name).address, tls }));
     try {
       return await eventually("the members to agree on a leader", { withinMs: ALL_SERVE_MS }, async () => {
-        const all = await Promise.all(clients.map((client) => client.status(1000)));
-        const [leader, ...others] = new Set(all.map((status) => `${status.leader}`));
-        if (
-          others.length > 0 ||
-          !(await knowEachOther(
-            clients,
-            all.map(({ header }) => `${header?.memberId}`),
-          ))
-        )
-          return undefined;
-        return this.founders[all.findIndex(({ header }) => `${header?.memberId}` === leader)];
+        const statuses = await Promise.all(clients.map((client) => client.status(1000)));
+        const [leader, ...others] = new Set(statuses.map((status) => `${status.leader}`));
+        if (others.length > 0) return undefined;
+        const ids = statuses.map(({ header }) => `${header?.memberId}`);
+        if (!(await knowEachOther(clients, ids))) return undefined;
+        return this.founders[statuses.findIndex(({ header }) => `${header?.memberId}` === leader)];
       });
     } finally {
       for (const client of clients) client.close();
     }
   }
 
-  /** @param more Flags that override those of the plan. */
-  start(name: string, ...more: readonly string[]): void {
+  /**
+   * Starts a member.
+   *
+   * @param extraFlags Flags that override those of the plan.
+   */
+  start(name: string, ...extraFlags: readonly string[]): void {
     const { flags, environment } = this.planOf(name);
-    const args = ["member", ...SMALL_BALLAST, ...flags, ...more];
+    const args = ["member", ...SMALL_BALLAST, ...flags, ...extraFlags];
     const env = { ...inheritedEnvironment(), ...this.options.environment, ...environment };
     const archive = this.#archives.get(name);
     // The script `bin/quorate` gives Node this flag too. Without it, a member starts twice.
-    const [program, ...first] =
+    const [program, ...nodeArgs] =
       archive === undefined
         ? [nodeExecutable, "--max-semi-space-size=8", this.#programOf(name)]
         : [join(archive, "bin/quorate")];
-    const child = spawn(program, [...first, ...args], {
+    const child = spawn(program, [...nodeArgs, ...args], {
       stdio: ["ignore", "pipe", "pipe"],
       env,
       cwd: this.#workingDirectories.get(name),
@@ -243,7 +247,11 @@ export class MemberCluster implements AsyncDisposable {
     await killAndWait(this.#running.get(name)!.child);
   }
 
-  /** @returns "SIGTERM", of which a member dies after it has stopped in order, or another exit code. */
+  /**
+   * Stops the member with SIGTERM.
+   *
+   * @returns "SIGTERM", of which a member dies after a graceful stop, or else its exit code.
+   */
   async stop(name: string): Promise<number | NodeJS.Signals | null> {
     const { child } = this.#running.get(name)!;
     await killAndWait(child, "SIGTERM");
@@ -265,10 +273,10 @@ export class MemberCluster implements AsyncDisposable {
   /** Runs `quorate takeover check` or `prepare` with the flags of a member. */
   takeover(
     name: string,
-    ...words: readonly string[]
+    ...commandAndFlags: readonly string[]
   ): { readonly child: ChildProcess; readonly output: CapturedOutput; readonly ended: Promise<Finished> } {
-    const [command = "", ...more] = words;
-    const args = [this.#programOf(name), "takeover", command, ...this.planOf(name).flags, ...more];
+    const [command = "", ...extraFlags] = commandAndFlags;
+    const args = [this.#programOf(name), "takeover", command, ...this.planOf(name).flags, ...extraFlags];
     const child = spawn(nodeExecutable, args, { stdio: ["ignore", "pipe", "pipe"] });
     const output = new CapturedOutput(child);
     this.#children.push(child);
@@ -294,7 +302,7 @@ export class MemberCluster implements AsyncDisposable {
   }
 }
 
-/** Members serve a moment before they have published their addresses. Until then they count as members that have never run. */
+/** Whether all these members have published their client URLs. Members serve a moment before that, and until then they count as members that have never run. */
 async function knowEachOther(clients: readonly EtcdClient[], ids: readonly string[]): Promise<boolean> {
   // With users, the list needs a login. Such a cluster has run for long enough.
   const lists = await Promise.all(clients.map((client) => client.memberList().catch(() => undefined)));

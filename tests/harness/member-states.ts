@@ -6,7 +6,7 @@ import { NatsCaller } from "./nats-caller";
 import type { ClusterProcess, AddressedCluster } from "./quorate-cluster";
 
 /** The state of a member, as it reports it. */
-interface OwnState {
+interface ReportedState {
   readonly term: number;
   /** 0: it knows no leader. */
   readonly leaderId: bigint;
@@ -21,14 +21,14 @@ interface OwnState {
   readonly repairing: boolean;
 }
 
-export interface MemberState extends OwnState {
+export interface MemberState extends ReportedState {
   readonly name: string;
   /** The name of the leader that it knows. */
   readonly leader: string | undefined;
 }
 
 /**
- * Asks all members until they have applied the same index, and returns their states.
+ * Polls all members until they have applied the same index, and returns their states.
  *
  * @throws {NotInTimeError} A member doesn't answer or doesn't catch up.
  */
@@ -37,7 +37,7 @@ export async function settledMemberStates(
   withinMs: number,
 ): Promise<readonly MemberState[]> {
   const { members } = cluster;
-  await using callers = new Callers(cluster);
+  await using callers = new StatusConnections(cluster);
   const wait = { withinMs, everyMs: 100 };
   return await eventually("all members to have applied the same entries", wait, async () => {
     const states = await Promise.all(members.map((name) => memberState(cluster, callers, name)));
@@ -47,12 +47,12 @@ export async function settledMemberStates(
 }
 
 /**
- * Asks until a majority of the members know the same leader in the same term. Returns its name.
+ * Polls until a majority of the members know the same leader in the same term. Returns its name.
  *
  * @throws {NotInTimeError} There is no such leader.
  */
 export async function leaderOf(cluster: AddressedCluster, withinMs: number): Promise<string> {
-  await using callers = new Callers(cluster);
+  await using callers = new StatusConnections(cluster);
   return await eventually("a majority to know one leader", { withinMs, everyMs: 50 }, async () => {
     const answers = await Promise.allSettled(
       cluster.members.map((name) => memberState(cluster, callers, name)),
@@ -69,7 +69,7 @@ export async function leaderOf(cluster: AddressedCluster, withinMs: number): Pro
 }
 
 /**
- * Asks one member until it has applied `appliedIndex` and its log has all entries.
+ * Polls one member until it has applied `appliedIndex` and its log has all entries.
  *
  * @throws {NotInTimeError} The member doesn't answer or doesn't catch up.
  */
@@ -79,7 +79,7 @@ export async function memberAt(
   appliedIndex: number,
   withinMs: number,
 ): Promise<MemberState> {
-  await using callers = new Callers(cluster);
+  await using callers = new StatusConnections(cluster);
   return await eventually(`${name} to have applied ${appliedIndex}`, { withinMs, everyMs: 50 }, async () => {
     const state = await memberState(cluster, callers, name);
     return state.appliedIndex >= appliedIndex && !state.repairing && state;
@@ -89,7 +89,7 @@ export async function memberAt(
 const { NodeStatus, NodeStatusRequest } = quorate.internal.v1;
 
 /** One connection for all members, or one for each if they have different brokers. */
-class Callers implements AsyncDisposable {
+class StatusConnections implements AsyncDisposable {
   readonly #open = new Map<string, Promise<NatsCaller>>();
 
   constructor(private readonly cluster: AddressedCluster) {}
@@ -127,25 +127,25 @@ async function close(caller: Promise<NatsCaller> | undefined): Promise<void> {
   if (opened.status === "fulfilled") await opened.value?.[Symbol.asyncDispose]();
 }
 
-async function memberState(cluster: AddressedCluster, callers: Callers, name: string): Promise<MemberState> {
+async function memberState(cluster: AddressedCluster, callers: StatusConnections, name: string): Promise<MemberState> {
   try {
     const caller = await callers.of(name);
-    const state = await ownState(cluster.name, caller, idOf(cluster.process(name)));
-    return named(state, name, cluster.processes);
+    const state = await fetchState(cluster.name, caller, idOf(cluster.process(name)));
+    return withNames(state, name, cluster.processes);
   } catch (error) {
     await callers.forget(name);
     throw error;
   }
 }
 
-function named(state: OwnState, name: string, processes: readonly ClusterProcess[]): MemberState {
+function withNames(state: ReportedState, name: string, processes: readonly ClusterProcess[]): MemberState {
   const leader = processes.find(
     (process) => process.memberId !== undefined && idOf(process) === state.leaderId,
   );
   return { ...state, name, leader: leader?.name };
 }
 
-async function ownState(clusterName: string, caller: NatsCaller, id: bigint): Promise<OwnState> {
+async function fetchState(clusterName: string, caller: NatsCaller, id: bigint): Promise<ReportedState> {
   const subject = new Subjects(parseClusterName(clusterName)).node(id, "status");
   const { data } = await caller.request(subject, { data: NodeStatusRequest.encode({}).finish() }, 1000);
   const status = NodeStatus.decode(data);

@@ -1,5 +1,5 @@
-/** etcd's response to a change that has been made before, by the word of etcdctl for the change. */
-const MADE_BEFORE: Readonly<Record<string, RegExp>> = {
+/** etcd's error for a change that was already made, by etcdctl's subcommand for the change. */
+const ALREADY_APPLIED_ERRORS: Readonly<Record<string, RegExp>> = {
   add: /Peer URLs already exists/,
   promote: /can only promote a learner member(?! which)/,
   remove: /member not found/,
@@ -13,11 +13,11 @@ const MADE_BEFORE: Readonly<Record<string, RegExp>> = {
  * @returns One attempt. It resolves with `true` after such a refusal.
  */
 export function repeatable<T>(kind: string, change: () => Promise<T>): () => Promise<T | true> {
-  let mayBeMade = false;
+  let mayHaveApplied = false;
   return () =>
     change().catch((error: unknown) => {
-      if (MADE_BEFORE[kind]?.test(String(error)) !== true) mayBeMade = true;
-      else if (mayBeMade) return true;
+      if (ALREADY_APPLIED_ERRORS[kind]?.test(String(error)) !== true) mayHaveApplied = true;
+      else if (mayHaveApplied) return true;
       throw error;
     });
 }

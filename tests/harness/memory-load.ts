@@ -10,55 +10,56 @@ import { processTree } from "./process-tree";
 
 const RESOURCE_EXHAUSTED = 8;
 const RETRY_MS = 50;
-/** Random, so that no compression makes the store smaller. */
+/** The source of all values. It is random, so that compression doesn't make the store smaller. */
 const NOISE = randomBytes(8 * 1024 * 1024);
 
 /** Memory of a process and its descendants, in MiB. */
 export interface TreeMemory {
   readonly resident: number;
   readonly anonymous: number;
-  /** The sum of their peaks since the last call. The kernel notes them, so none is missed. */
+  /** The sum of their peaks since the last call. The kernel tracks them, so none is missed. */
   readonly peak: number;
 }
 
+/** Returns the memory of a process and its descendants, and resets their peaks. */
 export function takeTreeMemory(pid: number): TreeMemory {
-  const found = treeMemory(pid);
-  for (const one of processTree(pid)) writeFileSync(`/proc/${one}/clear_refs`, "5");
-  return found;
+  const memory = treeMemory(pid);
+  for (const id of processTree(pid)) writeFileSync(`/proc/${id}/clear_refs`, "5");
+  return memory;
 }
 
-/** Like `takeTreeMemory`, but the peaks stay. */
+/** Like `takeTreeMemory`, but it doesn't reset the peaks. */
 export function treeMemory(pid: number): TreeMemory {
-  const statuses = processTree(pid).map((one) => readFileSync(`/proc/${one}/status`, "utf8"));
+  const statuses = processTree(pid).map((id) => readFileSync(`/proc/${id}/status`, "utf8"));
   const sum = (field: string): number =>
     statuses.reduce((all, status) => all + Number(new RegExp(`${field}:\\s+(\\d+)`).exec(status)?.[1]), 0) /
     1024;
   return { resident: sum("VmRSS"), anonymous: sum("RssAnon"), peak: sum("VmHWM") };
 }
 
-/** Loads that take much memory of a server. Calls that are refused with "too many requests" are repeated, and other failures thrown. */
+/** Workloads that make a server use much memory. Calls that are refused with "too many requests" are retried, and other failures are thrown. */
 export class MemoryLoad implements Disposable {
-  /** Calls that were refused. */
+  /** The number of calls that were refused. */
   refused = 0;
-  /** Sent with every call. */
+  /** The auth token that is sent with every call. */
   token: string | undefined;
   readonly #sessions: ClientHttp2Session[] = [];
   readonly #stalled: ClientHttp2Session[] = [];
 
-  /** @param ca The authority of an `https:` URL. */
+  /** @param ca The CA certificate for an `https:` URL. */
   constructor(
     private readonly url: string,
     private readonly ca?: Buffer,
   ) {
-    for (let at = 0; at < 8; at += 1) this.#sessions.push(this.#connect());
+    for (let index = 0; index < 8; index += 1) this.#sessions.push(this.#connect());
   }
 
   /** Writes the keys `PREFIX000000000` and on. */
   write(prefix: string, keys: number, valueBytes: number, callers: number, lease = 0): Promise<void> {
-    return inParallel(keys, callers, (at) => {
+    return inParallel(keys, callers, (index) => {
       const from = Math.floor(Math.random() * (NOISE.length - valueBytes));
       const value = NOISE.subarray(from, from + valueBytes);
-      return this.call(etcdMethods.put, { key: keyOf(prefix, at), value, lease }, at);
+      return this.call(etcdMethods.put, { key: keyOf(prefix, index), value, lease }, index);
     });
   }
 
@@ -67,30 +68,30 @@ export class MemoryLoad implements Disposable {
     prefix: string,
     { keys, limit, pages, callers }: Record<"keys" | "limit" | "pages" | "callers", number>,
   ) {
-    return inParallel(pages, callers, async (at) => {
-      const from = (at * limit) % keys;
+    return inParallel(pages, callers, async (index) => {
+      const from = (index * limit) % keys;
       const to = Math.min(keys, from + limit);
       const request = { key: keyOf(prefix, from), rangeEnd: keyOf(prefix, to), limit };
-      const { kvs } = await this.call(etcdMethods.range, request, at);
+      const { kvs } = await this.call(etcdMethods.range, request, index);
       if (kvs.length !== to - from) throw new Error(`A page has ${kvs.length} keys, not ${to - from}`);
     });
   }
 
   /** Grants leases, each with a key. */
   grantLeases(count: number, callers: number): Promise<void> {
-    return inParallel(count, callers, async (at) => {
-      const { ID } = await this.call(etcdMethods.leaseGrant, { TTL: 3600 }, at);
-      await this.call(etcdMethods.put, { key: keyOf("lease/", at), lease: ID }, at);
+    return inParallel(count, callers, async (index) => {
+      const { ID } = await this.call(etcdMethods.leaseGrant, { TTL: 3600 }, index);
+      await this.call(etcdMethods.put, { key: keyOf("lease/", index), lease: ID }, index);
     });
   }
 
   /** Sends one request many times at once, and drops the responses. @returns The status of each call. */
   flood(path: string, request: Uint8Array, callers: number, timeoutMs: number): Promise<number[]> {
-    const calls = Array.from({ length: callers }, (_, at) => {
-      const stream = this.#open(this.#sessions[at % this.#sessions.length]!, path, {
+    const calls = Array.from({ length: callers }, (_, index) => {
+      const stream = this.#open(this.#sessions[index % this.#sessions.length]!, path, {
         "grpc-timeout": `${timeoutMs}m`,
       });
-      return ended(stream.end(framed(request)), path, () => undefined).then(
+      return waitForStatus(stream.end(framed(request)), path, () => undefined).then(
         () => 0,
         ({ code }: CallError) => code,
       );
@@ -107,7 +108,7 @@ export class MemoryLoad implements Disposable {
     const reader = new MessageReader("", Infinity);
     let created = 0;
     return new Promise((resolve) => {
-      ended(stream, "Watch", (chunk) => {
+      waitForStatus(stream, "Watch", (chunk) => {
         reader.push(chunk);
         for (let next = reader.next(); next instanceof Uint8Array; next = reader.next()) {
           const { canceled, cancelReason } = pb.WatchResponse.decode(next);
@@ -126,13 +127,14 @@ export class MemoryLoad implements Disposable {
     const counts: number[] = [];
     let missing = events;
     return new Promise((resolve, reject) => {
-      ended(stream, "Watch", (chunk) => {
+      waitForStatus(stream, "Watch", (chunk) => {
         reader.push(chunk);
         for (let next = reader.next(); next instanceof Uint8Array; next = reader.next()) {
           const { canceled, cancelReason, events: arrived } = pb.WatchResponse.decode(next);
           if (canceled) reject(new Error(cancelReason));
           if (arrived.length > 0) counts.push(arrived.length);
-          if ((missing -= arrived.length) <= 0) resolve(counts);
+          missing -= arrived.length;
+          if (missing <= 0) resolve(counts);
         }
       }).catch(reject);
     });
@@ -142,7 +144,7 @@ export class MemoryLoad implements Disposable {
   async saveSnapshot(): Promise<number> {
     let bytes = 0;
     const stream = this.#open(this.#sessions[0]!, "/etcdserverpb.Maintenance/Snapshot");
-    await ended(stream.end(framed(new Uint8Array(0))), "Snapshot", ({ length }) => (bytes += length));
+    await waitForStatus(stream.end(framed(new Uint8Array(0))), "Snapshot", ({ length }) => (bytes += length));
     return bytes;
   }
 
@@ -171,12 +173,12 @@ export class MemoryLoad implements Disposable {
     for (const session of this.#stalled.splice(0)) session.destroy();
   }
 
-  async call<Request, Response>(method: UnaryMethod<Request, Response>, request: Request, at = 0) {
+  async call<Request, Response>(method: UnaryMethod<Request, Response>, request: Request, sessionIndex = 0) {
     for (;;) {
       const chunks: Buffer[] = [];
-      const stream = this.#open(this.#sessions[at % this.#sessions.length]!, method.path);
+      const stream = this.#open(this.#sessions[sessionIndex % this.#sessions.length]!, method.path);
       try {
-        await ended(stream.end(framed(method.encode(request))), method.path, (chunk) => chunks.push(chunk));
+        await waitForStatus(stream.end(framed(method.encode(request))), method.path, (chunk) => chunks.push(chunk));
         return method.decode(Buffer.concat(chunks).subarray(5));
       } catch (error) {
         const { code, text } = error as CallError;
@@ -192,11 +194,11 @@ export class MemoryLoad implements Disposable {
     for (const session of this.#sessions) session.destroy();
   }
 
-  #stall(connections: number, ask: (session: ClientHttp2Session) => unknown): Promise<void> {
+  #stall(connections: number, sendRequest: (session: ClientHttp2Session) => unknown): Promise<void> {
     return inParallel(connections, 50, async () => {
       const session = this.#connect(65_535);
       this.#stalled.push(session);
-      ask(session);
+      sendRequest(session);
       await new Promise((resolve) => void session.once("remoteSettings", resolve).once("close", resolve));
     });
   }
@@ -211,18 +213,18 @@ export class MemoryLoad implements Disposable {
     return session.on("error", () => undefined); // its calls fail
   }
 
-  #open(session: ClientHttp2Session, path: string, more = {}): ClientHttp2Stream {
+  #open(session: ClientHttp2Session, path: string, extraHeaders = {}): ClientHttp2Stream {
     const headers = { ":method": "POST", ":path": path, "content-type": "application/grpc", te: "trailers" };
     return session
-      .request({ ...headers, ...more, ...(this.token && { token: this.token }) })
+      .request({ ...headers, ...extraHeaders, ...(this.token && { token: this.token }) })
       .on("error", () => undefined);
   }
 }
 
-function ended(stream: ClientHttp2Stream, path: string, take: (chunk: Buffer) => void): Promise<void> {
+function waitForStatus(stream: ClientHttp2Stream, path: string, onChunk: (chunk: Buffer) => void): Promise<void> {
   return new Promise((resolve, reject) => {
     let status: NodeJS.Dict<unknown> = {};
-    stream.on("data", take).on("trailers", (trailers: NodeJS.Dict<unknown>) => (status = trailers));
+    stream.on("data", onChunk).on("trailers", (trailers: NodeJS.Dict<unknown>) => (status = trailers));
     stream.on("response", (headers) => (status = headers));
     stream.on("close", () => {
       const { "grpc-status": code = 14, "grpc-message": text = "closed" } = status;
@@ -232,14 +234,14 @@ function ended(stream: ClientHttp2Stream, path: string, take: (chunk: Buffer) =>
   });
 }
 
-export function keyOf(prefix: string, at: number): Buffer {
-  return Buffer.from(prefix + String(at).padStart(9, "0"));
+export function keyOf(prefix: string, index: number): Buffer {
+  return Buffer.from(prefix + String(index).padStart(9, "0"));
 }
 
 async function inParallel(
   count: number,
   callers: number,
-  work: (at: number) => Promise<unknown>,
+  work: (index: number) => Promise<unknown>,
 ): Promise<void> {
   let next = 0;
   const caller = async (): Promise<void> => {

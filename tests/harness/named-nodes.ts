@@ -63,8 +63,8 @@ export class NamedNodes implements AsyncDisposable {
   }
 
   start(name: string, ...flags: readonly string[]): void {
-    const own = [`--name=${name}`, `--data-dir=${this.path(name)}`, "--ballast-bytes=0"];
-    this.#run(name, [...this.#commandOf("raft-node", "node"), ...own, ...flags]);
+    const nodeFlags = [`--name=${name}`, `--data-dir=${this.path(name)}`, "--ballast-bytes=0"];
+    this.#run(name, [...this.#commandOf("raft-node", "node"), ...nodeFlags, ...flags]);
   }
 
   /** Starts a raft-node that must refuse. @returns Its log. */
@@ -79,7 +79,7 @@ export class NamedNodes implements AsyncDisposable {
     await Promise.all(names.map((name) => this.#processes.get(name)!.kill()));
   }
 
-  /** Leaves the directory as a new volume is. */
+  /** Kills these nodes, and leaves each directory as empty as a new volume. */
   async wipe(...names: readonly string[]): Promise<void> {
     await this.kill(...names);
     for (const name of names) {
@@ -103,8 +103,8 @@ export class NamedNodes implements AsyncDisposable {
   untilMembers(expected: string, former: readonly string[] = []): Promise<Record<string, string>> {
     return this.until(`the members ${expected}`, async () => {
       const { members } = await this.client.memberList();
-      const found = members.map(({ name, isLearner }) => `${name}${isLearner ? ":learner" : ""}`);
-      if (found.sort().join(" ") !== expected) throw new Error(found.join(" "));
+      const listed = members.map(({ name, isLearner }) => `${name}${isLearner ? ":learner" : ""}`);
+      if (listed.sort().join(" ") !== expected) throw new Error(listed.join(" "));
       const ids = Object.fromEntries(members.map(({ name, ID }) => [name!, `${ID}`]));
       return !Object.values(ids).some((id) => former.includes(id)) && ids;
     });
@@ -145,9 +145,9 @@ export class NamedNodes implements AsyncDisposable {
   #run(name: string, command: readonly string[]): void {
     const logPath = this.path(`${name}.log`);
     writeFileSync(logPath, "");
-    const kept = new KeptProcess({ command, logPath });
-    this.#processes.set(name, kept);
-    kept.start();
+    const child = new KeptProcess({ command, logPath });
+    this.#processes.set(name, child);
+    child.start();
   }
 
   #logOf(name: string): string {

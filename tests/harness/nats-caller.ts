@@ -81,7 +81,7 @@ export class NatsCaller implements AsyncDisposable {
 }
 
 function contentTypeHeader(contentType: string): MsgHdrs {
-  const set = headers();
-  set.set("Content-Type", contentType);
-  return set;
+  const result = headers();
+  result.set("Content-Type", contentType);
+  return result;
 }

@@ -36,7 +36,7 @@ export class NatsOperator {
   user(account: string, claims: UserClaims = {}): IssuedUser {
     const { key = keys.createUser(), expiresAt, permissions, tags } = claims;
     const nats = { type: "user", ...UNLIMITED, ...permissions, tags };
-    const jwt = signed(this.#account(account), key.getPublicKey(), nats, expiresAt);
+    const jwt = signJwt(this.#account(account), key.getPublicKey(), nats, expiresAt);
     const block = (title: string, text: string): string =>
       `-----BEGIN ${title}-----\n${text}\n------END ${title}------\n\n`;
     const creds =
@@ -61,16 +61,16 @@ export class NatsOperator {
           subject,
           type: "stream",
           account: this.#account(from).getPublicKey(),
-          token: signed(this.#account(from), key.getPublicKey(), {
+          token: signJwt(this.#account(from), key.getPublicKey(), {
             type: "activation",
             kind: "stream",
             subject,
           }),
         }));
       const limits = { ...UNLIMITED, imports: -1, exports: -1, conn: -1, leaf: -1, wildcards: true };
-      return `${key.getPublicKey()}: "${signed(this.#key, key.getPublicKey(), { type: "account", limits, exports, imports, revocations: this.#revocations })}"`;
+      return `${key.getPublicKey()}: "${signJwt(this.#key, key.getPublicKey(), { type: "account", limits, exports, imports, revocations: this.#revocations })}"`;
     });
-    const operator = signed(this.#key, this.#key.getPublicKey(), { type: "operator" });
+    const operator = signJwt(this.#key, this.#key.getPublicKey(), { type: "operator" });
     return `operator: "${operator}"\nresolver: MEMORY\nresolver_preload {\n${accounts.join("\n")}\n}\n`;
   }
 
@@ -80,7 +80,7 @@ export class NatsOperator {
   }
 }
 
-function signed(issuer: KeyPair, sub: string, nats: object, exp?: number): string {
+function signJwt(issuer: KeyPair, sub: string, nats: object, exp?: number): string {
   const claims = {
     iat: Math.floor(Date.now() / 1000),
     iss: issuer.getPublicKey(),

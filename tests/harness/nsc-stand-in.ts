@@ -5,7 +5,7 @@ import { parseArgs } from "node:util";
 import { succeed } from "./child-process";
 import { NatsOperator } from "./nats-operator";
 
-/** Knows no user at first. In place of a user's credentials it prints the flags with which the user was added. */
+/** A shell script that stands in for `nsc`. It knows no user at first. Instead of a user's credentials it prints the flags with which the user was added. */
 const NSC = String.raw`#!/bin/sh
 case "$1 $2" in
   "add user") shift 2; printf '%s\n' "$@" > "$0.$2.$4" ;;

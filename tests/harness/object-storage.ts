@@ -19,10 +19,10 @@ export const S3_CREDENTIALS = {
 export interface ObjectStorageProgram {
   readonly program: string;
   readonly ports: number;
-  /** The first port is for S3. */
+  /** Returns the command line. The first port is for S3. */
   arguments(folder: string, ports: readonly number[]): readonly string[];
   readonly environment: Readonly<Record<string, string>>;
-  /** It lists uploads by full name only, so no prefix finds them. It removes old ones itself after a day. */
+  /** True if the server lists multipart uploads by full name only, so that no prefix finds them. It removes old ones itself after a day. */
   readonly hidesUploads?: true;
 }
 

@@ -30,7 +30,7 @@ export interface Diagnosis {
   readonly exitCode: number | null;
   /** The warnings and errors with their advice, one in a line. Those about security are left out. */
   readonly problems: string;
-  /** The number of further members whose loss the cluster survives, if the command tells it. */
+  /** The fault tolerance: how many further members the cluster can lose, if the command reports it. */
   readonly reserve: number | undefined;
 }
 
@@ -53,13 +53,13 @@ export async function certificatesFolder(): Promise<TemporaryFolder> {
   return folder;
 }
 
-/** Leaves out the brokers' attempts to connect, which would fill all lines. */
-function endOf(log: string): string {
+/** Returns the last lines of a log. It leaves out the brokers' attempts to connect, which would fill all lines. */
+function logTail(log: string): string {
   const lines = log.split("\n").filter((line) => !line.includes('"service":"nats-server"'));
   return lines.slice(-LOG_LINES).join("\n");
 }
 
-/** Runs a cluster that has TLS and users: writes to it, remembers what was acknowledged, and asks the product's own tools. */
+/** Operates a cluster that has TLS and users: it writes to it, remembers what was acknowledged, and runs the product's own tools on it. */
 export class Operator implements Disposable {
   readonly #clients = new Map<string, EtcdClient>();
   readonly #acknowledged = new Set<string>();
@@ -91,15 +91,15 @@ export class Operator implements Disposable {
   /** Like `eventually`, but a failure shows the end of each log. */
   async until<T>(
     what: string,
-    look: () => Promise<T | undefined | false> | T | undefined | false,
+    check: () => Promise<T | undefined | false> | T | undefined | false,
     everyMs = WAIT.everyMs,
   ): Promise<T> {
     try {
-      return await eventually(what, { ...WAIT, everyMs }, look);
+      return await eventually(what, { ...WAIT, everyMs }, check);
     } catch (error) {
       const { message, cause } = error as Error;
-      const ends = [...this.cluster.logs()].map(([name, log]) => `-- ${name}\n${endOf(log)}`);
-      throw new Error([message, cause instanceof Error ? cause.message : "", ...ends].join("\n"), {
+      const tails = [...this.cluster.logs()].map(([name, log]) => `-- ${name}\n${logTail(log)}`);
+      throw new Error([message, cause instanceof Error ? cause.message : "", ...tails].join("\n"), {
         cause: error,
       });
     }
@@ -110,18 +110,18 @@ export class Operator implements Disposable {
     const client = this.client(name);
     const [root = "", password = ""] = ROOT_LOGIN.split(":");
     // An election may leave the outcome of a call unknown.
-    const done = (call: () => Promise<unknown>): Promise<unknown> =>
+    const retry = (call: () => Promise<unknown>): Promise<unknown> =>
       this.until("users to be turned on", () =>
         call().catch((error: Error) => error.message.includes("already exists") || Promise.reject(error)),
       );
     for (const user of [root, "client"]) {
-      await done(() => client.call(authMethods.userAdd, { name: user, password }));
-      await done(() => client.call(authMethods.grantRole, { user, role: "root" }));
+      await retry(() => client.call(authMethods.userAdd, { name: user, password }));
+      await retry(() => client.call(authMethods.grantRole, { user, role: "root" }));
     }
-    await done(() => client.call(authMethods.enable, {}));
+    await retry(() => client.call(authMethods.enable, {}));
   }
 
-  /** Writes a new key as soon as this member takes writes. From then on `untilHealthy` demands the key. */
+  /** Writes a new key as soon as this member takes writes. From then on `untilHealthy` requires the key to exist. */
   write(name: string): Promise<Write> {
     return this.until(`${name} to acknowledge a write`, async () => {
       const key = `${WRITTEN}${(this.#writes += 1)}.`;
@@ -138,7 +138,7 @@ export class Operator implements Disposable {
     });
   }
 
-  /** Stops demanding these writes, after the product has said that the cluster lacks them. */
+  /** Stops requiring these writes, after the product has reported that the cluster lacks them. */
   giveUp(writes: readonly Write[]): void {
     for (const { key } of writes) this.#acknowledged.delete(key);
   }
@@ -172,17 +172,17 @@ export class Operator implements Disposable {
     await this.until(`${name} to lead`, async () => {
       if (`${(await this.client(name).status(CALL_MS)).leader}` === `${id}`) return true;
       // Only the leader takes this call.
-      const move = (at: string): Promise<unknown> =>
-        this.client(at).call(etcdMethods.moveLeader, { targetID: wireId(id) }, CALL_MS);
+      const move = (member: string): Promise<unknown> =>
+        this.client(member).call(etcdMethods.moveLeader, { targetID: wireId(id) }, CALL_MS);
       await Promise.allSettled(this.cluster.names.map(move));
       return false;
     });
   }
 
   /** Runs a command of `quorate` at the client address of a member. */
-  quorate(name: string, ...words: readonly string[]): Promise<Finished> {
+  quorate(name: string, ...args: readonly string[]): Promise<Finished> {
     const endpoints = `--endpoints=https://${this.cluster.addressOf(name)}`;
-    return run(nodeExecutable, [serviceMain("quorate"), ...words, endpoints, ...this.login], {
+    return run(nodeExecutable, [serviceMain("quorate"), ...args, endpoints, ...this.login], {
       timeoutMs: 60_000,
     });
   }
@@ -194,7 +194,7 @@ export class Operator implements Disposable {
     const { findings } = JSON.parse(stdout) as {
       readonly findings: readonly Partial<Record<"subject" | "state" | "text" | "remedy", string>>[];
     };
-    const reserve = /survives the loss of (no|\d+)/.exec(stdout)?.[1];
+    const survivedLosses = /survives the loss of (no|\d+)/.exec(stdout)?.[1]?.replace("no", "0");
     return {
       exitCode,
       problems: findings
@@ -205,19 +205,19 @@ export class Operator implements Disposable {
         )
         .map(({ subject, text, remedy }) => `${subject}: ${text}. ${remedy}`)
         .join("\n"),
-      reserve: reserve === undefined ? undefined : reserve === "no" ? 0 : Number(reserve),
+      reserve: survivedLosses === undefined ? undefined : Number(survivedLosses),
     };
   }
 
   /** Waits until `quorate doctor` at this member gives a result that `isExpected` accepts. */
-  untilDoctor(name: string, what: string, isExpected: (found: Diagnosis) => boolean): Promise<Diagnosis> {
-    const look = async (): Promise<Diagnosis> => {
-      const found = await this.doctor(name);
-      if (!isExpected(found)) throw new Error(JSON.stringify(found));
-      return found;
+  untilDoctor(name: string, what: string, isExpected: (diagnosis: Diagnosis) => boolean): Promise<Diagnosis> {
+    const check = async (): Promise<Diagnosis> => {
+      const diagnosis = await this.doctor(name);
+      if (!isExpected(diagnosis)) throw new Error(JSON.stringify(diagnosis));
+      return diagnosis;
     };
-    // Each look starts a process.
-    return this.until(`doctor at ${name} to ${what}`, look, 1000);
+    // Each check starts a process, so it runs only once a second.
+    return this.until(`doctor at ${name} to ${what}`, check, 1000);
   }
 
   async events(name: string): Promise<readonly ClusterEvent[]> {
@@ -257,21 +257,21 @@ export class Operator implements Disposable {
         )
           throw new Error(`The members are ${listed.join(", ")}`);
         for (const name of names)
-          await this.#checkMember(name, `${header?.clusterId}`, members.find((one) => one.name === name)?.ID);
+          await this.#checkMember(name, `${header?.clusterId}`, members.find((member) => member.name === name)?.ID);
         return true;
       },
       250,
     );
   }
 
-  /** Like `untilWhole`. Then `quorate doctor` must find no error, and count each member. */
+  /** Like `untilConverged`. Then `quorate doctor` must find no error, and count each member. */
   async untilHealthy(names: readonly string[]): Promise<Diagnosis> {
     await this.untilWhole(names);
     const expected = Math.floor((names.length - 1) / 2);
     return this.untilDoctor(
       names[0]!,
       "find full health",
-      ({ exitCode, reserve }) => exitCode === 0 && reserve === expected,
+      ({ exitCode, reserve: faultTolerance }) => exitCode === 0 && faultTolerance === expected,
     );
   }
 
@@ -282,9 +282,9 @@ export class Operator implements Disposable {
   async #checkMember(name: string, clusterId: string, listedId: unknown): Promise<void> {
     const { header } = await this.client(name).status(CALL_MS);
     if (`${header?.memberId}` !== String(listedId)) throw new Error(`${name} is listed under another id`);
-    const found = await this.list(name);
-    if (found.clusterId !== clusterId) throw new Error(`${name} serves another cluster`);
-    const missing = [...this.#acknowledged].filter((key) => !found.keys.includes(key));
+    const listing = await this.list(name);
+    if (listing.clusterId !== clusterId) throw new Error(`${name} serves another cluster`);
+    const missing = [...this.#acknowledged].filter((key) => !listing.keys.includes(key));
     if (missing.length > 0) throw new Error(`${name} lacks the acknowledged writes ${missing.join(" ")}`);
     if (!(await this.isReady(name))) throw new Error(`${name} is not ready`);
   }

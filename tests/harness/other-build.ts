@@ -50,8 +50,8 @@ export class OtherBuild implements AsyncDisposable {
   #command(name: string): string[] {
     const { service, command } = this.cluster.process(name);
     const main = join("services", service, "dist", "main.js");
-    return [...command, ...this.flagsOf(name)].map((word) =>
-      word.endsWith(main) ? join(this.root, main) : word,
+    return [...command, ...this.flagsOf(name)].map((arg) =>
+      arg.endsWith(main) ? join(this.root, main) : arg,
     );
   }
 }

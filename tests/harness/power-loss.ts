@@ -17,7 +17,7 @@ import { recordOf } from "./disk-faults";
 
 export interface PowerLoss {
   /**
-   * Returns a random number in [0, 1): the share of unsynced data at the end of a file that is kept, because a kernel may
+   * Returns a random number in [0, 1): the fraction of unsynced data at the end of a file that is kept, because a kernel may
    * write them at any time. Default: no unsynced data are kept.
    */
   readonly random?: () => number;
@@ -28,17 +28,17 @@ export interface PowerLoss {
  * processes that use the disk must have ended, and none may start before this returns.
  *
  * @param dataDir The disk of processes that ran with `diskFaultsEnvironment` since it was empty, or since
- *   `takeForDurable`.
+ *   `markAllDurable`.
  * @returns The number of lost bytes and names.
  */
 export function losePower(dataDir: string, loss: PowerLoss = {}): { bytes: number; names: number } {
-  const record = recordOf(dataDir);
+  const faultsDirectory = recordOf(dataDir);
   const before = inventory(dataDir);
   const tornTails =
-    loss.random === undefined ? new Map<string, Buffer>() : tails(record, before, loss.random);
-  const root = idOf(record, dataDir);
+    loss.random === undefined ? new Map<string, Buffer>() : randomTornTails(faultsDirectory, before, loss.random);
+  const root = idOf(faultsDirectory, dataDir);
   for (const name of readdirSync(dataDir)) rmSync(join(dataDir, name), { recursive: true });
-  if (root !== undefined) restore(record, root, dataDir, tornTails);
+  if (root !== undefined) restore(faultsDirectory, root, dataDir, tornTails);
   takeForDurable(dataDir);
   const after = inventory(dataDir);
   const bytesIn = (files: ReadonlyMap<string, number>): number =>
@@ -51,45 +51,45 @@ export function losePower(dataDir: string, loss: PowerLoss = {}): { bytes: numbe
 
 /** Restarts the record of a disk: all its current data count as durable. */
 export function takeForDurable(dataDir: string): void {
-  const record = recordOf(dataDir);
+  const faultsDirectory = recordOf(dataDir);
   for (const part of ["live", "files", "folders", "frozen"]) {
-    rmSync(join(record, part), { recursive: true, force: true });
-    mkdirSync(join(record, part), { recursive: true });
+    rmSync(join(faultsDirectory, part), { recursive: true, force: true });
+    mkdirSync(join(faultsDirectory, part), { recursive: true });
   }
-  noteFolder(record, dataDir);
+  recordDirectory(faultsDirectory, dataDir);
 }
 
-function noteFolder(record: string, folder: string): string {
-  const id = newId(record, folder);
+function recordDirectory(faultsDirectory: string, folder: string): string {
+  const id = newId(faultsDirectory, folder);
   const lines = readdirSync(folder, { withFileTypes: true }).flatMap((entry) => {
     const path = join(folder, entry.name);
-    if (entry.isDirectory()) return `d ${noteFolder(record, path)} ${entry.name}\n`;
+    if (entry.isDirectory()) return `d ${recordDirectory(faultsDirectory, path)} ${entry.name}\n`;
     if (!entry.isFile()) return [];
-    const file = newId(record, path);
-    copyFileSync(path, join(record, "files", file));
+    const file = newId(faultsDirectory, path);
+    copyFileSync(path, join(faultsDirectory, "files", file));
     return `f ${file} ${entry.name}\n`;
   });
-  writeFileSync(join(record, "folders", id), lines.join(""));
+  writeFileSync(join(faultsDirectory, "folders", id), lines.join(""));
   return id;
 }
 
-function newId(record: string, path: string): string {
+function newId(faultsDirectory: string, path: string): string {
   const { ino } = statSync(path);
   const id = `${ino}-0`;
   // A file with a hard link comes here twice.
-  if (idOf(record, path) === undefined) symlinkSync(id, join(record, "live", `${ino}`));
+  if (idOf(faultsDirectory, path) === undefined) symlinkSync(id, join(faultsDirectory, "live", `${ino}`));
   return id;
 }
 
-function restore(record: string, id: string, to: string, tornTails: ReadonlyMap<string, Buffer>): void {
-  for (const { kind, id: child, name } of names(record, id)) {
+function restore(faultsDirectory: string, id: string, to: string, tornTails: ReadonlyMap<string, Buffer>): void {
+  for (const { kind, id: child, name } of durableEntries(faultsDirectory, id)) {
     const path = join(to, name);
     if (kind === "d") {
       mkdirSync(path);
-      restore(record, child, path, tornTails);
+      restore(faultsDirectory, child, path, tornTails);
       continue;
     }
-    const durable = join(record, "files", child);
+    const durable = join(faultsDirectory, "files", child);
     if (existsSync(durable)) copyFileSync(durable, path);
     else writeFileSync(path, ""); // the name was synced, but not the content
     const tail = tornTails.get(child);
@@ -98,8 +98,8 @@ function restore(record: string, id: string, to: string, tornTails: ReadonlyMap<
 }
 
 /** Returns the durable content of a directory; nothing if it was never synced. */
-function names(record: string, id: string): { kind: string; id: string; name: string }[] {
-  const list = join(record, "folders", id);
+function durableEntries(faultsDirectory: string, id: string): { kind: string; id: string; name: string }[] {
+  const list = join(faultsDirectory, "folders", id);
   if (!existsSync(list)) return [];
   return readFileSync(list, "utf8")
     .split("\n")
@@ -111,33 +111,33 @@ function names(record: string, id: string): { kind: string; id: string; name: st
 }
 
 /** For each file id, a random part of the unsynced data at the end of the file. */
-function tails(
-  record: string,
+function randomTornTails(
+  faultsDirectory: string,
   present: ReadonlyMap<string, number>,
   random: () => number,
 ): ReadonlyMap<string, Buffer> {
-  const found = new Map<string, Buffer>();
+  const tailsById = new Map<string, Buffer>();
   for (const [path, size] of [...present].sort(([a], [b]) => (a < b ? -1 : 1))) {
-    const id = idOf(record, path);
-    const durable = id === undefined ? undefined : join(record, "files", id);
+    const id = idOf(faultsDirectory, path);
+    const durable = id === undefined ? undefined : join(faultsDirectory, "files", id);
     if (id === undefined || durable === undefined || !existsSync(durable)) continue;
     const from = statSync(durable).size;
     if (size > from)
-      found.set(id, readFileSync(path).subarray(from, from + Math.floor(random() * (size - from + 1))));
+      tailsById.set(id, readFileSync(path).subarray(from, from + Math.floor(random() * (size - from + 1))));
   }
-  return found;
+  return tailsById;
 }
 
-/** `undefined` if no process has opened the file or synced its directory. */
-function idOf(record: string, path: string): string | undefined {
+/** Returns the id under which the library tracks a file, or `undefined` if no process has opened the file or synced its directory. */
+function idOf(faultsDirectory: string, path: string): string | undefined {
   try {
-    return readlinkSync(join(record, "live", `${statSync(path).ino}`));
+    return readlinkSync(join(faultsDirectory, "live", `${statSync(path).ino}`));
   } catch {
     return undefined;
   }
 }
 
-/** The sizes of all files in a directory and its subfolders. */
+/** The sizes of all files in a directory and its subdirectories. */
 function inventory(folder: string): ReadonlyMap<string, number> {
   return new Map(
     readdirSync(folder, { recursive: true, withFileTypes: true }).flatMap((entry) => {

@@ -1,16 +1,16 @@
 import { readFileSync } from "node:fs";
 
-/** The unit of processor time in Linux, per second. */
+/** Linux counts CPU time in these ticks. */
 const TICKS_PER_SECOND = 100;
 const PAGE_BYTES = 4096;
 const MIB = 1024 * 1024;
 
 export interface ProcessUsage {
-  /** The processor time of all processes since their start, in seconds. */
+  /** The CPU time of all processes since their start, in seconds. */
   readonly cpuSeconds: number;
   /** The current resident memory in MiB. */
   readonly residentMib: number;
-  /** The part of it that no file backs. */
+  /** The anonymous part of the resident memory, which no file backs. */
   readonly anonymousMib: number;
   /** The bytes that all processes have written to disks since their start. */
   readonly writtenBytes: number;
@@ -27,8 +27,8 @@ export function processUsage(pids: readonly number[]): ProcessUsage {
     if (fields === undefined) continue;
     ticks += Number(fields[11]) + Number(fields[12]);
     pages += Number(fields[21]);
-    anonymousKib += Number(/^RssAnon:\s+(\d+)/m.exec(textOf(pid, "status") ?? "")?.[1] ?? 0);
-    writtenBytes += Number(/^write_bytes: (\d+)$/m.exec(textOf(pid, "io") ?? "")?.[1] ?? 0);
+    anonymousKib += Number(/^RssAnon:\s+(\d+)/m.exec(readProcFile(pid, "status") ?? "")?.[1] ?? 0);
+    writtenBytes += Number(/^write_bytes: (\d+)$/m.exec(readProcFile(pid, "io") ?? "")?.[1] ?? 0);
   }
   return {
     cpuSeconds: ticks / TICKS_PER_SECOND,
@@ -38,7 +38,7 @@ export function processUsage(pids: readonly number[]): ProcessUsage {
   };
 }
 
-/** The processor time of the children of this process that have ended, in seconds. */
+/** The CPU time of the children of this process that have ended, in seconds. */
 export function endedChildrenCpuSeconds(): number {
   const fields = statusFields(process.pid);
   return fields === undefined ? 0 : (Number(fields[13]) + Number(fields[14])) / TICKS_PER_SECOND;
@@ -46,12 +46,12 @@ export function endedChildrenCpuSeconds(): number {
 
 function statusFields(pid: number): readonly string[] | undefined {
   // Removes the program's name, because it may contain any characters.
-  return textOf(pid, "stat")
+  return readProcFile(pid, "stat")
     ?.replace(/^.*\) /s, "")
     .split(" ");
 }
 
-function textOf(pid: number, file: "stat" | "status" | "io"): string | undefined {
+function readProcFile(pid: number, file: "stat" | "status" | "io"): string | undefined {
   try {
     return readFileSync(`/proc/${pid}/${file}`, "utf8");
   } catch {

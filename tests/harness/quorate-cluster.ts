@@ -62,7 +62,7 @@ export interface QuorateOptions {
   readonly environment?: Readonly<Record<string, string>>;
 }
 
-/** `start` restarts a stopped or killed process with its data. */
+/** What a test can do to a process. `start` restarts a stopped or killed process with its data. */
 export type ProcessVerb = "kill" | "pause" | "resume" | "start";
 
 /** The part of a cluster that tests use, independent of how it was started. */
@@ -97,7 +97,7 @@ export interface AddressedCluster extends Pick<
  *
  * Disposing of it ends all processes, even if the supervisor doesn't answer any more.
  *
- * Healing would hide corruption that a test is looking for. So disposing fails if a member has set data aside, unless the test has given
+ * Healing would hide corruption that a test is looking for. So disposing fails if a member has quarantined data, unless the test has given
  * `--auto-heal` itself, on or off.
  */
 export class QuorateCluster implements AsyncDisposable {
@@ -105,14 +105,14 @@ export class QuorateCluster implements AsyncDisposable {
   readonly #seenPids = new Set<number>();
   readonly #environment: Readonly<Record<string, string>>;
   readonly #program: string;
-  readonly #maySetAside: boolean;
+  readonly #mayQuarantine: boolean;
   readonly dataDir: string;
 
   private constructor(folder: TemporaryFolder, options: Partial<QuorateOptions>) {
     this.#folder = folder;
     this.#environment = options.environment ?? {};
     this.#program = serviceMain("quorate", options.build);
-    this.#maySetAside = options.flags?.includes("--auto-heal") ?? false;
+    this.#mayQuarantine = options.flags?.includes("--auto-heal") ?? false;
     this.dataDir = join(folder.path, "data");
   }
 
@@ -167,9 +167,9 @@ export class QuorateCluster implements AsyncDisposable {
   }
 
   process(name: string): ClusterProcess {
-    const found = this.processes.find((process) => process.name === name);
-    if (found === undefined) throw new Error(`The cluster has no process ${name}`);
-    return found;
+    const match = this.processes.find((process) => process.name === name);
+    if (match === undefined) throw new Error(`The cluster has no process ${name}`);
+    return match;
   }
 
   /** The names of the raft-nodes. */
@@ -186,7 +186,7 @@ export class QuorateCluster implements AsyncDisposable {
     return this.process("broker1").url ?? "";
   }
 
-  /** How a further service gets to the broker, with the secret that opens the internal subjects. */
+  /** How an additional service connects to the broker, with the secret that gives access to the internal subjects. */
   get serviceAccess(): ReturnType<typeof brokerAccess> {
     return brokerAccess({ natsUrl: [this.brokerUrl], brokerCredentials: this.#serviceCredentials });
   }
@@ -197,7 +197,7 @@ export class QuorateCluster implements AsyncDisposable {
     return ["--nats-url", this.brokerUrl, ...(path === undefined ? [] : ["--broker-credentials", path])];
   }
 
-  /** Connects like a service, which may ask every member. */
+  /** Connects like a service, which may send requests to every member. */
   askAt(): Promise<NatsCaller> {
     const { authenticator } = this.serviceAccess;
     return NatsCaller.connect(this.brokerUrl, authenticator && { authenticator });
@@ -208,10 +208,10 @@ export class QuorateCluster implements AsyncDisposable {
     return readFileSync(join(this.dataDir, "logs", `${name}.log`), "utf8");
   }
 
-  /** Applies a verb to a process. After "kill" the process has ended; after "start" it may still be starting. */
+  /** Kills, pauses, resumes or starts a process. After "kill" the process has ended; after "start" it may still be starting. */
   async tell(verb: ProcessVerb, name: string): Promise<void> {
     const { pid } = this.process(name);
-    const { ok, message } = await this.#ask({ command: verb, name });
+    const { ok, message } = await this.#requestSupervisor({ command: verb, name });
     if (!ok) throw new Error(`Cannot ${verb} ${name}: ${message}`);
     if (pid !== undefined && verb === "kill") {
       await eventually(`${name} to end`, { withinMs: 10_000 }, () => !isRunning(pid));
@@ -242,22 +242,22 @@ export class QuorateCluster implements AsyncDisposable {
       // Only if the supervisor is gone or hangs. Otherwise other processes may already have these ids.
       if (!(await this.#killAll())) for (const pid of pids) if (isRunning(pid)) process.kill(pid, "SIGKILL");
     }
-    const setAside = globSync("*/{set-aside,state.damaged}-*", { cwd: this.dataDir });
+    const quarantined = globSync("*/{set-aside,state.damaged}-*", { cwd: this.dataDir });
     await this.#folder[Symbol.asyncDispose]();
-    if (setAside.length > 0 && !this.#maySetAside)
-      throw new Error(`Members have found damage that the test didn't expect: ${setAside.join(", ")}`);
+    if (quarantined.length > 0 && !this.#mayQuarantine)
+      throw new Error(`Members have found damage that the test didn't expect: ${quarantined.join(", ")}`);
   }
 
   /**
-   * Kills all processes and ends their supervisor. Nobody needs the data any more, so no process has to stop in order.
+   * Kills all processes and ends their supervisor. Nobody needs the data any more, so no process has to stop gracefully.
    *
    * @returns False if the supervisor did not do it.
    */
   async #killAll(): Promise<boolean> {
     const { supervisor, processes } = this.#description();
     if (supervisor === undefined) return true;
-    const stopped = Promise.all(processes.map(({ name }) => this.#ask({ command: "kill", name })))
-      .then(() => this.#ask({ command: "stop" }))
+    const stopped = Promise.all(processes.map(({ name }) => this.#requestSupervisor({ command: "kill", name })))
+      .then(() => this.#requestSupervisor({ command: "stop" }))
       .then(
         ({ ok }) => ok,
         () => false,
@@ -279,8 +279,8 @@ export class QuorateCluster implements AsyncDisposable {
     return JSON.parse(readFileSync(this.#descriptionPath, "utf8")) as ClusterDescription;
   }
 
-  /** Sends a request as `quorate dev kill` and others do. Starting that command takes half a second of processor time. */
-  #ask(request: ControlRequest): Promise<ControlAnswer> {
+  /** Sends a request to the supervisor, as `quorate dev kill` and others do. Starting such a command would take half a second of CPU time. */
+  #requestSupervisor(request: ControlRequest): Promise<ControlAnswer> {
     const { supervisor } = this.#description();
     if (supervisor === undefined) throw new Error("The cluster was stopped");
     return requestSupervisor(supervisor.control, request);

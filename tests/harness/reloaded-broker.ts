@@ -4,7 +4,7 @@ import { startNatsServer, type NatsServer } from "@quorate/testing";
 import { tmpdir } from "node:os";
 
 export interface ReloadedBroker extends NatsServer, AsyncDisposable {
-  /** Replaces the configuration. It counts after a restart or SIGHUP. */
+  /** Replaces the configuration. It takes effect after a restart or SIGHUP. */
   configure(config: string): void;
 }
 

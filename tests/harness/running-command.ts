@@ -18,7 +18,7 @@ export class Running implements AsyncDisposable {
     await eventually(`"${text}" to be printed`, { withinMs: WITHIN_MS }, printed);
   }
 
-  /** The exit code, once all output was read. */
+  /** Sends the signal, if there is one, and returns the exit code once all output was read. */
   async end(signal?: NodeJS.Signals): Promise<number | null> {
     const closed = once(this.child, "close");
     if (signal !== undefined) this.child.kill(signal);
@@ -31,8 +31,8 @@ export class Running implements AsyncDisposable {
   }
 }
 
-/** Runs a program in a terminal of its own. All that it prints is in `stdout`. No word may have a single quote. */
-export function inTerminal(words: readonly string[]): Running {
-  const line = `exec ${words.map((word) => `'${word}'`).join(" ")}`;
+/** Runs a program in a terminal of its own. All that it prints is in `stdout`. No argument may have a single quote. */
+export function inTerminal(args: readonly string[]): Running {
+  const line = `exec ${args.map((arg) => `'${arg}'`).join(" ")}`;
   return new Running(spawn("script", ["-qec", line, "/dev/null"]));
 }

@@ -39,7 +39,7 @@ export class SecuredMembers implements OperatedCluster, AsyncDisposable {
       this.members.replan(name, {
         environment,
         flags: [
-          ...flags.filter((word) => !["--listen-nats-url", natsUrl].includes(word)),
+          ...flags.filter((arg) => !["--listen-nats-url", natsUrl].includes(arg)),
           `--nats-url=${url}`,
         ],
       });
@@ -81,8 +81,8 @@ export class SecuredMembers implements OperatedCluster, AsyncDisposable {
 
   /** Runs `quorate recover --yes` on the machine of a member. */
   recover(name: string, program = serviceMain("quorate"), ...flags: readonly string[]): Promise<Finished> {
-    const words = ["recover", "--yes", "--data-dir", this.pathOf(name), ...this.operator.login, ...flags];
-    return run(nodeExecutable, [program, ...words], { timeoutMs: 90_000 });
+    const args = ["recover", "--yes", "--data-dir", this.pathOf(name), ...this.operator.login, ...flags];
+    return run(nodeExecutable, [program, ...args], { timeoutMs: 90_000 });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -14,7 +14,7 @@ export interface ProcessPlan {
  * Exit codes after which a raft-node is not restarted, because that would not help: corrupt, fenced, removed, version
  * too old (see its README).
  */
-const LASTING_EXIT_CODES = [73, 74, 77, 78];
+const FATAL_EXIT_CODES = [73, 74, 77, 78];
 const RESTART_AFTER_MS = 300;
 
 /** A process that is restarted when it ends by itself, as by a service manager. After `kill` it stays down. */
@@ -34,7 +34,7 @@ export class KeptProcess extends SupervisedProcess {
       exited: ({ code }) => {
         this.ownExits.push(code);
         // A negative code says that the program could not be started.
-        if (code === null || (code >= 0 && !LASTING_EXIT_CODES.includes(code))) return RESTART_AFTER_MS;
+        if (code === null || (code >= 0 && !FATAL_EXIT_CODES.includes(code))) return RESTART_AFTER_MS;
         this.lastingExitCode = code;
         return undefined;
       },

@@ -1,8 +1,8 @@
 import { connect, createServer, type AddressInfo, type Server, type Socket } from "node:net";
 
-/** The treatment of data in one direction. */
+/** The faults for the data in one direction: blocked, delayed or throttled. */
 export interface LinkShape {
-  /** No data pass, and neither side is told, not even when the other one closes the connection. */
+  /** No data pass, and neither side notices, not even when the other one closes the connection. */
   readonly blocked?: boolean;
   readonly delayMs?: number;
   readonly bytesPerSecond?: number;
@@ -13,8 +13,8 @@ export type LinkDirection = "forth" | "back";
 
 /** The maximum amount of delayed data in each direction of a connection. Beyond it, the link stops reading. */
 const WAITING_BYTES_MAX = 1024 * 1024;
-/** A side names itself within this many bytes. */
-const GREETING_BYTES = 4096;
+/** A client identifies itself within this many bytes. */
+const HANDSHAKE_BYTES = 4096;
 const OPEN: LinkShape = {};
 
 /**
@@ -24,25 +24,29 @@ const OPEN: LinkShape = {};
 export class TcpLink implements AsyncDisposable {
   readonly #connections = new Set<Connection>();
   readonly #shapes: Record<LinkDirection, LinkShape> = { forth: OPEN, back: OPEN };
-  #refused: RegExp | undefined;
+  #refusedHandshake: RegExp | undefined;
   #isCut = false;
   /** The bytes that the accepting side has sent on all connections. */
   bytesBack = 0;
-  #isRefused: ((port: number) => Promise<boolean>) | undefined;
+  #isRefusedPort: ((port: number) => Promise<boolean>) | undefined;
 
   private constructor(
     private readonly server: Server,
     private readonly targetPort: number,
   ) {
-    server.on("connection", (near) => void this.#accept(near));
+    server.on("connection", (client) => void this.#accept(client));
   }
 
-  /** @param at Default: any free port of 127.0.0.1. */
-  static async open(targetPort: number, at = { host: "127.0.0.1", port: 0 }): Promise<TcpLink> {
+  /**
+   * Opens a link to `targetPort`.
+   *
+   * @param listenAt Default: any free port of 127.0.0.1.
+   */
+  static async open(targetPort: number, listenAt = { host: "127.0.0.1", port: 0 }): Promise<TcpLink> {
     const server = createServer();
     await new Promise<void>((listening, failed) => {
       server.once("error", failed);
-      server.listen(at, listening);
+      server.listen(listenAt, listening);
     });
     return new TcpLink(server, targetPort);
   }
@@ -64,18 +68,18 @@ export class TcpLink implements AsyncDisposable {
 
   /** Closes the connections that come from certain ports, also new ones. A new connection waits until `isFrom` has answered. */
   async cutPorts(isFrom: (port: number) => Promise<boolean>): Promise<void> {
-    this.#isRefused = isFrom;
+    this.#isRefusedPort = isFrom;
     for (const connection of [...this.#connections])
       if (await isFrom(connection.nearPort)) connection.destroy();
   }
 
-  /** Closes the connections whose first bytes match `greeting`, also new ones. This cuts one of several sides that connect here. */
-  cutFrom(greeting: RegExp): void {
-    this.#refused = greeting;
-    for (const connection of this.#connections) this.#screen(connection);
+  /** Closes the connections whose first bytes match `handshake`, also new ones. This cuts off one of several clients that connect here. */
+  cutFrom(handshake: RegExp): void {
+    this.#refusedHandshake = handshake;
+    for (const connection of this.#connections) this.#closeIfRefused(connection);
   }
 
-  /** Closes all connections only on the accepting side. The connecting side is not told. New connections work. */
+  /** Closes all connections only on the accepting side. The connecting side doesn't notice. New connections work. */
   halfOpen(): void {
     for (const connection of this.#connections) connection.abandonNear();
   }
@@ -87,9 +91,9 @@ export class TcpLink implements AsyncDisposable {
 
   /** Restores the link. Closed connections stay closed, and delayed data arrive. */
   heal(): void {
-    this.#refused = undefined;
+    this.#refusedHandshake = undefined;
     this.#isCut = false;
-    this.#isRefused = undefined;
+    this.#isRefusedPort = undefined;
     this.shape("forth", OPEN);
     this.shape("back", OPEN);
     for (const connection of this.#connections) connection.endAbandoned();
@@ -100,26 +104,26 @@ export class TcpLink implements AsyncDisposable {
     await new Promise((closed) => this.server.close(closed));
   }
 
-  async #accept(near: Socket): Promise<void> {
-    near.on("error", () => undefined);
+  async #accept(client: Socket): Promise<void> {
+    client.on("error", () => undefined);
     const isRefused =
-      this.#isRefused !== undefined && (await this.#isRefused(near.remotePort ?? 0).catch(() => true));
-    if (isRefused || this.#isCut || near.destroyed) return void near.destroy();
-    const far = connect(this.targetPort, "127.0.0.1");
-    const connection = new Connection(near, far, { ...this.#shapes }, () =>
+      this.#isRefusedPort !== undefined && (await this.#isRefusedPort(client.remotePort ?? 0).catch(() => true));
+    if (isRefused || this.#isCut || client.destroyed) return void client.destroy();
+    const upstream = connect(this.targetPort, "127.0.0.1");
+    const connection = new Connection(client, upstream, { ...this.#shapes }, () =>
       this.#connections.delete(connection),
     );
-    far.prependListener("data", ({ length }: Buffer) => (this.bytesBack += length));
+    upstream.prependListener("data", ({ length }: Buffer) => (this.bytesBack += length));
     this.#connections.add(connection);
-    near.prependListener("data", (bytes: Buffer) => {
-      if (connection.greeting.length >= GREETING_BYTES) return;
-      connection.greeting += bytes.toString("latin1", 0, GREETING_BYTES);
-      this.#screen(connection);
+    client.prependListener("data", (bytes: Buffer) => {
+      if (connection.greeting.length >= HANDSHAKE_BYTES) return;
+      connection.greeting += bytes.toString("latin1", 0, HANDSHAKE_BYTES);
+      this.#closeIfRefused(connection);
     });
   }
 
-  #screen(connection: Connection): void {
-    if (this.#refused?.test(connection.greeting) === true) connection.destroy();
+  #closeIfRefused(connection: Connection): void {
+    if (this.#refusedHandshake?.test(connection.greeting) === true) connection.destroy();
   }
 }
 
@@ -134,16 +138,16 @@ class Connection {
     private readonly near: Socket,
     private readonly far: Socket,
     shapes: Record<LinkDirection, LinkShape>,
-    over: () => void,
+    onClosed: () => void,
   ) {
     this.nearPort = near.remotePort ?? 0;
     for (const socket of [near, far]) socket.setNoDelay(true).on("error", () => undefined);
     this.#pipes = { forth: new Pipe(near, far, shapes.forth), back: new Pipe(far, near, shapes.back) };
     near.once("close", () => {
-      if (this.#isAbandoned || far.destroyed) over();
+      if (this.#isAbandoned || far.destroyed) onClosed();
     });
     far.once("close", () => {
-      if (!this.#isAbandoned && near.destroyed) over();
+      if (!this.#isAbandoned && near.destroyed) onClosed();
     });
   }
 
@@ -168,17 +172,17 @@ class Connection {
   }
 }
 
-interface Held {
+interface DelayedChunk {
   readonly bytes: Buffer;
   dueAt: number;
 }
 
 /** One direction of a connection. */
 class Pipe {
-  readonly #held: Held[] = [];
-  #heldBytes = 0;
+  readonly #queue: DelayedChunk[] = [];
+  #queuedBytes = 0;
   #timer: NodeJS.Timeout | undefined;
-  #isOver = false;
+  #isSourceClosed = false;
   #isAbandoned = false;
 
   constructor(
@@ -186,9 +190,9 @@ class Pipe {
     private readonly to: Socket,
     private shape: LinkShape,
   ) {
-    from.on("data", (bytes) => this.#take(bytes as Buffer));
+    from.on("data", (bytes) => this.#enqueue(bytes as Buffer));
     from.once("close", () => {
-      this.#isOver = true;
+      this.#isSourceClosed = true;
       this.#pump();
     });
     to.on("drain", () => this.#pump());
@@ -198,43 +202,43 @@ class Pipe {
   reshape(shape: LinkShape): void {
     this.shape = shape;
     if (shape.delayMs === undefined && shape.bytesPerSecond === undefined)
-      for (const held of this.#held) held.dueAt = 0;
+      for (const chunk of this.#queue) chunk.dueAt = 0;
     this.#pump();
   }
 
   abandon(): void {
     this.#isAbandoned = true;
     clearTimeout(this.#timer);
-    this.#held.length = 0;
+    this.#queue.length = 0;
   }
 
-  #take(bytes: Buffer): void {
+  #enqueue(bytes: Buffer): void {
     if (this.#isAbandoned) return;
     const now = performance.now();
     const { delayMs = 0, bytesPerSecond = Infinity } = this.shape;
-    const after = Math.max(now, this.#held.at(-1)?.dueAt ?? 0);
+    const after = Math.max(now, this.#queue.at(-1)?.dueAt ?? 0);
     const dueAt = Math.max(now + delayMs, after + (bytes.length * 1000) / bytesPerSecond);
-    this.#held.push({ bytes, dueAt });
-    this.#heldBytes += bytes.length;
+    this.#queue.push({ bytes, dueAt });
+    this.#queuedBytes += bytes.length;
     this.#pump();
-    if (this.#heldBytes > WAITING_BYTES_MAX) this.from.pause();
+    if (this.#queuedBytes > WAITING_BYTES_MAX) this.from.pause();
   }
 
   #pump(): void {
     clearTimeout(this.#timer);
     if (this.shape.blocked === true || this.#isAbandoned || this.to.destroyed) return;
-    for (let head = this.#held[0]; head !== undefined; head = this.#held[0]) {
+    for (let head = this.#queue[0]; head !== undefined; head = this.#queue[0]) {
       const waitMs = head.dueAt - performance.now();
       if (waitMs > 0) {
         this.#timer = setTimeout(() => this.#pump(), waitMs);
         return;
       }
       if (this.to.writableLength > WAITING_BYTES_MAX) return; // continues at "drain"
-      this.#held.shift();
-      this.#heldBytes -= head.bytes.length;
+      this.#queue.shift();
+      this.#queuedBytes -= head.bytes.length;
       this.to.write(head.bytes);
     }
-    if (this.#isOver) this.to.end();
+    if (this.#isSourceClosed) this.to.end();
     else if (this.from.isPaused()) this.from.resume();
   }
 }

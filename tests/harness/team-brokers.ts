@@ -10,7 +10,7 @@ import { TestAuthority, writePair } from "./test-authority";
 
 export const NATS_SERVER = join(repositoryRoot, "node_modules", ".bin", "nats-server");
 
-/** Brokers with routes and TLS, as a team has them before Quorate comes. */
+/** A NATS cluster with routes and TLS, as a team runs it before it adopts Quorate. */
 export class TeamBrokers implements AsyncDisposable {
   readonly authority = new TestAuthority("brokers");
   readonly #running = new AsyncDisposableStack();
@@ -21,7 +21,7 @@ export class TeamBrokers implements AsyncDisposable {
     private readonly routePorts: readonly number[],
   ) {}
 
-  /** @param folder For their configuration. */
+  /** @param directory The directory for the brokers' configuration. */
   static async plan(folder: string, count: number): Promise<TeamBrokers> {
     const ports = await freePorts(2 * count);
     mkdirSync(folder, { recursive: true });
@@ -32,26 +32,30 @@ export class TeamBrokers implements AsyncDisposable {
     return this.ports.map((port) => `tls://127.0.0.1:${port}`);
   }
 
-  /** @param shared What all have in their configuration. */
+  /**
+   * Starts the brokers.
+   *
+   * @param shared The configuration that all have in common.
+   */
   async start(shared: string): Promise<void> {
     const files = { cert: join(this.folder, "server.crt"), key: join(this.folder, "server.key") };
     writePair(files, this.authority.issue({ hosts: ["127.0.0.1", "localhost"] }));
     const routes = this.routePorts.map((port) => `"nats://127.0.0.1:${port}"`).join();
-    const logs = this.ports.map((port, at) => {
-      const path = join(this.folder, `b${at + 1}.conf`);
-      const own = [
+    const logs = this.ports.map((port, index) => {
+      const path = join(this.folder, `b${index + 1}.conf`);
+      const ownConfig = [
         `listen: 127.0.0.1:${port}`,
         `tls { cert_file: "${files.cert}", key_file: "${files.key}", timeout: 10 }`,
-        `cluster { name: team, listen: 127.0.0.1:${this.routePorts[at]}, routes: [${routes}] }`,
+        `cluster { name: team, listen: 127.0.0.1:${this.routePorts[index]}, routes: [${routes}] }`,
       ];
-      writeFileSync(path, [...own, shared].join("\n"));
+      writeFileSync(path, [...ownConfig, shared].join("\n"));
       const child = spawn(NATS_SERVER, ["-c", path]);
       this.#running.defer(() => killAndWait(child));
       return new CapturedOutput(child);
     });
     await eventually("the brokers to be ready", { withinMs: 20_000 }, () => {
-      const late = logs.find(({ stderr }) => !stderr.includes("Server is ready"));
-      if (late !== undefined) throw new Error(late.stderr);
+      const notReady = logs.find(({ stderr }) => !stderr.includes("Server is ready"));
+      if (notReady !== undefined) throw new Error(notReady.stderr);
       return true;
     });
   }

@@ -2,10 +2,10 @@ import type { TestServices } from "@quorate/testcontainers/local";
 
 /** Defines the tests that separate services must pass, in containers and as processes. They need three members and the backup agent. */
 export function checkTestServices(started: () => TestServices): void {
-  const ask = (member: string, path: string, init?: RequestInit): Promise<Response> =>
+  const request = (member: string, path: string, init?: RequestInit): Promise<Response> =>
     fetch(`${started().getClientEndpoints()[started().getMembers().indexOf(member)]}${path}`, init);
   const hasStatus = async (member: string): Promise<boolean> =>
-    (await ask(member, "/v3/maintenance/status", { method: "POST", body: "{}" })).ok;
+    (await request(member, "/v3/maintenance/status", { method: "POST", body: "{}" })).ok;
 
   afterEach(() => started().heal());
 
@@ -26,7 +26,7 @@ export function checkTestServices(started: () => TestServices): void {
     const former = await store.getLeader();
     await store.stopService(kind, former);
     expect(await store.getLeader()).not.toBe(former);
-    expect((await ask(former, "/livez")).ok).toBe(true);
+    expect((await request(former, "/livez")).ok).toBe(true);
     await store.startService(kind, former);
     expect(await hasStatus(former)).toBe(true);
   });
@@ -38,9 +38,9 @@ export function checkTestServices(started: () => TestServices): void {
     await store.killMember("n1");
     await expect(store.startService("watch-fanout")).rejects.toThrow("n1 is killed");
     await store.startMember("n1");
-    expect((await ask("n1", "/readyz/watch")).ok).toBe(false);
+    expect((await request("n1", "/readyz/watch")).ok).toBe(false);
     await store.heal();
-    expect((await ask("n1", "/readyz/watch")).ok).toBe(true);
+    expect((await request("n1", "/readyz/watch")).ok).toBe(true);
   });
 
   it.each(["pause", "partition"] as const)("lose their leader by %s", async (failure) => {

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 
 export interface ThreadUsage {
-  /** Processor time since the thread's start. */
+  /** CPU time since the thread's start. */
   readonly cpuMs: number;
   /** Time in which it was ready to run, but had no core. */
   readonly waitMs: number;
@@ -11,16 +11,16 @@ export interface ThreadUsage {
 
 const UNUSED: ThreadUsage = { cpuMs: 0, waitMs: 0, wakeUps: 0 };
 
-/** The use of processors by each thread of some processes, by thread id and name. Empty on other systems than Linux. */
+/** The CPU usage of each thread of some processes, by thread id and name. Empty on other systems than Linux. */
 export function threadUsage(pids: readonly number[]): ReadonlyMap<string, ThreadUsage> {
   const usage = new Map<string, ThreadUsage>();
   for (const pid of pids) {
     for (const thread of namesIn(`/proc/${pid}/task`)) {
       const folder = `/proc/${pid}/task/${thread}`;
-      const [nanoseconds = "", waited] = textOf(`${folder}/schedstat`).split(" ");
-      const switches = /^voluntary_ctxt_switches:\s+(\d+)$/m.exec(textOf(`${folder}/status`))?.[1];
+      const [nanoseconds = "", waited] = readOrEmpty(`${folder}/schedstat`).split(" ");
+      const switches = /^voluntary_ctxt_switches:\s+(\d+)$/m.exec(readOrEmpty(`${folder}/status`))?.[1];
       if (nanoseconds === "" || switches === undefined) continue;
-      const name = `${thread} ${textOf(`${folder}/comm`).trim()}`;
+      const name = `${thread} ${readOrEmpty(`${folder}/comm`).trim()}`;
       usage.set(name, {
         cpuMs: Number(nanoseconds) / 1e6,
         waitMs: Number(waited) / 1e6,
@@ -31,10 +31,7 @@ export function threadUsage(pids: readonly number[]): ReadonlyMap<string, Thread
   return usage;
 }
 
-/**
- * How many times longer than on a free core the busiest thread has needed since `before`, because it waited for one. 1 if that is
- * unknown.
- */
+/** The slowdown of the busiest thread since `before`: its CPU time plus its time waiting for a core, divided by its CPU time. It is 1 if that is unknown. */
 export function slowdownSince(
   before: ReadonlyMap<string, ThreadUsage>,
   now: ReadonlyMap<string, ThreadUsage>,
@@ -76,8 +73,8 @@ function namesIn(folder: string): readonly string[] {
   }
 }
 
-/** Empty if the thread has ended. */
-function textOf(file: string): string {
+/** Reads a file of a thread. The text is empty if the thread has ended. */
+function readOrEmpty(file: string): string {
   try {
     return readFileSync(file, "utf8");
   } catch {

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { connect as connectPlain, type Socket } from "node:net";
 import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
 
-/** How a listener speaks: HTTP, NATS for clients, or NATS between brokers. */
+/** The protocol of a listener: HTTP, NATS for clients, or NATS between brokers. */
 export type Protocol = "http" | "nats" | "nats-route";
 
 const HELLO: Readonly<Record<Protocol, string>> = {
@@ -25,7 +25,7 @@ export async function certificateShownTo(
   client: ConnectionOptions,
   { port, protocol }: { readonly port: number; readonly protocol: Protocol },
 ): Promise<string | undefined> {
-  const plain = await connected(port, protocol);
+  const plain = await connectTcp(port, protocol);
   return new Promise((resolve) => {
     const socket: TLSSocket = connect({ rejectUnauthorized: false, ...client, socket: plain }, () =>
       socket.write(HELLO[protocol]),
@@ -46,7 +46,7 @@ export async function openConnection(
   { cert, key }: ConnectionOptions,
   { port, protocol }: { readonly port: number; readonly protocol: Protocol },
 ): Promise<TLSSocket> {
-  const socket = connect({ socket: await connected(port, protocol), cert, key, rejectUnauthorized: false });
+  const socket = connect({ socket: await connectTcp(port, protocol), cert, key, rejectUnauthorized: false });
   // The second request is incomplete, so the listener doesn't count the connection as idle.
   const requests = "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\nGET /livez HTTP/1.1\r\n";
   socket.write(protocol === "http" ? requests : HELLO[protocol]);
@@ -58,13 +58,17 @@ export async function openConnection(
     });
 }
 
-/** Begins a handshake and never goes on. @returns After how many milliseconds the server has closed the connection. */
+/**
+ * Begins a TLS handshake and never continues it.
+ *
+ * @returns After how many milliseconds the server has closed the connection.
+ */
 export async function patienceWithSilence(
   port: number,
   protocol: Protocol,
   withinMs: number,
 ): Promise<number> {
-  const socket = await connected(port, protocol);
+  const socket = await connectTcp(port, protocol);
   const startedAt = performance.now();
   socket.write(HALF_HELLO);
   socket.setTimeout(withinMs, () => socket.destroy());
@@ -73,8 +77,8 @@ export async function patienceWithSilence(
   return performance.now() - startedAt;
 }
 
-/** In NATS, the broker greets its clients before the handshake. */
-function connected(port: number, protocol: Protocol): Promise<Socket> {
+/** Opens a TCP connection that is ready for a TLS handshake. In NATS, the broker first sends its INFO to a client. */
+function connectTcp(port: number, protocol: Protocol): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const socket = connectPlain({ host: "127.0.0.1", port }).once("error", reject);
     const ready = (): void => {

@@ -7,7 +7,7 @@ import type { SecuredMembers } from "./secured-members";
 
 export const BOTH = ["m1", "m2"] as const;
 
-/** The part of a progress note that tests look at. */
+/** The fields of a witness note that tests look at. */
 export interface Note {
   readonly committed: { readonly index: number };
   readonly isStopped: boolean;
@@ -19,7 +19,7 @@ export async function untilProtected({ operator }: SecuredMembers): Promise<void
   await operator.untilDoctor(
     "m1",
     "find a reserve",
-    ({ exitCode, reserve }) => exitCode === 0 && reserve === 1,
+    ({ exitCode, reserve: faultTolerance }) => exitCode === 0 && faultTolerance === 1,
   );
 }
 
@@ -31,12 +31,20 @@ export function untilOneObject({ operator }: SecuredMembers, store: string): Pro
   });
 }
 
-/** @param object The path of an object's directory. */
+/**
+ * Whether a witness object is open, which means that no member has claimed it.
+ *
+ * @param object The path of an object's directory.
+ */
 export function isOpen(object: string): boolean {
   return readdirSync(object).includes("1.open");
 }
 
-/** @param object The path of an object's directory. */
+/**
+ * Reads the members' witness notes in an object.
+ *
+ * @param object The path of an object's directory.
+ */
 export function notesOf(object: string): Note[] {
   return readdirSync(object)
     .filter((file) => /^note-\w+\.json$/.test(file))

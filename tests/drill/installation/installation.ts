@@ -41,10 +41,10 @@ export abstract class Installation implements OperatedCluster {
   async recover(survivor: Machine, advice: string): Promise<string> {
     const [, advised] = /`quorate (recover[^`]*)`/.exec(advice) ?? [];
     if (advised === undefined) throw new Error(`doctor advises no recovery: ${advice}`);
-    const recover = (...more: string[]): Promise<string> =>
-      this.commandOn(survivor, ...advised.split(" "), "--yes", ...more);
+    const recover = (...extraFlags: string[]): Promise<string> =>
+      this.commandOn(survivor, ...advised.split(" "), "--yes", ...extraFlags);
     const output = await recover().catch(async (error: Error) => {
-      // A separate raft-node can't take a backup in while it runs.
+      // A separate raft-node can't restore a backup while it runs.
       const [, copy] = /Stop it, and run the command again with --use (\w+)/.exec(error.message) ?? [];
       if (copy === undefined) throw error;
       const node = this.unitsOn([survivor], "raft-node")[0]!;
@@ -140,17 +140,18 @@ export abstract class Installation implements OperatedCluster {
     }
   }
 
-  /** Tells those of new certificates who don't notice replaced files. */
+  /** Reloads the certificates in the brokers and in the operator's clients, which don't notice replaced files by themselves. */
   reloadCertificates(): void {
     this.#reloadBrokers();
     this.operator[Symbol.dispose]();
     this.operator = new Operator(this, this.profile.certificateOf("client"));
   }
 
-  /** Admits new secrets, hands them out, and then takes the access of the old ones away. */
+  /** Rotates the NATS secrets: it admits new ones, distributes them, and then revokes the old ones. */
   async rotateSecrets(): Promise<void> {
     const old = this.secretGeneration;
-    const next = (this.secretGeneration += 1);
+    this.secretGeneration += 1;
+    const next = this.secretGeneration;
     await this.#admitSecrets([old, next]);
     this.profile.handOutSecrets(this.secretKinds, next);
     await this.#admitSecrets([next]);
@@ -160,8 +161,8 @@ export abstract class Installation implements OperatedCluster {
     return this.operator.until("a leader", async () => {
       const client = this.operator.client(this.voters[0]!.name);
       const [{ leader }, { members }] = await Promise.all([client.status(), client.memberList()]);
-      const found = members.find(({ ID }) => `${ID}` === `${leader}`);
-      return this.machines.find(({ name }) => name === found?.name);
+      const leaderMember = members.find(({ ID }) => `${ID}` === `${leader}`);
+      return this.machines.find(({ name }) => name === leaderMember?.name);
     });
   }
 
@@ -177,22 +178,22 @@ export abstract class Installation implements OperatedCluster {
   }
 
   /** Runs a command once, against a machine's client address. @returns Its output. @throws {Error} It has failed. */
-  async command(at: Machine, ...words: readonly string[]): Promise<string> {
-    return outputOf(words, await this.operator.quorate(at.name, ...words));
+  async command(machine: Machine, ...args: readonly string[]): Promise<string> {
+    return checkedOutput(args, await this.operator.quorate(machine.name, ...args));
   }
 
   /** Like {@link command}, for a command that works on the machine's disk. */
-  protected async commandOn({ host }: Machine, ...words: readonly string[]): Promise<string> {
-    return outputOf(words, await host.run(...QUORATE, ...words));
+  protected async commandOn({ host }: Machine, ...args: readonly string[]): Promise<string> {
+    return checkedOutput(args, await host.run(...QUORATE, ...args));
   }
 
   async #admitSecrets(generations: readonly number[]): Promise<void> {
-    const read = this.brokers.map(({ log }) => log.length);
+    const logOffsets = this.brokers.map(({ log }) => log.length);
     await this.profile.allowSecrets(this.cluster, this.secretKinds, generations);
     this.#reloadBrokers();
     const reloaded = /Reloaded server configuration|--nats-clients have changed/;
     await this.operator.until("the brokers to read their users again", () =>
-      this.brokers.every(({ log }, at) => reloaded.test(log.slice(read[at]))),
+      this.brokers.every(({ log }, index) => reloaded.test(log.slice(logOffsets[index]))),
     );
   }
 
@@ -234,9 +235,9 @@ export function keptRevisionIn(output: string): number {
   return Math.min(...[...losses].map(([, revision]) => Number(revision)));
 }
 
-function outputOf(words: readonly string[], { exitCode, stdout, stderr }: Finished): string {
+function checkedOutput(args: readonly string[], { exitCode, stdout, stderr }: Finished): string {
   // The drill keeps the output of this process beside the logs.
-  process.stdout.write(`${new Date().toISOString()} $ quorate ${words.join(" ")}\n${stdout}${stderr}`);
-  if (exitCode !== 0) throw new Error(`\`quorate ${words.join(" ")}\` failed with ${exitCode}: ${stderr}`);
+  process.stdout.write(`${new Date().toISOString()} $ quorate ${args.join(" ")}\n${stdout}${stderr}`);
+  if (exitCode !== 0) throw new Error(`\`quorate ${args.join(" ")}\` failed with ${exitCode}: ${stderr}`);
   return stdout;
 }

@@ -10,7 +10,7 @@ const peerUrlOf = ({ ip }: Machine): string => `https://${ip}:2380`;
 export class Members extends Installation {
   protected readonly secretKinds = ["client"] as const;
 
-  /** "Restore a cluster" in docs/tasks/backup-and-restore.md */
+  /** Follows "Restore a cluster" in docs/tasks/backup-and-restore.md. */
   async restore(backup: string): Promise<void> {
     this.votingSite = "west";
     for (const unit of this.unitsOn(this.voters, "member"))

@@ -32,7 +32,7 @@ export const TRACING = [
 /** The owners of NATS secrets, by the flag of `broker-config` without its plural. */
 export type SecretKind = "client" | "node" | "gateway" | "fanout" | "backup";
 
-/** The files and flags that turn everything on. The product's own commands make the certificates and secrets. */
+/** The production-like configuration: the files and flags that turn all features on. The product's own commands make the certificates and secrets. */
 export class Profile {
   readonly certificates: IssuedCertificates;
   /** The number of batches of spans that the collector has received. */
@@ -120,10 +120,10 @@ export class Profile {
     generations: readonly number[],
   ): Promise<void> {
     const users = kinds.map(
-      (kind) => `--${kind}s=${generations.map((one) => `g${one}${kind === "node" ? "=*" : ""}`).join()}`,
+      (kind) => `--${kind}s=${generations.map((generation) => `g${generation}${kind === "node" ? "=*" : ""}`).join()}`,
     );
-    const words = ["broker-config", `--cluster=${cluster}`, `--out=${this.path("broker")}`, ...users];
-    await succeed(nodeExecutable, [serviceMain("quorate"), ...words]);
+    const args = ["broker-config", `--cluster=${cluster}`, `--out=${this.path("broker")}`, ...users];
+    await succeed(nodeExecutable, [serviceMain("quorate"), ...args]);
   }
 
   handOutSecrets(kinds: readonly SecretKind[], generation: number): void {

@@ -14,7 +14,7 @@ export const ROUTE_PORT = 6222;
 export class Services extends Installation {
   protected readonly secretKinds = ["client", "node", "gateway", "fanout", "backup"] as const;
 
-  /** "Restore a cluster" in docs/tasks/backup-and-restore.md */
+  /** Follows "Restore a cluster" in docs/tasks/backup-and-restore.md. */
   async restore(backup: string): Promise<void> {
     const source = [...this.profile.backupFlags, `--backup=${backup}`];
     for (const machine of this.machines)
@@ -34,21 +34,21 @@ export class Services extends Installation {
   protected commandOf(service: Service, machine: Machine): readonly string[] {
     if (service === "nats-server") return [NATS_SERVER, "--config", this.#writeBrokerConfig(machine)];
     const { trustedCaFile, certFile, keyFile } = clientPaths(this.profile.certificateOf("services"));
-    const as = (kind: SecretKind): string[] => [
+    const commandAs = (kind: SecretKind): string[] => [
       ...[...this.programOf(service, machine), `--nats-url=${this.natsUrls.join()}`],
       ...[`--broker-credentials=${this.profile.secretOf(kind)}`, `--broker-trusted-ca-file=${trustedCaFile}`],
       ...[`--broker-cert-file=${certFile}`, `--broker-key-file=${keyFile}`],
     ];
     const clientUrl = `https://${this.addressOf(machine.name)}`;
-    if (service === "backup-agent") return [...as("backup"), ...this.profile.agentFlags()];
-    if (service === "watch-fanout") return [...as("fanout"), MEMORY_LIMIT];
+    if (service === "backup-agent") return [...commandAs("backup"), ...this.profile.agentFlags()];
+    if (service === "watch-fanout") return [...commandAs("fanout"), MEMORY_LIMIT];
     if (service === "kv-gateway")
       return [
-        ...[...as("gateway"), MEMORY_LIMIT, ...this.profile.gatewayFlags(machine)],
+        ...[...commandAs("gateway"), MEMORY_LIMIT, ...this.profile.gatewayFlags(machine)],
         ...[`--listen-client-urls=${clientUrl}`, `--home-member=${machine.name}`],
       ];
     return [
-      ...[...as("node"), MEMORY_LIMIT, ...NODE_FLAGS, ...this.#identityFlags(machine)],
+      ...[...commandAs("node"), MEMORY_LIMIT, ...NODE_FLAGS, ...this.#identityFlags(machine)],
       `--advertise-client-urls=${clientUrl}`,
     ];
   }
@@ -59,14 +59,14 @@ export class Services extends Installation {
 
   /**
    * Adds addresses, mTLS and users to the configuration that Quorate ships. It leaves the pings at NATS's defaults, as a user's brokers may
-   * have them. These brokers then keep a silent connection for minutes.
+   * have them. These brokers then keep an unresponsive connection for minutes.
    *
    * @returns The path of the file.
    */
   #writeBrokerConfig({ name, ip }: Machine): string {
-    const file = (of: string): string => JSON.stringify(this.profile.certificates.ofMember(name, of));
-    const tls = (own: string, ca: string): string =>
-      `tls { cert_file: ${file(`${own}.crt`)}, key_file: ${file(`${own}.key`)}, ca_file: ${file(ca)}, verify: true, timeout: 5 }`;
+    const file = (fileName: string): string => JSON.stringify(this.profile.certificates.ofMember(name, fileName));
+    const tls = (certificate: string, ca: string): string =>
+      `tls { cert_file: ${file(`${certificate}.crt`)}, key_file: ${file(`${certificate}.key`)}, ca_file: ${file(ca)}, verify: true, timeout: 5 }`;
     const routes = this.machines.map((other) => `"nats://${other.ip}:${ROUTE_PORT}"`).join();
     const lines = [
       readFileSync(join(repositoryRoot, "infra/nats/broker.conf"), "utf8").replaceAll(/^ping_.*$/gm, ""),

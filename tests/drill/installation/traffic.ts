@@ -1,4 +1,4 @@
-// Finds the processes that are at work, so that a fault doesn't hit one that nobody uses. It needs the user's own brokers.
+// Finds the processes that carry traffic, so that a fault doesn't hit one that nobody uses. It needs separate brokers, with their monitoring endpoint.
 import { setTimeout as pause } from "node:timers/promises";
 
 import type { Installation } from "./installation";
@@ -29,7 +29,7 @@ export async function busiestLink(installation: Installation, service: Service):
   await pause(SAMPLE_MS);
   const [busiest] = (await linksOf(installation, service))
     .map((link) => ({ ...link, sent: link.sent - (before.get(link.id) ?? 0) }))
-    .sort((one, other) => other.sent - one.sent);
+    .sort((a, b) => b.sent - a.sent);
   if (busiest === undefined || busiest.sent === 0) throw new Error(`No ${service} sends any messages`);
   return busiest;
 }

@@ -14,7 +14,7 @@ export interface Machine {
   readonly site: "west" | "east";
 }
 
-/** The port of each service's health pages, in the order in which the manual upgrades the services. */
+/** The port of each service's health endpoints, in the order in which the manual upgrades the services. */
 export const HEALTH_PORTS = {
   "nats-server": 8222,
   member: 2381,
@@ -29,7 +29,7 @@ export type Service = keyof typeof HEALTH_PORTS;
 /** `TimeoutStopSec` of the systemd units. */
 const STOP_MS = 60_000;
 const PROBE_MS = 10_000;
-/** The lines by which a process that goes on tells of a bug. */
+/** The log lines with which a process reports a bug that it has survived. */
 const SURVIVED_BUG = /.*has met a bug.*/g;
 
 /** One service on one machine, as systemd would run it. */
@@ -37,9 +37,9 @@ export class Unit {
   readonly name: string;
   readonly #logPath: string;
   readonly #process: KeptProcess;
-  #logRead = 0;
+  #logOffset = 0;
 
-  /** @param command Asked at each start, since the operator changes settings and installs builds. */
+  /** @param command Called at each start, since the operator changes settings and installs builds. */
   constructor(
     readonly service: Service,
     readonly machine: Machine,
@@ -54,7 +54,11 @@ export class Unit {
     return existsSync(this.#logPath) ? readFileSync(this.#logPath, "utf8") : "";
   }
 
-  /** @param flags For this start only. */
+  /**
+   * Starts the service.
+   *
+   * @param flags Further flags, for this start only.
+   */
   start(...flags: readonly string[]): void {
     this.#process.replan({ command: this.machine.host.inside([...this.command(), ...flags]) });
     this.#process.start();
@@ -67,14 +71,18 @@ export class Unit {
   }
 
   async kill(): Promise<void> {
-    // A member's broker would otherwise outlive it for a moment, and say goodbye to its clients.
+    // A member's broker would otherwise outlive it for a moment, and close its clients' connections gracefully.
     const children = this.pause().slice(1);
     const ended = this.#process.kill();
     for (const pid of children.toReversed()) process.kill(pid, "SIGKILL");
     await ended;
   }
 
-  /** @returns The ids of the process and its descendants. */
+  /**
+   * Freezes the process and its descendants, and returns their process ids.
+   *
+   * @returns The ids of the process and its descendants.
+   */
   pause(): readonly number[] {
     const pids = this.#pids;
     for (const pid of pids) freeze(pid);
@@ -97,7 +105,11 @@ export class Unit {
     return true;
   }
 
-  /** Reads one of the pages for monitoring. @throws {Error} Its status isn't OK. */
+  /**
+   * Fetches a monitoring endpoint of the service.
+   *
+   * @throws {Error} Its status isn't OK.
+   */
   async page(path: string): Promise<string> {
     const answer = await fetch(`http://${this.machine.ip}:${HEALTH_PORTS[this.service]}/${path}`, {
       signal: AbortSignal.timeout(PROBE_MS),
@@ -107,10 +119,10 @@ export class Unit {
     return text;
   }
 
-  /** Returns the exits that nobody asked for, and the bugs that were logged, since the last call. */
+  /** Returns the unrequested exits and the logged bugs since the last call. */
   takeCrashes(): string[] {
-    const lines = this.log.slice(this.#logRead);
-    this.#logRead += lines.length;
+    const lines = this.log.slice(this.#logOffset);
+    this.#logOffset += lines.length;
     return [
       ...this.#process.ownExits.splice(0).map((code) => `${this.name} exited with ${code ?? "a signal"}`),
       ...(lines.match(SURVIVED_BUG) ?? []).map((line) => `${this.name} logged ${line}`),

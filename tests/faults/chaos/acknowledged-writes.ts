@@ -36,12 +36,12 @@ const VIOLATIONS_SHOWN_MAX = 20;
  */
 export async function runAcknowledgedWrites(
   options: AcknowledgedWritesOptions,
-  note: (line: string) => void,
+  onProgress: (line: string) => void,
 ): Promise<Pick<RoundReport, "kind" | "text">> {
   const journal: string[] = [];
-  const noted = (line: string): void => {
+  const record = (line: string): void => {
     journal.push(line);
-    note(line);
+    onProgress(line);
   };
   const { members, brokers } = options.topology;
   await using cluster = await LinkedCluster.start({
@@ -53,7 +53,7 @@ export async function runAcknowledgedWrites(
     .namesOf("kv-gateway")
     .map((name) => new EtcdClient({ address: cluster.address(name), deadlineMs: 10_000 }));
   const loads = clients.map(
-    (client, at) => new WriteLoad({ prefix: `writes/${at}/`, writers: WRITERS_PER_GATEWAY }, client),
+    (client, index) => new WriteLoad({ prefix: `writes/${index}/`, writers: WRITERS_PER_GATEWAY }, client),
   );
   const acknowledged = (): number => loads.reduce((sum, load) => sum + load.acknowledged.length, 0);
   const problems: string[] = [];
@@ -61,24 +61,24 @@ export async function runAcknowledgedWrites(
   const from = performance.now();
   try {
     const prng = seededPrng(options.seed);
-    const scene: Scene = { cluster, prng, compact: async () => 0 };
+    const context: Scene = { cluster, prng, compact: async () => 0 };
     await loads[0]!.untilAcknowledged(100, WITHIN_MS);
     while (acknowledged() < options.count || faults === 0) {
-      const nemesis = nemesisOf(options.fault, scene);
-      const what = await nemesis.start();
+      const nemesis = nemesisOf(options.fault, context);
+      const description = await nemesis.start();
       await pause(randomInteger(prng, 100, options.faultMsMax));
       await nemesis.heal();
       cluster.healAll();
       faults += 1;
       await cluster.untilWritable(WITHIN_MS);
       await loads[0]!.untilAcknowledged(WRITES_BETWEEN_FAULTS / GATEWAYS, WITHIN_MS);
-      noted(`fault ${faults}: ${what}; ${acknowledged()} writes acknowledged`);
+      record(`fault ${faults}: ${description}; ${acknowledged()} writes acknowledged`);
     }
     for (const load of loads) await load.stop();
     const states = await settledMemberStates(cluster, WITHIN_MS);
     if (new Set(states.map(({ effectHash }) => effectHash)).size > 1)
       problems.push(`the members differ: ${JSON.stringify(states.map(({ effectHash }) => effectHash))}`);
-    checkHashes(await hashes(clients, states[0]!.revision));
+    checkHashes(await fetchHashes(clients, states[0]!.revision));
     for (const load of loads) problems.push(...(await load.violations()));
     problems.push(...orderViolations(loads.flatMap((load) => load.acknowledged)));
     problems.push(...exitViolations(cluster, new Map([[options.fault, faults]])));
@@ -96,8 +96,8 @@ export async function runAcknowledgedWrites(
     `${Math.round(seconds)} s, ${problems.length} violations`;
   if (problems.length === 0) return { kind: "kept", text: figures };
   const shown = problems.slice(0, VIOLATIONS_SHOWN_MAX);
-  const kept = keepFailure({ cluster, run: undefined, journal, problems, command: options.command });
-  const text = [figures, ...shown, `Everything is kept in ${kept}`, `Again: ${options.command}`].join("\n");
+  const evidenceDirectory = keepFailure({ cluster, run: undefined, journal, problems, command: options.command });
+  const text = [figures, ...shown, `Everything is kept in ${evidenceDirectory}`, `Again: ${options.command}`].join("\n");
   return { kind: "broken", text };
 }
 
@@ -106,10 +106,10 @@ function longestGapMs(loads: readonly WriteLoad[]): number {
   const times = loads
     .flatMap((load) => load.acknowledged.map(({ returnedAt }) => returnedAt))
     .sort((a, b) => a - b);
-  return times.reduce((longest, time, at) => Math.max(longest, time - (times[at - 1] ?? time)), 0);
+  return times.reduce((longest, time, index) => Math.max(longest, time - (times[index - 1] ?? time)), 0);
 }
 
-function hashes(clients: readonly EtcdClient[], revision: number) {
+function fetchHashes(clients: readonly EtcdClient[], revision: number) {
   return Promise.all(
     clients.map(async (client) => {
       const { header, hash, compactRevision } = await client.call(etcdMethods.hashKv, { revision });

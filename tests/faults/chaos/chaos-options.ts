@@ -15,7 +15,7 @@ export interface ChaosOptions {
   readonly faultSecondsMax: number;
   /** Acknowledged writes to reach while one fault repeats. `undefined`: rounds with many faults. */
   readonly acknowledgedWrites: number | undefined;
-  /** Set with `--auto-heal`. The rounds then have these faults in place of `faults`. */
+  /** Set with `--auto-heal`. The rounds then have these faults instead of `faults`. */
   readonly healing?: { readonly injuries: readonly Injury[]; readonly atOnce: number };
 }
 
@@ -27,7 +27,7 @@ const ALIASES: Readonly<Record<string, { readonly fault: string; readonly topolo
   "single-member": { fault: "kill-all", topology: { members: 1, brokers: 1 } },
 };
 
-interface Given {
+interface ParsedFlags {
   readonly minutes: number;
   readonly seed: number;
   readonly roundSeconds: number;
@@ -40,76 +40,76 @@ interface Given {
   readonly atOnce: number;
 }
 
-/** Prints a text and exits if the options are wrong or the user asked for help. */
+/** Parses the command line of `npm run chaos`. It prints a message and exits if the options are wrong or the user asked for help. */
 export function parseChaosOptions(argv: readonly string[]): ChaosOptions {
   const faults = Object.keys(NEMESES);
   const command = new Command("chaos")
     .description("Faults on a cluster of real processes under recorded loads; what was recorded is checked.")
-    .option("--minutes <count>", "how long, in rounds of a fresh cluster each", positive, 2)
+    .option("--minutes <count>", "how long, in rounds of a fresh cluster each", parsePositive, 2)
     .option(
       "--seed <number>",
       "of the first round; each further one adds 1",
-      positive,
+      parsePositive,
       Date.now() % 1_000_000,
     )
-    .option("--round-seconds <count>", "how long each round is", positive, 60)
-    .option("--fault-seconds <count>", "the longest that a fault lasts", positive, 10)
-    .option("--workload <names>", `of ${WORKLOADS.join(", ")} (all)`, workloads, WORKLOADS)
+    .option("--round-seconds <count>", "how long each round is", parsePositive, 60)
+    .option("--fault-seconds <count>", "the longest that a fault lasts", parsePositive, 10)
+    .option("--workload <names>", `of ${WORKLOADS.join(", ")} (all)`, parseWorkloads, WORKLOADS)
     .option("--fault <names>", `of ${faults.join(", ")} (all), or ${Object.keys(ALIASES).join(", ")}`, "all")
-    .option("--topology <sizes>", "like members=3,brokers=3", topology, { members: 3, brokers: 3 })
+    .option("--topology <sizes>", "like members=3,brokers=3", parseTopology, { members: 3, brokers: 3 })
     .option(
       "--acknowledged-writes <count>",
       "write until so many are acknowledged, under one fault",
-      positive,
+      parsePositive,
     )
     .option("--auto-heal", `members heal themselves, and the faults are ${INJURIES.join(", ")}`)
-    .option("--at-once <count>", "with --auto-heal: how many members have a fault at once", positive, 1)
+    .option("--at-once <count>", "with --auto-heal: how many members have a fault at once", parsePositive, 1)
     .exitOverride((error) => {
       process.exit(error.exitCode === 0 ? 0 : 2);
     });
-  const given = command.parse([...argv], { from: "user" }).opts<Given>();
-  const asked = given.fault === "all" ? undefined : given.fault.split(",");
-  const injuries =
-    given.autoHeal &&
-    (asked ?? INJURIES).map(
+  const flags = command.parse([...argv], { from: "user" }).opts<ParsedFlags>();
+  const requestedFaults = flags.fault === "all" ? undefined : flags.fault.split(",");
+  const healingFaults =
+    flags.autoHeal &&
+    (requestedFaults ?? INJURIES).map(
       (name) =>
         INJURIES.find((injury) => injury === name) ??
         command.error(`error: --fault: --auto-heal has no "${name}"`),
     );
-  if (injuries && !(Number.isInteger(given.atOnce) && given.atOnce < given.topology.members))
+  if (healingFaults && !(Number.isInteger(flags.atOnce) && flags.atOnce < flags.topology.members))
     command.error("error: --at-once must be a whole number below the number of members");
-  const names = injuries ? [] : (asked ?? possibleFaults());
+  const names = healingFaults ? [] : (requestedFaults ?? possibleFaults());
   const alias = names.map((name) => ALIASES[name] ?? { fault: name });
   const unknown = alias.find(({ fault }) => !faults.includes(fault) && !(fault in PLANTED));
   if (unknown !== undefined) command.error(`error: --fault: there is no "${unknown.fault}"`);
   return {
-    minutes: given.minutes,
-    seed: given.seed,
-    roundSeconds: given.roundSeconds,
-    workloads: given.workload,
+    minutes: flags.minutes,
+    seed: flags.seed,
+    roundSeconds: flags.roundSeconds,
+    workloads: flags.workload,
     faults: alias.map(({ fault }) => fault as Fault),
-    topology: alias.find((one) => one.topology !== undefined)?.topology ?? given.topology,
-    faultSecondsMax: given.faultSeconds,
-    acknowledgedWrites: given.acknowledgedWrites,
-    ...(injuries && { healing: { injuries, atOnce: given.atOnce } }),
+    topology: alias.find((entry) => entry.topology !== undefined)?.topology ?? flags.topology,
+    faultSecondsMax: flags.faultSeconds,
+    acknowledgedWrites: flags.acknowledgedWrites,
+    ...(healingFaults && { healing: { injuries: healingFaults, atOnce: flags.atOnce } }),
   };
 }
 
-function positive(text: string): number {
+function parsePositive(text: string): number {
   const value = Number(text);
   if (!(value > 0) || !Number.isFinite(value)) throw new InvalidArgumentError("It must be a number above 0.");
   return value;
 }
 
-function workloads(text: string): readonly Workload[] {
+function parseWorkloads(text: string): readonly Workload[] {
   return text.split(",").map((name) => {
-    const found = WORKLOADS.find((workload) => workload === name);
-    if (found === undefined) throw new InvalidArgumentError(`There is no "${name}".`);
-    return found;
+    const known = WORKLOADS.find((workload) => workload === name);
+    if (known === undefined) throw new InvalidArgumentError(`There is no "${name}".`);
+    return known;
   });
 }
 
-function topology(text: string): Topology {
+function parseTopology(text: string): Topology {
   const match = /^members=([1-7]),brokers=([1-7])$/.exec(text);
   if (match === null) throw new InvalidArgumentError("It must be like members=3,brokers=3.");
   return { members: Number(match[1]), brokers: Number(match[2]) };

@@ -3,33 +3,33 @@ import { parseChaosOptions, type ChaosOptions } from "./chaos-options";
 import { runHealingRound } from "./healing/healing-round";
 import { runRound, type RoundReport } from "./round";
 
-// Exit codes: 0 all promises kept, 1 a promise broken, 2 something could not be checked.
+// Exit codes: 0 if all guarantees held, 1 if one was violated, 2 if something could not be checked.
 
 const EXIT = { kept: 0, broken: 1, "not checked": 2 } as const;
 
-// An exit ends all processes of the run: see KeptProcess.
+// An exit also kills all child processes of the run: see `ManagedProcess`.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
   process.once(signal, () => process.exit(EXIT["not checked"]));
 
 void main(parseChaosOptions(process.argv.slice(2)));
 
 async function main(options: ChaosOptions): Promise<void> {
-  const kind = options.acknowledgedWrites === undefined ? await rounds(options) : await writes(options);
+  const kind = options.acknowledgedWrites === undefined ? await runRounds(options) : await runWrites(options);
   process.exit(EXIT[kind]);
 }
 
-async function rounds(options: ChaosOptions): Promise<RoundReport["kind"]> {
+async function runRounds(options: ChaosOptions): Promise<RoundReport["kind"]> {
   const until = performance.now() + options.minutes * 60_000;
   const reports: RoundReport[] = [];
-  for (let at = 0; at === 0 || performance.now() < until; at += 1) {
-    const seed = options.seed + at;
-    print(`round ${at + 1}, seed ${seed}`);
-    const report = await attempted(options, seed);
-    print(`round ${at + 1}, seed ${seed}: ${report.kind}. ${report.text}`);
+  for (let index = 0; index === 0 || performance.now() < until; index += 1) {
+    const seed = options.seed + index;
+    print(`round ${index + 1}, seed ${seed}`);
+    const report = await tryRound(options, seed);
+    print(`round ${index + 1}, seed ${seed}: ${report.kind}. ${report.text}`);
     reports.push(report);
   }
-  const sum = (of: (report: RoundReport) => number): number =>
-    reports.reduce((total, report) => total + of(report), 0);
+  const sum = (select: (report: RoundReport) => number): number =>
+    reports.reduce((total, report) => total + select(report), 0);
   const count = (kind: RoundReport["kind"]): number =>
     reports.filter((report) => report.kind === kind).length;
   print(
@@ -41,10 +41,10 @@ async function rounds(options: ChaosOptions): Promise<RoundReport["kind"]> {
   return count("not checked") > 0 ? "not checked" : "kept";
 }
 
-/** A cluster that doesn't start proves nothing. */
-async function attempted(options: ChaosOptions, seed: number): Promise<RoundReport> {
+/** Runs one round. An exception counts as "not checked", because a cluster that doesn't start proves nothing. */
+async function tryRound(options: ChaosOptions, seed: number): Promise<RoundReport> {
   const { healing, topology, roundSeconds, faultSecondsMax } = options;
-  const round = { ...options, seed, seconds: roundSeconds, command: commandOf(options, seed) };
+  const round = { ...options, seed, seconds: roundSeconds, command: repeatCommand(options, seed) };
   try {
     return await (healing === undefined
       ? runRound({ ...round, faultMsMax: faultSecondsMax * 1000 }, print)
@@ -55,7 +55,7 @@ async function attempted(options: ChaosOptions, seed: number): Promise<RoundRepo
   }
 }
 
-async function writes(options: ChaosOptions): Promise<RoundReport["kind"]> {
+async function runWrites(options: ChaosOptions): Promise<RoundReport["kind"]> {
   const [fault] = options.faults;
   if (fault === undefined || options.faults.length > 1) {
     print("--acknowledged-writes needs one --fault");
@@ -65,7 +65,7 @@ async function writes(options: ChaosOptions): Promise<RoundReport["kind"]> {
     {
       ...{ fault, seed: options.seed, topology: options.topology, count: options.acknowledgedWrites! },
       faultMsMax: options.faultSecondsMax * 1000,
-      command: commandOf(options, options.seed),
+      command: repeatCommand(options, options.seed),
     },
     print,
   );
@@ -73,7 +73,7 @@ async function writes(options: ChaosOptions): Promise<RoundReport["kind"]> {
   return kind;
 }
 
-function commandOf(options: ChaosOptions, seed: number): string {
+function repeatCommand(options: ChaosOptions, seed: number): string {
   const { members, brokers } = options.topology;
   const { healing } = options;
   return [

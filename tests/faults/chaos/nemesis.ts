@@ -19,6 +19,7 @@ export interface Nemesis {
   heal(): Promise<void>;
 }
 
+/** The processes that a fault hits. */
 export type Whom = "one" | "leader" | "minority" | "majority" | "all" | "broker" | "gateway" | "fanout";
 
 const LEADER_WITHIN_MS = 5000;
@@ -32,16 +33,16 @@ export async function someLeader({ cluster, prng }: Scene): Promise<string> {
   }
 }
 
-/** Draws names of processes. */
-export async function victims(scene: Scene, whom: Whom): Promise<readonly string[]> {
-  const { cluster, prng } = scene;
+/** Chooses the processes for a fault at random, and returns their names. */
+export async function victims(context: Scene, target: Whom): Promise<readonly string[]> {
+  const { cluster, prng } = context;
   const members = shuffled(prng, cluster.members);
   const minority = Math.max(1, Math.floor((members.length - 1) / 2));
-  switch (whom) {
+  switch (target) {
     case "one":
       return members.slice(0, 1);
     case "leader":
-      return [await someLeader(scene)];
+      return [await someLeader(context)];
     case "minority":
       return members.slice(0, minority);
     case "majority":
@@ -58,8 +59,8 @@ export async function victims(scene: Scene, whom: Whom): Promise<readonly string
 }
 
 export function shuffled<T>(prng: Prng, items: readonly T[]): T[] {
-  const left = [...items];
-  const taken: T[] = [];
-  while (left.length > 0) taken.push(...left.splice(left.indexOf(randomPick(prng, left)), 1));
-  return taken;
+  const remaining = [...items];
+  const result: T[] = [];
+  while (remaining.length > 0) result.push(...remaining.splice(remaining.indexOf(randomPick(prng, remaining)), 1));
+  return result;
 }

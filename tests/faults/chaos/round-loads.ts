@@ -28,9 +28,9 @@ const MIXES: readonly { readonly mix: Mix; readonly keys: number; readonly clien
   { mix: "txn", keys: 4, clients: 4 },
   { mix: "list-append", keys: 4, clients: 4 },
 ];
-/** A low rate, so that the search for a linear order ends in time. */
+/** The interval between a client's calls. The rate is low, so that the linearizability search ends in time. */
 const CALL_EVERY_MS = 60;
-/** A load with more calls ends, and a new one starts on other keys: the checkers search each key's history. */
+/** The most calls of one load. A load with more is replaced by one on other keys, which keeps each key's history short enough for the checkers. */
 const OPERATIONS_MAX = 1200;
 const TIMEOUT_MS = 1500;
 const LEASE_HOLDERS = 4;
@@ -39,14 +39,14 @@ const LEASES_END_WITHIN_MS = 60_000;
 const LOCK = { lock: "count/lock", value: "count/value" } as const;
 const OBJECTS = "/registry/pods/";
 
-/** The loads of one round, and faults in their responses that the recorded history doesn't show. */
+/** The workloads of one round. They also find violations that the recorded history doesn't show. */
 export class RoundLoads {
   #mixes: { readonly mix: Mix; load: RecordedLoad }[] = [];
   #generation = 0;
   #nextClient = 1;
   #leases: RecordedLeases | undefined;
   #queue: QueueLoad | undefined;
-  #objects: ApiServerLoad | undefined;
+  #apiServers: ApiServerLoad | undefined;
   #contenders: { readonly client: QuorateClient; readonly contender: LockContender }[] = [];
 
   private constructor(
@@ -65,7 +65,7 @@ export class RoundLoads {
       readonly cluster: AddressedCluster;
       readonly history: ClusterHistory;
       readonly prng: Prng;
-      /** Default: as often as the checkers can take. */
+      /** The interval between a client's calls. Default: the shortest that the checkers can handle. */
       readonly callEveryMs?: number | undefined;
     },
   ): Promise<RoundLoads> {
@@ -81,7 +81,7 @@ export class RoundLoads {
     if (workloads.includes("kubernetes")) {
       const gateways = cluster.processes.filter(({ service }) => service === "kv-gateway").slice(0, 2);
       const addresses = gateways.map(({ name }) => cluster.address(name));
-      loads.#objects = new ApiServerLoad(
+      loads.#apiServers = new ApiServerLoad(
         { prefix: OBJECTS, addresses, writers: 3, timeoutMs: TIMEOUT_MS },
         prng,
       );
@@ -91,7 +91,7 @@ export class RoundLoads {
     if (workloads.includes("queue"))
       loads.#queue = new QueueLoad(await connect(), await Promise.all([connect(), connect(), connect()]));
     if (workloads.includes("locks"))
-      for (let at = 0; at < CONTENDERS; at += 1) {
+      for (let index = 0; index < CONTENDERS; index += 1) {
         const client = await connect();
         loads.#contenders.push({ client, contender: new LockContender(LOCK, client) });
       }
@@ -108,13 +108,15 @@ export class RoundLoads {
     for (const { mix, load } of [...this.#mixes]) {
       if (load.operations.length < OPERATIONS_MAX) continue;
       await load.stop();
-      this.#mixes = this.#mixes.filter((one) => one.load !== load);
+      this.#mixes = this.#mixes.filter((entry) => entry.load !== load);
       await this.#begin(mix);
     }
   }
 
   /**
-   * Ends all loads and waits for the cluster, for the checkers. @throws {NotInTimeError} The cluster does not answer.
+   * Ends all loads, and waits for their final reads and for leases and jobs to end, as the checkers need.
+   *
+   * @throws {NotInTimeError} The cluster does not respond.
    */
   async stop(): Promise<void> {
     await Promise.all([
@@ -131,7 +133,7 @@ export class RoundLoads {
       ...this.#mixes.map(({ load }) => load.abandon()),
       this.#leases?.abandon(),
       this.#queue?.abandon(),
-      this.#objects?.stop(),
+      this.#apiServers?.stop(),
       ...this.#contenders.map(({ contender }) => contender.stop()),
     ]);
     for (const { client } of this.#contenders.splice(0)) await client.close();
@@ -146,28 +148,28 @@ export class RoundLoads {
         ? {}
         : { "leases with keys": { seen: run.leases.filter(({ keys }) => keys.length > 0).length, min: 3 } }),
       ...(this.#queue === undefined ? {} : { "finished jobs": { seen: this.#queue.finished, min: 3 } }),
-      ...(this.#objects === undefined
+      ...(this.#apiServers === undefined
         ? {}
-        : { "writes of API servers": { seen: this.#objects.acknowledgedCount, min: 20 } }),
+        : { "writes of API servers": { seen: this.#apiServers.acknowledgedCount, min: 20 } }),
       ...(!this.workloads.includes("locks")
         ? {}
         : { "counts under the lock": { seen: log.filter(({ key }) => key === LOCK.value).length, min: 3 } }),
     };
   }
 
-  /** Faults in responses that the checkers of histories don't cover. */
+  /** The violations that the workloads have found themselves, and that the history checkers don't cover. */
   violations({ logs }: RecordedRun): readonly string[] {
     const log = logs[0] ?? [];
     return [
       ...(this.#leases?.violations ?? []).map((text) => `leases: ${text}`),
       ...(this.#queue?.violations ?? []).map((text) => `queue: ${text}`),
-      ...(this.#objects?.violations(log) ?? []).map((text) => `kubernetes: ${text}`),
+      ...(this.#apiServers?.violations(log) ?? []).map((text) => `kubernetes: ${text}`),
       ...(this.workloads.includes("locks") ? countViolations(log, LOCK) : []).map((text) => `locks: ${text}`),
     ];
   }
 
   async #begin(mix: Mix): Promise<void> {
-    const { keys, clients } = MIXES.find((one) => one.mix === mix)!;
+    const { keys, clients } = MIXES.find((entry) => entry.mix === mix)!;
     const prefix = `${mix}/${(this.#generation += 1)}/`;
     const firstClient = this.#nextClient;
     this.#nextClient += clients;

@@ -24,7 +24,7 @@ export interface JudgedOptions {
   readonly seed: number;
   readonly seconds: number;
   readonly workloads: readonly Workload[];
-  /** Repeats this round. */
+  /** The command line that repeats this round. */
   readonly command: string;
 }
 
@@ -35,6 +35,7 @@ export interface RoundOptions extends JudgedOptions {
   readonly inTurn?: boolean;
 }
 
+/** What a round's faults can use while they run. */
 export interface Play {
   readonly history: ClusterHistory;
   readonly loads: RoundLoads;
@@ -47,9 +48,13 @@ export interface Stage<Name> {
   /** Waits until the cluster serves. Default: it does already. */
   readonly ready?: () => Promise<void>;
   readonly callEveryMs?: number;
-  /** Resolves when the cluster is whole again. @returns How often each fault came. */
+  /**
+   * Runs the faults, and resolves when the cluster is healthy again.
+   *
+   * @returns How often each fault was injected.
+   */
   readonly play: (play: Play) => Promise<ReadonlyMap<Name, number>>;
-  readonly exitViolations: (done: ReadonlyMap<Name, number>) => string[];
+  readonly exitViolations: (faultCounts: ReadonlyMap<Name, number>) => string[];
 }
 
 export interface RoundReport {
@@ -65,18 +70,18 @@ export interface RoundReport {
 const CHECKERS = ["revisions", "linearizability", "watches", "durability"];
 const GATEWAYS = 3;
 const FANOUTS = 2;
-/** Calls of each load before the first fault, and after the last one. A count, because a busy machine needs longer. */
-const CALM_OPERATIONS = 20;
-const CALM_WITHIN_MS = 60_000;
+/** The successful calls of each load before the first fault, and after the last one. It is a count and not a time, because a busy machine needs longer. */
+const FAULT_FREE_OPERATIONS = 20;
+const FAULT_FREE_WITHIN_MS = 60_000;
 
 /**
  * Runs one round: a new cluster, loads and faults. Then all checkers read the records.
  *
- * @param note Called with a line for people at each event.
+ * @param onProgress Called with a line of text for each step.
  */
-export function runRound(options: RoundOptions, note: (line: string) => void): Promise<RoundReport> {
-  const { seed, faults, faultMsMax, inTurn = false } = options;
-  return judgeRound<Fault>(options, note, async () => {
+export function runRound(options: RoundOptions, onProgress: (line: string) => void): Promise<RoundReport> {
+  const { seed, faults, faultMsMax, inTurn: isSequential = false } = options;
+  return judgeRound<Fault>(options, onProgress, async () => {
     const cluster = await LinkedCluster.start({
       ...{ ...options.topology, gateways: GATEWAYS, fanouts: FANOUTS },
       direct: seed % 2 === 0,
@@ -85,36 +90,36 @@ export function runRound(options: RoundOptions, note: (line: string) => void): P
     });
     return {
       cluster,
-      play: ({ history, loads, note: noted }) => {
-        const scene: Scene = { cluster, prng: seededPrng(seed), compact: () => history.compact() };
-        const schedule = { faults, durationMs: options.seconds * 1000, faultMsMax, inTurn };
-        return runSchedule(schedule, scene, { note: noted, whole: () => loads.renew() });
+      play: ({ history, loads, note: record }) => {
+        const context: Scene = { cluster, prng: seededPrng(seed), compact: () => history.compact() };
+        const schedule = { faults, durationMs: options.seconds * 1000, faultMsMax, inTurn: isSequential };
+        return runSchedule(schedule, context, { note: record, whole: () => loads.renew() });
       },
-      exitViolations: (done) => exitViolations(cluster, done),
+      exitViolations: (faultCounts) => exitViolations(cluster, faultCounts),
     };
   });
 }
 
-/** Starts a stage, lets it play under the loads, and gives the records to all checkers. */
+/** Starts a cluster, runs its faults under the loads, and gives the records to all checkers. */
 export async function judgeRound<Name>(
   options: JudgedOptions,
-  note: (line: string) => void,
+  onProgress: (line: string) => void,
   start: () => Promise<Stage<Name>>,
 ): Promise<RoundReport> {
   const journal: string[] = [];
   const from = performance.now();
-  const noted = (line: string): void => {
+  const record = (line: string): void => {
     journal.push(`${((performance.now() - from) / 1000).toFixed(1)} s ${line}`);
-    note(journal.at(-1)!);
+    onProgress(journal.at(-1)!);
   };
-  const stage = await start();
-  await using cluster = stage.cluster;
-  await stage.ready?.().catch((cause: unknown) => {
-    const problems = [described(cause)];
-    const kept = keepFailure({ cluster, run: undefined, journal, problems, command: options.command });
-    throw new Error(`The cluster did not become ready. Everything is kept in ${kept}`, { cause });
+  const subject = await start();
+  await using cluster = subject.cluster;
+  await subject.ready?.().catch((cause: unknown) => {
+    const problems = [describeError(cause)];
+    const evidenceDirectory = keepFailure({ cluster, run: undefined, journal, problems, command: options.command });
+    throw new Error(`The cluster did not become ready. Everything is kept in ${evidenceDirectory}`, { cause });
   });
-  noted("the cluster runs");
+  record("the cluster runs");
   const title = `chaos ${options.workloads.join(" ")}`;
   const { seed } = options;
   await using history = await ClusterHistory.start({ title, seed, timeoutMs: CALL_TIMEOUT_MS }, cluster);
@@ -122,22 +127,22 @@ export async function judgeRound<Name>(
     cluster,
     history,
     prng: seededPrng(seed + 1),
-    callEveryMs: stage.callEveryMs,
+    callEveryMs: subject.callEveryMs,
   });
-  noted("the loads run");
+  record("the loads run");
   const problems: string[] = [];
   let run: RecordedRun | undefined;
-  let done: ReadonlyMap<Name, number> = new Map();
-  let vacuous: string | undefined;
+  let faultCounts: ReadonlyMap<Name, number> = new Map();
+  let whyNotChecked: string | undefined;
   try {
-    await loads.untilAnswered(CALM_OPERATIONS, CALM_WITHIN_MS);
-    done = await stage.play({ history, loads, note: noted });
-    await loads.untilAnswered(CALM_OPERATIONS, CALM_WITHIN_MS);
-    noted("everything is whole: comes to rest");
+    await loads.untilAnswered(FAULT_FREE_OPERATIONS, FAULT_FREE_WITHIN_MS);
+    faultCounts = await subject.play({ history, loads, note: record });
+    await loads.untilAnswered(FAULT_FREE_OPERATIONS, FAULT_FREE_WITHIN_MS);
+    record("everything is whole: comes to rest");
     await loads.stop();
     run = await history.collected();
-    noted("everything is collected");
-    problems.push(...loads.violations(run), ...stage.exitViolations(done));
+    record("everything is collected");
+    problems.push(...loads.violations(run), ...subject.exitViolations(faultCounts));
     const verdicts = checkRun(run);
     for (const { checker, kind, text } of verdicts)
       if (kind === "broken") problems.push(`${checker}: ${text}`);
@@ -146,30 +151,30 @@ export async function judgeRound<Name>(
       ...(cluster.members.length > 1 ? ["logs agree", "hashes"] : []),
       ...options.workloads.filter((name) => name === "list-append"),
     ];
-    const idle = needed.filter((name) => !verdicts.some(({ checker }) => checker === name));
-    if (idle.length > 0) throw new NotCheckedError(`the records had nothing for ${idle.join(", ")}`);
+    const skippedCheckers = needed.filter((name) => !verdicts.some(({ checker }) => checker === name));
+    if (skippedCheckers.length > 0) throw new NotCheckedError(`the records had nothing for ${skippedCheckers.join(", ")}`);
     const unchecked = verdicts.find(({ kind }) => kind === "not checked");
     if (unchecked !== undefined) throw new NotCheckedError(`${unchecked.checker}: ${unchecked.text}`);
-    const effort = effortOf(options, run, {
+    const effort = checkRoundEffort(options, run, {
       ...loads.counts(run),
-      faults: { seen: sumOf(done), min: 1 },
+      faults: { seen: sumOf(faultCounts), min: 1 },
       "watch events": { seen: history.watchEvents, min: 50 },
       "watches that were broken": { seen: history.watchesBroken, min: 0 },
     });
-    if (problems.length === 0) return { kind: "kept", text: effort, ...figures(run, done) };
+    if (problems.length === 0) return { kind: "kept", text: effort, ...roundStatistics(run, faultCounts) };
   } catch (error) {
-    if (error instanceof NotCheckedError) vacuous = error.message;
-    else problems.push(described(error));
+    if (error instanceof NotCheckedError) whyNotChecked = error.message;
+    else problems.push(describeError(error));
     await loads.abandon();
   }
   const kind = problems.length > 0 ? "broken" : "not checked";
-  if (vacuous !== undefined) problems.push(vacuous);
-  const kept = keepFailure({ cluster, run, journal, problems, command: options.command });
-  const text = [...problems, `Everything is kept in ${kept}`, `Again: ${options.command}`].join("\n");
-  return { kind, text, ...figures(run, done) };
+  if (whyNotChecked !== undefined) problems.push(whyNotChecked);
+  const evidenceDirectory = keepFailure({ cluster, run, journal, problems, command: options.command });
+  const text = [...problems, `Everything is kept in ${evidenceDirectory}`, `Again: ${options.command}`].join("\n");
+  return { kind, text, ...roundStatistics(run, faultCounts) };
 }
 
-function effortOf(
+function checkRoundEffort(
   options: JudgedOptions,
   run: RecordedRun,
   counts: Readonly<Record<string, { readonly seen: number; readonly min: number }>>,
@@ -192,21 +197,21 @@ function effortOf(
   });
 }
 
-function figures(
+function roundStatistics(
   run: RecordedRun | undefined,
-  done: ReadonlyMap<unknown, number>,
+  faultCounts: ReadonlyMap<unknown, number>,
 ): Omit<RoundReport, "kind" | "text"> {
   const operations = run?.operations ?? [];
   const unknown = operations.filter(({ outcome }) => outcome.kind === "unknown").length;
-  return { operations: operations.length, unknown, faults: sumOf(done) };
+  return { operations: operations.length, unknown, faults: sumOf(faultCounts) };
 }
 
 function sumOf(counts: ReadonlyMap<unknown, number>): number {
   return [...counts.values()].reduce((sum, count) => sum + count, 0);
 }
 
-function described(error: unknown): string {
+function describeError(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  const cause = error.cause === undefined ? "" : ` (${described(error.cause)})`;
+  const cause = error.cause === undefined ? "" : ` (${describeError(error.cause)})`;
   return `${error.name}: ${error.message}${cause}`;
 }

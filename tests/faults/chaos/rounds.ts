@@ -55,25 +55,25 @@ export function declareRounds(names: readonly RoundName[]): void {
     "a cluster of real processes keeps its promises while %s",
     async (what) => {
       const { workloads, faults }: Round = ROUNDS[what];
-      const left = faults.filter((fault) => possible.has(fault));
-      if (left.length < faults.length)
-        process.stderr.write(`While ${what}: without a C compiler only ${left.join(", ")}.\n`);
+      const possibleHere = faults.filter((fault) => possible.has(fault));
+      if (possibleHere.length < faults.length)
+        process.stderr.write(`While ${what}: without a C compiler only ${possibleHere.join(", ")}.\n`);
       const report = await runRound(
         {
-          ...{ seed, workloads, faults: left, faultMsMax: FAULT_MS_MAX, topology: THREE_OF_EACH },
+          ...{ seed, workloads, faults: possibleHere, faultMsMax: FAULT_MS_MAX, topology: THREE_OF_EACH },
           seconds: 0,
           inTurn: true,
           command: `QUORATE_SEED=${seed} npm run test:all -- --selectProjects tests/faults/chaos -t "${what}"`,
         },
         () => undefined,
       );
-      process.stderr.write(`While ${what}, seed ${seed}: ${line(report)}\n`);
+      process.stderr.write(`While ${what}, seed ${seed}: ${summarize(report)}\n`);
       if (report.kind !== "kept") throw new Error(`${report.kind}: ${report.text}`);
     },
     ROUND_MS,
   );
 }
 
-function line({ operations, unknown, faults, text }: RoundReport): string {
+function summarize({ operations, unknown, faults, text }: RoundReport): string {
   return `${operations} operations, ${unknown} of unknown outcome, ${faults} faults, ${text}`;
 }

@@ -10,23 +10,23 @@ export interface ScheduleOptions {
   readonly durationMs: number;
   /** The longest fault, in milliseconds. */
   readonly faultMsMax: number;
-  /** Play each fault once and alone, instead of drawing them. */
+  /** If true, each fault runs once and alone. Otherwise faults are chosen at random, and may overlap. */
   readonly inTurn?: boolean;
 }
 
 export interface ScheduleEvents {
-  /** Called with a line for people at each event. */
+  /** Called with a line of text for each step. */
   readonly note: (line: string) => void;
   /** Called when all faults have ended and the cluster takes writes. */
   readonly whole: () => Promise<void>;
 }
 
-const CALM_MS = 5000;
+const WARM_UP_MS = 5000;
 const FAULT_MS_MIN = 100;
-const EMPTY_PERIODS = 0.25;
-const TOGETHER_MAX = 3;
-const WHOLE_WITHIN_MS = 60_000;
-const BREATH_MS = [300, 2500] as const;
+const EMPTY_PERIOD_CHANCE = 0.25;
+const CONCURRENT_FAULTS_MAX = 3;
+const WRITABLE_WITHIN_MS = 60_000;
+const PAUSE_RANGE_MS = [300, 2500] as const;
 
 /**
  * Waits for a while, then plays periods with some faults at once or none. All faults of a period end with it.
@@ -36,63 +36,63 @@ const BREATH_MS = [300, 2500] as const;
  */
 export async function runSchedule(
   options: ScheduleOptions,
-  scene: Scene,
+  context: Scene,
   events: ScheduleEvents,
 ): Promise<ReadonlyMap<Fault, number>> {
-  const { prng } = scene;
-  const done = new Map<Fault, number>();
+  const { prng } = context;
+  const faultCounts = new Map<Fault, number>();
   const until = performance.now() + options.durationMs;
-  await pause(CALM_MS);
-  const turns = [...options.faults];
+  await pause(WARM_UP_MS);
+  const pendingFaults = [...options.faults];
   for (
     let period = 1;
-    performance.now() < until || (options.inTurn === true && turns.length > 0);
+    performance.now() < until || (options.inTurn === true && pendingFaults.length > 0);
     period += 1
   ) {
-    const chosen = options.inTurn === true ? turns.splice(0, 1) : drawFaults(scene, options.faults);
-    const holdMs = randomInteger(prng, FAULT_MS_MIN, options.faultMsMax);
+    const chosen = options.inTurn === true ? pendingFaults.splice(0, 1) : chooseFaults(context, options.faults);
+    const faultMs = randomInteger(prng, FAULT_MS_MIN, options.faultMsMax);
     if (chosen.length === 0) {
-      events.note(`period ${period}: nothing for ${holdMs} ms`);
-      await pause(holdMs);
+      events.note(`period ${period}: nothing for ${faultMs} ms`);
+      await pause(faultMs);
     } else {
-      await runPeriod(scene, chosen, holdMs, (line) => events.note(`period ${period}: ${line}`));
+      await runPeriod(context, chosen, faultMs, (line) => events.note(`period ${period}: ${line}`));
     }
-    for (const fault of chosen) done.set(fault, (done.get(fault) ?? 0) + 1);
+    for (const fault of chosen) faultCounts.set(fault, (faultCounts.get(fault) ?? 0) + 1);
     const from = performance.now();
-    scene.cluster.healAll();
-    await scene.cluster.untilWritable(WHOLE_WITHIN_MS);
+    context.cluster.healAll();
+    await context.cluster.untilWritable(WRITABLE_WITHIN_MS);
     events.note(`period ${period}: whole, writable after ${Math.round(performance.now() - from)} ms`);
     await events.whole();
-    await pause(randomInteger(prng, ...BREATH_MS));
+    await pause(randomInteger(prng, ...PAUSE_RANGE_MS));
   }
-  return done;
+  return faultCounts;
 }
 
-function drawFaults({ prng }: Scene, faults: readonly Fault[]): readonly Fault[] {
-  if (faults.length > 1 && randomChance(prng, EMPTY_PERIODS)) return [];
-  const count = Math.min(faults.length, randomInteger(prng, 1, TOGETHER_MAX));
-  const drawn = Array.from({ length: count }, () => randomPick(prng, faults));
-  return [...new Set(drawn)];
+function chooseFaults({ prng }: Scene, faults: readonly Fault[]): readonly Fault[] {
+  if (faults.length > 1 && randomChance(prng, EMPTY_PERIOD_CHANCE)) return [];
+  const count = Math.min(faults.length, randomInteger(prng, 1, CONCURRENT_FAULTS_MAX));
+  const chosen = Array.from({ length: count }, () => randomPick(prng, faults));
+  return [...new Set(chosen)];
 }
 
 async function runPeriod(
-  scene: Scene,
+  context: Scene,
   chosen: readonly Fault[],
-  holdMs: number,
-  note: (line: string) => void,
+  faultMs: number,
+  onProgress: (line: string) => void,
 ): Promise<void> {
-  const ordered = shuffled(scene.prng, chosen).toSorted(
-    (one, other) => Number(HEALED_LAST.has(other)) - Number(HEALED_LAST.has(one)),
+  const ordered = shuffled(context.prng, chosen).toSorted(
+    (a, b) => Number(HEALED_LAST.has(b)) - Number(HEALED_LAST.has(a)),
   );
   const started: { readonly fault: Fault; readonly nemesis: Nemesis }[] = [];
   for (const fault of ordered) {
-    const nemesis = nemesisOf(fault, scene);
+    const nemesis = nemesisOf(fault, context);
     started.push({ fault, nemesis });
-    note(`${fault}: ${await nemesis.start()}`);
+    onProgress(`${fault}: ${await nemesis.start()}`);
   }
-  await pause(holdMs);
+  await pause(faultMs);
   for (const { fault, nemesis } of started.toReversed()) {
     await nemesis.heal();
-    note(`${fault}: healed after ${holdMs} ms or more`);
+    onProgress(`${fault}: healed after ${faultMs} ms or more`);
   }
 }

@@ -5,7 +5,7 @@ import { KeptMembers } from "./healing/supervised-members";
 
 export const WITHIN_MS = 120_000;
 
-/** A quorum that can talk must serve while the fault lasts. */
+/** Waits until a write through this member succeeds. A connected quorum must serve even while a fault lasts. */
 export async function untilWritable(cluster: KeptMembers, name: string): Promise<void> {
   await eventually(`a write at ${name}`, { withinMs: WITHIN_MS, everyMs: 200 }, () =>
     cluster.ask(name, (client) => client.put({ key: Buffer.from("harness/writable") })),
@@ -15,7 +15,7 @@ export async function untilWritable(cluster: KeptMembers, name: string): Promise
 /**
  * Starts each initial member at a site of the same name. Clients call a member's own loopback address, so they stay with it when its site is cut off.
  *
- * @param variables For the members.
+ * @param variables Environment variables for the members.
  */
 export async function startSites(
   network: TestNetwork,
@@ -24,18 +24,18 @@ export async function startSites(
   variables: Readonly<Record<string, string>> = {},
 ): Promise<KeptMembers> {
   const isIpv6 = subnet.includes(":");
-  const ipOf = (at: number): string => `${subnet}${at + 1}`;
-  const urlOf = (at: number): string => `http://${isIpv6 ? `[${ipOf(at)}]` : ipOf(at)}:2380`;
-  const founders = plan.founders.map((name, at) => `${name}=${urlOf(at)}`).join();
+  const ipOf = (index: number): string => `${subnet}${index + 1}`;
+  const urlOf = (index: number): string => `http://${isIpv6 ? `[${ipOf(index)}]` : ipOf(index)}:2380`;
+  const founders = plan.founders.map((name, index) => `${name}=${urlOf(index)}`).join();
   const hosts = new Map<string, Host>();
-  for (const [at, { name, address, natsUrl, flags, environment }] of plan.plans.entries()) {
+  for (const [index, { name, address, natsUrl, flags, environment }] of plan.plans.entries()) {
     await network.addSite(name, { delayMs: 10, rate: "10mbit" });
-    const host = await network.addHost(name, `${ipOf(at)}/${isIpv6 ? 64 : 24}`, name);
+    const host = await network.addHost(name, `${ipOf(index)}/${isIpv6 ? 64 : 24}`, name);
     hosts.set(name, host);
     // The same ports on both sides, because brokers tell their clients of each other.
     for (const port of [address, natsUrl].map((url) => Number(url.split(":").at(-1))))
       await host.forward(port, port);
-    const urls = ["--listen-peer-urls", "http://0.0.0.0:2380", "--initial-advertise-peer-urls", urlOf(at)];
+    const urls = ["--listen-peer-urls", "http://0.0.0.0:2380", "--initial-advertise-peer-urls", urlOf(index)];
     plan.replan(name, {
       environment,
       flags: [...flags, ...urls, "--initial-cluster", founders, "--site", name],

@@ -7,7 +7,7 @@ import { TcpLink } from "../../harness/tcp-link";
 const withinMs = 5000;
 
 /** Two sockets with a link between them, and the text that each has received. */
-async function scene() {
+async function context() {
   const accepted: Socket[] = [];
   const server = createServer((socket) => {
     accepted.push(socket);
@@ -34,14 +34,14 @@ async function scene() {
 
 describe("a link", () => {
   it("carries bytes both ways", async () => {
-    await using it = await scene();
+    await using it = await context();
     it.near.write("there");
     it.far.write("back");
     await eventually("both", { withinMs }, () => it.got.far === "there" && it.got.near === "back");
   });
 
   it("delivers the bytes of a blocked direction in order once it is healed", async () => {
-    await using it = await scene();
+    await using it = await context();
     it.link.shape("forth", { blocked: true });
     it.near.write("one ");
     it.near.write("two");
@@ -53,7 +53,7 @@ describe("a link", () => {
   });
 
   it("delays and throttles bytes", async () => {
-    await using it = await scene();
+    await using it = await context();
     it.link.shape("forth", { delayMs: 200 });
     const from = performance.now();
     it.near.write("late");
@@ -67,7 +67,7 @@ describe("a link", () => {
   });
 
   it("ends connections and refuses new ones while it is cut", async () => {
-    await using it = await scene();
+    await using it = await context();
     it.link.cut();
     await eventually("the end", { withinMs }, () => it.near.destroyed && it.far.destroyed);
     const again = connect(it.link.port, "127.0.0.1").on("error", () => undefined);
@@ -77,7 +77,7 @@ describe("a link", () => {
   });
 
   it("stays open at one end only while it is half-open", async () => {
-    await using it = await scene();
+    await using it = await context();
     it.link.halfOpen();
     await eventually("the far end", { withinMs }, () => it.far.destroyed);
     it.near.write("for nobody");

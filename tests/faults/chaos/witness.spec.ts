@@ -39,19 +39,19 @@ interface Scene {
   readonly follower: string;
 }
 
-const FAULTS: Readonly<Record<string, (scene: Scene) => Promise<void>>> = {
+const FAULTS: Readonly<Record<string, (context: Scene) => Promise<void>>> = {
   "the follower is killed": async ({ cluster, leader, follower }) => {
     await cluster.kept(follower).kill();
     await untilWritable(cluster, leader);
   },
-  "the leader loses power": async (scene) => {
-    await cutPower(scene, scene.leader);
-    await untilWritable(scene.cluster, scene.follower);
+  "the leader loses power": async (context) => {
+    await cutPower(context, context.leader);
+    await untilWritable(context.cluster, context.follower);
   },
-  "both lose power, and only the follower returns": async (scene) => {
-    await Promise.all(scene.cluster.members.map((name) => cutPower(scene, name)));
-    scene.cluster.kept(scene.follower).start();
-    await untilWritable(scene.cluster, scene.follower);
+  "both lose power, and only the follower returns": async (context) => {
+    await Promise.all(context.cluster.members.map((name) => cutPower(context, name)));
+    context.cluster.kept(context.follower).start();
+    await untilWritable(context.cluster, context.follower);
   },
   "the leader is paused, and wakes behind a cut": async ({ network, cluster, leader, follower }) => {
     cluster.kept(leader).pause();
@@ -133,14 +133,14 @@ async function untilWitnessOpen(cluster: KeptMembers): Promise<void> {
 }
 
 async function play(
-  scene: Omit<Scene, "leader" | "follower">,
+  context: Omit<Scene, "leader" | "follower">,
   { loads, note }: Play,
 ): Promise<Map<string, number>> {
-  const { network, cluster, store, prng } = scene;
+  const { network, cluster, store, prng } = context;
   for (const [name, fault] of shuffled(prng, Object.entries(FAULTS))) {
     const leader = await leaderOf(cluster, WITHIN_MS);
     note(`${name}: ${leader} leads`);
-    await fault({ ...scene, leader, follower: cluster.members.find((member) => member !== leader)! });
+    await fault({ ...context, leader, follower: cluster.members.find((member) => member !== leader)! });
     await network.heal();
     store.slow(0);
     for (const member of cluster.members) cluster.kept(member).start();

@@ -9,7 +9,7 @@ import { brokerOf } from "../../../harness/process-tree";
 import { shuffled } from "../nemesis";
 import type { KeptMembers } from "./supervised-members";
 
-/** The faults that a cluster with `--auto-heal` must get over by itself. */
+/** The faults from which a cluster with `--auto-heal` must recover by itself. */
 export const INJURIES = ["wipe-disk", "damage-state", "damage-log", "hang-broker"] as const;
 export type Injury = (typeof INJURIES)[number];
 
@@ -27,13 +27,13 @@ const DAMAGES: Readonly<Record<Exclude<Injury, "hang-broker">, Readonly<Record<s
   "damage-log": Object.fromEntries(Object.entries(damage).filter(([name]) => name.startsWith("log"))),
 };
 
-/** The place of a member's disk as it was before the injury. */
-function copyOf(cluster: KeptMembers, name: string): string {
+/** The path of the copy of a member's disk from before the fault. */
+function diskCopyPath(cluster: KeptMembers, name: string): string {
   return join(cluster.dataDir, `${name}.before`);
 }
 
 /**
- * Injures all victims at the same moment.
+ * Injects a fault into each victim, all at the same moment.
  *
  * @returns What was done, for people.
  * @throws {NotInTimeError} A broker that hangs was not replaced.
@@ -43,20 +43,20 @@ export async function injure(
   victims: ReadonlyMap<string, Injury>,
   prng: Prng,
 ): Promise<string> {
-  const each = [...victims].map(async ([name, injury]) => {
-    const how = await (injury === "hang-broker"
+  const descriptions = [...victims].map(async ([name, fault]) => {
+    const how = await (fault === "hang-broker"
       ? hangBroker(cluster, name)
-      : hurt(cluster, name, DAMAGES[injury], prng));
-    return `${injury} of ${name} (${how})`;
+      : corruptDisk(cluster, name, DAMAGES[fault], prng));
+    return `${fault} of ${name} (${how})`;
   });
-  return (await Promise.all(each)).join(" and ");
+  return (await Promise.all(descriptions)).join(" and ");
 }
 
-/** Gives a member the disk that it had before its injury, like a volume that mounts at last. */
+/** Gives a member the disk that it had before its fault, like a volume that mounts at last. */
 export async function giveDiskBack(cluster: KeptMembers, name: string): Promise<void> {
   await cluster.kept(name).kill();
   rmSync(cluster.memberDir(name), { recursive: true, force: true });
-  cpSync(copyOf(cluster, name), cluster.memberDir(name), { recursive: true });
+  cpSync(diskCopyPath(cluster, name), cluster.memberDir(name), { recursive: true });
   cluster.kept(name).start();
 }
 
@@ -72,7 +72,7 @@ async function hangBroker(cluster: KeptMembers, name: string): Promise<string> {
   return `ended after ${((performance.now() - from) / 1000).toFixed(1)} s`;
 }
 
-async function hurt(
+async function corruptDisk(
   cluster: KeptMembers,
   name: string,
   damages: Readonly<Record<string, Damage>>,
@@ -80,11 +80,11 @@ async function hurt(
 ): Promise<string> {
   const memberDir = cluster.memberDir(name);
   const order = shuffled(prng, Object.keys(damages));
-  // A stop in order leaves other files than a crash.
+  // A graceful stop leaves other files than a crash.
   await cluster.kept(name).kill(randomPick(prng, ["SIGKILL", "SIGKILL", "SIGTERM"] as const));
-  rmSync(copyOf(cluster, name), { recursive: true, force: true });
-  cpSync(memberDir, copyOf(cluster, name), { recursive: true, filter: (path) => !path.endsWith(".sock") });
-  const done = order.find((what) => {
+  rmSync(diskCopyPath(cluster, name), { recursive: true, force: true });
+  cpSync(memberDir, diskCopyPath(cluster, name), { recursive: true, filter: (path) => !path.endsWith(".sock") });
+  const applied = order.find((what) => {
     try {
       damages[what]!(damages === DAMAGES["wipe-disk"] ? memberDir : join(memberDir, "member"));
       return true;
@@ -94,5 +94,5 @@ async function hurt(
     }
   });
   cluster.kept(name).start();
-  return done!;
+  return applied!;
 }

@@ -7,29 +7,29 @@ import { giveDiskBack, injure, type Injury } from "./data-faults";
 import { KeptMembers } from "./supervised-members";
 
 export interface HealingRoundOptions extends JudgedOptions {
-  /** Each comes at least once, in this order. Then they are drawn until the time is over. */
+  /** The faults to inject. Each comes at least once, in this order. Then they are chosen at random until the time is over. */
   readonly injuries: readonly Injury[];
   readonly members: number;
-  /** How many members are injured at the same moment. */
+  /** How many members get a fault at the same moment. */
   readonly atOnce: number;
 }
 
-/** Light enough to run beside other work. */
+/** The interval between a client's calls. The load is light enough to run beside other tests. */
 const CALL_EVERY_MS = 200;
 const HEALED_WITHIN_MS = 120_000;
 /** After this time, a cluster that has lost a majority of its disks counts as waiting. */
-const PATIENCE_MS = 30_000;
-/** Answers to each load between two injuries, so that each has new writes to lose. */
-const ANSWERS_BETWEEN = 20;
-/** A member may end when it finds corruption or is replaced (docs/reference/formats.md). Never with 71, a broken invariant. */
+const STUCK_AFTER_MS = 30_000;
+/** The successful calls of each load between two faults, so that each fault has new writes to lose. */
+const CALLS_BETWEEN_FAULTS = 20;
+/** The exit codes of a member that finds corruption or is replaced (docs/reference/formats.md). Code 71, a broken invariant, is never allowed. */
 const ALLOWED_EXITS: readonly (number | null)[] = [69, 70, 73, 74, 75, 77];
 
-/** Runs one round in which disks and brokers fail under load, and nobody helps. */
+/** Runs one round in which disks and brokers fail under load, and no operator intervenes. */
 export function runHealingRound(
   options: HealingRoundOptions,
-  note: (line: string) => void,
+  onProgress: (line: string) => void,
 ): Promise<RoundReport> {
-  return judgeRound(options, note, async () => {
+  return judgeRound(options, onProgress, async () => {
     // A short log makes new members fetch a snapshot.
     const cluster = await KeptMembers.start(
       options.members,
@@ -39,7 +39,7 @@ export function runHealingRound(
       cluster,
       ready: () => cluster.untilWhole(HEALED_WITHIN_MS),
       callEveryMs: CALL_EVERY_MS,
-      play: (parts) => play(options, cluster, parts),
+      play: (parts) => runFaults(options, cluster, parts),
       exitViolations: () =>
         cluster.ownExits
           .filter(({ code }) => !ALLOWED_EXITS.includes(code))
@@ -51,66 +51,63 @@ export function runHealingRound(
   });
 }
 
-async function play(
+async function runFaults(
   options: HealingRoundOptions,
   cluster: KeptMembers,
   { loads, note }: Play,
 ): Promise<ReadonlyMap<Injury, number>> {
   const prng = seededPrng(options.seed);
   const until = performance.now() + options.seconds * 1000;
-  const due = [...options.injuries];
-  const done = new Map<Injury, number>();
-  while (due.length > 0 || performance.now() < until) {
-    const victims = drawVictims(options, cluster, due, prng);
+  const pendingFaults = [...options.injuries];
+  const faultCounts = new Map<Injury, number>();
+  while (pendingFaults.length > 0 || performance.now() < until) {
+    const victims = assignFaults(options, cluster, pendingFaults, prng);
     const from = performance.now();
     note(await injure(cluster, victims, prng));
     await untilHealed(cluster, victims, note);
     note(`whole after ${((performance.now() - from) / 1000).toFixed(1)} s`);
-    for (const injury of victims.values()) done.set(injury, (done.get(injury) ?? 0) + 1);
+    for (const fault of victims.values()) faultCounts.set(fault, (faultCounts.get(fault) ?? 0) + 1);
     await loads.renew();
-    await loads.untilAnswered(ANSWERS_BETWEEN, HEALED_WITHIN_MS);
+    await loads.untilAnswered(CALLS_BETWEEN_FAULTS, HEALED_WITHIN_MS);
   }
-  return done;
+  return faultCounts;
 }
 
-function drawVictims(
+function assignFaults(
   { injuries, atOnce }: HealingRoundOptions,
   cluster: KeptMembers,
-  due: Injury[],
+  pendingFaults: Injury[],
   prng: Prng,
 ): Map<string, Injury> {
   const names = shuffled(prng, cluster.members).slice(0, atOnce);
-  return new Map(names.map((name) => [name, due.shift() ?? shuffled(prng, injuries)[0]!]));
+  return new Map(names.map((name) => [name, pendingFaults.shift() ?? shuffled(prng, injuries)[0]!]));
 }
 
-/**
- * While a majority has its data, the cluster must heal. Otherwise it may wait, but must not have changed its members meanwhile: with
- * the disks that it had, it is whole again, and the checkers find every write.
- */
+/** Waits until the cluster is healthy. While a majority has its data, the cluster must heal itself. Otherwise it may wait, but must not change its membership meanwhile: once the members get their disks back, it is healthy again, and the checkers find every write. */
 async function untilHealed(
   cluster: KeptMembers,
   victims: ReadonlyMap<string, Injury>,
-  note: (line: string) => void,
+  onProgress: (line: string) => void,
 ): Promise<void> {
-  const hurt = [...victims].filter(([, injury]) => injury !== "hang-broker").map(([name]) => name);
-  if (2 * hurt.length < cluster.members.length) return await cluster.untilWhole(HEALED_WITHIN_MS);
-  const sound = cluster.members.find((name) => !victims.has(name))!;
+  const corruptMembers = [...victims].filter(([, fault]) => fault !== "hang-broker").map(([name]) => name);
+  if (2 * corruptMembers.length < cluster.members.length) return await cluster.untilWhole(HEALED_WITHIN_MS);
+  const intactMember = cluster.members.find((name) => !victims.has(name))!;
   for (;;) {
     try {
-      return await cluster.untilWhole(PATIENCE_MS);
+      return await cluster.untilWhole(STUCK_AFTER_MS);
     } catch (error) {
       if (!(error instanceof NotInTimeError)) throw error;
     }
     const isWritable = await cluster
-      .ask(sound, (client) => client.deleteRange({ key: Buffer.from("harness/none") }))
+      .ask(intactMember, (client) => client.deleteRange({ key: Buffer.from("harness/none") }))
       .then(
         () => true,
         () => false,
       );
-    // With a majority again, the rest is the cluster's job.
-    if (isWritable || hurt.length === 0) return await cluster.untilWhole(HEALED_WITHIN_MS);
-    const name = hurt.shift()!;
-    note(`the cluster waits: ${name} gets its disk back`);
+    // Once it has a quorum again, the cluster must heal the remaining members by itself.
+    if (isWritable || corruptMembers.length === 0) return await cluster.untilWhole(HEALED_WITHIN_MS);
+    const name = corruptMembers.shift()!;
+    onProgress(`the cluster waits: ${name} gets its disk back`);
     await giveDiskBack(cluster, name);
   }
 }

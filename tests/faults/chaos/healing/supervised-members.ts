@@ -14,36 +14,40 @@ import { nodeExecutable, serviceMain } from "../../../harness/repository";
 
 const RESTART_AFTER_MS = 1000;
 const ANSWER_MS = 3000;
-/** A member hashes its whole history in the pauses of its other work. */
+/** The timeout for a hash. A member hashes its whole history in the pauses of its other work. */
 const HASH_MS = 15_000;
-/** A run heals the same member far more often than the default allows. */
-const HEALING = ["--auto-heal", "--auto-heal-limit", "100"];
+/** The flags for healing. A run heals the same member far more often than the default limit allows. */
+const HEALING_FLAGS = ["--auto-heal", "--auto-heal-limit", "100"];
 
 /**
  * A cluster of `quorate member --auto-heal`. A process that ends is started again with the same command, as by Kubernetes. Nothing else
  * helps it.
  */
 export class KeptMembers implements AddressedCluster, AsyncDisposable {
-  /** The ends that nobody has asked for. */
+  /** The exits that the test did not cause. */
   readonly ownExits: { readonly name: string; readonly code: number | null }[] = [];
-  readonly #kept = new Map<string, SupervisedProcess>();
-  /** The ids in hexadecimal, as they were when the cluster was last whole. */
+  readonly #processes = new Map<string, SupervisedProcess>();
+  /** The members' ids in hexadecimal, as they were when the cluster was last healthy. */
   #ids: ReadonlyMap<string, string> = new Map();
   #clusterId: string | undefined;
 
   private constructor(private readonly plan: MemberCluster) {}
 
   static async start(members: number, flags: readonly string[]): Promise<KeptMembers> {
-    return KeptMembers.keep(await MemberCluster.plan({ members, flags: [...HEALING, ...flags] }));
+    return KeptMembers.keep(await MemberCluster.plan({ members, flags: [...HEALING_FLAGS, ...flags] }));
   }
 
-  /** Starts the initial members of any plan. @param placed Returns the command that runs a member's command where it belongs. */
-  static keep(plan: MemberCluster, placed = (_name: string, command: string[]) => command): KeptMembers {
+  /**
+   * Starts and supervises the initial members of any plan.
+   *
+   * @param wrapCommand Returns the command that runs a member's command on its host.
+   */
+  static keep(plan: MemberCluster, wrapCommand = (_name: string, command: string[]) => command): KeptMembers {
     const cluster = new KeptMembers(plan);
     for (const name of cluster.members) {
-      const kept = new SupervisedProcess({
+      const supervised = new SupervisedProcess({
         launch: () => ({
-          command: placed(name, cluster.#commandOf(name)),
+          command: wrapCommand(name, cluster.#commandOf(name)),
           env: process.env,
           output: join(cluster.dataDir, `${name}.log`),
         }),
@@ -52,8 +56,8 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
           return RESTART_AFTER_MS;
         },
       });
-      cluster.#kept.set(name, kept);
-      kept.start();
+      cluster.#processes.set(name, supervised);
+      supervised.start();
     }
     return cluster;
   }
@@ -98,7 +102,7 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
   }
 
   kept(name: string): SupervisedProcess {
-    return this.#kept.get(name)!;
+    return this.#processes.get(name)!;
   }
 
   async askAt(name: string): Promise<NatsCaller> {
@@ -110,7 +114,7 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
   }
 
   /**
-   * Waits until every member is ready, is a voter of the same cluster as ever, and has the same hash as the others.
+   * Waits until every member is ready, is a voter of the original cluster, and has the same hash as the others.
    *
    * @throws {NotInTimeError}
    */
@@ -130,7 +134,7 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
     });
   }
 
-  async ask<Answer>(name: string, call: (client: EtcdClient) => Promise<Answer>): Promise<Answer> {
+  async ask<Result>(name: string, call: (client: EtcdClient) => Promise<Result>): Promise<Result> {
     const client = new EtcdClient({ address: this.address(name), deadlineMs: ANSWER_MS });
     try {
       return await call(client);
@@ -140,7 +144,7 @@ export class KeptMembers implements AddressedCluster, AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([...this.#kept.values()].map((kept) => kept.kill()));
+    await Promise.all([...this.#processes.values()].map((supervised) => supervised.kill()));
     await this.plan[Symbol.asyncDispose]();
   }
 

@@ -9,22 +9,22 @@ import type { Nemesis, Scene } from "../nemesis";
 
 const CALL_MS = 5000;
 const SETTLED_WITHIN_MS = 60_000;
-const EVERY_MS = [200, 1500] as const;
+const PAUSE_RANGE_MS = [200, 1500] as const;
 
 /** Moves the leadership from member to member. */
-export function moveLeader(scene: Scene): Nemesis {
-  return repeatedly(scene, "moves the leadership", async (client) => {
-    const { processes } = scene.cluster;
+export function moveLeader(context: Scene): Nemesis {
+  return repeatedly(context, "moves the leadership", async (client) => {
+    const { processes } = context.cluster;
     const ids = processes.flatMap(({ memberId }) => memberId ?? []);
-    const target = BigInt(`0x${randomPick(scene.prng, ids)}`);
+    const target = BigInt(`0x${randomPick(context.prng, ids)}`);
     await client.call(etcdMethods.moveLeader, { targetID: wireId(target) });
   });
 }
 
 /** Compacts all but the newest revisions, and defragments now and then. */
-export function compaction(scene: Scene): Nemesis {
-  return repeatedly(scene, "compacts and defragments", async (client) => {
-    await scene.compact();
+export function compaction(context: Scene): Nemesis {
+  return repeatedly(context, "compacts and defragments", async (client) => {
+    await context.compact();
     await client.call(etcdMethods.defragment, {});
   });
 }
@@ -75,32 +75,32 @@ async function promote(address: string, memberId: string): Promise<void> {
       return true;
     });
   } catch {
-    // It goes as a learner, then.
+    // The member is then removed while it is still a learner.
   } finally {
     client.close();
   }
 }
 
-function repeatedly(scene: Scene, what: string, act: (client: EtcdClient) => Promise<void>): Nemesis {
-  const { cluster, prng } = scene;
-  let isOver = false;
+function repeatedly(context: Scene, description: string, act: (client: EtcdClient) => Promise<void>): Nemesis {
+  const { cluster, prng } = context;
+  let isStopped = false;
   let work: Promise<void> = Promise.resolve();
   return {
     async start() {
       const client = new EtcdClient({ address: cluster.address(), deadlineMs: CALL_MS });
       work = (async () => {
-        while (!isOver) {
+        while (!isStopped) {
           await act(client).catch((error: unknown) => {
             if (!(error instanceof CallError)) throw error;
           });
-          await pause(randomInteger(prng, ...EVERY_MS));
+          await pause(randomInteger(prng, ...PAUSE_RANGE_MS));
         }
         client.close();
       })();
-      return what;
+      return description;
     },
     async heal() {
-      isOver = true;
+      isStopped = true;
       await work;
     },
   };

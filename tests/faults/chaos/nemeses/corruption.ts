@@ -13,11 +13,11 @@ import { nodeExecutable, serviceMain } from "../../../harness/repository";
 import { victims, type Nemesis, type Scene } from "../nemesis";
 
 const HEALED_WITHIN_MS = 90_000;
-const LOOK_MS = 2000;
-/** Writes before the corruption, so that the log has entries to lose. */
+const STATUS_TIMEOUT_MS = 2000;
+/** The time for writes before the corruption, so that the log has entries to lose. */
 const WRITES_MS = 500;
 
-/** How a member recovers: by itself, or, if only its state is corrupt, by `quorate member recover`. */
+/** The kinds of corruption. A member recovers from them by itself, or, if only its state is corrupt, by `quorate member recover`. */
 const DAMAGES: Readonly<Record<string, Damage>> = {
   "a bit of its log": damage.logWalFlip,
   "a bit near the end of its log": damage.logWalFlipNearEnd,
@@ -33,33 +33,33 @@ const DAMAGES: Readonly<Record<string, Damage>> = {
 };
 
 /** Corrupts files of one member. The next member may be corrupted only after this one has all data again. */
-export function corruption(scene: Scene): Nemesis {
-  const { cluster, prng } = scene;
+export function corruption(context: Scene): Nemesis {
+  const { cluster, prng } = context;
   let victim: string | undefined;
   return {
     async start() {
-      [victim] = await victims(scene, randomPick(prng, ["one", "leader"] as const));
+      [victim] = await victims(context, randomPick(prng, ["one", "leader"] as const));
       await cluster.tell("kill", victim!);
       // The restart moves write-ahead logs into tables. Without it a corrupt log would take the member's identity, and
       // the member would have to be replaced.
-      await recovered(scene, victim!);
+      await recovered(context, victim!);
       await pause(WRITES_MS);
       await cluster.tell("kill", victim!);
-      const what = randomPick(prng, Object.keys(DAMAGES));
-      const done = hurt(DAMAGES[what]!, cluster.memberDir(victim!)) ? what : `nothing (no ${what})`;
+      const kind = randomPick(prng, Object.keys(DAMAGES));
+      const description = corruptFiles(DAMAGES[kind]!, cluster.memberDir(victim!)) ? kind : `nothing (no ${kind})`;
       await cluster.tell("start", victim!);
-      return `damaged ${done} of ${victim}`;
+      return `damaged ${description} of ${victim}`;
     },
     async heal() {
-      if (victim !== undefined) await recovered(scene, victim);
+      if (victim !== undefined) await recovered(context, victim);
     },
   };
 }
 
 /** @returns Whether there was a file to corrupt. */
-function hurt(how: Damage, memberDir: string): boolean {
+function corruptFiles(corrupt: Damage, memberDir: string): boolean {
   try {
-    how(memberDir);
+    corrupt(memberDir);
     // The corruption is on the disk itself, so a power loss doesn't undo it.
     takeForDurable(memberDir);
     return true;
@@ -82,8 +82,8 @@ export async function recovered({ cluster }: Scene, name: string): Promise<void>
       takeForDurable(memberDir);
       await cluster.tell("start", name);
     }
-    const leader = await leaderOf(cluster, LOOK_MS);
-    const { appliedIndex } = await memberAt(cluster, leader, 0, LOOK_MS);
-    return memberAt(cluster, name, appliedIndex, LOOK_MS);
+    const leader = await leaderOf(cluster, STATUS_TIMEOUT_MS);
+    const { appliedIndex } = await memberAt(cluster, leader, 0, STATUS_TIMEOUT_MS);
+    return memberAt(cluster, name, appliedIndex, STATUS_TIMEOUT_MS);
   });
 }

@@ -9,51 +9,51 @@ const RANDOM_STEPS = 1_000_000;
 /**
  * Ends members at the same moment and removes unsynced data from their disks. The kernel may have written a part of it.
  */
-export async function crashWithPowerLoss(scene: Scene, names: readonly string[]): Promise<string> {
-  const { cluster, prng } = scene;
+export async function crashWithPowerLoss(context: Scene, names: readonly string[]): Promise<string> {
+  const { cluster, prng } = context;
   // All members are frozen first, so that none can report the loss to another one.
   for (const name of names) await cluster.tell("pause", name);
   for (const name of names) await cluster.tell("kill", name);
   const random = (): number => randomInteger(prng, 0, RANDOM_STEPS - 1) / RANDOM_STEPS;
   const lost = names.map((name) => losePower(cluster.memberDir(name), { random }));
-  return `lost the power of ${names.map((name, at) => `${name} (${lost[at]!.bytes} bytes)`).join(", ")}`;
+  return `lost the power of ${names.map((name, index) => `${name} (${lost[index]!.bytes} bytes)`).join(", ")}`;
 }
 
-export function powerLoss(scene: Scene, whom: Whom): Nemesis {
+export function powerLoss(context: Scene, target: Whom): Nemesis {
   let names: readonly string[] = [];
   return {
     async start() {
-      names = await victims(scene, whom);
-      return crashWithPowerLoss(scene, names);
+      names = await victims(context, target);
+      return crashWithPowerLoss(context, names);
     },
     async heal() {
-      for (const name of names) await scene.cluster.tell("start", name);
+      for (const name of names) await context.cluster.tell("start", name);
     },
   };
 }
 
 /** Makes syncs of one member fail. The member must end, and come back with all synced data. */
-export function fsyncFailure(scene: Scene): Nemesis {
-  return onDisk(scene, "syncs fail", (dir) => failSyncs(dir, { times: randomInteger(scene.prng, 1, 3) }));
+export function fsyncFailure(context: Scene): Nemesis {
+  return diskNemesis(context, "syncs fail", (dir) => failSyncs(dir, { times: randomInteger(context.prng, 1, 3) }));
 }
 
 /** Makes syncs slow, or lets them hang. */
-export function slowSync(scene: Scene): Nemesis {
-  const eachMs = randomInteger(scene.prng, 0, 4) === 0 ? undefined : randomInteger(scene.prng, 5, 700);
-  return onDisk(scene, `syncs take ${eachMs ?? "for ever"} ms`, (dir) =>
+export function slowSync(context: Scene): Nemesis {
+  const eachMs = randomInteger(context.prng, 0, 4) === 0 ? undefined : randomInteger(context.prng, 5, 700);
+  return diskNemesis(context, `syncs take ${eachMs ?? "for ever"} ms`, (dir) =>
     stallSyncs(dir, eachMs === undefined ? {} : { eachMs }),
   );
 }
 
 /** Fills a disk. */
-export function diskFull(scene: Scene): Nemesis {
-  return onDisk(scene, "the disk is full", fillDisk);
+export function diskFull(context: Scene): Nemesis {
+  return diskNemesis(context, "the disk is full", fillDisk);
 }
 
 /** The disks of all members report syncs that they didn't do, then the power fails. No store survives this. */
-export function lyingDisks(scene: Scene): Nemesis {
-  const { cluster } = scene;
-  const loss = powerLoss(scene, "all");
+export function lyingDisks(context: Scene): Nemesis {
+  const { cluster } = context;
+  const loss = powerLoss(context, "all");
   return {
     async start() {
       for (const name of cluster.members) lieAboutSyncs(cluster.memberDir(name));
@@ -67,14 +67,14 @@ export function lyingDisks(scene: Scene): Nemesis {
   };
 }
 
-function onDisk(scene: Scene, what: string, hurt: (memberDir: string) => void): Nemesis {
-  const { cluster, prng } = scene;
+function diskNemesis(context: Scene, description: string, inject: (memberDir: string) => void): Nemesis {
+  const { cluster, prng } = context;
   let names: readonly string[] = [];
   return {
     async start() {
-      names = await victims(scene, randomPick(prng, ["one", "leader"] as const));
-      for (const name of names) hurt(cluster.memberDir(name));
-      return `${what}: ${names.join(", ")}`;
+      names = await victims(context, randomPick(prng, ["one", "leader"] as const));
+      for (const name of names) inject(cluster.memberDir(name));
+      return `${description}: ${names.join(", ")}`;
     },
     async heal() {
       for (const name of names) {

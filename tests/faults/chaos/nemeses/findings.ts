@@ -16,30 +16,26 @@ const SNAPSHOT_WITHIN_MS = 60_000;
 /** A flag of every raft-node. The value is so low that a member needs a snapshot after a few seconds offline. */
 export const LOG_KEEP_ENTRIES = 200;
 
-/**
- * Stops a minority while the others acknowledge writes. Then one of these loses its unsynced data and restarts together
- * with the minority alone. The two are a majority, so one of them must know every acknowledged write. (NATS JetStream:
- * a split brain.)
- */
-export function minorityWakes(scene: Scene): Nemesis {
-  const { cluster, prng } = scene;
+/** Pauses a minority while the others acknowledge writes. Then one of the others loses its unsynced data, and restarts while only the minority runs. The two are a majority, so one of them must have every acknowledged write. This sequence caused a split brain in NATS JetStream. */
+export function minorityWakes(context: Scene): Nemesis {
+  const { cluster, prng } = context;
   let names: readonly string[] = [];
   return {
     async start() {
-      const leader = await someLeader(scene);
-      const [asleep, third] = shuffled(
+      const leader = await someLeader(context);
+      const [pausedFollower, third] = shuffled(
         prng,
         cluster.members.filter((name) => name !== leader),
       );
-      if (asleep === undefined || third === undefined) return "too few members to wake a minority";
-      names = [leader, asleep, third];
-      await cluster.tell("pause", asleep);
-      await someEntries(scene, leader, ENTRIES_WRITTEN);
+      if (pausedFollower === undefined || third === undefined) return "too few members to wake a minority";
+      names = [leader, pausedFollower, third];
+      await cluster.tell("pause", pausedFollower);
+      await waitForEntries(context, leader, ENTRIES_WRITTEN);
       await cluster.tell("pause", leader);
-      await crashWithPowerLoss(scene, [third]);
+      await crashWithPowerLoss(context, [third]);
       await cluster.tell("start", third);
-      await cluster.tell("resume", asleep);
-      return `${asleep} slept, ${third} lost its power and wakes with it, ${leader} sleeps`;
+      await cluster.tell("resume", pausedFollower);
+      return `${pausedFollower} slept, ${third} lost its power and wakes with it, ${leader} sleeps`;
     },
     async heal() {
       for (const name of names) {
@@ -51,12 +47,12 @@ export function minorityWakes(scene: Scene): Nemesis {
 }
 
 /** Isolates a member until the others have compacted the entries that it misses, so that it needs a snapshot. */
-export function blackholeUntilSnapshot(scene: Scene): Nemesis {
-  const { cluster, prng } = scene;
+export function blackholeUntilSnapshot(context: Scene): Nemesis {
+  const { cluster, prng } = context;
   let name = "";
   return {
     async start() {
-      const leader = await someLeader(scene);
+      const leader = await someLeader(context);
       const followers = cluster.members.filter((member) => member !== leader);
       if (followers.length === 0) return "nobody to cut off";
       name = randomPick(prng, followers);
@@ -69,7 +65,7 @@ export function blackholeUntilSnapshot(scene: Scene): Nemesis {
     async heal() {
       if (name === "") return;
       const leader = await leaderOf(cluster, SNAPSHOT_WITHIN_MS).catch(() => undefined);
-      if (leader !== undefined) await someEntries(scene, leader, ENTRIES_MISSED);
+      if (leader !== undefined) await waitForEntries(context, leader, ENTRIES_MISSED);
       for (const link of cluster.linksOf(name)) link.heal();
       await eventually(`${name} to be alive`, { withinMs: SNAPSHOT_WITHIN_MS }, async () =>
         memberAt(cluster, name, 0, 1000),
@@ -79,11 +75,11 @@ export function blackholeUntilSnapshot(scene: Scene): Nemesis {
 }
 
 /** Lets clients write for a while. Writes may fail if other faults are active. */
-async function someEntries({ cluster }: Scene, leader: string, count: number): Promise<void> {
+async function waitForEntries({ cluster }: Scene, leader: string, count: number): Promise<void> {
   try {
     const { appliedIndex } = await memberAt(cluster, leader, 0, STEP_MS);
     await memberAt(cluster, leader, appliedIndex + count, STEP_MS);
   } catch {
-    // The rest of the scene is still worth playing.
+    // The rest of the sequence is still worth running.
   }
 }

@@ -10,51 +10,51 @@ import { freeze } from "./freeze";
 import { kill, restartStorm } from "./kill";
 import { partition, slowLinks } from "./partition";
 
-export type NemesisFactory = (scene: Scene) => Nemesis;
+export type NemesisFactory = (context: Scene) => Nemesis;
 
 /** All faults, by their names for `--fault`. */
 export const NEMESES = {
-  "kill-one": (scene) => kill(scene, "one"),
-  "kill-leader": (scene) => kill(scene, "leader"),
-  "kill-minority": (scene) => kill(scene, "minority"),
-  "kill-majority": (scene) => kill(scene, "majority"),
-  "kill-all": (scene) => kill(scene, "all"),
-  "kill-broker": (scene) => kill(scene, "broker"),
-  "kill-gateway": (scene) => kill(scene, "gateway"),
-  "kill-fanout": (scene) => kill(scene, "fanout"),
+  "kill-one": (context) => kill(context, "one"),
+  "kill-leader": (context) => kill(context, "leader"),
+  "kill-minority": (context) => kill(context, "minority"),
+  "kill-majority": (context) => kill(context, "majority"),
+  "kill-all": (context) => kill(context, "all"),
+  "kill-broker": (context) => kill(context, "broker"),
+  "kill-gateway": (context) => kill(context, "gateway"),
+  "kill-fanout": (context) => kill(context, "fanout"),
   "restart-storm": restartStorm,
-  "pause-one": (scene) => freeze(scene, "one"),
-  "pause-leader": (scene) => freeze(scene, "leader"),
-  "pause-minority": (scene) => freeze(scene, "minority"),
-  "pause-majority": (scene) => freeze(scene, "majority"),
-  "pause-all": (scene) => freeze(scene, "all"),
-  "pause-broker": (scene) => freeze(scene, "broker"),
-  "pause-gateway": (scene) => freeze(scene, "gateway"),
-  "pause-fanout": (scene) => freeze(scene, "fanout"),
-  "partition-member": (scene) => partition(scene, "member"),
-  "partition-leader": (scene) => partition(scene, "leader"),
-  "partition-route": (scene) => partition(scene, "route"),
-  "partition-broker": (scene) => partition(scene, "broker"),
-  "partition-gateway": (scene) => partition(scene, "gateway"),
-  "partition-direct": (scene) => partition(scene, "direct"),
-  "slow-member": (scene) => slowLinks(scene, "member"),
-  "slow-leader": (scene) => slowLinks(scene, "leader"),
-  "slow-route": (scene) => slowLinks(scene, "route"),
-  "slow-direct": (scene) => slowLinks(scene, "direct"),
+  "pause-one": (context) => freeze(context, "one"),
+  "pause-leader": (context) => freeze(context, "leader"),
+  "pause-minority": (context) => freeze(context, "minority"),
+  "pause-majority": (context) => freeze(context, "majority"),
+  "pause-all": (context) => freeze(context, "all"),
+  "pause-broker": (context) => freeze(context, "broker"),
+  "pause-gateway": (context) => freeze(context, "gateway"),
+  "pause-fanout": (context) => freeze(context, "fanout"),
+  "partition-member": (context) => partition(context, "member"),
+  "partition-leader": (context) => partition(context, "leader"),
+  "partition-route": (context) => partition(context, "route"),
+  "partition-broker": (context) => partition(context, "broker"),
+  "partition-gateway": (context) => partition(context, "gateway"),
+  "partition-direct": (context) => partition(context, "direct"),
+  "slow-member": (context) => slowLinks(context, "member"),
+  "slow-leader": (context) => slowLinks(context, "leader"),
+  "slow-route": (context) => slowLinks(context, "route"),
+  "slow-direct": (context) => slowLinks(context, "direct"),
   corruption,
   membership,
   "move-leader": moveLeader,
   compaction,
-  "power-loss-one": (scene) => powerLoss(scene, "one"),
-  "power-loss-leader": (scene) => powerLoss(scene, "leader"),
-  "power-loss-majority": (scene) => powerLoss(scene, "majority"),
-  "power-loss-all": (scene) => powerLoss(scene, "all"),
+  "power-loss-one": (context) => powerLoss(context, "one"),
+  "power-loss-leader": (context) => powerLoss(context, "leader"),
+  "power-loss-majority": (context) => powerLoss(context, "majority"),
+  "power-loss-all": (context) => powerLoss(context, "all"),
   "fsync-failure": fsyncFailure,
   "slow-sync": slowSync,
   "disk-full": diskFull,
-  "clock-jump-one": (scene) => clockJump(scene, "one"),
-  "clock-jump-leader": (scene) => clockJump(scene, "leader"),
-  "clock-jump-all": (scene) => clockJump(scene, "all"),
+  "clock-jump-one": (context) => clockJump(context, "one"),
+  "clock-jump-leader": (context) => clockJump(context, "leader"),
+  "clock-jump-all": (context) => clockJump(context, "all"),
   "minority-wakes": minorityWakes,
   "blackhole-until-snapshot": blackholeUntilSnapshot,
 } satisfies Record<string, NemesisFactory>;
@@ -64,8 +64,8 @@ export const PLANTED = { "lying-disks": lyingDisks } satisfies Record<string, Ne
 
 export type Fault = keyof typeof NEMESES | keyof typeof PLANTED;
 
-export function nemesisOf(fault: Fault, scene: Scene): Nemesis {
-  return { ...NEMESES, ...PLANTED }[fault](scene);
+export function nemesisOf(fault: Fault, context: Scene): Nemesis {
+  return { ...NEMESES, ...PLANTED }[fault](context);
 }
 
 /**

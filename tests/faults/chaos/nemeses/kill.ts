@@ -5,16 +5,16 @@ import { randomInteger, randomPick } from "@quorate/base";
 import { victims, type Nemesis, type Scene, type Whom } from "../nemesis";
 
 /** Sends `kill -9`, and starts the process at the end. */
-export function kill(scene: Scene, whom: Whom): Nemesis {
+export function kill(context: Scene, target: Whom): Nemesis {
   let names: readonly string[] = [];
   return {
     async start() {
-      names = await victims(scene, whom);
-      await Promise.all(names.map((name) => scene.cluster.tell("kill", name)));
+      names = await victims(context, target);
+      await Promise.all(names.map((name) => context.cluster.tell("kill", name)));
       return `killed ${names.join(", ")}`;
     },
     async heal() {
-      for (const name of names) await scene.cluster.tell("start", name);
+      for (const name of names) await context.cluster.tell("start", name);
     },
   };
 }
@@ -22,14 +22,14 @@ export function kill(scene: Scene, whom: Whom): Nemesis {
 const STORM_PAUSE_MS = [100, 1500] as const;
 
 /** Kills and starts members one after another, before they have caught up. */
-export function restartStorm(scene: Scene): Nemesis {
-  const { cluster, prng } = scene;
-  let isOver = false;
+export function restartStorm(context: Scene): Nemesis {
+  const { cluster, prng } = context;
+  let isStopped = false;
   let storm: Promise<void> = Promise.resolve();
   return {
     async start() {
       storm = (async () => {
-        while (!isOver) {
+        while (!isStopped) {
           const name = randomPick(prng, cluster.members);
           await cluster.tell("kill", name);
           await cluster.tell("start", name);
@@ -39,7 +39,7 @@ export function restartStorm(scene: Scene): Nemesis {
       return "restarts members all the time";
     },
     async heal() {
-      isOver = true;
+      isStopped = true;
       await storm;
     },
   };

@@ -9,7 +9,7 @@ import { someLeader, type Nemesis, type Scene } from "../nemesis";
  */
 export type Cut = "member" | "leader" | "route" | "broker" | "gateway" | "direct";
 
-const HOWS = {
+const LINK_FAULTS = {
   cut: (link) => link.cut(),
   blackhole: (link) => {
     link.shape("forth", { blocked: true });
@@ -20,18 +20,18 @@ const HOWS = {
   "half-open": (link) => link.halfOpen(),
 } satisfies Record<string, (link: TcpLink) => void>;
 
-/** Links that carry nothing, or one direction only, or that only one end believes to be closed. */
-export function partition(scene: Scene, cut: Cut): Nemesis {
-  return overLinks(scene, cut, () => {
-    const how = randomPick(scene.prng, Object.keys(HOWS) as (keyof typeof HOWS)[]);
-    return { how, apply: HOWS[how] };
+/** Breaks links, so that they carry nothing, carry one direction only, or are closed at one end only. */
+export function partition(context: Scene, target: Cut): Nemesis {
+  return linkNemesis(context, target, () => {
+    const how = randomPick(context.prng, Object.keys(LINK_FAULTS) as (keyof typeof LINK_FAULTS)[]);
+    return { how, apply: LINK_FAULTS[how] };
   });
 }
 
 /** Links with a long delay or little bandwidth. */
-export function slowLinks(scene: Scene, cut: Cut): Nemesis {
-  const { prng } = scene;
-  return overLinks(scene, cut, () => {
+export function slowLinks(context: Scene, target: Cut): Nemesis {
+  const { prng } = context;
+  return linkNemesis(context, target, () => {
     const delayMs = randomInteger(prng, 20, 800);
     const bytesPerSecond = randomInteger(prng, 5_000, 200_000);
     const isDelay = randomInteger(prng, 0, 1) === 0;
@@ -46,17 +46,17 @@ export function slowLinks(scene: Scene, cut: Cut): Nemesis {
   });
 }
 
-function overLinks(
-  scene: Scene,
-  cut: Cut,
-  draw: () => { readonly how: string; readonly apply: (link: TcpLink) => void },
+function linkNemesis(
+  context: Scene,
+  target: Cut,
+  chooseFault: () => { readonly how: string; readonly apply: (link: TcpLink) => void },
 ): Nemesis {
   let links: readonly TcpLink[] = [];
   return {
     async start() {
-      const chosen = await chosenLinks(scene, cut);
+      const chosen = await chooseLinks(context, target);
       links = chosen.links;
-      const { how, apply } = draw();
+      const { how, apply } = chooseFault();
       for (const link of links) apply(link);
       return `${chosen.what}: ${how}`;
     },
@@ -66,19 +66,19 @@ function overLinks(
   };
 }
 
-async function chosenLinks(
-  scene: Scene,
-  cut: Cut,
+async function chooseLinks(
+  context: Scene,
+  target: Cut,
 ): Promise<{ readonly what: string; readonly links: readonly TcpLink[] }> {
-  const { cluster, prng } = scene;
-  switch (cut) {
+  const { cluster, prng } = context;
+  switch (target) {
     case "member":
     case "leader":
     case "gateway": {
       const name =
-        cut === "leader"
-          ? await someLeader(scene)
-          : randomPick(prng, cut === "member" ? cluster.members : cluster.namesOf("kv-gateway"));
+        target === "leader"
+          ? await someLeader(context)
+          : randomPick(prng, target === "member" ? cluster.members : cluster.namesOf("kv-gateway"));
       return { what: `links of ${name}`, links: cluster.linksOf(name) };
     }
     case "direct":
