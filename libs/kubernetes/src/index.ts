@@ -15,5 +15,6 @@ export {
   type Json,
   type JsonObject,
 } from "./json/json";
+export { ALWAYS_MANAGED } from "./schema/managed-resources";
 export * from "./schema/registry-key";
 export { fieldNumberOf } from "./schema/schema";

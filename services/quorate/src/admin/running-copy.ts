@@ -4,7 +4,7 @@ import type { Overview } from "@quorate/inspection";
 import type { Copy } from "@quorate/lineage";
 
 /**
- * Returns the data of a running member, by its responses at a client address.
+ * Describes a running member's copy of the data, from its responses at a client address.
  *
  * @param overview etcd has none. `mayHaveMore` is then set, because the end of the log is unknown.
  */
@@ -13,13 +13,13 @@ export function runningCopy(
   overview: Overview | undefined,
 ): Copy & { readonly mayHaveMore: boolean } {
   const machine = overview?.members.find(({ id }) => id === hexId(memberId))?.state?.machine;
-  const [own = { clusterId }, ...ancestors] = (machine?.histories ?? []).map((history) => ({
+  const [current = { clusterId }, ...ancestors] = (machine?.histories ?? []).map((history) => ({
     ...history,
     clusterId: parseHexId(history.clusterId),
   }));
   return {
-    lineage: { ...own, ancestors },
-    // No entry of a member is newer than its term, so another copy never wins against one that may be fuller.
+    lineage: { ...current, ancestors },
+    // If the last entry is unknown, assume the member's current term, which no entry exceeds. So another copy never wins against one that may be more up to date.
     last: machine?.lastEntry ?? { term, index: raftIndex },
     mayHaveMore: machine?.lastEntry === undefined,
     committed: { index: raftIndex },

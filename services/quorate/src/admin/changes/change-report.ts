@@ -2,6 +2,7 @@
 import { copyOf } from "@quorate/base";
 import type { RevisionTime } from "@quorate/inspection";
 import {
+  ALWAYS_MANAGED,
   describeChange,
   noiseOfKey,
   parseRegistryKey,
@@ -9,7 +10,6 @@ import {
   type CompareOptions,
   type Noise,
 } from "@quorate/kubernetes";
-import { ALWAYS_MANAGED } from "../undelete/undo-step";
 import type { ChangeSelection } from "./change-selection";
 import type { PastWrite } from "./past-item";
 import type { Period } from "./past-writes";

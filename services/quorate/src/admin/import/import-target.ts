@@ -16,14 +16,14 @@ import { leaseText } from "../../output/lease-output";
 import type { CurrentKey, ImportedLease } from "./import-source";
 import { withRetries } from "../../connection/retries";
 
-/** Characters of a key that an error shows. */
+/** How many characters of a key an error message shows. */
 const SHOWN_CHARACTERS = 200;
 
-/** Writes to the cluster of an import. Every call may be repeated, because no other client writes these keys. */
+/** Writes to the cluster that an import fills. Every request is safe to retry, because no other client writes these keys. */
 export class ImportTarget {
   constructor(private readonly client: QuorateClient) {}
 
-  /** Counts the keys before the import. It isn't repeated, so that a user without a cluster hears of it at once. */
+  /** Counts the keys before the import. The request isn't retried, so that the user learns at once if the cluster can't be reached. */
   async firstKeyCount(): Promise<number> {
     return (await this.client.range(everyKey(), { countOnly: true })).count;
   }
@@ -34,10 +34,9 @@ export class ImportTarget {
   }
 
   /**
-   * Asks whether the cluster takes the largest write and the longest key. Only the cluster knows its limits, and it checks them also for
-   * the branch of a transaction that never runs.
+   * Checks that the cluster accepts the largest write and the longest key, without writing them. Only the cluster knows its limits, and it checks them even for a branch of a transaction that never runs.
    *
-   * @throws {CommandError} It doesn't.
+   * @throws {CommandError} The cluster rejects one of them.
    */
   async requireFitting(keys: Iterable<CurrentKey>): Promise<void> {
     let largest: CurrentKey | undefined;
@@ -48,13 +47,13 @@ export class ImportTarget {
     }
     for (const key of new Set([largest, longest])) {
       if (key === undefined) continue;
-      const probe = this.client.txn().else(putOf(key));
+      const probe = this.client.txn().else(toPutOperation(key));
       await withRetries((options) =>
         probe.commit(options).catch((cause: unknown) => {
           if (!isBeyondLimit(cause, sizeOf(key))) throw cause;
           throw new CommandError(
             [
-              `The key ${nameOf(key)} has ${key.key.length} bytes and a value of ${key.value.length} bytes, which the cluster refuses: ${cause.message}`,
+              `The key ${quoteKey(key)} has ${key.key.length} bytes and a value of ${key.value.length} bytes, which the cluster refuses: ${cause.message}`,
               cause.failure === "key-too-large"
                 ? "Nothing was imported. Leave this key out, or restore a snapshot, which keeps keys of any length."
                 : "Nothing was imported. Raise --max-request-bytes of the members and gateways, or leave this key out.",
@@ -70,7 +69,7 @@ export class ImportTarget {
   /**
    * Grants a lease with the same id and TTL.
    *
-   * @returns False if the cluster had it before. It must not be renewed then, because other keys may expire with it.
+   * @returns False if the cluster already had that lease. It must not be renewed then, because other keys may be meant to expire with it.
    */
   async grant({ id, ttlSeconds }: ImportedLease): Promise<boolean> {
     let attempts = 0;
@@ -93,27 +92,31 @@ export class ImportTarget {
   }
 
   async put(keys: readonly CurrentKey[]): Promise<void> {
-    await this.#commit(keys.map(putOf));
+    await this.#commit(keys.map(toPutOperation));
   }
 
-  /** Reads the keys back. @throws {CommandError} A key differs. */
+  /**
+   * Reads the keys back, and compares them with the file.
+   *
+   * @throws {CommandError} A key differs.
+   */
   async compare(keys: readonly CurrentKey[]): Promise<void> {
     const results = await this.#commit(keys.map(({ key }) => operation.get(key)));
     for (const [index, expected] of keys.entries()) {
       const result = results[index];
-      const found = result?.kind === "range" ? result.keyValues[0] : undefined;
-      const difference = differenceOf(expected, found);
+      const actual = result?.kind === "range" ? result.keyValues[0] : undefined;
+      const difference = describeMismatch(expected, actual);
       if (difference === undefined) continue;
       throw new CommandError(
-        `The key ${nameOf(expected)} was imported, but ${difference}. Another client may be writing`,
+        `The key ${quoteKey(expected)} was imported, but ${difference}. Another client may be writing`,
       );
     }
   }
 
-  /** Uses one transaction, or several if the cluster's limits are below the defaults. */
+  /** Commits the operations in one transaction, or splits them if the cluster's limits are below the defaults. */
   async #commit(operations: readonly Operation[]): Promise<readonly OperationResult[]> {
     const transaction = this.client.txn().then(...operations);
-    const whole = await withRetries((options) =>
+    const committed = await withRetries((options) =>
       transaction.commit(options).catch((error: unknown) => {
         const failure = error instanceof QuorateError ? error.failure : undefined;
         if (operations.length === 1 || (failure !== "too-large" && failure !== "too-many-operations"))
@@ -121,7 +124,7 @@ export class ImportTarget {
         return undefined;
       }),
     );
-    if (whole !== undefined) return whole.results;
+    if (committed !== undefined) return committed.results;
     const half = Math.ceil(operations.length / 2);
     return [
       ...(await this.#commit(operations.slice(0, half))),
@@ -130,21 +133,21 @@ export class ImportTarget {
   }
 }
 
-function putOf({ key, value, lease }: CurrentKey): Operation {
+function toPutOperation({ key, value, lease }: CurrentKey): Operation {
   return operation.put(key, value, lease === 0n ? {} : { lease });
 }
 
-/** Returns the bytes of a put, apart from those that all puts have. */
+/** Returns the encoded size of a put, without the overhead that all puts have. */
 function sizeOf({ key, value, lease }: CurrentKey): number {
   const leaseBytes = lease === 0n ? 0 : 1 + Math.ceil(BigInt.asUintN(64, lease).toString(2).length / 7);
   return key.length + value.length + leaseBytes;
 }
 
-function nameOf({ key }: CurrentKey): string {
+function quoteKey({ key }: CurrentKey): string {
   return JSON.stringify(Buffer.from(key).toString().slice(0, SHOWN_CHARACTERS));
 }
 
-/** Whether a put was refused for its size. Far above the limit the connection refuses it, with the code of a cluster that is busy. */
+/** Returns true if a put was rejected for its size. Far above the limit, the connection itself rejects it, with the same code that a busy cluster uses. */
 function isBeyondLimit(error: unknown, bytes: number): error is QuorateError {
   if (!(error instanceof QuorateError) || error instanceof QuotaError || error instanceof AccessError)
     return false;
@@ -152,9 +155,9 @@ function isBeyondLimit(error: unknown, bytes: number): error is QuorateError {
   return bytes > MESSAGE_OVERHEAD_BYTES && (error.failure ?? "message-too-large") === "message-too-large";
 }
 
-function differenceOf(expected: CurrentKey, found: KeyValue | undefined): string | undefined {
-  if (found === undefined) return "is missing";
-  if (!equalBytes(found.value, expected.value)) return "has another value";
-  if (found.lease === expected.lease) return undefined;
-  return `is attached to lease ${leaseText(found.lease)}, not to ${leaseText(expected.lease)}`;
+function describeMismatch(expected: CurrentKey, actual: KeyValue | undefined): string | undefined {
+  if (actual === undefined) return "is missing";
+  if (!equalBytes(actual.value, expected.value)) return "has another value";
+  if (actual.lease === expected.lease) return undefined;
+  return `is attached to lease ${leaseText(actual.lease)}, not to ${leaseText(expected.lease)}`;
 }

@@ -7,7 +7,7 @@ const CHECK_EVERY_MS = 500;
 
 /** Renews the imported leases until the import ends. Otherwise a lease could expire and delete its keys. */
 export class LeaseRenewer implements AsyncDisposable {
-  readonly #dueAt = new Map<bigint, { readonly lease: ImportedLease; at: number }>();
+  readonly #renewals = new Map<bigint, { readonly lease: ImportedLease; at: number }>();
   readonly #timer: NodeJS.Timeout;
   #renewing: Promise<void> = Promise.resolve();
   #isRenewing = false;
@@ -21,10 +21,14 @@ export class LeaseRenewer implements AsyncDisposable {
 
   /** Starts to renew the lease. */
   granted(lease: ImportedLease): void {
-    this.#dueAt.set(lease.id, { lease, at: dueAt(lease) });
+    this.#renewals.set(lease.id, { lease, at: nextRenewalTime(lease) });
   }
 
-  /** Renews all leases a last time, so that they have their whole TTL left. @throws The error of the first failed renewal. */
+  /**
+   * Renews all leases one last time, so that they have their full TTL left.
+   *
+   * @throws The error of the first failed renewal.
+   */
   async finish(): Promise<void> {
     clearInterval(this.#timer);
     await this.#renewing;
@@ -37,14 +41,14 @@ export class LeaseRenewer implements AsyncDisposable {
     await this.#renewing;
   }
 
-  /** Never rejects. */
+  /** Renews the leases that are due by `now`. It never rejects: a failure is stored for `finish`. */
   async #renew(now: number): Promise<void> {
     this.#isRenewing = true;
     try {
-      const due = [...this.#dueAt.values()].filter(({ at }) => at <= now);
+      const due = [...this.#renewals.values()].filter(({ at }) => at <= now);
       await forEachConcurrently(due, async (entry) => {
         await this.target.renew(entry.lease);
-        entry.at = dueAt(entry.lease);
+        entry.at = nextRenewalTime(entry.lease);
       });
     } catch (error) {
       this.#failure ??= error;
@@ -54,6 +58,6 @@ export class LeaseRenewer implements AsyncDisposable {
 }
 
 /** Returns the monotonic time of the next renewal. With the system time, leases could expire after it was set back. */
-function dueAt({ ttlSeconds }: ImportedLease): number {
+function nextRenewalTime({ ttlSeconds }: ImportedLease): number {
   return performance.now() + (ttlSeconds * 1000) / 3;
 }

@@ -18,8 +18,7 @@ export function acceptStaleOption(): Option {
 }
 
 /**
- * Checks a file that is etcd's own database, and no snapshot. Kubernetes' runbook offers `member/snap/db` as a backup, but a member of
- * Quorate never updates it.
+ * Rejects a stale copy of etcd's database file, as opposed to a snapshot. Kubernetes' runbook suggests `member/snap/db` as a backup, but a Quorate member never updates that file.
  *
  * @throws {CommandError} The file is known to be out of date.
  */
@@ -33,22 +32,22 @@ export function refuseStaleDatabase(
   if (
     stalenessOf(reader, readAt) === "left-behind" ||
     isSeenRestore(path) ||
-    isBesideMember(realpathSync(path))
+    isInTakenOverDirectory(realpathSync(path))
   )
     throw new CommandError([
       `${path} is out of date: it lacks every write since Quorate took these data over. Nothing was changed.`,
       "For the current data, run `etcdctl snapshot save` against a member, or restore a backup with `quorate restore`.",
       "If this file is all that is left, add --accept-stale.",
     ]);
-  // The copy may be older than the mark, or 0.4.0 has taken the directory over.
+  // The file isn't marked as stale, but it may have been copied before the takeover, or version 0.4.0 may have done the takeover. So only warn.
   printWarning(
     `${path} is a copy of etcd's member/snap/db. If Quorate has run in that directory, the file lacks every write since. ` +
       "For the current data, run `etcdctl snapshot save` against the member",
   );
 }
 
-/** Also finds a file that has no mark. */
-function isBesideMember(file: string): boolean {
+/** Returns true if the file is in a data directory that Quorate has taken over. This also detects a stale file that isn't marked as such. */
+function isInTakenOverDirectory(file: string): boolean {
   const folder = dirname(dirname(dirname(file)));
   return file === join(folder, "member", "snap", "db") && isEtcdFencedOff(folder);
 }

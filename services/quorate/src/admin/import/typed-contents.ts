@@ -12,31 +12,35 @@ export class TypedContents implements ImportSource {
   readonly users = undefined;
   readonly keyCount: number;
 
-  /** @throws {CommandError} A line is wrong, or a key appears twice. */
+  /**
+   * Reads and checks the whole file.
+   *
+   * @throws {CommandError} A line is invalid, or a key appears twice.
+   */
   constructor(private readonly file: InputFile) {
     const lineOfKey = new Map<string, number>();
     for (const line of linesOf(file)) {
-      const name = binaryString(this.#key(line).key);
+      const name = binaryString(this.#parseKey(line).key);
       const earlier = lineOfKey.get(name);
-      if (earlier !== undefined) throw this.#wrong(line, `its key is also on line ${earlier}`);
+      if (earlier !== undefined) throw this.#invalidLineError(line, `its key is also on line ${earlier}`);
       lineOfKey.set(name, line.number);
     }
     this.keyCount = lineOfKey.size;
   }
 
   *keys(): Generator<CurrentKey> {
-    for (const line of linesOf(this.file)) yield this.#key(line);
+    for (const line of linesOf(this.file)) yield this.#parseKey(line);
   }
 
-  #key(line: NumberedLine): CurrentKey {
+  #parseKey(line: NumberedLine): CurrentKey {
     try {
       return { ...decodeTypedKey(line.text), lease: 0n };
     } catch (cause) {
-      throw this.#wrong(line, reasonOf(cause));
+      throw this.#invalidLineError(line, reasonOf(cause));
     }
   }
 
-  #wrong({ number }: NumberedLine, why: string): CommandError {
-    return new CommandError(`${this.file.path} is wrong at line ${number}: ${why}. Nothing was imported`);
+  #invalidLineError({ number }: NumberedLine, reason: string): CommandError {
+    return new CommandError(`${this.file.path} is wrong at line ${number}: ${reason}. Nothing was imported`);
   }
 }

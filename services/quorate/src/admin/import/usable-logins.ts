@@ -18,7 +18,7 @@ export async function requireUsableLogins(
   // Only root may read the users, so this also fails early for another user.
   const existing = await withRetries((options) => auth.users(options));
   if (!authentication || (await withRetries((options) => auth.status(options))).enabled) return;
-  // A user that exists stays as it is.
+  // An existing user isn't changed by the import, so an existing root is what counts.
   const root = existing.includes("root")
     ? {
         roles: await withRetries((options) => auth.rolesOf("root", options)),
@@ -32,12 +32,12 @@ export async function requireUsableLogins(
       "First run `quorate user add root`, if it is missing, and `quorate user grant-role root root`.",
     ]);
   if (withoutPasswords) return;
-  const snapshot =
+  const snapshotAdvice =
     "An export from an etcd has no passwords. To keep them, import a file of `etcdctl snapshot save`.";
   if (!root.passwordHash)
     throw new CommandError([
       `${refusal} root would have no password. Nothing was imported.`,
-      snapshot,
+      snapshotAdvice,
       "Or first add root with a password: `quorate user add root` and `quorate user grant-role root root`.",
       "If root logs in with a client certificate, add --without-passwords.",
     ]);
@@ -45,7 +45,7 @@ export async function requireUsableLogins(
   if (lacksPasswords(exported) && lockedOut.length > 0)
     throw new CommandError([
       `${refusal} these users would have no password: ${lockedOut.join(", ")}. Nothing was imported.`,
-      snapshot,
+      snapshotAdvice,
       "If they log in with client certificates, or get passwords later, add --without-passwords.",
     ]);
 }

@@ -3,11 +3,10 @@ import type { ExportedUsers } from "../export/export-format";
 import { CALL_TIMEOUT_MS } from "../../connection/retries";
 
 /**
- * Adds users with their old passwords, and roles. Existing ones stay as they are. Authentication is turned on last if it was on: then this
- * client may do nothing more.
+ * Adds roles, and users with their old passwords. Existing ones aren't changed. If authentication was on, it is enabled last, because this client may have no permissions afterwards.
  *
- * @param beforeEnabling Other work that needs the users, and the rights of this client.
- * @returns The names of those that were there already.
+ * @param beforeEnabling Other work that needs both the new users and this client's current permissions.
+ * @returns The names of the users and roles that existed already.
  */
 export async function writeUsers(
   { auth }: QuorateClient,
@@ -21,15 +20,15 @@ export async function writeUsers(
     if (existingRoles.includes(name)) continue;
     await auth.addRole(name, options);
     for (const { access, start, end } of permissions) {
-      // A server shows the role root with a permission from the empty key on, which nobody has granted.
+      // A server reports an implicit permission for the role root, starting at the empty key. It must not be granted explicitly.
       if (name === "root" && start.length === 0) continue;
-      const range = grantable(start, end);
+      const range = toGrantableRange(start, end);
       if (range !== undefined) await auth.grantPermission(name, access, range, options);
     }
   }
   for (const { name, passwordHash, roles: granted } of users) {
     if (existingUsers.includes(name)) continue;
-    // etcd has an empty hash for a user whom no password logs in.
+    // etcd stores an empty hash for a user who can't log in with a password.
     await auth.addUser(name, passwordHash ? { hash: passwordHash } : undefined, options);
     for (const role of granted) await auth.grantRole(name, role, options);
   }
@@ -46,9 +45,9 @@ export async function writeUsers(
  *
  * @returns A range with the same keys, or `undefined` if there are none.
  */
-function grantable(start: Uint8Array, end: Uint8Array | undefined): KeyRange | undefined {
+function toGrantableRange(start: Uint8Array, end: Uint8Array | undefined): KeyRange | undefined {
   if (end === undefined) return start.length > 0 ? { start } : undefined;
-  const open = start.length === 0 ? everyKey() : startingAt(start);
-  if (end.length === 0 || Buffer.compare(end, open.end!) === 0) return open;
-  return Buffer.compare(open.start, end) < 0 ? { start: open.start, end } : undefined;
+  const unbounded = start.length === 0 ? everyKey() : startingAt(start);
+  if (end.length === 0 || Buffer.compare(end, unbounded.end!) === 0) return unbounded;
+  return Buffer.compare(unbounded.start, end) < 0 ? { start: unbounded.start, end } : undefined;
 }

@@ -15,10 +15,10 @@ import { machineFiles } from "./machine-files";
 
 const ENVIRONMENT_FILE = "env.sh";
 
-/** What a run changes beside the plan. */
-interface Changes {
+/** What a run of `quorate init` changes apart from the plan. */
+interface ExtraChanges {
   readonly applications: readonly string[];
-  /** The names of machines that are gone. */
+  /** The names of the decommissioned machines whose files are to be deleted. */
   readonly forget: readonly string[];
   /** The text of a credentials file of the AWS tools. */
   readonly s3Credentials: string | undefined;
@@ -39,24 +39,29 @@ export class ClusterDirectory {
     this.#certificates = new CertificateFolder(join(this.#admin, "certs"));
   }
 
-  /** @returns `undefined` before the first run. @throws {CommandError} The directory has other files, or a corrupt plan. */
+  /**
+   * Reads the plan of the earlier runs.
+   *
+   * @returns `undefined` before the first run.
+   * @throws {CommandError} The directory has other files, or a corrupt plan.
+   */
   readPlan(): ClusterPlan | undefined {
     const plan = new AdminFiles(this.#admin).readPlan();
     // An interrupted first run may have left `admin/`, with half a plan.
-    const others = [...namesIn(this.path), ...namesIn(this.#admin)];
-    if (plan !== undefined || others.every((name) => name === "admin" || name === `${PLAN_FILE}.new`))
+    const fileNames = [...listFileNames(this.path), ...listFileNames(this.#admin)];
+    if (plan !== undefined || fileNames.every((name) => name === "admin" || name === `${PLAN_FILE}.new`))
       return plan;
     throw new CommandError(`${this.path} is not empty, and has no admin/${PLAN_FILE}. Give another --out.`);
   }
 
-  /** The applications that have a certificate. `quorate certs revoke` takes one out. */
+  /** The applications that have a certificate. `quorate certs revoke` removes one. */
   get applications(): string[] {
     return this.#certificates.owners.flatMap(({ kind, name }) =>
       kind === "clients" && name !== ADMINISTRATOR ? name : [],
     );
   }
 
-  /** True once machines may have got the secrets. The user may have kept only `admin/`, in which a run writes `env.sh` last. */
+  /** True once the secrets may have been copied to machines. The user may have kept only `admin/`, so its `env.sh`, which a run writes last, counts too. */
   get hasHandedOutSecrets(): boolean {
     return existsSync(join(this.path, "machines")) || existsSync(join(this.#admin, ENVIRONMENT_FILE));
   }
@@ -70,9 +75,9 @@ export class ClusterDirectory {
    *
    * @returns The applications whose NATS secret was missing, and is new.
    */
-  write(plan: ClusterPlan, { applications: newApplications, forget, s3Credentials }: Changes): string[] {
-    this.#expectOriginals(s3Credentials);
-    // Only copies go, and certificates that can be made again.
+  write(plan: ClusterPlan, { applications: newApplications, forget, s3Credentials }: ExtraChanges): string[] {
+    this.#requireOriginalSecrets(s3Credentials);
+    // This deletes only copies, and certificates that can be issued again.
     for (const name of forget)
       for (const path of [
         join(this.path, "machines", name),
@@ -95,25 +100,25 @@ export class ClusterDirectory {
       const machine = join(this.path, "machines", member.name);
       writeFiles(
         join(machine, SECRETS.tls),
-        filesIn(this.#certificates.folderOf({ kind: "members", ...member })),
+        readFiles(this.#certificates.folderOf({ kind: "members", ...member })),
       );
-      writeFiles(join(machine, SECRETS.applications), filesIn(credentials));
+      writeFiles(join(machine, SECRETS.applications), readFiles(credentials));
       writeFiles(machine, {
-        ...filesIn(this.#admin, [SECRETS.backupKey, SECRETS.s3]),
+        ...readFiles(this.#admin, [SECRETS.backupKey, SECRETS.s3]),
         ...machineFiles(plan, member, this.hasS3Credentials),
       });
     }
     for (const name of this.applications)
       writeFiles(join(this.path, "applications", name), {
-        ...filesIn(this.#certificates.folderOf({ kind: "clients", name })),
+        ...readFiles(this.#certificates.folderOf({ kind: "clients", name })),
         "nats.nkey": readSmallFile(secretPathOf(credentials, `client-${name}`)).toString(),
       });
-    writeFiles(this.#admin, { [ENVIRONMENT_FILE]: this.#environment(plan) });
+    writeFiles(this.#admin, { [ENVIRONMENT_FILE]: this.#environmentScript(plan) });
     return replaced;
   }
 
-  /** A new CA would lock the cluster out, and new NATS secrets its applications. A new key couldn't read its backups. */
-  #expectOriginals(s3Credentials: string | undefined): void {
+  /** Checks that the original secrets still exist, and never replaces them. A new CA would lock the members out, new NATS secrets would lock the applications out, and a new key couldn't decrypt the backups. */
+  #requireOriginalSecrets(s3Credentials: string | undefined): void {
     const s3 = join(this.#admin, SECRETS.s3);
     if (
       s3Credentials !== undefined &&
@@ -146,7 +151,7 @@ export class ClusterDirectory {
     this.#certificates.createAuthorities(Number(AUTHORITY_DAYS));
     for (const owner of owners)
       if (!this.#certificates.has(owner)) this.#certificates.issue(owner, Number(DAYS));
-    // Its remarks are about brokers that the user configures, but a member configures its own.
+    // Its warnings are ignored: they concern brokers that the user configures, but a member configures its own.
     writeBrokerConfig(
       {
         cluster,
@@ -161,7 +166,7 @@ export class ClusterDirectory {
       writeFiles(this.#admin, { [SECRETS.backupKey]: `${randomBytes(32).toString("hex")}\n` });
   }
 
-  #environment({ members }: ClusterPlan): string {
+  #environmentScript({ members }: ClusterPlan): string {
     const { cacert, cert, key } = new AdminFiles(this.#admin).certificate;
     const variables = {
       ETCDCTL_ENDPOINTS: members.map(({ hosts }) => urlOf("https", hosts, PORTS.clients)).join(),
@@ -175,12 +180,12 @@ export class ClusterDirectory {
   }
 }
 
-function namesIn(directory: string): string[] {
+function listFileNames(directory: string): string[] {
   return existsSync(directory) ? readdirSync(directory) : [];
 }
 
-function filesIn(directory: string, wanted?: readonly string[]): Record<string, string> {
-  const names = namesIn(directory).filter((name) => wanted?.includes(name) ?? !name.endsWith(".new"));
+function readFiles(directory: string, onlyNames?: readonly string[]): Record<string, string> {
+  const names = listFileNames(directory).filter((name) => onlyNames?.includes(name) ?? !name.endsWith(".new"));
   return Object.fromEntries(names.map((name) => [name, readSmallFile(join(directory, name)).toString()]));
 }
 

@@ -9,11 +9,11 @@ import { LOCAL_BACKUPS } from "../../installation/layout";
 import { usageError } from "../../terminal/command-error";
 import { clusterNameOf } from "../broker/broker-config-command";
 
-/** What one run asks for. */
+/** What one run of `quorate init` requests. */
 export interface PlanRequest {
   readonly cluster?: string | undefined;
   readonly members: readonly Omit<PlannedMember, "isInitial">[];
-  /** The names of machines that are gone. */
+  /** The names of decommissioned machines, which are dropped from the plan. */
   readonly forget?: readonly string[] | undefined;
   readonly witness?: string | undefined;
   readonly backupTarget?: string | undefined;
@@ -21,7 +21,7 @@ export interface PlanRequest {
 }
 
 export const CLUSTER_DEFAULT = "prod";
-/** The name is also that of a systemd instance and of a directory. */
+/** Matches a valid member name. The name is also used for a systemd instance and a directory. */
 const MEMBER_NAME = /^[A-Za-z0-9][A-Za-z0-9_.-]*$/;
 
 /**
@@ -35,10 +35,10 @@ export function extendPlan(earlier: ClusterPlan | undefined, request: PlanReques
     throw usageError(`This directory belongs to the cluster ${earlier.cluster}. Give another --out.`);
   clusterNameOf(cluster);
   const { forget = [] } = request;
-  const gone = earlier?.members.filter(({ name }) => forget.includes(name)) ?? [];
-  const members = earlier?.members.filter((member) => !gone.includes(member)) ?? [];
-  const forgotten = [...(earlier?.forgotten ?? []), ...gone.filter(({ isInitial }) => isInitial)];
-  const unknown = forget.find((name) => ![...gone, ...forgotten].some((member) => member.name === name));
+  const dropped = earlier?.members.filter(({ name }) => forget.includes(name)) ?? [];
+  const members = earlier?.members.filter((member) => !dropped.includes(member)) ?? [];
+  const forgotten = [...(earlier?.forgotten ?? []), ...dropped.filter(({ isInitial }) => isInitial)];
+  const unknown = forget.find((name) => ![...dropped, ...forgotten].some((member) => member.name === name));
   if (unknown !== undefined) throw usageError(`There is no machine ${unknown} to forget.`);
   for (const member of request.members)
     if (isNew(member, members)) members.push({ ...member, isInitial: earlier === undefined });
@@ -48,7 +48,7 @@ export function extendPlan(earlier: ClusterPlan | undefined, request: PlanReques
       `${members[0]!.name} would have no other machine to join. Add one with --member in the same run.`,
     );
   const { witness = earlier?.witness } = request;
-  const backupTarget = targetOf(request, earlier);
+  const backupTarget = chooseBackupTarget(request, earlier);
   checkStores(witness, backupTarget);
   const formerWitnesses = [...new Set([...(earlier?.formerWitnesses ?? []), earlier?.witness])].filter(
     (former): former is string => former !== undefined && former !== witness,
@@ -56,7 +56,7 @@ export function extendPlan(earlier: ClusterPlan | undefined, request: PlanReques
   return { cluster, members, forgotten, witness, formerWitnesses, backupTarget };
 }
 
-function targetOf({ backupTarget, localBackups }: PlanRequest, earlier: ClusterPlan | undefined): string {
+function chooseBackupTarget({ backupTarget, localBackups }: PlanRequest, earlier: ClusterPlan | undefined): string {
   if (localBackups === true && backupTarget !== undefined)
     throw usageError("Give either --backup-target or --local-backups.");
   const target = localBackups === true ? LOCAL_BACKUPS : (backupTarget ?? earlier?.backupTarget);
@@ -67,7 +67,11 @@ function targetOf({ backupTarget, localBackups }: PlanRequest, earlier: ClusterP
   );
 }
 
-/** Returns the directory of a witness or a backup target, unless that is a bucket. @throws {CommandError} It is no valid URL of a file. */
+/**
+ * Returns the directory of a witness or a backup target, or `undefined` for an S3 bucket.
+ *
+ * @throws {CommandError} The address is an invalid file URL.
+ */
 export function directoryOf(address: string | undefined): string | undefined {
   if (address === undefined || address.startsWith("s3://")) return undefined;
   try {
@@ -77,13 +81,14 @@ export function directoryOf(address: string | undefined): string | undefined {
   }
 }
 
+/** Returns true if a requested member isn't in the plan yet, and throws if it is invalid or conflicts with a planned one. */
 function isNew({ name, hosts }: PlanRequest["members"][number], members: readonly PlannedMember[]): boolean {
   const [address = ""] = hosts;
-  const known = members.find((member) => member.name === name);
-  if (known?.hosts.join() === hosts.join()) return false;
-  if (known !== undefined)
+  const existing = members.find((member) => member.name === name);
+  if (existing?.hosts.join() === hosts.join()) return false;
+  if (existing !== undefined)
     throw usageError(
-      `${name} is at ${known.hosts.join()} already. If that machine is gone, give --forget ${name} too. If the cluster has never run, delete the directory and begin again.`,
+      `${name} is at ${existing.hosts.join()} already. If that machine is gone, give --forget ${name} too. If the cluster has never run, delete the directory and begin again.`,
     );
   if (!MEMBER_NAME.test(name))
     throw usageError(`The name ${name} must begin with a letter or digit, and have only those, _ . and -.`);
@@ -91,22 +96,22 @@ function isNew({ name, hosts }: PlanRequest["members"][number], members: readonl
     throw usageError(`The first address of ${name} must be one that the other machines can connect to.`);
   const mistyped = hosts.find((host) => /^[\d.]+$/.test(host) && isIP(host) === 0);
   if (mistyped !== undefined) throw usageError(`${mistyped} of ${name} is no IP address.`);
-  const neighbour = members.find(({ hosts: [other = ""] }) => canonical(other) === canonical(address));
-  if (neighbour !== undefined)
-    throw usageError(`${name} has the address of ${neighbour.name}. Each member needs a machine of its own.`);
+  const sameAddress = members.find(({ hosts: [other = ""] }) => canonicalHost(other) === canonicalHost(address));
+  if (sameAddress !== undefined)
+    throw usageError(`${name} has the address of ${sameAddress.name}. Each member needs a machine of its own.`);
   return true;
 }
 
-/** An IPv6 address has many spellings, and DNS ignores case. */
-function canonical(host: string): string {
+/** Normalizes a host for comparison. An IPv6 address has many spellings, and DNS ignores case. */
+function canonicalHost(host: string): string {
   return URL.parse(`https://${isIPv6(host) ? `[${host}]` : host}`)?.hostname ?? host;
 }
 
 function checkStores(witness: string | undefined, backupTarget: string | undefined): void {
   const problem = witness === undefined ? undefined : (addressProblem(witness) ?? bucketProblem(witness));
   if (problem !== undefined) throw usageError(`--witness is invalid: ${problem}.`);
-  const ofTarget = backupTarget === undefined ? undefined : targetProblem(backupTarget);
-  if (ofTarget !== undefined) throw usageError(`--backup-target is invalid: ${ofTarget}.`);
+  const backupTargetProblem = backupTarget === undefined ? undefined : targetProblem(backupTarget);
+  if (backupTargetProblem !== undefined) throw usageError(`--backup-target is invalid: ${backupTargetProblem}.`);
   // A bad address must be refused before any file is written.
   for (const address of [witness, backupTarget]) directoryOf(address);
 }
@@ -118,12 +123,16 @@ function targetProblem(target: string): string | undefined {
     : "give s3://BUCKET/PREFIX, or the absolute path of a directory on the machines";
 }
 
-/** @param address A valid URL, or a path. */
+/**
+ * Returns what is wrong with an S3 address, if anything.
+ *
+ * @param address A valid URL, or a path.
+ */
 function bucketProblem(address: string): string | undefined {
   if (!address.startsWith("s3://")) return undefined;
   const url = new URL(address);
   const endpoint = URL.parse(url.searchParams.get("endpoint") ?? "");
-  return [url, endpoint].some((one) => one !== null && one.username + one.password !== "")
+  return [url, endpoint].some((parsed) => parsed !== null && parsed.username + parsed.password !== "")
     ? "credentials don't belong into an address. Give --s3-credentials"
     : s3AddressProblem(url);
 }

@@ -34,7 +34,7 @@ export function initCommand(): Command {
     .option(
       "--member <name=hosts>",
       "a machine: NAME=ADDRESS, optionally followed by ,OTHER-ADDRESS for its certificate; repeat it for each machine",
-      (given: string, others: readonly string[]) => [...others, given],
+      (value: string, others: readonly string[]) => [...others, value],
       [],
     )
     .option(
@@ -62,16 +62,18 @@ export function initCommand(): Command {
     .option("--cluster <name>", `the cluster's name (default: ${CLUSTER_DEFAULT})`)
     .option("--out <dir>", "the directory to write", "cluster")
     .action(async (flags: InitFlags) => {
-      const copy = new AdminFiles(join(flags.out, "admin")).s3Credentials;
+      const earlierCredentials = new AdminFiles(join(flags.out, "admin")).s3Credentials;
       const s3Credentials =
-        flags.s3Credentials === undefined ? undefined : await s3CredentialsIn(flags.s3Credentials, copy);
+        flags.s3Credentials === undefined ? undefined : await s3CredentialsIn(flags.s3Credentials, earlierCredentials);
       const warn = (line: string): void => void process.stderr.write(`Warning: ${line}\n`);
       process.stdout.write(writeCluster(flags, warn, s3Credentials));
     });
 }
 
 /**
- * @param s3Credentials The text of that file for the machines.
+ * Writes the files of a cluster.
+ *
+ * @param s3Credentials The text of the S3 credentials file for the machines.
  * @returns The text to print.
  * @throws {CommandError} A flag is invalid. Nothing is written then.
  */
@@ -88,25 +90,25 @@ export function writeCluster(flags: InitFlags, warn: (line: string) => void, s3C
   const members = owners.flatMap((owner) =>
     owner.kind === "members" ? { name: owner.name, hosts: owner.hosts } : [],
   );
-  // In a repeated call, the machine that has taken a forgotten one's name is known already, and must stay.
-  const isKept = (name: string): boolean =>
+  // If the same command is run again, the machine that took over a forgotten machine's name is already in the plan, and must not be forgotten too.
+  const isAlreadyPlanned = (name: string): boolean =>
     members.some(
-      (one) =>
-        one.name === name &&
-        earlier?.members.some((known) => known.name === name && known.hosts.join() === one.hosts.join()),
+      (requested) =>
+        requested.name === name &&
+        earlier?.members.some((planned) => planned.name === name && planned.hosts.join() === requested.hosts.join()),
     );
-  const forget = (flags.forget?.split(",") ?? []).filter((name) => !isKept(name));
+  const forget = (flags.forget?.split(",") ?? []).filter((name) => !isAlreadyPlanned(name));
   const plan = extendPlan(earlier, { ...flags, members, forget });
-  const gone = forget.filter((name) => earlier?.members.some((member) => member.name === name));
-  for (const name of directory.write(plan, { applications, forget: gone, s3Credentials }))
+  const dropped = forget.filter((name) => earlier?.members.some((member) => member.name === name));
+  for (const name of directory.write(plan, { applications, forget: dropped, s3Credentials }))
     warn(
       `${name} has a new NATS secret. Give it ${join(flags.out, "applications", name)} first: install.sh ends the access of the old one.`,
     );
-  for (const name of gone)
+  for (const name of dropped)
     warn(
       `if the cluster still lists ${name}, remove it with quorate member remove. Wipe its disk: its certificates, the NATS secrets and the keys of the backups there stay valid.`,
     );
-  for (const line of warningsOf(plan, earlier, directory.hasS3Credentials)) warn(line);
+  for (const line of planWarnings(plan, earlier, directory.hasS3Credentials)) warn(line);
 
   const pathOf = (...parts: string[]): string => shellWord(join(flags.out, ...parts));
   return [
@@ -124,7 +126,7 @@ export function writeCluster(flags: InitFlags, warn: (line: string) => void, s3C
   ].join("\n");
 }
 
-function warningsOf(
+function planWarnings(
   plan: ClusterPlan,
   earlier: ClusterPlan | undefined,
   hasS3Credentials: boolean,
@@ -144,7 +146,7 @@ function warningsOf(
       `${count} members tolerate no more failures than ${count - 1}. Add a --member, or give --witness.`,
     backupTarget === LOCAL_BACKUPS &&
       `backups stay in ${LOCAL_BACKUPS} on the members' machines, and are lost with them. For disaster recovery, give --backup-target.`,
-    ...[witness, backupTarget].map((address) => hiddenText(directoryOf(address))),
+    ...[witness, backupTarget].map((address) => hiddenDirectoryWarning(directoryOf(address))),
     usesS3 &&
       !hasS3Credentials &&
       "the machines have no credentials for S3. Give --s3-credentials, or set them up on each machine.",
@@ -154,8 +156,8 @@ function warningsOf(
   ].filter((line) => typeof line === "string");
 }
 
-/** The units run with `ProtectHome` and `PrivateTmp`. */
-function hiddenText(directory: string | undefined): string | false {
+/** Returns a warning if the systemd units can't use a directory, because they run with `ProtectHome` and `PrivateTmp`. */
+function hiddenDirectoryWarning(directory: string | undefined): string | false {
   const [, home, temporary] =
     /^(?:(\/home|\/root|\/run\/user)|(\/tmp|\/var\/tmp))(?:\/|$)/.exec(normalize(directory ?? "")) ?? [];
   if (home !== undefined)

@@ -16,33 +16,33 @@ import { directoryOf } from "./cluster-plan";
 
 type Settings = Readonly<Record<string, string | undefined>>;
 
-/** Returns the text of each file of a machine that is no secret, by its name. */
+/** Returns the contents of a machine's files, except the secrets, by file name. */
 export function machineFiles(
   plan: ClusterPlan,
   member: PlannedMember,
   hasS3Credentials: boolean,
 ): Record<string, string> {
   // A directory of its own, so that the installation replaces nothing that somebody has written by hand.
-  const home = `/etc/quorate/${plan.cluster}`;
-  const s3 = { AWS_SHARED_CREDENTIALS_FILE: hasS3Credentials ? `${home}/${SECRETS.s3}` : undefined };
-  const ownOfMember = ["/etc/default/quorate", "/etc/quorate/member.env"];
-  const ownOfAgent = [`/etc/quorate/backup-agent-${member.name}.env`];
+  const configDir = `/etc/quorate/${plan.cluster}`;
+  const s3 = { AWS_SHARED_CREDENTIALS_FILE: hasS3Credentials ? `${configDir}/${SECRETS.s3}` : undefined };
+  const memberOverrideFiles = ["/etc/default/quorate", "/etc/quorate/member.env"];
+  const agentOverrideFiles = [`/etc/quorate/backup-agent-${member.name}.env`];
   return {
-    "member.env": settingsText({ ...memberSettings(plan, member, home), ...s3 }, ownOfMember),
-    "member.conf": dropIn(
-      `${home}/member.env`,
-      ownOfMember,
-      directoriesOf(plan.witness, ...plan.formerWitnesses),
+    "member.env": settingsText({ ...memberSettings(plan, member, configDir), ...s3 }, memberOverrideFiles),
+    "member.conf": systemdDropIn(
+      `${configDir}/member.env`,
+      memberOverrideFiles,
+      writableDirectories(plan.witness, ...plan.formerWitnesses),
     ),
-    "backup-agent.env": settingsText({ ...agentSettings(plan, home), ...s3 }, ownOfAgent),
-    "backup-agent.conf": dropIn(`${home}/backup-agent.env`, ownOfAgent, directoriesOf(plan.backupTarget)),
+    "backup-agent.env": settingsText({ ...agentSettings(plan, configDir), ...s3 }, agentOverrideFiles),
+    "backup-agent.conf": systemdDropIn(`${configDir}/backup-agent.env`, agentOverrideFiles, writableDirectories(plan.backupTarget)),
     [RESTORE_SETTINGS]: `# The members that quorate restore gives to the cluster.\nMEMBERS="${peerList(plan.members)}"\n`,
-    "install.sh": installScript(member.name, home, directoriesOf(plan.witness, plan.backupTarget)),
+    "install.sh": installScript(member.name, configDir, writableDirectories(plan.witness, plan.backupTarget)),
   };
 }
 
-function directoriesOf(...addresses: (string | undefined)[]): string[] {
-  // The agent's unit makes the directory on its own disk.
+function writableDirectories(...addresses: (string | undefined)[]): string[] {
+  // The directory for local backups is left out, because the agent's unit creates it itself.
   return addresses.flatMap((address) => directoryOf(address) ?? []).filter((path) => path !== LOCAL_BACKUPS);
 }
 
@@ -51,17 +51,17 @@ function peerUrlOf({ hosts }: PlannedMember): string {
 }
 
 function peerList(members: readonly PlannedMember[]): string {
-  return members.map((one) => `${one.name}=${peerUrlOf(one)}`).join();
+  return members.map((member) => `${member.name}=${peerUrlOf(member)}`).join();
 }
 
-function memberSettings(plan: ClusterPlan, member: PlannedMember, home: string): Settings {
-  // The address may be a DNS name, or belong to a NAT gateway.
-  const everywhere = [member.hosts.some((host) => isIPv6(host)) ? "::" : "0.0.0.0"];
+function memberSettings(plan: ClusterPlan, member: PlannedMember, configDir: string): Settings {
+  // Listen on all interfaces, because the member's address may be a DNS name, or belong to a NAT gateway.
+  const allInterfaces = [member.hosts.some((host) => isIPv6(host)) ? "::" : "0.0.0.0"];
   const initial = [...plan.members, ...plan.forgotten].filter(({ isInitial }) => isInitial);
   const others = plan.members.filter(({ name }) => name !== member.name);
   const tlsFiles = MEMBER_FILES.map(([flag, file]): [string, string] => [
     `ETCD_${flag.slice(2).replaceAll("-", "_").toUpperCase()}`,
-    `${home}/${SECRETS.tls}/${file}`,
+    `${configDir}/${SECRETS.tls}/${file}`,
   ]);
   return {
     ETCD_NAME: member.name,
@@ -69,13 +69,13 @@ function memberSettings(plan: ClusterPlan, member: PlannedMember, home: string):
     ...(member.isInitial
       ? { ETCD_INITIAL_CLUSTER: peerList(initial) }
       : { ETCD_JOIN: others.map(peerUrlOf).join() }),
-    ETCD_LISTEN_CLIENT_URLS: urlOf("https", everywhere, PORTS.clients),
+    ETCD_LISTEN_CLIENT_URLS: urlOf("https", allInterfaces, PORTS.clients),
     ETCD_ADVERTISE_CLIENT_URLS: urlOf("https", member.hosts, PORTS.clients),
-    ETCD_LISTEN_PEER_URLS: urlOf("https", everywhere, PORTS.peers),
+    ETCD_LISTEN_PEER_URLS: urlOf("https", allInterfaces, PORTS.peers),
     ETCD_INITIAL_ADVERTISE_PEER_URLS: peerUrlOf(member),
     ETCD_LISTEN_METRICS_URLS: `http://127.0.0.1:${PORTS.metrics}`,
-    ETCD_LISTEN_NATS_URL: urlOf("tls", everywhere, PORTS.nats),
-    ETCD_NATS_CLIENTS: `${home}/${SECRETS.applications}`,
+    ETCD_LISTEN_NATS_URL: urlOf("tls", allInterfaces, PORTS.nats),
+    ETCD_NATS_CLIENTS: `${configDir}/${SECRETS.applications}`,
     ...Object.fromEntries(tlsFiles),
     ETCD_CLIENT_CERT_AUTH: "true",
     // The peers' CA signs only members, and behind NAT these connect from addresses that their certificates lack.
@@ -87,37 +87,37 @@ function memberSettings(plan: ClusterPlan, member: PlannedMember, home: string):
   };
 }
 
-function agentSettings({ cluster, backupTarget }: ClusterPlan, home: string): Settings {
+function agentSettings({ cluster, backupTarget }: ClusterPlan, configDir: string): Settings {
   return {
     QUORATE_CLUSTER: cluster,
-    // The member's own broker takes the port after the one with TLS.
+    // The member's embedded broker listens one port above the TLS port.
     QUORATE_NATS_URL: `nats://127.0.0.1:${PORTS.nats + 1}`,
     QUORATE_BROKER_CREDENTIALS: `${DATA_DIRECTORY}/broker/backup.nkey`,
     QUORATE_TARGET: backupTarget,
     QUORATE_CONTINUOUS: "true",
-    QUORATE_ENCRYPTION_KEY_FILE: `${home}/${SECRETS.backupKey}`,
+    QUORATE_ENCRYPTION_KEY_FILE: `${configDir}/${SECRETS.backupKey}`,
   };
 }
 
-/** systemd and a shell read these quotes in the same way. */
-function settingsText(settings: Settings, ownFiles: readonly string[]): string {
+/** Formats settings as an environment file. The quoting is read in the same way by systemd and by a shell. */
+function settingsText(settings: Settings, overrideFiles: readonly string[]): string {
   const lines = Object.entries(settings).flatMap(([name, value]) =>
     value === undefined ? [] : `${name}="${value.replaceAll(/["$`\\]/g, "\\$&")}"\n`,
   );
-  return `# quorate init rewrites this file. Put your own settings into ${ownFiles.join(" or ")}, where they override these.\n${lines.join("")}`;
+  return `# quorate init rewrites this file. Put your own settings into ${overrideFiles.join(" or ")}, where they override these.\n${lines.join("")}`;
 }
 
-function dropIn(settings: string, ownFiles: readonly string[], writable: readonly string[]): string {
+function systemdDropIn(settings: string, overrideFiles: readonly string[], writable: readonly string[]): string {
   return [
     "[Service]",
     "# The empty value clears the unit's list. Later files override earlier ones.",
-    ...["", settings, ...ownFiles.map((file) => `-${file}`)].map((file) => `EnvironmentFile=${file}`),
+    ...["", settings, ...overrideFiles.map((file) => `-${file}`)].map((file) => `EnvironmentFile=${file}`),
     ...writable.map((path) => `ReadWritePaths=${JSON.stringify(`-${path.replaceAll("%", "%%")}`)}`),
     "",
   ].join("\n");
 }
 
-function installScript(name: string, home: string, shares: readonly string[]): string {
+function installScript(name: string, configDir: string, sharedDirectories: readonly string[]): string {
   return String.raw`#!/bin/sh
 # Installs the files of the member ${name}. Run it as root on that machine, after installing Quorate. It starts and restarts nothing.
 set -eu
@@ -129,15 +129,15 @@ for candidate in ${MEMBER_UNITS.join(" ")}; do
   if systemctl cat "$candidate.service" >/dev/null 2>&1; then unit=$candidate; fi
 done
 [ -n "$unit" ] || { echo "Install Quorate and its systemd units first." >&2; exit 1; }
-if grep -qs '^ETCD_NAME=' ${home}/member.env && ! grep -qxF 'ETCD_NAME="${name}"' ${home}/member.env; then
-  echo "This machine has the files of another member in ${home}. If that was a mistake, delete them first." >&2
+if grep -qs '^ETCD_NAME=' ${configDir}/member.env && ! grep -qxF 'ETCD_NAME="${name}"' ${configDir}/member.env; then
+  echo "This machine has the files of another member in ${configDir}. If that was a mistake, delete them first." >&2
   exit 1
 fi
 drop_in=${dropInOf("$unit")}
 # Each cluster has a key of its own, and the installed one may be its last copy. After a rotation, the new file has it in a later line.
 keys_in() { sed 's/#.*//' "$1" 2>/dev/null | grep -aoiE '[0-9a-f]{64}'; }
 has_key_of() { cmp -s ${SECRETS.backupKey} "$1" || keys_in ${SECRETS.backupKey} | grep -qixF "$(keys_in "$1" | head -n 1)"; }
-if { [ -e "$drop_in" ] || [ -e ${home}/${SECRETS.backupKey} ]; } && ! has_key_of ${home}/${SECRETS.backupKey}; then
+if { [ -e "$drop_in" ] || [ -e ${configDir}/${SECRETS.backupKey} ]; } && ! has_key_of ${configDir}/${SECRETS.backupKey}; then
   echo "This machine belongs to a cluster with other secrets. Use the directory that quorate init wrote for that cluster." >&2
   echo "To give the machine to a new cluster, move $drop_in, the old cluster's directory in /etc/quorate, and ${DATA_DIRECTORY} away." >&2
   exit 1
@@ -145,29 +145,29 @@ fi
 
 mkdir -p /etc/quorate
 for directory in . ${SECRETS.tls} ${SECRETS.applications}; do
-  install -d -m 750 -g quorate "${home}/$directory"
+  install -d -m 750 -g quorate "${configDir}/$directory"
   for file in "$directory"/*; do
     [ -f "$file" ] || continue
     # A running member reads some of these files, and must not see half of one.
-    install -m 600 -o quorate -g quorate "$file" "${home}/$file.new"
-    mv "${home}/$file.new" "${home}/$file"
+    install -m 600 -o quorate -g quorate "$file" "${configDir}/$file.new"
+    mv "${configDir}/$file.new" "${configDir}/$file"
   done
 done
 # An empty member lists the backups, so it must reach them as the agent does. With the prefix, these settings don't count for the witness.
-grep -shE '^(AWS_[A-Z0-9_]+|NODE_EXTRA_CA_CERTS|(HTTPS?|NO)_PROXY|(https?|no)_proxy)=' /etc/quorate/backup-agent-${name}.env | sed 's/^/BACKUP_/' >>${home}/member.env
+grep -shE '^(AWS_[A-Z0-9_]+|NODE_EXTRA_CA_CERTS|(HTTPS?|NO)_PROXY|(https?|no)_proxy)=' /etc/quorate/backup-agent-${name}.env | sed 's/^/BACKUP_/' >>${configDir}/member.env
 install -D -m 644 member.conf "$drop_in"
 install -D -m 644 backup-agent.conf ${dropInOf(`backup-agent@${name}`)}
 systemctl daemon-reload
 
 # The units can't create these, because the rest of the file system is read-only for them.
-for directory in ${shares.map(shellWord).join(" ")}; do
+for directory in ${sharedDirectories.map(shellWord).join(" ")}; do
   runuser -u quorate -- test -w "$directory" ||
     echo "Warning: the user quorate can't write to $directory. Mount or create that directory before you start the units." >&2
 done
 if grep -s '^[A-Z].*=' /etc/default/quorate /etc/quorate/member.env -l; then
   echo "The settings in the file above override the generated ones."
 fi
-echo "Installed in ${home}. To start: systemctl enable --now $unit backup-agent@${name}"
+echo "Installed in ${configDir}. To start: systemctl enable --now $unit backup-agent@${name}"
 [ -e ${DATA_DIRECTORY} ] || echo "If all disks of an earlier cluster are lost, run quorate restore on one machine before that."
 `;
 }

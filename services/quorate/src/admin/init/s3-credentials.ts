@@ -8,24 +8,24 @@ import { CommandError, usageError } from "../../terminal/command-error";
 const FILE_BYTES_MAX = 2 ** 20;
 
 /**
- * Returns a credentials file for the machines. It has only the profile `default`, because the others are none of their business.
+ * Returns the text of a credentials file for the machines. It has only the profile `default`, because the machines must not get the user's other profiles.
  *
- * @param copy The file of an earlier run, whose text stays if it has the same settings.
- * @throws {CommandError}
+ * @param earlierFile The file of an earlier run, whose text is kept if it has the same settings.
+ * @throws {CommandError} The file can't be read, or lacks that profile.
  */
-export async function s3CredentialsIn(file: string, copy: string): Promise<string> {
-  // The loader takes a file that it can't read for an empty one.
+export async function s3CredentialsIn(file: string, earlierFile: string): Promise<string> {
+  // Check that the file is readable first, because the AWS loader treats an unreadable file as empty.
   await readSmallFileAsync(file, FILE_BYTES_MAX).catch((cause: unknown) => {
     throw new CommandError(`Can't read --s3-credentials: ${messageOf(cause)}.`, 1, { cause });
   });
   const [profile, earlier] = await Promise.all(
-    [file, copy].map((filepath) => readS3Profile({ filepath, configFilepath: devNull }, "default")),
+    [file, earlierFile].map((filepath) => readS3Profile({ filepath, configFilepath: devNull }, "default")),
   );
   if (!profile?.["aws_access_key_id"] || !profile["aws_secret_access_key"])
     throw usageError(
       `${file} needs the line [default], followed by aws_access_key_id and aws_secret_access_key.`,
     );
-  if (isDeepStrictEqual(profile, earlier)) return String(await readSmallFileAsync(copy));
+  if (isDeepStrictEqual(profile, earlier)) return String(await readSmallFileAsync(earlierFile));
   const lines = Object.entries(profile).map(([name, value]) => `${name} = ${value}\n`);
   return `[default]\n${lines.join("")}`;
 }

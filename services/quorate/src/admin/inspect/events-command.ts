@@ -12,9 +12,9 @@ interface EventsFlags extends OutputFlags {
   readonly follow?: boolean;
 }
 
-const EVERY_MS = 1000;
-/** A sum that grows is printed again after this time. */
-const SUM_AGAIN_MS = 60_000;
+const POLL_INTERVAL_MS = 1000;
+/** An aggregated event whose count has grown is printed again after this time. */
+const REPRINT_INTERVAL_MS = 60_000;
 
 /** `quorate events`: the timeline. */
 export function eventsCommand(): Command {
@@ -54,32 +54,32 @@ function eventLine({ time, kind, text }: ClusterEvent): string {
   return printable(`${clockText(time)}  ${kind.padEnd(15)}  ${text}`);
 }
 
-/** It goes on while the cluster is in trouble, because people watch it exactly then. */
+/** Polls the timeline and prints new events, until interrupted. It keeps polling after errors, because people watch it precisely when the cluster is in trouble. */
 async function follow(
   client: QuorateClient,
   since: number,
-  first: readonly ClusterEvent[],
-  lineOf: (event: ClusterEvent) => string,
+  initialEvents: readonly ClusterEvent[],
+  formatEvent: (event: ClusterEvent) => string,
 ): Promise<never> {
   const printed = new Map<string, { readonly count: number | undefined; readonly at: number }>();
-  let isAnswering = true;
-  for (let events = first; ;) {
-    const at = performance.now();
-    const news = events.filter(({ id, count }) => {
+  let isResponding = true;
+  for (let events = initialEvents; ;) {
+    const now = performance.now();
+    const newEvents = events.filter(({ id, count }) => {
       const last = printed.get(id);
-      return last === undefined || (last.count !== count && at - last.at >= SUM_AGAIN_MS);
+      return last === undefined || (last.count !== count && now - last.at >= REPRINT_INTERVAL_MS);
     });
-    for (const { id, count } of news) printed.set(id, { count, at });
-    if (news.length > 0) process.stdout.write(textLines(news.map(lineOf)));
-    await pause(EVERY_MS);
+    for (const { id, count } of newEvents) printed.set(id, { count, at: now });
+    if (newEvents.length > 0) process.stdout.write(textLines(newEvents.map(formatEvent)));
+    await pause(POLL_INTERVAL_MS);
     try {
-      // Always from the same time, because a member that comes back may bring old events.
+      // Always query from the same start time, because a member that returns may add old events.
       ({ events } = await client.inspection.events({ since }));
-      isAnswering = true;
+      isResponding = true;
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
-      if (isAnswering) process.stderr.write(`No answer: ${printable(error.message)}. Asking again.\n`);
-      isAnswering = false;
+      if (isResponding) process.stderr.write(`No answer: ${printable(error.message)}. Asking again.\n`);
+      isResponding = false;
     }
   }
 }

@@ -2,7 +2,11 @@ import { QuorateError } from "@quorate/client";
 import { parseDurationMs } from "@quorate/options";
 import { CommandError, usageError } from "../../terminal/command-error";
 
-/** Reads `--since`, and returns milliseconds since 1970. @throws {CommandError} */
+/**
+ * Parses `--since`, and returns milliseconds since 1970.
+ *
+ * @throws {CommandError} It is neither a time nor a duration.
+ */
 export function sinceTime(text: string, now: number): number {
   const ago = /^\d/.test(text) && !text.includes("-") ? parseDurationMs(text) : undefined;
   const time = new Date(ago === undefined ? text : now - ago).getTime();
@@ -13,11 +17,12 @@ export function sinceTime(text: string, now: number): number {
   return time;
 }
 
-/** True if the cluster is an etcd. */
+/** Returns true if an error shows that the cluster is etcd, which lacks Quorate's inspection API. */
 export function lacksInspection(error: unknown): boolean {
   return error instanceof QuorateError && error.code === "UNIMPLEMENTED";
 }
 
+/** Rethrows an error, with an explanation if the cause is that the cluster runs etcd. */
 export function explainLack(error: unknown): never {
   if (!lacksInspection(error)) throw error;
   const text = "This cluster can't answer that: it runs etcd.";

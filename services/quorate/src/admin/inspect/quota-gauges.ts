@@ -1,15 +1,15 @@
 import { QuorateError, type QuorateClient, type Quota } from "@quorate/client";
 import { fullestFirst, gaugesOf, keyText, type QuotaGauge } from "@quorate/inspection";
 
-const WITHOUT_QUOTAS: readonly string[] = ["UNIMPLEMENTED", "FAILED_PRECONDITION"];
+const NO_QUOTAS_CODES: readonly string[] = ["UNIMPLEMENTED", "FAILED_PRECONDITION"];
 
-/** Returns the limits that the user may see, fullest first. etcd has none. */
+/** Returns the usage of each quota limit that the user may see, the closest to its limit first. etcd has no quotas. */
 export async function readGauges(client: QuorateClient): Promise<QuotaGauge[]> {
   try {
     const quotas = await client.quotas.list();
     return fullestFirst(quotas.flatMap((quota) => gaugesOf(ownerOf(quota), quota.limits, quota.use)));
   } catch (error) {
-    if (error instanceof QuorateError && WITHOUT_QUOTAS.includes(error.code)) return [];
+    if (error instanceof QuorateError && NO_QUOTAS_CODES.includes(error.code)) return [];
     throw error;
   }
 }

@@ -31,7 +31,7 @@ interface TopFlags extends OutputFlags {
   readonly sortBy: LoadOrder;
 }
 
-const EVERY_MS = 1000;
+const REFRESH_INTERVAL_MS = 1000;
 const CLEAR_SCREEN = "\x1b[H\x1b[J";
 
 /** `quorate top`: who loads the cluster. */
@@ -46,7 +46,7 @@ export function topCommand(): Command {
     .action(async (flags: TopFlags) => {
       const isJson = wantsJson(flags);
       const rowsMax = wholeNumber("--limit", flags.limit, { min: 1, max: ROWS_MAX });
-      const look = async (client: QuorateClient): Promise<string[]> => {
+      const fetchLines = async (client: QuorateClient): Promise<string[]> => {
         const overview = await client.inspection.overview().catch(explainLack);
         if (overview.details === undefined)
           throw new CommandError("Only users with the role root may see the load. Give such a --user.");
@@ -56,21 +56,21 @@ export function topCommand(): Command {
       };
       const { stdout } = process;
       await withClient(flags, async (client) => {
-        let lines = await look(client);
+        let lines = await fetchLines(client);
         if (isJson || flags.once === true || !stdout.isTTY) return void stdout.write(textLines(lines));
         for (;;) {
           const fitting = lines
             .slice(0, (stdout.rows || Infinity) - 1)
             .map((line) => line.slice(0, stdout.columns || Infinity));
           stdout.write(`${CLEAR_SCREEN}${fitting.join("\n")}\n`);
-          await pause(EVERY_MS);
-          lines = await look(client).catch(failureLines);
+          await pause(REFRESH_INTERVAL_MS);
+          lines = await fetchLines(client).catch(failureLines);
         }
       });
     });
 }
 
-/** The display goes on while the cluster is in trouble, because people watch it exactly then. */
+/** Shows an error instead of the tables. The display keeps running, because people watch it precisely when the cluster is in trouble. */
 function failureLines(error: unknown): string[] {
   if (!(error instanceof QuorateError)) throw error;
   return [`No answer: ${printable(error.message)}. Asking again.`];
@@ -84,15 +84,15 @@ function topLines(overview: Overview, details: OverviewDetails, rowsMax: number,
     verdictOf(overview).text,
     ...problemsOf(overview).map(({ subject, text }) => `${subject}: ${text}.`),
     loadText(activity),
-    ...aligned(RANKINGS.map((ranking) => rankingTable(activity, ranking, rowsMax, order))),
-    ...aligned([{ head, rows: rows.filter(([, watchers]) => watchers !== "0").slice(0, rowsMax) }]),
-    ...aligned([slowedTable(activity, rowsMax), quotaTable(details.quotas, rowsMax)]),
-    ...aligned([slowTable(activity, rowsMax)]),
+    ...alignTables(RANKINGS.map((ranking) => rankingTable(activity, ranking, rowsMax, order))),
+    ...alignTables([{ head, rows: rows.filter(([, watchers]) => watchers !== "0").slice(0, rowsMax) }]),
+    ...alignTables([slowedTable(activity, rowsMax), quotaTable(details.quotas, rowsMax)]),
+    ...alignTables([slowTable(activity, rowsMax)]),
   ].map(printable);
 }
 
 /** Gives the columns of all tables the same widths, and leaves out empty tables. */
-function aligned(tables: readonly TextTable[]): string[] {
+function alignTables(tables: readonly TextTable[]): string[] {
   const lines = tables
     .filter(({ rows }) => rows.length > 0)
     .flatMap(({ head, rows }) => [[], head.map((title) => title.toUpperCase()), ...rows])

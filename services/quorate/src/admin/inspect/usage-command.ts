@@ -33,8 +33,8 @@ interface UsageFlags extends OutputFlags {
 
 const DEPTH_MAX = 16;
 const LIMIT_MAX = 200;
-/** A member that has just started must count its keys first. */
-const ANSWER_MS = 300_000;
+/** The default timeout of a usage request. It is long, because a member that has just started must count its keys first. */
+const USAGE_TIMEOUT_MS = 300_000;
 
 /** `quorate usage`: what fills the store. */
 export function usageCommand(): Command {
@@ -53,14 +53,14 @@ export function usageCommand(): Command {
         entriesMax: wholeNumber("--limit", flags.limit, { min: 1, max: LIMIT_MAX }),
         order: flags.sortBy,
       };
-      const wait = (flags.timeout ?? flags.commandTimeout) === undefined ? { timeoutMs: ANSWER_MS } : {};
+      const callOptions = (flags.timeout ?? flags.commandTimeout) === undefined ? { timeoutMs: USAGE_TIMEOUT_MS } : {};
       await withClient(flags, async (client) => {
         // These calls have the short timeout, so a cluster without a majority is reported soon.
         const [{ usedBytes = 0 }] = await Promise.all([client.status(), client.members()]);
         const rows = await withProgress(
           (seconds) => tellTerminal(`The member is still counting its keys (${seconds} s).`),
           usageTree(keyText(prefix ?? utf8("")), options, (name) =>
-            client.inspection.usage(keyOfText(name), wait).catch(explainLack),
+            client.inspection.usage(keyOfText(name), callOptions).catch(explainLack),
           ),
         );
         const { name } = rows[0]!;
@@ -73,24 +73,24 @@ export function usageCommand(): Command {
           .slice(0, options.entriesMax);
         if (isJson) return void process.stdout.write(textLine(JSON.stringify({ usedBytes, rows, quotas })));
         process.stdout.write(renderUsage(rows));
-        const notes = [
-          ...restNotes(rows),
+        const footerLines = [
+          ...omittedKeysLines(rows),
           `These are current keys and values. With history, the whole store has ${sizeText(usedBytes)}.`,
           historyText(await client.inspection.overview()),
         ];
-        for (const note of notes) process.stdout.write(textLine(note));
+        for (const line of footerLines) process.stdout.write(textLine(line));
         if (quotas.length > 0) process.stdout.write(renderGauges(quotas));
       });
     });
 }
 
-/** Tells what the table leaves out. */
-function restNotes([total, ...parts]: readonly UsageRow[]): string[] {
+/** Returns the lines that say what the table leaves out. */
+function omittedKeysLines([total, ...parts]: readonly UsageRow[]): string[] {
   const { name, keys } = total!;
   if (keys === 0) return [name === "" ? "There are no keys." : `No key begins with "${shortened(name)}".`];
-  const rest = parts.reduce((left, part) => (part.depth === 1 ? left - part.keys : left), keys);
-  return rest > 0
-    ? [`Other parts hold ${numberText(rest)} of these keys. A higher --limit shows more of them.`]
+  const omittedKeys = parts.reduce((left, part) => (part.depth === 1 ? left - part.keys : left), keys);
+  return omittedKeys > 0
+    ? [`Other parts hold ${numberText(omittedKeys)} of these keys. A higher --limit shows more of them.`]
     : [];
 }
 

@@ -44,7 +44,7 @@ export function memberChangeCommands(render: typeof renderAddition = renderAddit
       (client, id, options) => client.promote(id, options),
     ),
     changeCommand("update", "updated in", "change the peer URLs of a member", (client, id, options, flags) =>
-      client.update(id, peerUrlsOf(flags), options),
+      client.update(id, parsePeerUrls(flags), options),
     ).option("--peer-urls <urls>", "the new peer URLs, with commas"),
   ];
 }
@@ -72,7 +72,7 @@ export function moveLeaderCommand(): Command {
     .description("transfer the leadership to another voter")
     .argument("<id>", "in hexadecimal")
     .action(async (text: string, flags: OutputFlags) => {
-      const id = memberIdOf(text);
+      const id = parseMemberId(text);
       await printCall(
         withKnownFormat(flags),
         async (client, options) => {
@@ -96,7 +96,7 @@ function addCommand(render: typeof renderAddition): Command {
     .option("--peer-urls <urls>", "peer URLs that no other member has: http://HOST:PORT")
     .option("--learner", "add it as a learner, which can't vote until it is promoted")
     .action(async (name: string, flags: PeerUrlFlags & { readonly learner?: boolean }) => {
-      const peerUrls = peerUrlsOf(flags);
+      const peerUrls = parsePeerUrls(flags);
       const isLearner = flags.learner ?? false;
       await printCall(
         flags,
@@ -117,13 +117,13 @@ function recoverCommand(): Command {
     .action(({ dataDir }: { readonly dataDir: string }) => {
       const directory = resolve(dataDir);
       try {
-        const aside = recoverMember(directory);
-        const where =
-          aside === undefined
+        const quarantinePath = recoverMember(directory);
+        const quarantineHint =
+          quarantinePath === undefined
             ? ""
-            : ` The corrupt state is in ${aside}. Delete it once you don't need it any more.`;
+            : ` The corrupt state is in ${quarantinePath}. Delete it once you don't need it any more.`;
         process.stdout.write(
-          textLine(`Start the member again: it fetches its state from the others.${where}`),
+          textLine(`Start the member again: it fetches its state from the others.${quarantineHint}`),
         );
       } catch (error) {
         if (error instanceof RecoveryRefusedError) throw new CommandError(error.message);
@@ -134,7 +134,7 @@ function recoverCommand(): Command {
 
 function changeCommand(
   name: string,
-  done: string,
+  pastTenseVerb: string,
   description: string,
   change: (
     membership: ClusterMembership,
@@ -147,23 +147,31 @@ function changeCommand(
     .description(description)
     .argument("<id>", "in hexadecimal")
     .action(async (text: string, flags: PeerUrlFlags) => {
-      const id = memberIdOf(text);
+      const id = parseMemberId(text);
       await printCall(
         flags,
         (client, options) => change(client.membership, id, options, flags),
-        (result, format) => renderChange(id, done, result, format),
+        (result, format) => renderChange(id, pastTenseVerb, result, format),
       );
     });
 }
 
-/** @throws {CommandError} */
-function peerUrlsOf({ peerUrls }: PeerUrlFlags): string[] {
+/**
+ * Parses `--peer-urls`.
+ *
+ * @throws {CommandError} The flag is missing.
+ */
+function parsePeerUrls({ peerUrls }: PeerUrlFlags): string[] {
   if (!peerUrls) throw usageError("member peer urls not provided. Give --peer-urls.");
   return peerUrls.split(",");
 }
 
-/** @throws {CommandError} */
-function memberIdOf(text: string): bigint {
+/**
+ * Parses a member id.
+ *
+ * @throws {CommandError} It isn't hexadecimal.
+ */
+function parseMemberId(text: string): bigint {
   try {
     return parseHexId(text);
   } catch {
@@ -194,12 +202,12 @@ export function statusCommand(): Command {
       const { status, advice, sites } = await withClient(
         { ...flags, healthIsEnough: true, isOverviewOptional: true },
         async (client, reached) => {
-          const own = await client.status();
+          const memberStatus = await client.status();
           const { servers } = reached;
           return {
             status:
-              servers.length === 0 ? own : { ...own, brokers: await brokersAround(servers, reached.tls) },
-            ...(await statusRemarks(client, own, reached)),
+              servers.length === 0 ? memberStatus : { ...memberStatus, brokers: await brokersAround(servers, reached.tls) },
+            ...(await statusRemarks(client, memberStatus, reached)),
           };
         },
       );

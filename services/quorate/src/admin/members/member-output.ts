@@ -17,8 +17,8 @@ import {
   type JsonObject,
 } from "../../output/output-format";
 
-/** The values of a status that have an etcdctl name and place in the output. */
-const PLACED: ReadonlySet<string> = new Set<keyof MemberStatus>([
+/** The status fields that etcdctl also prints. They have etcdctl's name and position in the output. */
+const ETCDCTL_FIELDS: ReadonlySet<string> = new Set<keyof MemberStatus>([
   "memberId",
   "clusterId",
   "leaderId",
@@ -66,7 +66,7 @@ export function renderStatus(
         ["RaftIndex", status.raftIndex],
         ["RaftTerm", status.term],
         ["RaftAppliedIndex", status.appliedIndex],
-        ...otherValues(status),
+        ...quorateOnlyFields(status),
         ...status.errors.map((error) => ["Error", error] as const),
       ]);
     case "simple":
@@ -111,23 +111,23 @@ export function renderMembers(
 
 export type NamedAddition = MemberAddition & { readonly cluster?: string | undefined };
 
-/** The first line is that of etcdctl. The variables are for a raft-node, which also needs the cluster's name, a broker and a directory. */
+/** Formats the result of `member add`. The first line is the same as etcdctl's. The variables are for a raft-node, which also needs the cluster's name, a broker and a directory. */
 export function renderAddition(name: string, added: NamedAddition, format: OutputFormat): Uint8Array {
   const { header, member, members } = added;
   if (format !== "simple") return renderChange(member.id, "", added, format, member);
   return textLines([
-    `Member ${padded(member.id)} added${member.isLearner ? " as learner" : ""} to cluster ${padded(header.clusterId)}`,
+    `Member ${paddedId(member.id)} added${member.isLearner ? " as learner" : ""} to cluster ${paddedId(header.clusterId)}`,
     "",
     `QUORATE_NAME="${name}"`,
     `QUORATE_MEMBER_ID="${hexId(member.id)}"`,
     `QUORATE_CLUSTER_ID="${hexId(header.clusterId)}"`,
     `QUORATE_INITIAL_CLUSTER_STATE="join"`,
-    ...(areRaftNodes(members) ? [] : startOf(name, added)),
+    ...(areRaftNodes(members) ? [] : startCommandLines(name, added)),
     ...majorityNote(name, members),
   ]);
 }
 
-/** The peers of a raft-node are reached through a broker. */
+/** Returns true if the cluster has separate raft-nodes. They reach their peers through a broker, and so have no HTTP peer URLs. */
 export function areRaftNodes(members: readonly Member[]): boolean {
   return members.some(
     ({ peerUrls }) => peerUrls.length === 0 || peerUrls.some((url) => !url.startsWith("http")),
@@ -135,7 +135,7 @@ export function areRaftNodes(members: readonly Member[]): boolean {
 }
 
 /** Returns the command that starts an added member. */
-function startOf(name: string, added: NamedAddition): string[] {
+function startCommandLines(name: string, added: NamedAddition): string[] {
   const { member, cluster } = added;
   const token = cluster === undefined ? ", and the others' token" : "";
   return [
@@ -147,7 +147,7 @@ function startOf(name: string, added: NamedAddition): string[] {
   ];
 }
 
-/** A new voter counts at once. So a cluster of one takes no writes until the second member runs. */
+/** Returns a warning if the cluster has no quorum until the new member starts. A new voter counts at once, so a cluster of one accepts no writes until the second member runs. */
 export function majorityNote(name: string, members: readonly Member[]): string[] {
   const voters = members.filter(({ isLearner }) => !isLearner);
   const started = voters.filter((voter) => voter.name !== "");
@@ -162,16 +162,20 @@ export function majorityNote(name: string, members: readonly Member[]): string[]
 /** Returns the value of `--initial-cluster` for a new member, as etcdctl prints it. */
 export function initialCluster(name: string, { member, members }: MemberAddition): string {
   return members
-    .flatMap((one) =>
-      one.peerUrls.map((url) => `${one.id === member.id ? name : one.name || hexId(one.id)}=${url}`),
+    .flatMap((listed) =>
+      listed.peerUrls.map((url) => `${listed.id === member.id ? name : listed.name || hexId(listed.id)}=${url}`),
     )
     .join();
 }
 
-/** @param done The change in etcdctl's words, such as "removed from". */
+/**
+ * Formats the result of a membership change as etcdctl does.
+ *
+ * @param pastTenseVerb The change in etcdctl's words, such as "removed from".
+ */
 export function renderChange(
   id: bigint,
-  done: string,
+  pastTenseVerb: string,
   { header, members }: MembershipChange,
   format: OutputFormat,
   member?: Member,
@@ -192,14 +196,14 @@ export function renderChange(
         ...members.flatMap(memberFields),
       ]);
     case "simple":
-      return textLine(`Member ${padded(id)} ${done} cluster ${padded(header.clusterId)}`);
+      return textLine(`Member ${paddedId(id)} ${pastTenseVerb} cluster ${paddedId(header.clusterId)}`);
     case "table":
       return renderMembers(members, format, header);
   }
 }
 
 /** Pads the id to sixteen characters, as etcdctl does. */
-function padded(id: bigint): string {
+function paddedId(id: bigint): string {
   return hexId(id).padStart(16, " ");
 }
 
@@ -220,13 +224,13 @@ function statusJson(status: MemberStatus): JsonObject {
     raftAppliedIndex: status.appliedIndex,
     isLearner: status.isLearner,
     errors: status.errors,
-    ...Object.fromEntries(otherValues(status)),
+    ...Object.fromEntries(quorateOnlyFields(status)),
   });
 }
 
 /** Returns the values that only Quorate has. They are printed under their own names, so a new one needs no edit here. */
-function otherValues(status: MemberStatus): Field[] {
-  return (Object.entries(status) as Field[]).filter(([name]) => !PLACED.has(name));
+function quorateOnlyFields(status: MemberStatus): Field[] {
+  return (Object.entries(status) as Field[]).filter(([name]) => !ETCDCTL_FIELDS.has(name));
 }
 
 function statusRows(status: MemberStatus): string[][] {
@@ -242,7 +246,7 @@ function statusRows(status: MemberStatus): string[][] {
     ["version", status.version],
     ["storage", status.storageVersion],
     ["learner", String(status.isLearner)],
-    ...otherValues(status).map(([name, value]) => [name, String(value)]),
+    ...quorateOnlyFields(status).map(([name, value]) => [name, String(value)]),
     ["errors", status.errors.join("; ") || "none"],
   ];
 }
@@ -261,13 +265,13 @@ function memberFields(member: Member): [string, string | bigint | boolean][] {
   ];
 }
 
-export function memberRow(member: Member, betweenUrls = " "): string[] {
+export function memberRow(member: Member, urlSeparator = " "): string[] {
   return [
     hexId(member.id),
     member.name === "" ? "unstarted" : "started",
     member.name,
-    member.peerUrls.join(betweenUrls),
-    member.clientUrls.join(betweenUrls),
+    member.peerUrls.join(urlSeparator),
+    member.clientUrls.join(urlSeparator),
     String(member.isLearner),
   ];
 }

@@ -16,25 +16,33 @@ import { isInPast, ownPastIn, type OwnPast } from "./own-past";
 
 export interface KeyPage {
   readonly revision: number;
-  /** For a time: no later revision was written by then. `undefined`: unknown. */
+  /** If a time was requested: the last revision that may have been written by then. `undefined` if that is unknown. */
   readonly latestRevision?: number | undefined;
   readonly keyValues: readonly KeyValue[];
 }
 
 type Client = Pick<QuorateClient, "range" | "inspection">;
 
-/** So many live keys of the whole store, and as many of the range, are compared with the backups. */
-const COMPARED_KEYS = 50;
+/** How many live keys of the whole store, and how many of the selected range, are compared with the backups. */
+const SAMPLE_SIZE = 50;
 
-/** A state in the backups that is meant to be the running cluster's past. */
+/** A restore point that should be from the running cluster's own past. `check` verifies that. */
 export interface OwnBackup extends AsyncDisposable {
   readonly opened: OpenRestorePoint;
   readonly past: readonly OwnPast[];
-  /** Must be called with the restored state before it is used. @throws {CommandError} It may be another cluster's. */
+  /**
+   * Verifies that the restored state is this cluster's past. It must be called before that state is used.
+   *
+   * @throws {CommandError} The state may be another cluster's.
+   */
   readonly check: (lookUp: KeyLookup) => void;
 }
 
-/** Restores a backup into a temporary directory, and reads the selected keys of it. @throws {CommandError} The backup can't be read. */
+/**
+ * Restores a backup into a temporary directory, and yields its selected keys.
+ *
+ * @throws {CommandError} The backup can't be read.
+ */
 export async function* backupPages(
   choice: BackupChoice,
   { range, has }: KeySelection,
@@ -60,71 +68,71 @@ export async function* backupPages(
   }
 }
 
-/** An error without a code is unexpected, and stays as it is, so that its stack is shown. */
+/** Turns a backup error into a `CommandError`. An error without a code is unexpected, and is returned unchanged, so that its stack is shown. */
 export function explainedBackupError(error: unknown): unknown {
   if (error instanceof CommandError || !(error instanceof Error && "code" in error)) return error;
   return new CommandError(error.message, 1, { cause: error });
 }
 
 /**
- * Asks the judge of restores for a state of the cluster's own history.
+ * Opens a restore point in the cluster's own backup history.
  *
- * @param listed Is told which histories are the cluster's past, also if the judge then refuses.
- * @throws As `openRestorePoint`.
+ * @param onHistories Called with the histories that are the cluster's past, even if no restore point is found then.
+ * @throws The errors of `openRestorePoint`.
  */
 export async function openOwnBackup(
   choice: BackupChoice,
   range: KeyRange,
   client: Client,
-  listed?: (past: readonly OwnPast[]) => void,
+  onHistories?: (past: readonly OwnPast[]) => void,
 ): Promise<OwnBackup> {
   const { clusterId } = await currentHeader({ range }, client);
   const overview = withRetries((options) => client.inspection.overview(options));
-  const facts = (await unless("UNIMPLEMENTED", overview))?.lineage; // etcd has none
-  const pastIn = (all: OpenRestorePoint["histories"]): OwnPast[] => {
-    const found = ownPastIn(all, clusterId, facts);
-    listed?.(found);
-    return found;
+  const lineage = (await unless("UNIMPLEMENTED", overview))?.lineage; // etcd has none
+  const findOwnPast = (all: OpenRestorePoint["histories"]): OwnPast[] => {
+    const ownPast = ownPastIn(all, clusterId, lineage);
+    onHistories?.(ownPast);
+    return ownPast;
   };
-  // Where the source is unknown, live keys must show whether a backup is the cluster's past.
-  const mayHaveSource = facts === undefined || facts.hasUnknownSource === true;
+  // If it is unknown which cluster this one was restored from, only a sample of live keys can show whether a backup is its past.
+  const hasUnknownSource = lineage === undefined || lineage.hasUnknownSource === true;
   await using stack = new AsyncDisposableStack();
-  const opened = stack.use(await openOwn(choice, pastIn, mayHaveSource));
-  const past = pastIn(opened.histories);
-  const old = (await liveSample(range, client)).filter(
+  const opened = stack.use(await openOwnRestorePoint(choice, findOwnPast, hasUnknownSource));
+  const past = findOwnPast(opened.histories);
+  const unchangedSample = (await liveSample(range, client)).filter(
     ({ modRevision }) => modRevision <= opened.point.revision,
   );
   const check = (lookUp: KeyLookup): void => {
-    const fits = old.every((one) => isSameVersion(one, lookUp(one.key)));
-    if (fits && isInPast(past, opened)) return;
+    const matchesSample = unchangedSample.every((live) => isSameVersion(live, lookUp(live.key)));
+    if (matchesSample && isInPast(past, opened)) return;
     const { id } = opened.history;
-    const doubt = `These backups are of the history ${id}, which is not known to be this cluster's past`;
-    if ((choice.history ?? choice.backup) === undefined && !(fits && mayHaveSource && old.length > 0))
+    const warning = `These backups are of the history ${id}, which is not known to be this cluster's past`;
+    if ((choice.history ?? choice.backup) === undefined && !(matchesSample && hasUnknownSource && unchangedSample.length > 0))
       throw new CommandError(
-        `${doubt}. Nothing was changed. To read them all the same, give --history ${id}.`,
+        `${warning}. Nothing was changed. To read them all the same, give --history ${id}.`,
       );
-    printWarning(`${doubt}. They may have another cluster's keys`);
+    printWarning(`${warning}. They may have another cluster's keys`);
   };
   expectBulkData();
   const owned = stack.move();
   return { opened, past, check, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }
 
-async function openOwn(
+async function openOwnRestorePoint(
   choice: BackupChoice,
-  pastIn: (histories: OpenRestorePoint["histories"]) => readonly OwnPast[],
-  mayHaveSource: boolean,
+  findOwnPast: (histories: OpenRestorePoint["histories"]) => readonly OwnPast[],
+  hasUnknownSource: boolean,
 ): Promise<OpenRestorePoint> {
-  const open = (wanted: BackupChoice) => openRestorePoint(wanted, (all) => pastIn(all)[0]?.history);
+  const open = (pointChoice: BackupChoice) => openRestorePoint(pointChoice, (all) => findOwnPast(all)[0]?.history);
   const opened = await open(choice).catch((error: unknown) => {
     const refusal = error instanceof CommandError ? error.cause : error;
-    // The own history may begin after the wanted state. One that has a doubt about its newest state has no substitute.
-    if (!(refusal instanceof NoSuchBackupError) || !mayHaveSource || selectionOf(choice) === "newest")
+    // The cluster's own history may begin after the requested point, so the other histories are tried. That isn't done for the newest state: if that is in doubt, no other history can replace it.
+    if (!(refusal instanceof NoSuchBackupError) || !hasUnknownSource || selectionOf(choice) === "newest")
       throw error;
     return openRestorePoint(choice).catch(() => Promise.reject(error));
   });
-  // The newest state of a cluster without backups of its own is the one from which it was made.
-  const { revision = Infinity } = pastIn(opened.histories)[0] ?? {};
+  // For a cluster without backups of its own, the newest state is the one that it was restored from.
+  const { revision = Infinity } = findOwnPast(opened.histories)[0] ?? {};
   if (selectionOf(choice) !== "newest" || choice.history !== undefined || opened.point.revision <= revision)
     return opened;
   await opened[Symbol.asyncDispose]();
@@ -132,8 +140,7 @@ async function openOwn(
 }
 
 /**
- * Returns some live keys of the range and of the whole store, and the `named` ones, as far as the user may read them. A copy of the cluster's past
- * has each that hasn't changed since. That also finds a rollback which no agent has seen.
+ * Returns a sample of live keys: some of the range, some of the whole store, and `extraKeys`, as far as the user may read them. A true copy of the cluster's past has each of them that hasn't changed since. This comparison also detects a rollback that no agent has noticed.
  *
  * @param revision 0: the newest.
  */
@@ -141,12 +148,12 @@ export async function liveSample(
   range: KeyRange,
   client: Pick<Client, "range">,
   revision = 0,
-  named: readonly Bytes[] = [],
+  extraKeys: readonly Bytes[] = [],
 ): Promise<KeyValue[]> {
   const read = async (keys: KeyRange): Promise<readonly KeyValue[]> =>
-    (await withRetries((options) => client.range(keys, { ...options, revision, limit: COMPARED_KEYS })))
+    (await withRetries((options) => client.range(keys, { ...options, revision, limit: SAMPLE_SIZE })))
       .keyValues;
-  const others = [everyKey(), ...named.map(exactly)].map(
+  const others = [everyKey(), ...extraKeys.map(exactly)].map(
     async (keys) => (await unless("PERMISSION_DENIED", read(keys))) ?? [],
   );
   return (await Promise.all([...others, read(range)])).flat();

@@ -1,4 +1,4 @@
-/** Small reads of the running cluster, which all sources of the past need. */
+/** Small reads from the running cluster, which are shared by the code that reads history, backups and snapshots. */
 import {
   QuorateError,
   type KeyRange,
@@ -10,13 +10,17 @@ import { withRetries } from "../../connection/retries";
 
 export interface KeySelection {
   readonly range: KeyRange;
-  /** Chooses among the keys of the range. Default: all. */
+  /** Filters the keys of the range. Default: all are selected. */
   readonly has?: (key: Uint8Array) => boolean;
 }
 
 type Client = Pick<QuorateClient, "range">;
 
-/** @param revision The read fails if that is compacted. Default: the newest. */
+/**
+ * Returns a response header, which has the cluster's id and current revision.
+ *
+ * @param revision The read fails if this revision is compacted. Default: the newest.
+ */
 export async function currentHeader(
   { range }: KeySelection,
   client: Client,
@@ -28,7 +32,7 @@ export async function currentHeader(
   return (await read).header;
 }
 
-/** False if the revision is compacted. */
+/** Returns false if the revision is compacted. */
 export async function isReadable(
   revision: number,
   selection: KeySelection,
@@ -47,7 +51,7 @@ export function versionAt(
   return unless("OUT_OF_RANGE", read);
 }
 
-/** Returns `undefined` if the read fails with this code. */
+/** Awaits a read, and returns `undefined` if it fails with this error code. */
 export async function unless<T>(code: QuorateError["code"], read: Promise<T>): Promise<T | undefined> {
   try {
     return await read;

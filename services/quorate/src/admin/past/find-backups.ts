@@ -7,32 +7,32 @@ import { rememberedIn } from "../restore/remembered-backups";
 import type { BackupChoice } from "../restore/restore-flags";
 
 /**
- * Returns the backups to read. The running agent tells how far they reach, and without `--from` where they are.
+ * Returns the backups to read. The running agent reports how far they reach and, without `--from`, where they are.
  *
- * @param why Why the history won't do. It begins the error if no backups are found.
+ * @param reason Why the cluster's history isn't enough. It starts the error message if no backups are found.
  */
 export async function backupsOf(
   flags: OutputFlags & Partial<BackupChoice>,
   cluster: string | undefined,
-  why: string,
+  reason: string,
 ): Promise<BackupChoice> {
-  // A client address leads to an agent only through admin/env.sh. A broker on this machine may be another cluster's.
-  const isReached = cluster !== undefined || adminDirectory(process.env, flags.endpoints) !== undefined;
-  const known = isReached ? await agentTarget(flags) : undefined;
-  const found = flags.from === undefined ? known : undefined;
-  const { history, from = found?.target, clusterOf = found?.cluster } = flags;
-  const { encryptionKeyFile = found?.encryptionKeyFile } = flags;
-  const reach = flags.dataDir === undefined ? "Give a member's --data-dir to reach one, or name" : "Name";
+  // With only a client address, an agent can be reached only through admin/env.sh. A broker on this machine may belong to another cluster.
+  const canReachAgent = cluster !== undefined || adminDirectory(process.env, flags.endpoints) !== undefined;
+  const agentBackups = canReachAgent ? await agentTarget(flags) : undefined;
+  const defaults = flags.from === undefined ? agentBackups : undefined;
+  const { history, from = defaults?.target, clusterOf = defaults?.cluster } = flags;
+  const { encryptionKeyFile = defaults?.encryptionKeyFile } = flags;
+  const remedy = flags.dataDir === undefined ? "Give a member's --data-dir to reach one, or name" : "Name";
   if (from === undefined)
     throw new CommandError(
-      `${why}, and no backup agent answers this command. ${reach} the backups or a snapshot: --from DIRECTORY, s3://BUCKET/PREFIX or FILE.`,
+      `${reason}, and no backup agent answers this command. ${remedy} the backups or a snapshot: --from DIRECTORY, s3://BUCKET/PREFIX or FILE.`,
     );
   process.stderr.write(textLine(`Reading the backups in ${from} ...`));
   return {
     from,
     ...(flags.asOf && { asOf: flags.asOf }),
-    remembered: await rememberedIn({ target: from, s3Files: found?.s3Files }, flags.dataDir, known),
-    s3Files: found?.s3Files,
+    remembered: await rememberedIn({ target: from, s3Files: defaults?.s3Files }, flags.dataDir, agentBackups),
+    s3Files: defaults?.s3Files,
     ...(clusterOf && { clusterOf }),
     ...(history && { history }),
     ...(encryptionKeyFile && { encryptionKeyFile }),

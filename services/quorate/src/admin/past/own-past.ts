@@ -4,25 +4,25 @@ import { parseHexId } from "@quorate/base";
 import type { LineageFacts } from "@quorate/inspection";
 import { isSameCluster, type ClusterIdentity } from "@quorate/lineage";
 
-/** A history, as far as it is the cluster's past. */
+/** A backup history, with the last revision up to which it is the running cluster's past. */
 export interface OwnPast {
   readonly history: History<Manifest>;
   readonly revision: number;
 }
 
 /**
- * Returns the cluster's own history and its sources, the nearest first. A cluster without backups of its own begins with its source.
+ * Returns the cluster's own backup history and those that it was restored from, the most recent first. For a cluster without backups of its own, the list starts with its source.
  *
- * @param facts `undefined` at etcd, which tells only the cluster id.
+ * @param lineage `undefined` for etcd, which reports only the cluster id.
  */
 export function ownPastIn(
   histories: readonly History<Manifest>[],
   clusterId: bigint,
-  facts: LineageFacts | undefined,
+  lineage: LineageFacts | undefined,
 ): OwnPast[] {
-  const own = historyOfCluster(histories, { clusterId, mark: facts?.mark });
+  const own = historyOfCluster(histories, { clusterId, mark: lineage?.mark });
   const past: OwnPast[] = [];
-  let next = own === undefined ? sourceIn(histories, facts?.source) : { history: own, revision: Infinity };
+  let next = own === undefined ? findSourceHistory(histories, lineage?.source) : { history: own, revision: Infinity };
   while (next !== undefined) {
     past.push(next);
     const { source } = next.history;
@@ -32,10 +32,10 @@ export function ownPastIn(
 }
 
 export function isInPast(past: readonly OwnPast[], { history, point }: RestorePlan): boolean {
-  return past.some((one) => one.history === history && point.revision <= one.revision);
+  return past.some((entry) => entry.history === history && point.revision <= entry.revision);
 }
 
-function sourceIn(
+function findSourceHistory(
   histories: readonly History<Manifest>[],
   source: LineageFacts["source"],
 ): OwnPast | undefined {

@@ -10,17 +10,21 @@ import type { Moment } from "./as-of";
 import { backupPages, type KeyPage } from "./backup-pages";
 import { currentHeader, isReadable, unless, type KeySelection } from "./cluster-reads";
 
-/** The selected keys, from any source of the past. */
+/** The selected keys as they were at some earlier point, from the history, the backups or a snapshot. */
 export interface PastKeys {
   readonly source: "history" | "backups" | "snapshot";
-  /** There is at least one page. */
+  /** The keys, in pages. There is at least one page. */
   readonly pages: AsyncIterable<KeyPage> | Iterable<KeyPage>;
   readonly notes: readonly string[];
-  /** Says which selected keys the pages lack. It is complete when they have been read. */
+  /** Messages about selected keys that the pages lack. The list is complete once all pages have been read. */
   readonly gaps: string[];
-  /** Set for the last deletion: its keys, as binary strings. All of them are missing. */
+  /** Set when the last deletion is undone: the deleted keys, as binary strings. None of them exists now. */
   readonly deletions?: ReadonlyMap<string, DeletedKey>;
-  /** Set if the revision may be inexact. Reads the keys of a later one in the same way. @throws {CommandError} */
+  /**
+   * Reads the keys of a later revision in the same way. Set if the revision may be inexact.
+   *
+   * @throws {CommandError} That revision can't be read.
+   */
   readonly pagesAt?: (revision: number) => Promise<AsyncIterable<KeyPage>>;
 }
 
@@ -29,31 +33,39 @@ export interface PastRequest {
   readonly selection: KeySelection;
   /** True if the user has named the backups. They are then preferred to a history that knows the time only roughly. */
   readonly hasBackups: boolean;
-  /** Leaves the history out. */
+  /** True if only the backups may be read, and not the cluster's history. */
   readonly needsBackups: boolean;
-  /** @throws {CommandError} It is not known where they are. */
-  readonly findBackups: (why: string) => Promise<BackupChoice>;
+  /**
+   * Finds the cluster's backups.
+   *
+   * @throws {CommandError} Their location is unknown.
+   */
+  readonly findBackups: (reason: string) => Promise<BackupChoice>;
 }
 
 type Client = Pick<QuorateClient, "get" | "range" | "pages" | "inspection">;
 
-/** The backups know a time no better than this, in milliseconds. */
-const EXACT_MS = 2000;
-/** The newest revision gets its time within about a second. */
-const UNTIMED = { attempts: 6, pauseMs: 500 };
+/** The precision of times in the backups. The history counts as exact if it is at least as precise. */
+const BACKUP_TIME_PRECISION_MS = 2000;
+/** How to wait for the timestamp of the newest revision, which it gets within about a second. */
+const TIMESTAMP_RETRY = { attempts: 6, pauseMs: 500 };
 
-/** @throws {CommandError} Neither source has that moment. */
+/**
+ * Finds the selected keys of an earlier time or revision.
+ *
+ * @throws {CommandError} Neither the history nor the backups have that point.
+ */
 export async function pastKeys(request: PastRequest, client: Client): Promise<PastKeys> {
   const { moment, selection, hasBackups, needsBackups, findBackups } = request;
   if ("time" in moment && !hasBackups && (await timesOf([1], client)) === undefined)
     throw new CommandError(
       "etcd doesn't record when a revision was written. Give --as-of a revision, or give --from a snapshot of that time.",
     );
-  const found = needsBackups ? undefined : await inHistory(moment, selection, client);
-  const isRough = found?.knownUntil !== undefined;
+  const historyPoint = needsBackups ? undefined : await inHistory(moment, selection, client);
+  const isTimeInexact = historyPoint?.knownUntil !== undefined;
   const latest =
     "time" in moment && !needsBackups ? await latestAt(moment.time, selection, client) : undefined;
-  const limited = async function* (pages: AsyncIterable<KeyPage>): AsyncGenerator<KeyPage> {
+  const withLatestRevision = async function* (pages: AsyncIterable<KeyPage>): AsyncGenerator<KeyPage> {
     for await (const page of pages) {
       const bound = "time" in moment ? Math.min(page.latestRevision ?? Infinity, latest ?? Infinity) : 0;
       yield { ...page, latestRevision: bound === Infinity ? undefined : Math.max(bound, page.revision) };
@@ -67,41 +79,41 @@ export async function pastKeys(request: PastRequest, client: Client): Promise<Pa
     return backupPages({ ...store, toRevision: `${revision}` }, selection, client);
   };
   if (
-    found !== undefined &&
-    !(isRough && hasBackups) &&
-    (await isReadable(found.revision, selection, client))
+    historyPoint !== undefined &&
+    !(isTimeInexact && hasBackups) &&
+    (await isReadable(historyPoint.revision, selection, client))
   ) {
-    const notes =
-      found.knownUntil === undefined
+    const warnings =
+      historyPoint.knownUntil === undefined
         ? []
         : [
-            `The history knows that time only roughly, so this is the state of ${timeText(found.knownUntil)}. ` +
+            `The history knows that time only roughly, so this is the state of ${timeText(historyPoint.knownUntil)}. ` +
               "For a later one, give a revision, or give --from: backups know each second.",
           ];
     return {
       source: "history",
-      pages: limited(historyPages(found.revision, selection, client)),
-      notes,
+      pages: withLatestRevision(historyPages(historyPoint.revision, selection, client)),
+      notes: warnings,
       gaps: [],
       pagesAt,
     };
   }
   store = await findBackups(
-    found === undefined
+    historyPoint === undefined
       ? `The history doesn't reach back to ${"time" in moment ? timeText(moment.time) : "that revision"}`
-      : `Revision ${found.revision} is compacted`,
+      : `Revision ${historyPoint.revision} is compacted`,
   );
-  const revisionAtTime = isRough ? undefined : found?.revision;
+  const revisionAtTime = isTimeInexact ? undefined : historyPoint?.revision;
   const point =
     "time" in moment
       ? { toTime: timeText(moment.time), revisionAtTime }
       : { toRevision: `${moment.revision}` };
-  const pages = limited(backupPages({ ...store, ...point }, selection, client));
+  const pages = withLatestRevision(backupPages({ ...store, ...point }, selection, client));
   return { source: "backups", pages, notes: [], gaps: [], pagesAt };
 }
 
 /**
- * Returns the revision of a moment: for a time, the last one that was certainly written by then. `undefined` if the cluster can't tell.
+ * Returns the revision of a moment: for a time, the last one that was certainly written by then. Returns `undefined` if the cluster doesn't know.
  *
  * `knownUntil` is set if later revisions may also be from before that time.
  */
@@ -117,8 +129,8 @@ export async function inHistory(
   }
   const { before, after, isTimed } = await bisect(newest, ({ latest }) => latest > moment.time, client);
   if (!isTimed) return undefined;
-  const until = after > newest ? moment.time : ((await periodOf(after, client))?.earliest ?? moment.time);
-  return moment.time - until > EXACT_MS ? { revision: before, knownUntil: until } : { revision: before };
+  const until = after > newest ? moment.time : ((await fetchRevisionTime(after, client))?.earliest ?? moment.time);
+  return moment.time - until > BACKUP_TIME_PRECISION_MS ? { revision: before, knownUntil: until } : { revision: before };
 }
 
 /** Returns the last revision that may have been written by a time; `undefined` if the cluster knows no times. */
@@ -136,17 +148,18 @@ export async function latestAt(
     );
     if (isSure) return before;
     if (!isTimed) return undefined;
-    if (after > newest || attempt === UNTIMED.attempts) return newest;
-    await pause(UNTIMED.pauseMs);
+    if (after > newest || attempt === TIMESTAMP_RETRY.attempts) return newest;
+    await pause(TIMESTAMP_RETRY.pauseMs);
   }
 }
 
-/** Two revisions that follow each other. */
+/** The result of a binary search by time: two adjacent revisions, one on each side of that time. */
 interface Boundary {
   readonly before: number;
   readonly after: number;
-  /** Whether the cluster knows the time of `before`, and that of `after`. */
+  /** Whether the cluster knows the time of `before`. */
   readonly isTimed: boolean;
+  /** Whether the cluster knows the time of `after`. */
   readonly isSure: boolean;
 }
 
@@ -156,22 +169,22 @@ async function bisect(
   isLater: (period: RevisionTime) => boolean,
   client: Client,
 ): Promise<Boundary> {
-  let found = { before: 0, after: newest + 1, isTimed: false, isSure: false };
-  while (found.after - found.before > 1) {
-    const middle = Math.floor((found.before + found.after) / 2);
-    const period = await periodOf(middle, client);
+  let boundary = { before: 0, after: newest + 1, isTimed: false, isSure: false };
+  while (boundary.after - boundary.before > 1) {
+    const middle = Math.floor((boundary.before + boundary.after) / 2);
+    const period = await fetchRevisionTime(middle, client);
     const hasTime = period !== undefined;
-    if (hasTime ? isLater(period) : found.isTimed) found = { ...found, after: middle, isSure: hasTime };
-    else found = { ...found, before: middle, isTimed: hasTime };
+    if (hasTime ? isLater(period) : boundary.isTimed) boundary = { ...boundary, after: middle, isSure: hasTime };
+    else boundary = { ...boundary, before: middle, isTimed: hasTime };
   }
-  return found;
+  return boundary;
 }
 
-async function periodOf(revision: number, client: Client): Promise<RevisionTime | undefined> {
+async function fetchRevisionTime(revision: number, client: Client): Promise<RevisionTime | undefined> {
   return (await timesOf([revision], client))?.get(revision);
 }
 
-/** `undefined` at etcd, which has no times. Any other failure would lead a search to a wrong revision. */
+/** Returns the times at which revisions were written, or `undefined` for etcd, which records none. Any other failure is thrown, because ignoring it would lead a search to a wrong revision. */
 export async function timesOf(
   revisions: readonly number[],
   client: Pick<Client, "inspection">,
@@ -185,13 +198,13 @@ async function* historyPages(
   { range, has }: KeySelection,
   client: Client,
 ): AsyncGenerator<KeyPage> {
-  // One namespace is a small part of a Kubernetes, so only its own values are fetched.
+  // A filter such as one namespace selects a small part of the range. So only keys are listed, and only the selected values are fetched.
   const keysOnly = has !== undefined;
   for await (const page of client.pages(range, { revision, keysOnly, timeoutMs: CALL_TIMEOUT_MS })) {
     const reads = page.keyValues
       .filter(({ key }) => has?.(key) ?? true)
-      .map(async (found) =>
-        keysOnly ? (await withRetries((options) => client.get(found.key, { ...options, revision })))! : found,
+      .map(async (listed) =>
+        keysOnly ? (await withRetries((options) => client.get(listed.key, { ...options, revision })))! : listed,
       );
     yield { revision, keyValues: await Promise.all(reads) };
   }

@@ -17,7 +17,11 @@ export class ScratchFile implements Disposable {
 
   constructor(private readonly directory = tmpdir()) {}
 
-  /** @returns The position of the bytes. @throws The directory is read-only or full. Append nothing more then. */
+  /**
+   * Appends bytes, and returns their position in the file.
+   *
+   * @throws The directory is read-only or full. Nothing more may be appended then.
+   */
   append(bytes: Uint8Array): number {
     if (this.#descriptor === undefined) {
       const path = join(this.directory, `quorate-scratch-${randomUUID()}`);

@@ -1,10 +1,7 @@
 /**
- * Decides whether a snapshot is the running cluster's own past.
+ * The evidence for deciding whether a snapshot is from the running cluster's own past.
  *
- * A snapshot has no cluster id, and a restore would change that id anyway. Its members may all have been replaced, and two clusters with the
- * same peer URLs have the same member ids. So the data must tell. Kubernetes is known by the UID of its namespace `kube-system`. But a clone
- * has that UID too, so a sample of the live keys must also be in the snapshot, with their values and revisions. Whatever is selected, the
- * sample has the last writes before the snapshot that the cluster still shows, because two clones differ in all since they parted.
+ * A snapshot has no cluster id, and a restore would change that id anyway. Its members may all have been replaced, and two clusters with the same peer URLs have the same member ids. So only the data can decide. A Kubernetes cluster is identified by the UID of its namespace `kube-system`. But a clone has that UID too, so a sample of the live keys must also be in the snapshot, with the same values and revisions. Whatever keys are selected, the sample includes the last writes before the snapshot that the cluster still shows, because two clones differ in every write since they diverged.
  *
  * Without a UID, equal keys could come from the same script, so a shared member is needed as well.
  */
@@ -20,7 +17,7 @@ import type { Snapshot } from "./snapshot";
 export interface OriginFacts {
   readonly snapshotRevision: number;
   readonly liveRevision: number;
-  /** Of `kube-system`. `undefined` if that is missing or encrypted. */
+  /** The UID of the namespace `kube-system` in the snapshot. `undefined` if that namespace is missing or encrypted. */
   readonly snapshotUid: string | undefined;
   readonly liveUid: string | undefined;
   /** Keys that the cluster had at the snapshot's revision and may have changed since, each with what the snapshot has. */
@@ -30,36 +27,40 @@ export interface OriginFacts {
 
 type Client = Pick<QuorateClient, "get" | "range" | "pages" | "members">;
 
-/** So many of the keys that were written last before the snapshot are compared. */
+/** How many of the keys that were written last before the snapshot are compared. */
 const NEWEST_KEYS = 50;
 
-/** Says why the snapshot must not be used; `undefined` if it is the cluster's past. */
-export function objectionTo(facts: OriginFacts): string | undefined {
-  const { snapshotRevision, liveRevision, snapshotUid, liveUid, sample } = facts;
+/** Returns why the snapshot must not be used, or `undefined` if it is from the cluster's past. */
+export function objectionTo(evidence: OriginFacts): string | undefined {
+  const { snapshotRevision, liveRevision, snapshotUid, liveUid, sample } = evidence;
   const hasUids = snapshotUid !== undefined && liveUid !== undefined;
   if (hasUids && snapshotUid !== liveUid)
     return `is of another cluster: its namespace kube-system has the UID ${snapshotUid}, and this cluster's has ${liveUid}`;
-  const stranger = "is of another cluster, or of a state that a restore has given up";
+  const foreignText = "is of another cluster, or of a state that a restore has given up";
   if (snapshotRevision > liveRevision)
-    return `${stranger}: it has revision ${snapshotRevision}, and this cluster only ${liveRevision}`;
+    return `${foreignText}: it has revision ${snapshotRevision}, and this cluster only ${liveRevision}`;
   const isUnchanged = ({ live }: OriginFacts["sample"][number]): boolean =>
     live.modRevision <= snapshotRevision;
-  const other = sample.find((pair) =>
+  const mismatch = sample.find((pair) =>
     isUnchanged(pair)
       ? !isSameVersion(pair.live, pair.saved)
       : pair.live.createRevision !== pair.saved?.createRevision,
   )?.live;
-  if (other !== undefined)
-    return `${stranger}: it lacks ${other.keyText} as this cluster wrote it at revision ${lastKnownWrite(other, snapshotRevision)}`;
+  if (mismatch !== undefined)
+    return `${foreignText}: it lacks ${mismatch.keyText} as this cluster wrote it at revision ${lastKnownWrite(mismatch, snapshotRevision)}`;
   const unchanged = sample.filter(isUnchanged);
   // Encryption is randomized, so no other cluster has written the same bytes.
   const sharesCiphertext = unchanged.some(({ live }) => decodeValue(live.value).format === "encrypted");
-  if (hasUids || sharesCiphertext || (facts.sharesMember && unchanged.length > 0)) return undefined;
+  if (hasUids || sharesCiphertext || (evidence.sharesMember && unchanged.length > 0)) return undefined;
   const lacking = unchanged.length > 0 ? "member" : "unchanged key";
   return `may be of another cluster: the two share no ${lacking}, and no namespace kube-system`;
 }
 
-/** @throws {CommandError} The snapshot is of another cluster, or nothing shows that it is of this one. */
+/**
+ * Checks that a snapshot is from the running cluster's past.
+ *
+ * @throws {CommandError} The snapshot is of another cluster, or nothing shows that it is of this one.
+ */
 export async function requireOwnSnapshot(
   snapshot: Snapshot,
   selection: KeySelection,
@@ -76,27 +77,27 @@ export async function requireOwnSnapshot(
   const newest =
     (await unless("PERMISSION_DENIED", newestIn(everyKey()))) ?? (await newestIn(selection.range));
   const live = await liveSample(selection.range, client, revision, [systemKey, ...newest]);
-  const wanted = new Set(live.map(({ key }) => binaryString(key)));
-  const has = (key: Uint8Array): boolean => wanted.has(binaryString(key));
+  const sampledKeys = new Set(live.map(({ key }) => binaryString(key)));
+  const has = (key: Uint8Array): boolean => sampledKeys.has(binaryString(key));
   const saved = [...snapshot.keysAt(snapshot.revision, { range: everyKey(), has })];
-  const uidIn = (keyValues: readonly KeyValue[]): string | undefined => {
+  const kubeSystemUid = (keyValues: readonly KeyValue[]): string | undefined => {
     const system = keyValues.find(({ keyText }) => keyText === systemKey);
     return system && textAt(objectOf(system.value), "metadata", "uid");
   };
   const members = await withRetries((options) => client.members(options));
-  const objection = objectionTo({
+  const rejectionReason = objectionTo({
     snapshotRevision: snapshot.revision,
     liveRevision,
-    snapshotUid: uidIn(saved),
-    liveUid: uidIn(live),
+    snapshotUid: kubeSystemUid(saved),
+    liveUid: kubeSystemUid(live),
     sample: live
       .filter(({ createRevision }) => createRevision <= snapshot.revision)
-      .map((one) => ({ live: one, saved: saved.find(({ key }) => equalBytes(key, one.key)) })),
+      .map((keyValue) => ({ live: keyValue, saved: saved.find(({ key }) => equalBytes(key, keyValue.key)) })),
     sharesMember: members.some(({ id }) => snapshot.memberIds.includes(hexId(id))),
   });
-  if (objection !== undefined)
+  if (rejectionReason !== undefined)
     throw new CommandError([
-      `${snapshot.path} ${objection}. Nothing was changed.`,
+      `${snapshot.path} ${rejectionReason}. Nothing was changed.`,
       "Check --endpoints, or give another snapshot. To copy keys from one cluster to another, use quorate import.",
     ]);
 }

@@ -18,21 +18,21 @@ import type { KeyPage } from "./backup-pages";
 import type { KeySelection } from "./cluster-reads";
 import { ScratchFile } from "./scratch-file";
 
-/** The keys of a page are compared with the cluster at once. */
-const PAGE = { keys: 500, bytes: 4 * 1024 * 1024 };
+/** The size limits of a page. All keys of a page are compared with the cluster at once. */
+const PAGE_LIMITS = { keys: 500, bytes: 4 * 1024 * 1024 };
 
 /** True if `--from` names a file. Backups are in a directory, or have a URL. */
 export function isSnapshotFile(from: string | undefined): from is string {
   return from !== undefined && existsSync(from) && statSync(from).isFile();
 }
 
-/** A file of `etcdctl snapshot save`, as a source of the past. */
+/** A file of `etcdctl snapshot save`, from which earlier versions of keys are read. */
 export class Snapshot implements Disposable {
   readonly revision: number;
-  /** A snapshot has the cluster's history back to the last compaction. */
+  /** The oldest readable revision. A snapshot has the cluster's history back to the last compaction. */
   readonly oldestRevision: number;
   readonly history: EtcdHistory;
-  /** In hexadecimal. */
+  /** The ids of the members, in hexadecimal. */
   readonly memberIds: readonly string[];
 
   private constructor(
@@ -47,13 +47,17 @@ export class Snapshot implements Disposable {
     this.memberIds = etcdMemberIds(reader);
   }
 
-  /** Opens a snapshot, also a zipped one as k3s and RKE2 store it. @throws {CommandError} The file is unreadable, corrupt, or no snapshot. */
+  /**
+   * Opens a snapshot, even a zipped one as k3s and RKE2 store it.
+   *
+   * @throws {CommandError} The file is unreadable, corrupt, or not a snapshot.
+   */
   static async open(path: string): Promise<Snapshot> {
     using files = new DisposableStack();
     try {
-      const given = files.use(new InputFile(path));
-      const isZipped = fileKindOf(given.readAt(0, FILE_HEAD_BYTES)) === "a zip archive";
-      const { size, readAt } = isZipped ? await unzip(path, files.use(new ScratchFile())) : given;
+      const input = files.use(new InputFile(path));
+      const isZipped = fileKindOf(input.readAt(0, FILE_HEAD_BYTES)) === "a zip archive";
+      const { size, readAt } = isZipped ? await unzip(path, files.use(new ScratchFile())) : input;
       if (!hasSnapshotDigest(size) || !isDatabase(readAt))
         throw new Error("it is not a whole file of `etcdctl snapshot save`, or a zip archive with one");
       checkSnapshotDigest({ path, size, readAt });
@@ -64,7 +68,11 @@ export class Snapshot implements Disposable {
     }
   }
 
-  /** Returns the selected keys of a revision, in key order. @throws {CommandError} The snapshot lacks that revision. */
+  /**
+   * Yields the selected keys of a revision, in key order.
+   *
+   * @throws {CommandError} The snapshot lacks that revision.
+   */
   *keysAt(revision: number, selection: KeySelection): Generator<KeyValue> {
     if (revision < this.oldestRevision || revision > this.revision)
       throw new CommandError(
@@ -72,7 +80,7 @@ export class Snapshot implements Disposable {
       );
     for (const stored of this.history.keysAt(revision, (key) => isSelected(key, selection)))
       yield new KeyValue({
-        // A view would keep its whole page in memory.
+        // Copy the bytes, because a view would keep the whole database page in memory.
         key: copyOf(stored.key),
         value: copyOf(stored.value),
         createRevision: Number(signedId(stored.createRevision)),
@@ -86,9 +94,10 @@ export class Snapshot implements Disposable {
   *pagesAt(revision: number, selection: KeySelection): Generator<KeyPage> {
     let keyValues: KeyValue[] = [];
     let bytes = 0;
-    for (const one of this.keysAt(revision, selection)) {
-      bytes += one.value.length;
-      if (keyValues.push(one) < PAGE.keys && bytes < PAGE.bytes) continue;
+    for (const keyValue of this.keysAt(revision, selection)) {
+      bytes += keyValue.value.length;
+      keyValues.push(keyValue);
+      if (keyValues.length < PAGE_LIMITS.keys && bytes < PAGE_LIMITS.bytes) continue;
       yield { revision, latestRevision: revision, keyValues };
       keyValues = [];
       bytes = 0;
@@ -101,7 +110,7 @@ export class Snapshot implements Disposable {
   }
 }
 
-/** A database is read in random order, which a zip archive doesn't allow. */
+/** Unpacks a zipped snapshot into a scratch file. A database needs random access, which a zip archive doesn't allow. */
 async function unzip(path: string, into: ScratchFile): Promise<ScratchFile> {
   const archive = await openPromise(path);
   for await (const entry of archive.eachEntry()) {

@@ -13,13 +13,13 @@ import { queueNamed, warnIfMissing } from "./named-queue";
 
 /** A change of the jobs that a command names. */
 interface JobsChange {
-  /** The name of the count in JSON, and the word for the progress. */
+  /** The name of the count in the JSON output. It is also the label of the progress line. */
   readonly field: string;
   readonly sentence: (count: number) => string;
   /** The states in which a job can be changed. */
   readonly states: string;
   readonly one: (queue: Queue, id: string, options: { readonly timeoutMs: number }) => Promise<boolean>;
-  /** Set with `--all`. */
+  /** The operation to apply to all dead jobs. Set only with `--all`. */
   readonly allDead?: "retry" | "deleteDead";
 }
 
@@ -95,7 +95,7 @@ function changeJobs(
   name: string,
   ids: readonly string[],
   flags: OutputFlags,
-  { field, sentence, states, one, allDead }: JobsChange,
+  { field, sentence: formatSummary, states, one: changeJob, allDead }: JobsChange,
 ): Promise<void> {
   const format = parseOutputFormat(flags.writeOut);
   const timeoutMs = timeoutOf(flags);
@@ -106,14 +106,16 @@ function changeJobs(
     const progress = new ProgressLine(process.stderr, "jobs");
     const missing: string[] = [];
     let count = 0;
-    const onChanged = (jobs: number): void =>
-      progress.reach(field, (count += jobs), allDead === undefined ? ids.length : counts.dead);
+    const onChanged = (jobs: number): void => {
+      count += jobs;
+      progress.reach(field, count, allDead === undefined ? ids.length : counts.dead);
+    };
     const exitCode = await interruptible(async (signal) => {
       try {
         if (allDead !== undefined) await queue.changeAllDead(allDead, { timeoutMs, signal, onChanged });
         for (const id of ids) {
           if (signal.aborted) break;
-          if (await one(queue, id, { timeoutMs })) onChanged(1);
+          if (await changeJob(queue, id, { timeoutMs })) onChanged(1);
           else missing.push(id);
         }
       } catch (error) {
@@ -124,7 +126,7 @@ function changeJobs(
       if (signal.aborted) throw new QuorateError("CANCELLED", "interrupted", "definite");
       return 0;
     });
-    process.stdout.write(renderCounts(sentence(count), { [field]: count }, format));
+    process.stdout.write(renderCounts(formatSummary(count), { [field]: count }, format));
     if (exitCode !== 0) {
       process.stderr.write(textLine("Interrupted. Run the command again for the other jobs."));
       process.exitCode = exitCode;

@@ -12,19 +12,19 @@ const JOB_KEY = /^(.+?)\/(jobs|ready|taken|delayed|dead|causes)\/\d{16}/s;
  */
 export async function findQueues(range: KeyRange, client: Pick<QuorateClient, "range">): Promise<string[]> {
   const names = new Set<string>();
-  for (let rest = range; ;) {
-    const { keyValues, more } = await client.range(rest, { keysOnly: true, limit: PAGE_KEYS });
-    let skipped: string | undefined;
+  for (let remaining = range; ;) {
+    const { keyValues, more } = await client.range(remaining, { keysOnly: true, limit: PAGE_KEYS });
+    let prefixToSkip: string | undefined;
     for (const { keyText } of keyValues) {
       const [, name, part] = JOB_KEY.exec(keyText) ?? [];
       if (part === "jobs" || part === "dead") names.add(name!);
       if (keyText.endsWith(PAUSE_SUFFIX) && keyText !== PAUSE_SUFFIX)
         names.add(keyText.slice(0, -PAUSE_SUFFIX.length));
-      // A name that isn't UTF-8 would lead to other keys.
-      skipped = name === undefined || name.includes("\uFFFD") ? undefined : `${name}/${part}/`;
+      // A name that isn't valid UTF-8 can't be encoded back to the same bytes, so its prefix isn't skipped.
+      prefixToSkip = name === undefined || name.includes("\uFFFD") ? undefined : `${name}/${part}/`;
     }
     if (!more) return [...names].sort();
-    const start = skipped === undefined ? successorOf(keyValues.at(-1)!.key) : prefix(skipped).end!;
-    rest = { ...rest, start };
+    const start = prefixToSkip === undefined ? successorOf(keyValues.at(-1)!.key) : prefix(prefixToSkip).end!;
+    remaining = { ...remaining, start };
   }
 }

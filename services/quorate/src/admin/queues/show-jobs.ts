@@ -37,8 +37,8 @@ export function jobsCommand(): Command {
         const { jobs, next } = await queue.list(state, { after, limit });
         if (jobs.length === 0) warnIfMissing(name, await queue.counts());
         if (isJson) return void process.stdout.write(jsonLine({ jobs: jobs.map(jsonOfJob), next }));
-        const none = `The queue ${name} has no ${after === undefined ? "" : "more "}${state} jobs.`;
-        process.stdout.write(jobs.length === 0 ? textLine(none) : jobTable(state, jobs));
+        const noJobsText = `The queue ${name} has no ${after === undefined ? "" : "more "}${state} jobs.`;
+        process.stdout.write(jobs.length === 0 ? textLine(noJobsText) : jobTable(state, jobs));
         if (next !== undefined) process.stdout.write(textLine(`The next page: --after ${shellWord(next)}`));
       });
     });
@@ -74,7 +74,7 @@ export function deadCommand(): Command {
     });
 }
 
-/** It shows unique ids, because only these always mean the job of their row. They end with the chosen id. */
+/** Formats jobs as a table. It shows unique ids, because a custom id may belong to several jobs. A unique id ends with the custom id. */
 function jobTable(state: JobState, jobs: readonly FoundJob[]): Uint8Array {
   const columns: Record<string, (job: FoundJob) => string | number | undefined> = {
     ID: (job) => job.uniqueId,
@@ -105,7 +105,7 @@ function jsonOfJob({
   return { id, uniqueId, state, attempts, ...times, reason, stack, value: value.toBase64() };
 }
 
-/** The further lines of a field are indented, so that a payload can't pose as another field. */
+/** Formats one job, a field on each line. The continuation lines of a field are indented, so that a payload can't pose as another field. */
 function linesOfJob(job: FoundJob): string[] {
   const fields = {
     id: job.id,
@@ -121,7 +121,7 @@ function linesOfJob(job: FoundJob): string[] {
   return Object.entries(fields).flatMap(([name, value]) =>
     value === undefined
       ? []
-      : `${value}`.split("\n").map((line, at) => (at === 0 ? `${name}:` : "").padEnd(11) + line),
+      : `${value}`.split("\n").map((line, index) => (index === 0 ? `${name}:` : "").padEnd(11) + line),
   );
 }
 
@@ -134,32 +134,32 @@ async function printDeadJobs(
   warnIfMissing(name, await queue.counts());
   const jobs: DeadJobFields[] = [];
   const ids = new Set<string>();
-  let more = false;
+  let hasMore = false;
   for await (const job of queue.dead()) {
-    more = jobs.length === limit;
-    if (more) break;
-    // A chosen id means the oldest dead job that has it, so the others are shown with an id that finds them.
-    jobs.push({ ...fieldsOf(job, isJson), ...(ids.has(job.id) && { id: job.uniqueId }) });
+    hasMore = jobs.length === limit;
+    if (hasMore) break;
+    // A custom id refers to the oldest dead job that has it, so later jobs with that id are shown with their unique id.
+    jobs.push({ ...deadJobFields(job, isJson), ...(ids.has(job.id) && { id: job.uniqueId }) });
     ids.add(job.id);
   }
-  if (isJson) return void process.stdout.write(jsonLine({ jobs, more }));
+  if (isJson) return void process.stdout.write(jsonLine({ jobs, more: hasMore }));
   if (jobs.length === 0) return void process.stdout.write(textLine(`The queue ${name} has no dead jobs.`));
   const rows = jobs.map((job) => Object.values(job).map((field) => `${field ?? ""}`));
   process.stdout.write(table(["ID", "GIVEN UP", "ATTEMPTS", "REASON", "PAYLOAD"], rows));
-  if (more) process.stdout.write(textLine("There are more. A higher --limit shows them."));
+  if (hasMore) process.stdout.write(textLine("There are more. A higher --limit shows them."));
 }
 
 interface DeadJobFields {
   readonly [name: string]: string | number | undefined;
 }
 
-/** JSON has the whole payload in base64, like the value of a key. */
-function fieldsOf(
+/** Returns the fields of a dead job to print. The JSON output has the whole payload in base64, like the value of a key. */
+function deadJobFields(
   { id, time, attempts, reason, stack, value, text }: DeadJob,
   isJson: boolean,
 ): DeadJobFields {
-  const known = { id, time: time?.toISOString(), attempts };
+  const common = { id, time: time?.toISOString(), attempts };
   return isJson
-    ? { ...known, reason, stack, value: Buffer.from(value).toString("base64") }
-    : { ...known, reason: shortened(reason ?? ""), payload: shortened(text) };
+    ? { ...common, reason, stack, value: Buffer.from(value).toString("base64") }
+    : { ...common, reason: shortened(reason ?? ""), payload: shortened(text) };
 }

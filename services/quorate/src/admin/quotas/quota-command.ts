@@ -14,8 +14,8 @@ type Action = (owner: QuotaOwner | undefined, flags: OutputFlags & LimitFlags) =
 
 /** `quorate quota set`, `list` and `remove`. */
 export function quotaCommand(): Command {
-  const set = ownerCommand("set", (given, flags) => {
-    const owner = needed(given);
+  const set = ownerCommand("set", (optionalOwner, flags) => {
+    const owner = requireOwner(optionalOwner);
     const limits = limitsOf(owner, flags);
     return printCall(
       flags,
@@ -24,8 +24,8 @@ export function quotaCommand(): Command {
     );
   }).description("set the quota of a prefix or a user, in place of all limits that it had");
   for (const name of QUOTA_LIMIT_NAMES) {
-    const { of, value, help } = LIMIT_FLAGS[name];
-    set.option(`--${name} <${value}>`, `for a ${of.join(" or ")}: ${help}`);
+    const { of: appliesTo, value, help } = LIMIT_FLAGS[name];
+    set.option(`--${name} <${value}>`, `for a ${appliesTo.join(" or ")}: ${help}`);
   }
   set.addHelpText(
     "after",
@@ -34,8 +34,8 @@ export function quotaCommand(): Command {
   const list = ownerCommand("list", (owner, flags) =>
     printCall(flags, ({ quotas }) => quotas.list(owner).catch(explainLack), renderQuotas),
   ).description("show quotas and their use: all, those within a prefix, or that of a user");
-  const remove = ownerCommand("remove", (given, flags) => {
-    const owner = needed(given);
+  const remove = ownerCommand("remove", (optionalOwner, flags) => {
+    const owner = requireOwner(optionalOwner);
     return printCall(
       flags,
       ({ quotas }) => quotas.remove(owner).catch(explainLack),
@@ -58,12 +58,12 @@ function ownerCommand(name: string, act: Action): Command {
   command.on("option:user", (user: string) => users.push(user));
   return command.action((prefix: Uint8Array | undefined) => {
     const { owner, login } = ownerAndLogin(prefix, users);
-    // The advice after a failure reads the flags of the command, too.
+    // Store the login in the command's options, because the advice that is printed after a failure reads them too.
     return act(owner, command.setOptionValue("user", login).opts());
   });
 }
 
-function needed(owner: QuotaOwner | undefined): QuotaOwner {
+function requireOwner(owner: QuotaOwner | undefined): QuotaOwner {
   if (owner === undefined) throw usageError("Say whose quota it is: give a prefix, or --user NAME.");
   return owner;
 }

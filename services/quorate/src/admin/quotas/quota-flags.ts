@@ -35,7 +35,7 @@ export const LIMIT_FLAGS: Readonly<Record<QuotaLimitName, LimitFlag>> = {
 const LIMIT_MAX = 2 ** 50;
 
 /**
- * `--user` names both the owner of a quota and who logs in. Without a prefix, the last one without a password is the owner.
+ * Splits the values of `--user`, which names both the owner of a quota and the user who logs in. Without a prefix, the last value without a password is the owner.
  *
  * @param users All values of `--user`.
  * @throws {CommandError} The prefix is empty.
@@ -51,38 +51,39 @@ export function ownerAndLogin(
       throw usageError("A quota belongs to a prefix or to a user. Give only one of them.");
     return { owner: { prefix }, login: users[0] };
   }
-  const at = users.findLastIndex((user) => !user.includes(":"));
-  if (users[at] === "") throw usageError("--user has no name.");
+  const ownerIndex = users.findLastIndex((user) => !user.includes(":"));
+  if (users[ownerIndex] === "") throw usageError("--user has no name.");
   return {
-    owner: at < 0 ? undefined : { user: users[at]! },
-    login: users.findLast((_, each) => each !== at),
+    owner: ownerIndex < 0 ? undefined : { user: users[ownerIndex]! },
+    login: users.findLast((_, index) => index !== ownerIndex),
   };
 }
 
-/** @throws {CommandError} */
+/**
+ * Parses the limit flags of `quorate quota set`.
+ *
+ * @throws {CommandError} No limit is given, or one is invalid or doesn't apply to this kind of owner.
+ */
 export function limitsOf(owner: QuotaOwner, flags: LimitFlags): QuotaLimits {
   const kind = "user" in owner ? "user" : "prefix";
-  const fitting = QUOTA_LIMIT_NAMES.filter((name) => LIMIT_FLAGS[name].of.includes(kind));
-  const choice = `A ${kind} has ${fitting.map((name) => `--${name}`).join(", ")}.`;
-  const given = QUOTA_LIMIT_NAMES.filter((name) => flags[QUOTA_LIMITS[name]] !== undefined);
-  if (given.length === 0) throw usageError(`A quota needs a limit. ${choice}`);
-  const misfit = given.find((name) => !fitting.includes(name));
-  if (misfit !== undefined) throw usageError(`--${misfit} is no limit of a ${kind}. ${choice}`);
+  const applicable = QUOTA_LIMIT_NAMES.filter((name) => LIMIT_FLAGS[name].of.includes(kind));
+  const hint = `A ${kind} has ${applicable.map((name) => `--${name}`).join(", ")}.`;
+  const givenNames = QUOTA_LIMIT_NAMES.filter((name) => flags[QUOTA_LIMITS[name]] !== undefined);
+  if (givenNames.length === 0) throw usageError(`A quota needs a limit. ${hint}`);
+  const inapplicable = givenNames.find((name) => !applicable.includes(name));
+  if (inapplicable !== undefined) throw usageError(`--${inapplicable} is no limit of a ${kind}. ${hint}`);
   return Object.fromEntries(
-    given.map((name) => [QUOTA_LIMITS[name], limitOf(name, flags[QUOTA_LIMITS[name]]!)]),
+    givenNames.map((name) => [QUOTA_LIMITS[name], parseLimit(name, flags[QUOTA_LIMITS[name]]!)]),
   );
 }
 
-function limitOf(name: QuotaLimitName, text: string): number {
+function parseLimit(name: QuotaLimitName, text: string): number {
   const { value, example } = LIMIT_FLAGS[name];
   const amount = (name.endsWith("rate") ? text.replace(/\/s$/, "") : text).replace(/^-/, "");
   // "1.5" is most likely a size whose unit was forgotten.
-  const limit =
-    value === "size" && !/\d$/.test(amount)
-      ? bytesOfSize(amount)
-      : /^\d+$/.test(amount)
-        ? Number(amount)
-        : NaN;
+  const wholeAmount = /^\d+$/.test(amount) ? Number(amount) : NaN;
+  const hasSizeUnit = value === "size" && !/\d$/.test(amount);
+  const limit = hasSizeUnit ? bytesOfSize(amount) : wholeAmount;
   if (Number.isNaN(limit))
     throw usageError(
       value === "size"

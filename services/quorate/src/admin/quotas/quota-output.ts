@@ -22,7 +22,7 @@ export function renderQuotas(quotas: readonly Quota[], format: OutputFormat): Ui
         })),
       });
     case "fields":
-      return fieldLines(quotas.flatMap(fieldsOf));
+      return fieldLines(quotas.flatMap(quotaFields));
     case "table":
       return table(
         ["QUOTA", "ON", "USED", "LIMIT", "SHARE"],
@@ -37,11 +37,11 @@ export function renderQuotas(quotas: readonly Quota[], format: OutputFormat): Ui
         ),
       );
     case "simple":
-      return textLines(quotas.map(lineOf));
+      return textLines(quotas.map(quotaLine));
   }
 }
 
-function lineOf(quota: Quota): string {
+function quotaLine(quota: Quota): string {
   const parts = limitRows(quota).map(({ resource, used, limit, share }) =>
     used === "" ? `${resource} ${limit}` : `${resource} ${used} of ${limit} (${share})`,
   );
@@ -53,7 +53,7 @@ function titleOf(quota: Quota): string {
   return `${kind} ${name}${quota.isCounting ? " (still counting)" : ""}`;
 }
 
-/** The use of rates and watchers is empty: members don't know it. */
+/** Returns a row for each limit of a quota. The usage of rates and watchers is empty, because members don't know it. */
 function limitRows({ limits, use }: Quota): Record<"resource" | "used" | "limit" | "share", string>[] {
   return QUOTA_LIMIT_NAMES.flatMap((resource) => {
     const field = QUOTA_LIMITS[resource];
@@ -69,15 +69,15 @@ function limitRows({ limits, use }: Quota): Record<"resource" | "used" | "limit"
   });
 }
 
-function fieldsOf({ prefix, user, limits, use }: Quota): Field[] {
-  const named = (start: string, amounts: object): Field[] =>
+function quotaFields({ prefix, user, limits, use }: Quota): Field[] {
+  const prefixedFields = (start: string, amounts: object): Field[] =>
     Object.entries(amounts).map(([name, amount]) => [
       `${start}${name[0]!.toUpperCase()}${name.slice(1)}`,
       amount as number,
     ]);
   return [
     prefix === undefined ? ["User", user ?? ""] : ["Prefix", prefix],
-    ...named("Limit", limits),
-    ...named("Used", use),
+    ...prefixedFields("Limit", limits),
+    ...prefixedFields("Used", use),
   ];
 }

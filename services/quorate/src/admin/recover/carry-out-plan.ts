@@ -29,44 +29,49 @@ import { NEXT_STEPS, say } from "./plan-lines";
 import { holderOf } from "./survey";
 import { deleteWitnessObjects } from "./witness-lines";
 
+/** Carries out `quorate recover --keep`: makes this side of a split brain the surviving cluster. */
 export async function keepSide(plan: KeepPlan): Promise<void> {
-  const place = dataPlaceAt(plan.directory.path);
-  const wasRunning = holderOf(place.folder) !== undefined;
-  await finishRecovery(place, orderInPlace(place, keepOrderFor(plan, Date.now())), wasRunning);
+  const dataDir = dataPlaceAt(plan.directory.path);
+  const wasRunning = holderOf(dataDir.folder) !== undefined;
+  await finishRecovery(dataDir, storeInPlaceIntent(dataDir, keepOrderFor(plan, Date.now())), wasRunning);
   say("Kept: the members of the other side join this one once they reach this member.");
 }
 
-/** @param backup Set if the chosen copy is a backup. */
+/**
+ * Carries out a recovery that makes the chosen copy a new cluster.
+ *
+ * @param backup Set if the chosen copy is a backup.
+ */
 export async function makeNewCluster(
   plan: NewClusterPlan,
   backup: OpenRestorePoint | undefined,
 ): Promise<void> {
-  const place = dataPlaceAt(plan.directory.path);
-  const wasRunning = holderOf(place.folder) !== undefined;
+  const dataDir = dataPlaceAt(plan.directory.path);
+  const wasRunning = holderOf(dataDir.folder) !== undefined;
   const clusterId = drawClusterId(true);
-  mkdirSync(place.folder, { recursive: true, mode: 0o700 });
-  noteFormerVoters(place, clusterId, votersToRegain(plan));
-  const restore = plan.isInPlace ? undefined : restoreOrderFor(plan, clusterId, backup);
-  const expected = restore
-    ? await orderRestore(plan, restore, backup)
-    : orderInPlace(place, inPlaceOrderFor(plan, clusterId, Date.now()));
-  // This comes before the wait, which an operator may interrupt. The next call finds only the order.
+  mkdirSync(dataDir.folder, { recursive: true, mode: 0o700 });
+  noteFormerVoters(dataDir, clusterId, votersToRegain(plan));
+  const restoreIntent = plan.isInPlace ? undefined : buildRestoreIntent(plan, clusterId, backup);
+  const expected = restoreIntent
+    ? await storeRestoreIntent(plan, restoreIntent, backup)
+    : storeInPlaceIntent(dataDir, inPlaceOrderFor(plan, clusterId, Date.now()));
+  // The witness is deleted before the wait, which an operator may interrupt. The next run would find only the recovery intent, and not the witness.
   say(...(await deleteWitnessObjects(plan.survey, plan.clone !== undefined)));
-  await finishRecovery(place, expected, wasRunning);
-  const aside = restore && join(place.folder, restore.aside);
-  const former = aside !== undefined && existsSync(aside) ? ` Its former data are in ${aside}.` : "";
+  await finishRecovery(dataDir, expected, wasRunning);
+  const quarantinePath = restoreIntent && join(dataDir.folder, restoreIntent.aside);
+  const formerDataHint = quarantinePath !== undefined && existsSync(quarantinePath) ? ` Its former data are in ${quarantinePath}.` : "";
   say(
-    `Recovered: ${plan.member.name} is the cluster now, at revision ${plan.revision}.${former}`,
+    `Recovered: ${plan.member.name} is the cluster now, at revision ${plan.revision}.${formerDataHint}`,
     NEXT_STEPS,
   );
 }
 
-function orderInPlace({ nodeDir }: DataPlace, order: InPlaceOrder): Expected {
-  writeInPlaceOrder(nodeDir, order);
-  return { clusterId: order.lineage.clusterId, at: orderedAt(order.lineage) };
+function storeInPlaceIntent({ nodeDir }: DataPlace, intent: InPlaceOrder): Expected {
+  writeInPlaceOrder(nodeDir, intent);
+  return { clusterId: intent.lineage.clusterId, at: orderedAt(intent.lineage) };
 }
 
-function restoreOrderFor(
+function buildRestoreIntent(
   plan: NewClusterPlan,
   clusterId: bigint,
   backup: OpenRestorePoint | undefined,
@@ -74,7 +79,7 @@ function restoreOrderFor(
   const { directory, chosen, member, revision } = plan;
   const { identity } = directory.record;
   const replaced = replacedCopies(plan).map(({ lineage }) => lineage);
-  const formerIds = [...(identity ? [identity] : []), ...replaced].map((one) => hexId(one.clusterId));
+  const formerIds = [...(identity ? [identity] : []), ...replaced].map((cluster) => hexId(cluster.clusterId));
   return {
     name: member.name,
     cluster: identity?.cluster ?? chosen.quarantined?.cluster ?? backup!.clusterOf,
@@ -85,22 +90,22 @@ function restoreOrderFor(
     aside: freeFormerName(directory.path),
     isStaged: false,
     formerIds: [...new Set(formerIds)],
-    marked: replaced.flatMap((one) =>
-      one.mark === undefined ? [] : { clusterId: hexId(one.clusterId), mark: one.mark },
+    marked: replaced.flatMap((lineage) =>
+      lineage.mark === undefined ? [] : { clusterId: hexId(lineage.clusterId), mark: lineage.mark },
     ),
   };
 }
 
-async function orderRestore(
+async function storeRestoreIntent(
   { directory: { path }, chosen }: NewClusterPlan,
-  order: RecoveryOrder,
+  intent: RecoveryOrder,
   backup: OpenRestorePoint | undefined,
 ): Promise<Expected> {
   if (backup !== undefined) {
     using rows = new RowProgress(backup.point);
     const source = { ...chosen.lineage, fork: { ...chosen.last, revision: chosen.revision } };
-    await stage(path, order, { ...backup.state, progress: rows.progress }, source).catch(unchanged);
-  } else if (chosen.quarantined === undefined) writeOrder(path, order);
-  else await stageFrom(chosen.quarantined.directory, path, order, chosen.lineage).catch(unchanged);
-  return { clusterId: parseHexId(order.clusterId), at: 0 };
+    await stage(path, intent, { ...backup.state, progress: rows.progress }, source).catch(unchanged);
+  } else if (chosen.quarantined === undefined) writeOrder(path, intent);
+  else await stageFrom(chosen.quarantined.directory, path, intent, chosen.lineage).catch(unchanged);
+  return { clusterId: parseHexId(intent.clusterId), at: 0 };
 }

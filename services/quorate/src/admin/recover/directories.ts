@@ -14,21 +14,22 @@ import { hasUnfinished } from "./finish-recovery";
 import { holderOf } from "./survey";
 
 export function readDirectory(path: string): RecoveryDirectory {
-  const place = dataPlaceAt(path);
+  const dataDir = dataPlaceAt(path);
   return {
     path,
-    record: place.read(),
-    ids: anchorOf(place.nodeDir),
-    isSeparateNode: place.isSeparateNode,
+    record: dataDir.read(),
+    ids: anchorOf(dataDir.nodeDir),
+    isSeparateNode: dataDir.isSeparateNode,
     isRunning: holderOf(path) !== undefined,
-    hasUnfinishedRecovery: hasUnfinished(place),
+    hasUnfinishedRecovery: hasUnfinished(dataDir),
     hasEtcdData: existsSync(join(path, "member", "snap")),
   };
 }
 
-export function foldersOf(given: readonly string[] | undefined): string[] {
+/** Returns the data directories to examine: those of `--data-dir`, else that of `ETCD_DATA_DIR`, else the default ones that exist. */
+export function foldersOf(dataDirFlags: readonly string[] | undefined): string[] {
   const variable = process.env["ETCD_DATA_DIR"];
-  const folders = given ?? (variable ? [variable] : defaultFolders().filter((folder) => existsSync(folder)));
+  const folders = dataDirFlags ?? (variable ? [variable] : defaultFolders().filter((folder) => existsSync(folder)));
   for (const folder of folders) expectReadable(folder);
   if (folders.length > 0) return [...new Set(folders.map((folder) => resolve(folder)))];
   throw usageError(
@@ -36,7 +37,7 @@ export function foldersOf(given: readonly string[] | undefined): string[] {
   );
 }
 
-/** Root reads nothing in these directories, and opens no file that they name. */
+/** If the command runs as root, switches to the user who owns the data directories. Root must read nothing in them, and open no file that they name. */
 export async function becomeOwnerOfAll(
   folders: readonly string[],
   flags: Parameters<typeof becomeServiceUser>[1],
@@ -51,7 +52,7 @@ export async function becomeOwnerOfAll(
     expectReadable(folder, "Its owner must be able to enter the directories above it.");
 }
 
-/** To this user, a directory that is closed would look empty. */
+/** Fails if this user may not read a directory, because it would otherwise look empty. */
 function expectReadable(folder: string, remedy = "Run the command as root, or as its owner."): void {
   try {
     accessSync(folder, constants.R_OK | constants.X_OK);

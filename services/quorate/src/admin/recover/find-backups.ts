@@ -32,7 +32,7 @@ export interface FoundBackup extends SurveyAnswer {
   readonly point?: OpenRestorePoint;
 }
 
-/** Returns the backups in the store that the flags name, or else in all that are known. A store that was given must be readable. */
+/** Returns the backups in the store that `--from` names, or else in all known backup targets. A store that the user has named must be readable. */
 export async function findBackups(
   folders: readonly string[],
   flags: BackupFlags,
@@ -42,95 +42,89 @@ export async function findBackups(
   const { from } = flags;
   if (from !== undefined) {
     const address = await addressOf(from);
-    const known = targets.find(({ target }) => target === address);
-    const [furthest] = targets.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
-    const keyFile = (known ?? furthest)?.encryptionKeyFile;
-    // The given store must reach as far as any that is known.
-    const lastBackup = furthest && { ...furthest, s3Files: known?.s3Files };
+    const sameTarget = targets.find(({ target }) => target === address);
+    const [mostAdvanced] = targets.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
+    const keyFile = (sameTarget ?? mostAdvanced)?.encryptionKeyFile;
+    // The store of `--from` must reach the highest revision that any known target has.
+    const lastBackup = mostAdvanced && { ...mostAdvanced, s3Files: sameTarget?.s3Files };
     const read = (encryptionKeyFile?: string): Promise<FoundBackup[]> =>
-      backupsIn({ ...lastBackup, target: from, encryptionKeyFile }, folders, flags, stack);
-    // The place may have a copy of the known backups, or others that are not encrypted.
+      findBackupsInTarget({ ...lastBackup, target: from, encryptionKeyFile }, folders, flags, stack);
+    // The store may have a copy of the known backups, or other backups that are not encrypted. So the known key is tried first, and then no key.
     const hasKey = flags.encryptionKeyFile === undefined && keyFile !== undefined && existsSync(keyFile);
-    return await (
-      hasKey
-        ? read(keyFile).catch((error: unknown) =>
-            needsChoice(error) ? Promise.reject(error as Error) : read(),
-          )
-        : read()
-    ).catch((error: unknown) => {
+    const reading = hasKey
+      ? read(keyFile).catch((error: unknown) => (needsChoice(error) ? Promise.reject(error as Error) : read()))
+      : read();
+    return await reading.catch((error: unknown) => {
       if (needsChoice(error)) throw error;
       throw new CommandError(`Cannot read the backups: ${messageOf(error)}`);
     });
   }
-  const found: FoundBackup[] = gaps.map((gap) => ({ gap }));
-  for (const known of targets) {
-    const answers = await backupsIn(known, folders, flags, stack).catch((error: unknown) => {
+  const results: FoundBackup[] = gaps.map((gap) => ({ gap }));
+  for (const target of targets) {
+    const backups = await findBackupsInTarget(target, folders, flags, stack).catch((error: unknown) => {
       if (needsChoice(error)) throw error;
-      return [unread(known, error)];
+      return [unreadableTargetGap(target, error)];
     });
-    pushAll(found, answers);
+    pushAll(results, backups);
   }
-  return found.length > 0
-    ? found
+  return results.length > 0
+    ? results
     : [{ gap: { name: BACKUP, why: "no backups are known; give the store with --from" } }];
 }
 
-/** Such an error names the command for each history. */
+/** Returns true if the user must choose a history. Such an error lists the command for each history. */
 function needsChoice(error: unknown): boolean {
   return error instanceof CommandError && error.cause instanceof HistoryChoiceError;
 }
 
-function unread({ target, revision }: KnownTarget, error: unknown): FoundBackup {
-  const shown = hideQuotedCredentials(target);
-  const why = `${shown}: ${messageOf(error).replace(/\.$/, "")}`;
+function unreadableTargetGap({ target, revision }: KnownTarget, error: unknown): FoundBackup {
+  const shownTarget = hideQuotedCredentials(target);
+  const why = `${shownTarget}: ${messageOf(error).replace(/\.$/, "")}`;
   const isEmpty = error instanceof NoSuchBackupError && !(error instanceof NoReadableBackupError);
   if (isEmpty && revision === undefined) return { gap: { name: BACKUP, why } };
-  const reach = revision === undefined ? "" : `, which reach revision ${revision} at least,`;
+  const reachText = revision === undefined ? "" : `, which reach revision ${revision} at least,`;
   const need =
-    `The backups in ${shown}${reach} can't be read, and may have more. ` +
+    `The backups in ${shownTarget}${reachText} can't be read, and may have more. ` +
     "Make that target readable, give another one with --from, or give their key with --encryption-key-file.";
   return { gap: { name: BACKUP, why, need } };
 }
 
-/**
- * Returns the newest backup. That may be of a copy of the cluster which uses the same store, so the newest one of the directories' own cluster
- * is returned, too.
- */
-async function backupsIn(
-  known: KnownTarget,
+/** Returns the newest backup in a target. That may be from a clone of the cluster that uses the same store, so the newest backup of the data directories' own cluster is returned too. */
+async function findBackupsInTarget(
+  target: KnownTarget,
   folders: readonly string[],
   flags: BackupFlags,
   stack: AsyncDisposableStack,
 ): Promise<FoundBackup[]> {
-  const stored = folders.map(clusterIn).find((one) => one !== undefined);
+  const localCluster = folders.map(readClusterIdentity).find((cluster) => cluster !== undefined);
   const {
-    clusterOf = stored?.name ?? known.cluster,
+    clusterOf = localCluster?.name ?? target.cluster,
     history,
     backup,
-    encryptionKeyFile = known.encryptionKeyFile,
+    encryptionKeyFile = target.encryptionKeyFile,
   } = flags;
   const choice = {
-    from: known.target,
-    s3Files: known.s3Files,
-    remembered: rememberedOf(known),
+    from: target.target,
+    s3Files: target.s3Files,
+    remembered: rememberedOf(target),
     ...(clusterOf && { clusterOf }),
     ...(history && { history }),
     ...(backup && { backup }),
     ...(encryptionKeyFile && { encryptionKeyFile }),
   };
   const gaps: FoundBackup[] = [];
-  const newest = await openBackup(BACKUP, choice, stack, stored).catch((error: unknown) => {
+  const newest = await openBackup(BACKUP, choice, stack, localCluster).catch((error: unknown) => {
     const refusal = error instanceof CommandError ? error.cause : undefined;
-    const offer = refusal instanceof PointUnavailableError ? refusal.offers.at(-1) : undefined;
-    if (offer === undefined || backup !== undefined) throw error;
+    const fallback = refusal instanceof PointUnavailableError ? refusal.offers.at(-1) : undefined;
+    if (fallback === undefined || backup !== undefined) throw error;
     const { message: why, doubt } = refusal as PointUnavailableError;
     const need =
       `${why}. Give complete backups with --from, or their key with --encryption-key-file. ` +
-      `To take revision ${offer.point.revision} of these, run \`${withPointFlags(offer)}\`.`;
+      `To take revision ${fallback.point.revision} of these, run \`${withPointFlags(fallback)}\`.`;
     gaps.push({ gap: { name: `newer-${BACKUP}`, why, need, reach: doubt?.reach } });
-    return openBackup(BACKUP, { ...choice, backup: offer.point.id }, stack);
+    return openBackup(BACKUP, { ...choice, backup: fallback.point.id }, stack);
   });
-  const ownHistory = stored && historyOfCluster(newest.point.histories, stored);
+  const ownHistory = localCluster && historyOfCluster(newest.point.histories, localCluster);
   if ((backup ?? history) !== undefined || ownHistory === newest.point.history) return [newest, ...gaps];
   const own = [...linksOf(ownHistory?.made ?? []).values()].at(-1)?.backup;
   if (own === undefined) return [newest, ...gaps];
@@ -141,16 +135,16 @@ async function backupsIn(
   return [newest, older, ...gaps];
 }
 
-/** The record of a separate raft-node may lack its cluster's name. */
-function clusterIn(folder: string): (ClusterIdentity & { readonly name: string | undefined }) | undefined {
-  const place = dataPlaceAt(folder);
-  const { identity, lineage } = place.read();
-  const clusterId = identity?.clusterId ?? anchorOf(place.nodeDir)?.clusterId;
+/** Reads the identity of the cluster whose data are in a directory. The record of a separate raft-node may lack the cluster's name. */
+function readClusterIdentity(folder: string): (ClusterIdentity & { readonly name: string | undefined }) | undefined {
+  const dataDir = dataPlaceAt(folder);
+  const { identity, lineage } = dataDir.read();
+  const clusterId = identity?.clusterId ?? anchorOf(dataDir.nodeDir)?.clusterId;
   return clusterId === undefined ? undefined : { clusterId, mark: lineage?.mark, name: identity?.cluster };
 }
 
-/** The recovery ranks the newest history against the disks. Among clusters that ran at the same time, only the directories' own one or its successor is meant. */
-function historyFor(
+/** Chooses the backup history that the recovery compares with the data on disk: normally the newest. If several clusters ran at the same time, it is that of the directories' own cluster, or of its successor. */
+function chooseHistory(
   histories: readonly History<Manifest>[],
   cluster: ClusterIdentity | undefined,
 ): History<Manifest> | undefined {
@@ -166,10 +160,10 @@ async function openBackup(
   stack: AsyncDisposableStack,
   cluster?: ClusterIdentity,
 ): Promise<Required<Pick<FoundBackup, "copy" | "members" | "point">>> {
-  const point = stack.use(await openRestorePoint(choice, (histories) => historyFor(histories, cluster)));
+  const point = stack.use(await openRestorePoint(choice, (histories) => chooseHistory(histories, cluster)));
   const manifest = point.point.chain.at(-1)!;
   const { revision, index, createdAt: madeAt } = point.point;
-  // A merged backup names only the term of its last piece.
+  // A merged backup records only the term of its last segment.
   const term =
     index === manifest.appliedIndex
       ? manifest.appliedTerm

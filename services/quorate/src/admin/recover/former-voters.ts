@@ -2,27 +2,31 @@ import { anchorOf, type DataPlace } from "@quorate/member-folder";
 import { readExpectedVoters, writeExpectedVoters } from "@quorate/raft-node";
 import { CommandError } from "../../terminal/command-error";
 
-/** Notes the number of voters that the recovered cluster should get back. */
-export function noteFormerVoters(place: DataPlace, clusterId: bigint, voters: number): void {
-  // An earlier recovery may not have got its voters back yet. Its cluster must go on missing them if this one fails.
-  const earlier = expectedIn(place);
-  const clusterIds = earlier === undefined ? [clusterId] : [clusterId, anchorOf(place.nodeDir)!.clusterId];
-  writeExpectedVoters(place.folder, clusterIds, Math.max(voters, earlier ?? 0));
+/** Records the number of voters that the recovered cluster should get back. */
+export function noteFormerVoters(dataDir: DataPlace, clusterId: bigint, voters: number): void {
+  // An earlier recovery may not have got its voters back yet. If this recovery fails, that cluster must still report them as missing.
+  const earlier = expectedVoterCount(dataDir);
+  const clusterIds = earlier === undefined ? [clusterId] : [clusterId, anchorOf(dataDir.nodeDir)!.clusterId];
+  writeExpectedVoters(dataDir.folder, clusterIds, Math.max(voters, earlier ?? 0));
 }
 
-/** `quorate recover --voters`: changes the number that a recovered member waits for. @returns The text to print. */
-export function expectVoters(places: readonly DataPlace[], voters: number, isDryRun: boolean): string {
-  const place = places.find((one) => expectedIn(one) !== undefined);
-  if (place === undefined)
+/**
+ * `quorate recover --voters`: changes the number of voters that a recovered member waits for.
+ *
+ * @returns The text to print.
+ */
+export function expectVoters(dataDirs: readonly DataPlace[], voters: number, isDryRun: boolean): string {
+  const dataDir = dataDirs.find((candidate) => expectedVoterCount(candidate) !== undefined);
+  if (dataDir === undefined)
     throw new CommandError(
       "No member here waits for voters, so nothing was changed. Give --voters after a recovery, at the member that `quorate doctor` names.",
     );
-  const change = `${voters} ${voters === 1 ? "voter" : "voters"}, in place of ${expectedIn(place)}`;
+  const change = `${voters} ${voters === 1 ? "voter" : "voters"}, in place of ${expectedVoterCount(dataDir)}`;
   if (isDryRun) return `Without --dry-run, the cluster would count as whole with ${change}.`;
-  writeExpectedVoters(place.folder, [anchorOf(place.nodeDir)!.clusterId], voters);
+  writeExpectedVoters(dataDir.folder, [anchorOf(dataDir.nodeDir)!.clusterId], voters);
   return `The cluster now counts as whole with ${change}.`;
 }
 
-function expectedIn({ folder, nodeDir }: DataPlace): number | undefined {
+function expectedVoterCount({ folder, nodeDir }: DataPlace): number | undefined {
   return readExpectedVoters(folder, anchorOf(nodeDir)?.clusterId);
 }

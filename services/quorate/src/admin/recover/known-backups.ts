@@ -11,7 +11,7 @@ import { addressOf } from "../../connection/s3-settings";
 /** A store that has backups of the cluster, or should have. */
 export type KnownTarget = BackupAccess & Partial<Pick<KnownBackups, "agent" | "cluster" | "revision">>;
 
-/** Returns each store that the members in these directories remember, that their agent names, or that is in this machine's settings. */
+/** Returns every known backup target: those that the members in these directories have recorded, that of their agent, and that in this machine's settings. */
 export async function knownTargets(
   folders: readonly string[],
 ): Promise<{ readonly targets: readonly KnownTarget[]; readonly gaps: readonly Gap[] }> {
@@ -28,23 +28,23 @@ export async function knownTargets(
   const member = readableMember();
   const backups = member && folders.includes(member.dataDir) ? member.backups : undefined;
   const installed = backups && { ...backups, target: await addressOf(backups.target, backups.s3Files) };
-  // A member that has only just met its agent remembers nothing yet.
-  const live = await agentTarget(folders, installed);
+  // The agent is queried too, because a member that has only just connected to it has recorded nothing yet.
+  const agentsTarget = await agentTarget(folders, installed);
   // A directory that no agent has made yet has no backups.
   const isUsed =
     installed !== undefined && (installed.target.startsWith("s3://") || existsSync(installed.target));
   const all: KnownTarget[] = [
     ...remembered,
-    ...(live ? [live] : []),
-    ...(isUsed && !live ? [installed] : []),
+    ...(agentsTarget ? [agentsTarget] : []),
+    ...(isUsed && !agentsTarget ? [installed] : []),
   ];
-  const targets = [...Map.groupBy(all, ({ target }) => target).values()].map((same) => {
-    const [furthest] = same.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
-    const keyFiles = same.flatMap(({ encryptionKeyFile }) => encryptionKeyFile ?? []);
+  const targets = [...Map.groupBy(all, ({ target }) => target).values()].map((duplicates) => {
+    const [mostAdvanced] = duplicates.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
+    const keyFiles = duplicates.flatMap(({ encryptionKeyFile }) => encryptionKeyFile ?? []);
     return {
-      ...furthest!,
+      ...mostAdvanced!,
       encryptionKeyFile: keyFiles.find((path) => existsSync(path)) ?? keyFiles[0],
-      s3Files: same.find(({ s3Files }) => s3Files !== undefined)?.s3Files,
+      s3Files: duplicates.find(({ s3Files }) => s3Files !== undefined)?.s3Files,
     };
   });
   return { targets, gaps };

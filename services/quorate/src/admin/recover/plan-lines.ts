@@ -1,4 +1,4 @@
-// What `quorate recover` shows before it asks.
+// The plan that `quorate recover` prints before it asks for confirmation.
 import { hexId, maxOf, printable } from "@quorate/base";
 import {
   AFTERMATH,
@@ -67,18 +67,18 @@ function otherSideLossText({ clusterId }: Ancestor, revisions: string): string {
 }
 
 /** Names the revisions that only the other side has: those after the fork if it is the older cluster, and else all since its recovery. */
-function revisionsOfOtherSide(otherSide: Ancestor, own: Lineage, copies: readonly FoundData[] = []): string {
+function revisionsOfOtherSide(otherSide: Ancestor, ownLineage: Lineage, copies: readonly FoundData[] = []): string {
   const isOtherSide = ({ clusterId }: Pick<Ancestor, "clusterId">): boolean =>
     clusterId === otherSide.clusterId;
-  const ofOtherSide = copies.filter(({ lineage }) => isOtherSide(lineage));
+  const otherSideCopies = copies.filter(({ lineage }) => isOtherSide(lineage));
   const after =
-    own.ancestors.find(isOtherSide)?.fork?.revision ??
+    ownLineage.ancestors.find(isOtherSide)?.fork?.revision ??
     otherSide.nextRevision ??
-    ofOtherSide[0]?.lineage.ancestors[0]?.nextRevision;
+    otherSideCopies[0]?.lineage.ancestors[0]?.nextRevision;
   const last =
-    ofOtherSide.length === 0
+    otherSideCopies.length === 0
       ? ""
-      : `, up to revision ${maxOf(ofOtherSide.map(({ revision }) => revision))} at least`;
+      : `, up to revision ${maxOf(otherSideCopies.map(({ revision }) => revision))} at least`;
   return `${after === undefined ? "since the two parted" : `after revision ${after}`}${last}`;
 }
 

@@ -44,7 +44,7 @@ const PROMPTS = {
 /** Members notice within two election timeouts that their leader has lost its majority. */
 const LEADER_LOSS_MS = 3000;
 
-/** `quorate recover`: makes the most up-to-date copy the cluster after a majority is lost for good. */
+/** Builds `quorate recover`, which rebuilds the cluster from the most up-to-date copy after a permanent quorum loss. */
 export function recoverCommand(): Command {
   return new Command("recover")
     .description(
@@ -109,19 +109,19 @@ async function recover(flags: RecoverFlags): Promise<void> {
       expectVoters(folders.map(dataPlaceAt), countOf("--voters", flags.voters), flags.dryRun === true),
     );
   await using stack = new AsyncDisposableStack();
-  await new RecoveryHost(folders, flags, stack).run();
+  await new RecoveryRunner(folders, flags, stack).run();
 }
 
-/** Runs `planRecovery`: it answers the questions, prints, prompts, and carries out the order. */
-class RecoveryHost {
-  readonly #shown = new Set<object>();
+/** Drives the pure `planRecovery`: gathers the inputs that it requests, prints, prompts, and carries out the recovery intent. */
+class RecoveryRunner {
+  readonly #alreadyPrinted = new Set<object>();
   #backups: FoundBackup[] | undefined;
   #hasWitnessFiles = false;
 
   constructor(
     private readonly folders: readonly string[],
     private readonly flags: RecoverFlags,
-    /** Takes what must stay open until the recovery has ended. */
+    /** Holds the resources that must stay open until the recovery has ended. */
     private readonly stack: AsyncDisposableStack,
   ) {}
 
@@ -136,31 +136,31 @@ class RecoveryHost {
           : countOf("--bump-revision", flags.bumpRevision, RESTORED_REVISION_MAX),
     };
     const revisionAfter = (newest: number): number => revisionAfterFailover(newest, Date.now());
-    let known: Pick<RecoveryFacts, "answers" | "confirmed"> = { answers: {} };
+    let gathered: Pick<RecoveryFacts, "answers" | "confirmed"> = { answers: {} };
     for (;;) {
       const step: RecoveryStep = planRecovery({
-        ...known,
+        ...gathered,
         options,
         revisionAfter,
         directories: folders.map(readDirectory),
       });
       this.#show(step);
       if (step.kind === "ask")
-        known = { ...known, answers: { ...known.answers, ...(await this.#answer(step.question)) } };
+        gathered = { ...gathered, answers: { ...gathered.answers, ...(await this.#gather(step.question)) } };
       else if (step.kind === "confirm") {
         if (flags.yes !== true) await confirm(PROMPTS[step.plan.kind]);
-        known = { answers: {}, confirmed: step.plan };
-      } else return await this.#end(step);
+        gathered = { answers: {}, confirmed: step.plan };
+      } else return await this.#runFinalStep(step);
     }
   }
 
-  #show({ survey: found, plan }: RecoveryStep): void {
-    if (found !== undefined && !this.#shown.has(found)) say(...surveyLines(found));
-    if (plan !== undefined && !this.#shown.has(plan)) say(...planLines(plan));
-    for (const shown of [found, plan]) if (shown !== undefined) this.#shown.add(shown);
+  #show({ survey, plan }: RecoveryStep): void {
+    if (survey !== undefined && !this.#alreadyPrinted.has(survey)) say(...surveyLines(survey));
+    if (plan !== undefined && !this.#alreadyPrinted.has(plan)) say(...planLines(plan));
+    for (const printed of [survey, plan]) if (printed !== undefined) this.#alreadyPrinted.add(printed);
   }
 
-  async #answer(question: RecoveryQuestion): Promise<RecoveryAnswers> {
+  async #gather(question: RecoveryQuestion): Promise<RecoveryAnswers> {
     switch (question.about) {
       case "survey":
         return { survey: await this.#survey() };
@@ -183,7 +183,7 @@ class RecoveryHost {
     return await survey(this.folders, this.#backups, connection, keep);
   }
 
-  async #end(step: Exclude<RecoveryStep, { readonly kind: "ask" | "confirm" }>): Promise<void> {
+  async #runFinalStep(step: Exclude<RecoveryStep, { readonly kind: "ask" | "confirm" }>): Promise<void> {
     switch (step.kind) {
       case "refuse":
         throw refusalError(step.refusal, this.flags.keep === true);

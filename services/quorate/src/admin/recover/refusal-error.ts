@@ -3,10 +3,14 @@ import { signOfLifeText, type RecoveryRefusal, type SignOfLife } from "@quorate/
 import { CommandError, usageError } from "../../terminal/command-error";
 import { shellWord } from "../../terminal/command-name";
 
-const OTHER_SIDE = "To keep the other side, run --keep on one of its machines.";
+const OTHER_SIDE_HINT = "To keep the other side, run --keep on one of its machines.";
 const RUN_AGAIN = "Nothing was changed. Run the command again.";
 
-/** Says why `quorate recover` changes nothing, and names the way on. @param keep True with `--keep`. */
+/**
+ * Returns the error that says why `quorate recover` changes nothing, and what to do next.
+ *
+ * @param keep True with `--keep`.
+ */
 export function refusalError(refusal: RecoveryRefusal, keep: boolean): CommandError {
   const isUsage = refusal.kind === "use-on-serving-side" || refusal.kind === "unknown-member";
   const text = refusalText(refusal, keep);
@@ -18,7 +22,7 @@ function refusalText(refusal: RecoveryRefusal, keep: boolean): string {
     case "split-brain":
       return "This cluster is one side of a split brain, so nothing was changed. Add --keep to keep this side, or run that command at the other side.";
     case "use-on-serving-side":
-      return `This side serves, so --use can't choose a copy. ${OTHER_SIDE}`;
+      return `This side serves, so --use can't choose a copy. ${OTHER_SIDE_HINT}`;
     case "keep-needs-intact-data":
       return "--keep needs the whole data of a member of this side. Run it on the machine of another member.";
     case "different-clusters":
@@ -34,7 +38,7 @@ function refusalText(refusal: RecoveryRefusal, keep: boolean): string {
         "A data directory of etcd needs --force-new-cluster: see docs/tasks/recovery.md."
       );
     case "no-such-copy":
-      return `There is no copy of "${refusal.name}"${keep ? ` at this side. ${OTHER_SIDE}` : "."}`;
+      return `There is no copy of "${refusal.name}"${keep ? ` at this side. ${OTHER_SIDE_HINT}` : "."}`;
     case "copy-elsewhere":
       return `The copy of ${refusal.member} is not here. Run this command on its machine, or add its --data-dir. --use NAME takes another copy.`;
     case "no-newest-cluster":
@@ -48,9 +52,9 @@ function refusalText(refusal: RecoveryRefusal, keep: boolean): string {
         `--key (for raft-nodes: --nats-url and --broker-credentials). To go on without it, give --use ${shellWord(refusal.chosen)}.`
       );
     case "unreadable-copies":
-      return unlessNamed(refusal.needs.join(" "), refusal.chosen);
+      return explicitChoiceText(refusal.needs.join(" "), refusal.chosen);
     case "unreadable-witness":
-      return unlessNamed(
+      return explicitChoiceText(
         "The witness can't be read, so another voter may have more, or still serve. Repair the access to it, or stop the other voters.",
         refusal.chosen,
       );
@@ -89,7 +93,7 @@ function clusterLivesText(sign: SignOfLife, keep: boolean): string {
   );
 }
 
-/** What can't be read may have more than the chosen copy. So only the operator may choose that one. */
-function unlessNamed(need: string, chosen: string): string {
-  return `Nothing was changed. ${need} To go on with what was found, give --use ${shellWord(chosen)}.`;
+/** Returns the refusal for when something can't be read. That may have more data than the chosen copy, so the operator must choose the copy explicitly with `--use`. */
+function explicitChoiceText(remedy: string, chosen: string): string {
+  return `Nothing was changed. ${remedy} To go on with what was found, give --use ${shellWord(chosen)}.`;
 }

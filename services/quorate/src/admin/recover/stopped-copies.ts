@@ -12,7 +12,11 @@ import {
 } from "@quorate/member-folder";
 import { answerOfCopy, openMemberCopy, writtenAtIn, type StoppedAnswer } from "@quorate/raft-node";
 
-/** Reads data that no process uses, without changing them. @throws They are corrupt, or of a newer build. */
+/**
+ * Reads the data of a stopped member, without changing them.
+ *
+ * @throws The data are corrupt, or were written by a newer build.
+ */
 export async function readStopped(
   nodeDir: string,
   folder: string,
@@ -22,31 +26,31 @@ export async function readStopped(
   return answerOfCopy(copy, record, { where: nodeDir, folder, writtenAt: writtenAtIn(nodeDir, copy) });
 }
 
-/** Reads the data that members have given up in this directory. They are all that is left if their replacement is lost too early. */
+/** Reads the quarantined data in a data directory. They are all that is left if the data that replace them are lost too early. */
 export async function readQuarantined(folder: string): Promise<SurveyAnswer[]> {
   const nodeDirs = [
     dataPlaceAt(folder).nodeDir,
     ...formerNodeDirectories(folder),
     ...replacedNodeDirectories(folder),
   ];
-  const answers: SurveyAnswer[] = [];
+  const results: SurveyAnswer[] = [];
   for (const directory of [...nodeDirs.slice(1), ...nodeDirs.filter(existsSync).flatMap(quarantinedIn)]) {
-    const place = relative(folder, directory).replace(/\/member$/, "");
+    const relativePath = relative(folder, directory).replace(/\/member$/, "");
     try {
       if (!hasBegun(directory)) continue;
-      const { copy, cluster, memberId, ...found } = await readStopped(
+      const { copy, cluster, memberId, ...details } = await readStopped(
         directory,
         folder,
         readRecord(directory),
       );
-      const name = `${copy.name}/${place}`;
+      const name = `${copy.name}/${relativePath}`;
       const quarantined = { directory, name: copy.name, cluster, memberId };
-      answers.push({ ...found, copy: { ...copy, name, where: `quarantined in ${directory}`, quarantined } });
+      results.push({ ...details, copy: { ...copy, name, where: `quarantined in ${directory}`, quarantined } });
     } catch (error) {
-      answers.push({
-        gap: { name: `${basename(folder)}/${place}`, why: `it can't be used: ${messageOf(error)}` },
+      results.push({
+        gap: { name: `${basename(folder)}/${relativePath}`, why: `it can't be used: ${messageOf(error)}` },
       });
     }
   }
-  return answers;
+  return results;
 }

@@ -29,12 +29,12 @@ import { BrokerConnection } from "../backup/broker-connection";
 import { runningCopy } from "../running-copy";
 import { readQuarantined, readStopped } from "./stopped-copies";
 
-const ANSWER_MS = 2000;
-/** A running member looks for the question between its other checks, and then waits for the members that are down. */
-const SURVEY_MS = 8000;
+const REQUEST_TIMEOUT_MS = 2000;
+/** How long a running member may take for a survey. It polls for the request between its other checks, and then waits for the members that are down. */
+const SURVEY_TIMEOUT_MS = 8000;
 
 /**
- * Asks the directories, the members that their brokers reach, and then all others at their addresses. Nothing is changed.
+ * Finds all copies of the cluster's data. It reads the local directories, queries the members that their brokers reach, and then all other members at their addresses. Nothing is changed.
  *
  * @param ignoresOthers See {@link joinAnswers}.
  */
@@ -47,9 +47,9 @@ export async function survey(
   const inUse: SurveyAnswer[] = [];
   const empty: Gap[] = [];
   for (const folder of folders) {
-    const answers = await askFolder(folder, flags);
-    pushAll(inUse, answers);
-    if (answers.length === 0)
+    const results = await surveyDirectory(folder, flags);
+    pushAll(inUse, results);
+    if (results.length === 0)
       empty.push({
         name: folder,
         why: existsSync(folder) ? "no member has data in use there" : "it doesn't exist",
@@ -57,15 +57,15 @@ export async function survey(
   }
   const quarantined: SurveyAnswer[] = [];
   for (const folder of folders) pushAll(quarantined, await readQuarantined(folder));
-  const own = inUse.find(({ members }) => members?.length)?.copy;
-  // On shared brokers no member listens at a peer URL. Those brokers have been asked already.
-  const isShared = own?.folder !== undefined && memberLogin(own.folder) === undefined;
-  const ask = async (one: KnownMember): Promise<SurveyAnswer> =>
-    isShared
-      ? { gap: { name: one.name, memberId: one.id, why: "it doesn't answer at the brokers" } }
-      : ((await askRetired(one, folders)) ?? (await askAddresses(one, flags)));
+  const localCopy = inUse.find(({ members }) => members?.length)?.copy;
+  // With shared brokers, no member listens at a peer URL. Those brokers have been queried already.
+  const usesSharedBrokers = localCopy?.folder !== undefined && memberLogin(localCopy.folder) === undefined;
+  const queryMember = async (member: KnownMember): Promise<SurveyAnswer> =>
+    usesSharedBrokers
+      ? { gap: { name: member.name, memberId: member.id, why: "it doesn't answer at the brokers" } }
+      : ((await queryRetiredCopy(member, folders)) ?? (await queryAtAddresses(member, flags)));
   const answers = { inUse, backups, quarantined };
-  pushAll(inUse, await Promise.all(membersToAsk(answers).map(ask)));
+  pushAll(inUse, await Promise.all(membersToAsk(answers).map(queryMember)));
   const joined = joinAnswers(answers, ignoresOthers);
   return { ...joined, gaps: [...joined.gaps, ...empty] };
 }
@@ -73,62 +73,62 @@ export async function survey(
 export function surveyLines({ copies, gaps }: Survey): string[] {
   const width = maxOf([0, ...[...copies, ...gaps].map(({ name }) => name.length)]);
   const line = (name: string, text: string): string => `  ${name.padEnd(width)}  ${text}`;
-  const reach = ({ revision, last: { term, index }, madeAt, writtenAt, mayHaveMore }: FoundData): string =>
+  const positionText = ({ revision, last: { term, index }, madeAt, writtenAt, mayHaveMore }: FoundData): string =>
     `revision ${revision}, log entry ${index}${mayHaveMore === true ? " or later, up to" : " of"} term ${term}` +
     (madeAt === undefined ? "" : `, made at ${timeText(madeAt)}`) +
     (writtenAt === undefined ? "" : `, ${ageText(writtenAt, Date.now())}`);
   return [
     ...(copies.length > 0 ? ["Copies, the most up-to-date first:"] : []),
-    ...mostUpToDateFirst(copies).map((copy) => line(copy.name, `${reach(copy)} (${copy.where})`)),
+    ...mostUpToDateFirst(copies).map((copy) => line(copy.name, `${positionText(copy)} (${copy.where})`)),
     ...(gaps.length > 0 ? ["Could not be asked:"] : []),
     ...gaps.map(({ name, why }) => line(name, why)),
   ];
 }
 
-async function askFolder(folder: string, flags: ConnectionFlags): Promise<SurveyAnswer[]> {
-  const place = dataPlaceAt(folder);
-  const { nodeDir } = place;
+async function surveyDirectory(folder: string, flags: ConnectionFlags): Promise<SurveyAnswer[]> {
+  const dataDir = dataPlaceAt(folder);
+  const { nodeDir } = dataDir;
   if (!hasBegun(nodeDir)) return [];
-  const record = place.read();
-  const memberId = (place.isSeparateNode ? anchorOf(nodeDir) : record.identity)?.memberId;
+  const record = dataDir.read();
+  const memberId = (dataDir.isSeparateNode ? anchorOf(nodeDir) : record.identity)?.memberId;
   if (memberId === undefined) return [];
   const name = record.identity?.name ?? hexId(memberId);
-  // The secret in a member's directory lets its owner ask the members themselves, without a user or a certificate.
+  // The secret in a member's directory lets the directory's owner query the members directly, without a user or a certificate.
   const login = memberLogin(folder, "admin", "inner");
-  const holder = holderOf(folder);
-  const [heard] = (login && (await askBrokers(login, [memberId]).catch(() => []))) ?? [];
-  if (heard !== undefined || holder !== undefined) {
-    const told = await askForSurvey(nodeDir, SURVEY_MS).catch(() => undefined);
+  const lockHolderPid = holderOf(folder);
+  const [brokerStatus] = (login && (await requestNodeStatuses(login, [memberId]).catch(() => []))) ?? [];
+  if (brokerStatus !== undefined || lockHolderPid !== undefined) {
+    const memberSurvey = await askForSurvey(nodeDir, SURVEY_TIMEOUT_MS).catch(() => undefined);
     // A member that is too busy, or has a full disk, answers only at its broker.
     const others =
-      told || !heard
+      memberSurvey || !brokerStatus
         ? []
-        : await askBrokers(
+        : await requestNodeStatuses(
             login!,
-            heard.members.map(({ id }) => id),
+            brokerStatus.members.map(({ id }) => id),
           );
-    const statuses = told?.statuses ?? others;
-    const own = statuses.find((status) => status.memberId === memberId) ?? heard;
-    const rest = statuses.filter((status) => status.memberId !== memberId);
-    if (own === undefined)
+    const statuses = memberSurvey?.statuses ?? others;
+    const ownStatus = statuses.find((status) => status.memberId === memberId) ?? brokerStatus;
+    const peerStatuses = statuses.filter((status) => status.memberId !== memberId);
+    if (ownStatus === undefined)
       return [
         {
-          gap: { name, memberId, why: `process ${holder} uses ${folder}, and doesn't answer`, mayRun: true },
+          gap: { name, memberId, why: `process ${lockHolderPid} uses ${folder}, and doesn't answer`, mayRun: true },
         },
       ];
-    const { copy, ...answer } = answerOfStatus(own, record, folder);
+    const { copy, ...answer } = answerOfStatus(ownStatus, record, folder);
     return [
-      { ...answer, copy: { ...copy, writtenAt: told?.writtenAt } },
-      ...rest.map((status) => answerOfStatus(status, record, undefined)),
+      { ...answer, copy: { ...copy, writtenAt: memberSurvey?.writtenAt } },
+      ...peerStatuses.map((status) => answerOfStatus(status, record, undefined)),
     ];
   }
   try {
-    const { copy, ...found } = await readStopped(nodeDir, folder, record);
-    const own = {
-      ...found,
+    const { copy, ...details } = await readStopped(nodeDir, folder, record);
+    const stoppedCopy = {
+      ...details,
       copy: { ...copy, name: record.identity?.name ?? copy.name, memberId, where: `stopped, in ${folder}` },
     };
-    return [own, ...(memberLogin(folder) === undefined ? await askSharedBrokers(own, record, flags) : [])];
+    return [stoppedCopy, ...(memberLogin(folder) === undefined ? await querySharedBrokers(stoppedCopy, record, flags) : [])];
   } catch (error) {
     const need = `The data in ${folder} may have more. Run the command as root, with the member's build and with room on that disk.`;
     return [
@@ -137,15 +137,15 @@ async function askFolder(folder: string, flags: ConnectionFlags): Promise<Survey
           name,
           memberId,
           why: `${folder} can't be used: ${messageOf(error)}`,
-          ...(mayBeWhole(error) && { need }),
+          ...(mayBeIntact(error) && { need }),
         },
       },
     ];
   }
 }
 
-/** Corrupt data are known to be of no use, unlike those that the system withholds. RocksDB gives the system's reason only as text. */
-function mayBeWhole(error: unknown): boolean {
+/** Returns true if data that couldn't be read may still be intact. Corrupt data are known to be useless, unlike data that an OS error hides. RocksDB reports the OS error only as text. */
+function mayBeIntact(error: unknown): boolean {
   return (
     error instanceof StorageFormatError ||
     error instanceof StorageFullError ||
@@ -155,7 +155,7 @@ function mayBeWhole(error: unknown): boolean {
   );
 }
 
-async function askSharedBrokers(
+async function querySharedBrokers(
   { copy, cluster, members = [] }: SurveyAnswer & { readonly copy: FoundData; readonly cluster: string },
   record: MemberRecord,
   flags: ConnectionFlags,
@@ -163,8 +163,8 @@ async function askSharedBrokers(
   const others = members.flatMap(({ id }) => (id === copy.memberId ? [] : id));
   if (others.length === 0) return [];
   try {
-    const statuses = await askBrokers({ ...flags, cluster }, others);
-    // A member of a successor answers under its old id.
+    const statuses = await requestNodeStatuses({ ...flags, cluster }, others);
+    // A member of a successor cluster still responds under its old id.
     return statuses.map((status) => answerOfStatus(status, record, undefined));
   } catch (error) {
     return [
@@ -175,20 +175,20 @@ async function askSharedBrokers(
   }
 }
 
-async function askBrokers(login: ConnectionFlags, members: readonly bigint[]): Promise<NodeStatus[]> {
+async function requestNodeStatuses(login: ConnectionFlags, members: readonly bigint[]): Promise<NodeStatus[]> {
   await using broker = await BrokerConnection.open(login);
-  const ask = (member: bigint): Promise<Uint8Array | undefined> =>
-    answerTo(broker.transport, broker.subjects.node(member, "status"), EMPTY_BYTES, ANSWER_MS);
-  const answers = await broker.denied.orResultOf(Promise.all(members.map(ask)));
+  const requestStatus = (member: bigint): Promise<Uint8Array | undefined> =>
+    answerTo(broker.transport, broker.subjects.node(member, "status"), EMPTY_BYTES, REQUEST_TIMEOUT_MS);
+  const answers = await broker.denied.orResultOf(Promise.all(members.map(requestStatus)));
   return answers.flatMap((answer) => (answer === undefined ? [] : decodeNodeStatus(answer)));
 }
 
-/** Asks a member that waits with retired data, through the broker of a member here. */
-async function askRetired(
+/** Queries a member that is waiting with retired data, through the broker of a member on this machine. */
+async function queryRetiredCopy(
   { id, name }: KnownMember,
   folders: readonly string[],
 ): Promise<SurveyAnswer | undefined> {
-  // Of the logins for commands, only that for backups may send new kinds of requests to a member.
+  // Of the logins that commands use, only the one for backups may send extension requests to a member.
   for (const login of folders.flatMap((folder) => memberLogin(folder, "backup", "inner") ?? [])) {
     await using broker = await BrokerConnection.open(login, "backup").catch(() => undefined);
     if (broker === undefined) continue;
@@ -196,7 +196,7 @@ async function askRetired(
       broker.transport,
       broker.subjects.nodeExtension(id, RETIRED_COPY),
       EMPTY_BYTES,
-      ANSWER_MS,
+      REQUEST_TIMEOUT_MS,
     );
     if (answer === undefined) continue;
     const { record, clusterId, ...copy } = decodeRetiredCopy(answer);
@@ -206,27 +206,27 @@ async function askRetired(
   return undefined;
 }
 
-/** Returns the process that has the member's log open. A member opens it after its broker has started. */
+/** Returns the pid of the process that has the member's log open. A member opens its log after its broker has started. */
 export function holderOf(folder: string): number | undefined {
   return lockHolder(join(dataPlaceAt(folder).nodeDir, LOG_DIRECTORY, "LOCK"));
 }
 
-async function askAddresses(
+async function queryAtAddresses(
   { id, name, peerUrls, clientUrls }: KnownMember,
   flags: ConnectionFlags,
 ): Promise<SurveyAnswer> {
-  if (!(await anyListens(peerUrls)))
+  if (!(await isAnyListening(peerUrls)))
     return { gap: { name, memberId: id, why: `nothing answers at ${peerUrls.join()}` } };
-  // A stopped copy lacks the addresses of members that have first started after it has stopped. These may well be a living cluster.
+  // A stopped copy lacks the client addresses of members that first started after it stopped. These members may well form a live cluster.
   if (clientUrls.length === 0)
     return {
       gap: { name, memberId: id, why: "it runs, but its client address is not known here", mayRun: true },
     };
-  // Such an address leads to this machine, whoever has advertised it.
-  const isHere = (url: string): boolean => /\/\/(?:localhost|127\.|0\.0\.0\.0|\[::1?\])|^unix/.test(url);
-  const urls = clientUrls.filter((url) => !isHere(url) || peerUrls.some(isHere));
+  // A loopback address leads to this machine, whichever member has advertised it.
+  const isLoopback = (url: string): boolean => /\/\/(?:localhost|127\.|0\.0\.0\.0|\[::1?\])|^unix/.test(url);
+  const urls = clientUrls.filter((url) => !isLoopback(url) || peerUrls.some(isLoopback));
   // A member serves clients only once it has data.
-  if (urls.length > 0 && !(await anyListens(urls)))
+  if (urls.length > 0 && !(await isAnyListening(urls)))
     return {
       gap: {
         name,
@@ -256,7 +256,7 @@ async function askAddresses(
   }
 }
 
-async function anyListens(urls: readonly string[]): Promise<boolean> {
+async function isAnyListening(urls: readonly string[]): Promise<boolean> {
   const listens = (url: string): Promise<boolean> =>
     new Promise<boolean>((resolve) => {
       const path = socketPathOf(url);
@@ -264,7 +264,7 @@ async function anyListens(urls: readonly string[]): Promise<boolean> {
         resolve(true);
         socket.destroy();
       });
-      socket.setTimeout(ANSWER_MS, () => socket.destroy());
+      socket.setTimeout(REQUEST_TIMEOUT_MS, () => socket.destroy());
       socket.on("error", () => undefined).once("close", () => resolve(false));
     }).catch(() => false); // `member add` takes any text as a URL
   return (await Promise.all(urls.map(listens))).includes(true);

@@ -8,21 +8,21 @@ export interface WitnessWay {
   readonly open: (address: string) => Promise<WitnessStore>;
 }
 
-const REAL: WitnessWay = { clock: systemClock, open: openWitnessStore };
-/** A leader that misses a voter writes a note within this time, also if its store is slow. */
+const REAL_DEPENDENCIES: WitnessWay = { clock: systemClock, open: openWitnessStore };
+/** How long the witness is watched. A leader that misses a voter writes a witness note within this time, even if its store is slow. */
 export const WATCH_MS = 1.5 * NOTE_MS;
 const POLL_MS = 1000;
 
 /** Reads the objects and notes of the witness. A store that fails gets a second attempt. */
-export async function readWitness(survey: Survey, way = REAL): Promise<WitnessReading> {
-  const first = await readOnce(survey, way);
-  return isFullyRead(first) ? first : await readOnce(survey, way);
+export async function readWitness(survey: Survey, dependencies = REAL_DEPENDENCIES): Promise<WitnessReading> {
+  const first = await readOnce(survey, dependencies);
+  return isFullyRead(first) ? first : await readOnce(survey, dependencies);
 }
 
-async function readOnce({ witnessObjects = [], members }: Survey, way: WitnessWay): Promise<WitnessReading> {
-  using stores = new WitnessStores(way);
+async function readOnce({ witnessObjects = [], members }: Survey, dependencies: WitnessWay): Promise<WitnessReading> {
+  using stores = new WitnessStores(dependencies);
   const voters = members.filter(hasVote).map(({ id }) => id);
-  const all = await Promise.all(
+  const readings = await Promise.all(
     witnessObjects.map((object) =>
       stores
         .at(object, (store, name, signal) =>
@@ -31,19 +31,19 @@ async function readOnce({ witnessObjects = [], members }: Survey, way: WitnessWa
         .catch((error: unknown) => [messageOf(error), []] as const),
     ),
   );
-  return { objects: all.map(([object]) => object), notes: all.flatMap(([, notes]) => notes) };
+  return { objects: readings.map(([object]) => object), notes: readings.flatMap(([, notes]) => notes) };
 }
 
-/** Reads the witness until a note changes, or none has for so long that their writers must be gone. Clocks may differ, so no age tells that. */
+/** Polls the witness until a note changes, or until none has changed for so long that their writers must be down. The age of a note can't show that, because clocks may differ. */
 export async function awaitNextNote(
   before: WitnessReading,
   survey: Survey,
-  way = REAL,
+  dependencies = REAL_DEPENDENCIES,
 ): Promise<WitnessReading> {
-  const end = way.clock.now() + WATCH_MS;
+  const end = dependencies.clock.now() + WATCH_MS;
   for (;;) {
-    await pause(POLL_MS, way.clock);
-    const after = await readOnce(survey, way);
-    if (way.clock.now() >= end || newNote(before, after) !== undefined) return after;
+    await pause(POLL_MS, dependencies.clock);
+    const after = await readOnce(survey, dependencies);
+    if (dependencies.clock.now() >= end || newNote(before, after) !== undefined) return after;
   }
 }

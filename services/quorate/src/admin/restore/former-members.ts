@@ -19,13 +19,13 @@ interface MembershipRow {
  *
  * @param chunks The contents of the backup. Only their beginning is read, since `meta` is the first column.
  * @returns The voters in the form of `--initial-cluster`: `NAME=PEER_URL,…`.
- * @throws {CommandError} The backup doesn't tell their peer URLs.
+ * @throws {CommandError} The backup doesn't have their peer URLs.
  */
 export async function formerMembers(chunks: AsyncIterable<Uint8Array>): Promise<string> {
   const row = await membershipIn(chunks);
   const voters = row?.members.filter(({ id }) => hasVote({ role: roleIn(row, id) })) ?? [];
-  const isWhole = voters.every(({ name, peerUrls }) => name !== "" && /^https?:/.test(peerUrls[0] ?? ""));
-  if (voters.length > 0 && isWhole)
+  const haveAllPeerUrls = voters.every(({ name, peerUrls }) => name !== "" && /^https?:/.test(peerUrls[0] ?? ""));
+  if (voters.length > 0 && haveAllPeerUrls)
     return voters.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`)).join();
   throw new CommandError(
     "The backup doesn't have the peer URLs of all members, since it is not of `quorate member` processes. Give --initial-cluster in place of --same-members.",
@@ -37,7 +37,7 @@ export async function membershipIn(chunks: AsyncIterable<Uint8Array>): Promise<M
   return row && (JSON.parse(textOf(row)) as MembershipRow);
 }
 
-/** The term of the last entry that a backup has. */
+/** Reads the term of the last entry that a backup has. */
 export async function termIn(chunks: AsyncIterable<Uint8Array>): Promise<number> {
   const row = await metaRow(chunks, "applied");
   return loadPosition({ get: () => row }).term;
@@ -47,8 +47,8 @@ async function metaRow(chunks: AsyncIterable<Uint8Array>, name: string): Promise
   for await (const chunk of chunks) {
     for (const { column, keys, values } of decodeSnapshotRows(chunk)) {
       if (column !== "meta") return undefined;
-      const at = keys.findIndex((key) => textOf(key) === name);
-      if (at >= 0) return values[at];
+      const index = keys.findIndex((key) => textOf(key) === name);
+      if (index >= 0) return values[index];
     }
   }
   return undefined;

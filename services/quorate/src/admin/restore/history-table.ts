@@ -3,7 +3,7 @@ import { textOf } from "@quorate/base";
 import { table } from "../../output/output-format";
 import { secondText } from "../../terminal/time-text";
 
-/** A table by which a person can tell the histories of one name apart. It has no line break at its end. */
+/** Formats a table that helps a person distinguish the backup histories of one cluster name. It has no line break at its end. */
 export function historyTable(histories: readonly History<Manifest>[]): string {
   const rows = histories.map((history) => [
     history.id,
@@ -12,13 +12,13 @@ export function historyTable(histories: readonly History<Manifest>[]): string {
     String(history.made.at(-1)!.revision),
     keysText(history),
     String(history.made.length),
-    noteOn(history),
+    historyRemarks(history),
   ]);
   const head = ["HISTORY", "FIRST BACKUP", "LAST BACKUP", "REVISION", "KEYS", "BACKUPS", "NOTE"];
   return textOf(table(head, rows)).trimEnd();
 }
 
-/** Its last backup that knows the number of keys. An incremental one has it only in its blob `lineage`, if at all. */
+/** Returns the number of keys in the last backup of a history that records it. An incremental backup has that number only in its `lineage` blob, if at all. */
 export function lastCounted({
   backups,
 }: History<Manifest>): { readonly keys: number; readonly revision: number } | undefined {
@@ -27,17 +27,17 @@ export function lastCounted({
 }
 
 function keysText(history: History<Manifest>): string {
-  const counted = lastCounted(history);
-  if (counted === undefined) return "-";
-  const isOld = counted.revision < history.made.at(-1)!.revision;
-  return isOld ? `${counted.keys} at revision ${counted.revision}` : `${counted.keys}`;
+  const keyCount = lastCounted(history);
+  if (keyCount === undefined) return "-";
+  const isOld = keyCount.revision < history.made.at(-1)!.revision;
+  return isOld ? `${keyCount.keys} at revision ${keyCount.revision}` : `${keyCount.keys}`;
 }
 
-function noteOn({ source, branch, isReplaced }: History<Manifest>): string[] {
-  const begin = source && `continues revision ${source.revision} of ${source.history.id}`;
+function historyRemarks({ source, branch, isReplaced }: History<Manifest>): string[] {
+  const continuation = source && `continues revision ${source.revision} of ${source.history.id}`;
   return [
     branch.rollbacks > 0 ? "began with a rollback" : [],
-    begin ?? [],
+    continuation ?? [],
     isReplaced ? "replaced" : [],
   ].flat();
 }

@@ -17,11 +17,15 @@ import { choiceOf, refusal, withPointFlags } from "./refusal";
 import type { RestoreFlags } from "./restore-flags";
 import { openRestorePoint, type OpenRestorePoint } from "./restore-point";
 
-/** Completes the flags by the machine's settings. @throws {CommandError} They lack something. */
-export function withInstalled(given: GivenRestoreFlags, installed: InstalledMember): GivenRestoreFlags {
+/**
+ * Fills in missing flags from the machine's settings.
+ *
+ * @throws {CommandError} The settings lack something too.
+ */
+export function withInstalled(flags: GivenRestoreFlags, installed: InstalledMember): GivenRestoreFlags {
   const { home, cluster, name, dataDir, members, backups } = installed;
   if (backups === undefined) throw usageError(`The settings in ${home} name no backup target. Give --from.`);
-  const needsMembers = given.sameMembers !== true && given.initialCluster === undefined;
+  const needsMembers = flags.sameMembers !== true && flags.initialCluster === undefined;
   if (needsMembers && members === undefined)
     throw usageError(
       `The settings in ${home} don't list the members. Run quorate init and this machine's install.sh again, or give --same-members.`,
@@ -36,11 +40,15 @@ export function withInstalled(given: GivenRestoreFlags, installed: InstalledMemb
     ...(encryptionKeyFile && { encryptionKeyFile }),
     ...(s3Files && { s3Files }),
     ...(needsMembers && { initialCluster: members! }),
-    ...given,
+    ...flags,
   };
 }
 
-/** The units use only this directory, so the usual advice to choose another one would not help. @throws {CommandError} */
+/**
+ * Checks that the installed member's data directory is empty, or can be created. The units use only this directory, so the usual advice to choose another one would not help.
+ *
+ * @throws {CommandError} It is neither.
+ */
 export function expectRoom({ dataDir, unit, name }: InstalledMember): void {
   if (existsSync(dataDir) && namesIn(dataDir).length > 0)
     throw new CommandError(
@@ -51,7 +59,11 @@ export function expectRoom({ dataDir, unit, name }: InstalledMember): void {
     throw new CommandError(`Only root can create ${dirname(dataDir)}. Run the command as root.`);
 }
 
-/** Opens the restore point, with what this machine knows of the backups. @throws {CommandError} */
+/**
+ * Opens the restore point, and checks it against what this machine has recorded about the backups.
+ *
+ * @throws {CommandError} There is no such point, or it may not be the newest.
+ */
 export async function openKnownPoint(flags: RestoreFlags, isInstalled: boolean): Promise<OpenRestorePoint> {
   const remembered = await rememberedIn({ target: flags.from, s3Files: flags.s3Files }, undefined);
   const opened = await openRestorePoint({ ...flags, remembered }).catch((cause: unknown) => {
@@ -62,7 +74,7 @@ export async function openKnownPoint(flags: RestoreFlags, isInstalled: boolean):
       { cause },
     );
   });
-  if (opened.wish.target !== "newest" || !isOneOfSeveral(flags.from)) return opened;
+  if (opened.wish.target !== "newest" || !isPerMachineTarget(flags.from)) return opened;
   await opened[Symbol.asyncDispose]();
   throw refusal(
     `Each machine has a ${LOCAL_BACKUPS} of its own, with the backups from when its agent was active. Another one may have later backups: ` +
@@ -71,15 +83,14 @@ export async function openKnownPoint(flags: RestoreFlags, isInstalled: boolean):
   );
 }
 
-/** Whether `quorate init` has given several machines a directory of this path, each on its own disk. */
-function isOneOfSeveral(from: string): boolean {
+/** Returns true if the target is a local directory that each of several machines has on its own disk, as `quorate init --local-backups` sets it up. */
+function isPerMachineTarget(from: string): boolean {
   const member = resolve(from) === LOCAL_BACKUPS ? readableMember() : undefined;
   return member?.backups?.target === LOCAL_BACKUPS && (member.members?.includes(",") ?? true);
 }
 
 /**
- * Goes on as the units' user, who can write the settings that name the backups and their keys. If the member's data directory is restored,
- * that user gets it first, as systemd would do at the start of the units.
+ * Switches from root to the user of the systemd units, because that user can write the settings that name the backups and their keys. If the member's data directory is being restored, that user is made its owner first, as systemd would do when it starts the units.
  *
  * @throws {CommandError} That user can't create another directory that the flags name.
  */
@@ -90,10 +101,10 @@ export async function becomeInstalledUser(
   if (process.getuid?.() !== 0) return;
   if (flags.dataDir === dataDir) {
     mkdirSync(dirname(dataDir), { recursive: true, mode: 0o700 });
-    for (const path of [dirname(dataDir), dataDir].filter((one) => existsSync(one)))
+    for (const path of [dirname(dataDir), dataDir].filter((candidate) => existsSync(candidate)))
       lchownSync(path, owner.uid, owner.gid);
   }
-  // Root reads the files in the flags that it passes on. It must not do so for a key that the settings have filled in.
+  // Root reads the files named in the flags that are passed here. It must not do so for a key file whose path comes from the settings.
   const isKeyFromSettings = flags.encryptionKeyFile === backups?.encryptionKeyFile;
   if (isKeyFromSettings) await becomeServiceUser(owner);
   else await becomeServiceUser(owner, flags);
@@ -107,7 +118,7 @@ export async function becomeInstalledUser(
   ]);
 }
 
-/** Whether this user may fill the directory, or else the nearest one above it that exists. */
+/** Returns true if this user may write to the directory or, if it doesn't exist, to its nearest existing parent. */
 function canCreate(path: string): boolean {
   if (!existsSync(path)) return canCreate(dirname(path));
   try {

@@ -30,17 +30,21 @@ export interface Layout {
   readonly places: readonly { readonly memberId: bigint; readonly directory: string }[];
   /** Writes the other files of the data directory, after the members' data. */
   finish(directory: string): void | Promise<void>;
-  /** The command that starts the restored member, for the user. */
+  /** The command that starts the restored member, to be shown to the user. */
   readonly next: string;
 }
 
 const MEMBERS_MAX = 9;
 const PEER_URL_DEFAULT = "http://localhost:2380";
 
-/** Gets the name of the new cluster and the id that is derived from its members, and returns the id to use. */
+/** Chooses the id of the new cluster, given its name and the id that is derived from its members. */
 type ChooseId = (cluster: string, derivedId: bigint) => bigint;
 
-/** @throws {CommandError} A flag is missing or invalid. */
+/**
+ * Returns the layout that `--layout` selects.
+ *
+ * @throws {CommandError} A flag is missing or invalid.
+ */
 export function layoutOf(flags: RestoreFlags, chooseId: ChooseId = (_, derivedId) => derivedId): Layout {
   switch (flags.layout) {
     case "member":
@@ -60,24 +64,24 @@ function memberLayout(flags: RestoreFlags, chooseId: ChooseId): Layout {
   // Without a token this may be a copy beside a cluster that still runs, so it gets a name of its own.
   const newToken = (): string => `restored-${randomBytes(4).toString("hex")}`;
   const token = clusterName("--initial-cluster-token", flags.initialClusterToken ?? newToken());
-  const advertised = advertisedBy(name, flags);
+  const advertised = advertisedPeerUrls(name, flags);
   const founders = parseInitialCluster(
     flags.initialCluster ?? advertised.map((url) => `${name}=${url}`).join(),
   );
-  const own = founders.find((founder) => founder.name === name);
-  if (own === undefined) throw usageError(`--initial-cluster does not name ${name}, which is --name`);
-  if (own.peerUrls.join() !== advertised.join())
+  const ownMember = founders.find((founder) => founder.name === name);
+  if (ownMember === undefined) throw usageError(`--initial-cluster does not name ${name}, which is --name`);
+  if (ownMember.peerUrls.join() !== advertised.join())
     throw usageError(
-      `--initial-cluster has ${own.peerUrls.join()} for ${name}, but --initial-advertise-peer-urls is ${advertised.join()}`,
+      `--initial-cluster has ${ownMember.peerUrls.join()} for ${name}, but --initial-advertise-peer-urls is ${advertised.join()}`,
     );
   const members = foundersOf(founders, token);
-  const memberId = founderId(own.peerUrls, token);
+  const memberId = founderId(ownMember.peerUrls, token);
   const clusterId = chooseId(token, foundedClusterId(members.map(({ id }) => id)));
-  const peers = founders.filter((founder) => founder !== own).flatMap(({ peerUrls }) => peerUrls);
+  const peers = founders.filter((founder) => founder !== ownMember).flatMap(({ peerUrls }) => peerUrls);
   return {
     cluster: token,
     clusterId,
-    members: distinct(members),
+    members: requireDistinct(members),
     places: [{ memberId, directory: "member" }],
     finish: (directory) => {
       fenceOffEtcd(directory);
@@ -91,61 +95,61 @@ function memberLayout(flags: RestoreFlags, chooseId: ChooseId): Layout {
         peers,
       });
     },
-    next: startOf(name, flags.dataDir, advertised),
+    next: memberStartCommand(name, flags.dataDir, advertised),
   };
 }
 
 /** Returns the command that starts the member, at its advertised host only. Its directory knows the cluster and the other members. */
-function startOf(name: string, dataDir: string, advertised: readonly string[]): string {
-  const words = [
+function memberStartCommand(name: string, dataDir: string, advertised: readonly string[]): string {
+  const args = [
     `${commandName()} member`,
     ...(name === "default" ? [] : [`--name ${shellWord(name)}`]),
     ...(dataDir === resolve(`${name}.quorate`) ? [] : [`--data-dir ${shellWord(dataDir)}`]),
   ];
-  const [own = PEER_URL_DEFAULT] = advertised;
-  if (advertised.join() === PEER_URL_DEFAULT) return words.join(" ");
-  const client = own.replace(/(?::\d*)?\/?$/, ":2379");
+  const [peerUrl = PEER_URL_DEFAULT] = advertised;
+  if (advertised.join() === PEER_URL_DEFAULT) return args.join(" ");
+  const clientUrl = peerUrl.replace(/(?::\d*)?\/?$/, ":2379");
   return [
-    ...words,
+    ...args,
     `--initial-advertise-peer-urls ${shellWord(advertised.join())}`,
     `--listen-peer-urls ${shellWord(advertised.join())}`,
-    `--advertise-client-urls ${shellWord(client)} --listen-client-urls ${shellWord(client)}`,
+    `--advertise-client-urls ${shellWord(clientUrl)} --listen-client-urls ${shellWord(clientUrl)}`,
     ...(advertised.some(isEncryptedUrl) ? ["(and the flags for its certificates)"] : []),
   ].join(" ");
 }
 
 /** Returns the peer URLs of this member, which `--initial-cluster` names, too. */
-function advertisedBy(name: string, { initialAdvertisePeerUrls, initialCluster }: RestoreFlags): string[] {
+function advertisedPeerUrls(name: string, { initialAdvertisePeerUrls, initialCluster }: RestoreFlags): string[] {
   if (initialAdvertisePeerUrls !== undefined) return initialAdvertisePeerUrls.split(",").sort();
-  const own = parseInitialCluster(initialCluster ?? `${name}=${PEER_URL_DEFAULT}`).find(
+  const ownMember = parseInitialCluster(initialCluster ?? `${name}=${PEER_URL_DEFAULT}`).find(
     (founder) => founder.name === name,
   );
-  return [...(own?.peerUrls ?? [])];
+  return [...(ownMember?.peerUrls ?? [])];
 }
 
-/** Unless the flags give the ids, they are derived from the names, as in a new cluster. */
+/** The layout for a separate raft-node. Unless the flags give the ids, they are derived from the names, as in a new cluster. */
 function raftNodeLayout(flags: RestoreFlags, chooseId: ChooseId): Layout {
-  const cluster = clusterName("--cluster", needed(flags, "cluster"));
-  const name = needed(flags, "name");
+  const cluster = clusterName("--cluster", requireFlag(flags, "cluster"));
+  const name = requireFlag(flags, "name");
   const parts = (flags.initialCluster ?? name).split(",").map((part) => part.replace(/\s*=\s*/, "=").trim());
-  for (const part of parts.filter((one) => !one.includes("://") && one.includes("=")))
-    idOf("--initial-cluster", part.slice(part.indexOf("=") + 1));
+  for (const part of parts.filter((entry) => !entry.includes("://") && entry.includes("=")))
+    parseIdFlag("--initial-cluster", part.slice(part.indexOf("=") + 1));
   const members = initialMembersOf(parts, cluster).map((member) => ({ peerUrls: [], ...member }));
-  const own = members.find((member) => member.name === name);
-  if (flags.memberId !== undefined && own?.id !== idOf("--member-id", flags.memberId))
+  const ownMember = members.find((member) => member.name === name);
+  if (flags.memberId !== undefined && ownMember?.id !== parseIdFlag("--member-id", flags.memberId))
     throw usageError(
       `--initial-cluster does not name ${name}=${flags.memberId}, which is --name and --member-id`,
     );
-  if (own === undefined) throw usageError(`--initial-cluster does not name ${name}, which is --name`);
+  if (ownMember === undefined) throw usageError(`--initial-cluster does not name ${name}, which is --name`);
   const start = `--name ${shellWord(name)} --cluster ${cluster} --initial-cluster-state existing`;
   return {
     cluster,
     clusterId:
       flags.clusterId === undefined
         ? chooseId(cluster, foundedClusterId(members.map(({ id }) => id)))
-        : idOf("--cluster-id", flags.clusterId),
-    members: distinct(members),
-    places: [{ memberId: own.id, directory: "." }],
+        : parseIdFlag("--cluster-id", flags.clusterId),
+    members: requireDistinct(members),
+    places: [{ memberId: ownMember.id, directory: "." }],
     finish: () => undefined,
     next: `${commandName()} raft-node ${start} --data-dir ${shellWord(flags.dataDir)} (and the flags for its brokers)`,
   };
@@ -172,24 +176,24 @@ function devLayout(flags: RestoreFlags): Layout {
   };
 }
 
-/** Returns the members' directories with their whole paths. */
+/** Returns the members' directories with their full paths. */
 export function placesIn(layout: Layout, directory: string): Layout["places"] {
-  return layout.places.map((place) => ({ ...place, directory: join(directory, place.directory) }));
+  return layout.places.map((member) => ({ ...member, directory: join(directory, member.directory) }));
 }
 
-function distinct(members: readonly RestoredMember[]): readonly RestoredMember[] {
+function requireDistinct(members: readonly RestoredMember[]): readonly RestoredMember[] {
   for (const values of [members.map(({ name }) => name), members.map(({ id }) => hexId(id))])
     if (new Set(values).size < values.length) throw usageError("--initial-cluster names a member twice");
   return members;
 }
 
-function needed(flags: RestoreFlags, name: keyof RestoreFlags): string {
+function requireFlag(flags: RestoreFlags, name: keyof RestoreFlags): string {
   const value = flags[name];
   if (typeof value === "string" && value !== "") return value;
   throw usageError(`--layout ${flags.layout} needs ${flagOf(name)}`);
 }
 
-function idOf(flag: string, text: string): bigint {
+function parseIdFlag(flag: string, text: string): bigint {
   const isId = /^[0-9a-f]{1,16}$/.test(text) && parseHexId(text) !== 0n;
   if (!isId)
     throw usageError(`${flag}: "${text}" is not an id, which has 1 to 16 hexadecimal digits and is not 0`);

@@ -6,8 +6,8 @@ import type { RestoreFlags } from "./restore-flags";
 /** The flags as given on the command line. Some of the missing ones can be derived. */
 export type GivenRestoreFlags = Partial<RestoreFlags> & Pick<RestoreFlags, "layout">;
 
-/** For each layout, the flags that nothing can stand in for. */
-const NEEDED: Readonly<Record<string, readonly (keyof RestoreFlags)[]>> = {
+/** For each layout, the flags that have no default and can't be derived. */
+const REQUIRED_FLAGS: Readonly<Record<string, readonly (keyof RestoreFlags)[]>> = {
   "raft-node": ["from", "dataDir", "name", "cluster", "initialCluster"],
 };
 
@@ -16,34 +16,34 @@ const NEEDED: Readonly<Record<string, readonly (keyof RestoreFlags)[]>> = {
  *
  * @throws {CommandError} Others are missing. All of them are named at once.
  */
-export function completed(given: GivenRestoreFlags): RestoreFlags {
-  const hasOthers = given.layout === "member" && (given.initialCluster?.split(",").length ?? 1) > 1;
-  const needed = [
-    ...(NEEDED[given.layout] ?? ["from"]),
+export function completed(flags: GivenRestoreFlags): RestoreFlags {
+  const hasOthers = flags.layout === "member" && (flags.initialCluster?.split(",").length ?? 1) > 1;
+  const required = [
+    ...(REQUIRED_FLAGS[flags.layout] ?? ["from"]),
     // All members of a new cluster need the same token, so none of them can choose it.
     ...(hasOthers ? (["name", "initialClusterToken"] as const) : []),
   ];
-  if (given.sameMembers === true && (given.layout !== "member" || given.initialCluster !== undefined))
+  if (flags.sameMembers === true && (flags.layout !== "member" || flags.initialCluster !== undefined))
     throw usageError("--same-members stands in place of --initial-cluster, and is only for --layout member.");
-  if (needed.join() === "from" && !given.from)
+  if (required.join() === "from" && !flags.from)
     throw usageError(
       `Say where the backups are: --from DIRECTORY, or --from s3://BUCKET/PREFIX. \`${commandName()} restore --help\` has examples.`,
     );
-  const missing = needed.filter((flag) => (given[flag] ?? "") === "").map(flagOf);
+  const missing = required.filter((flag) => (flags[flag] ?? "") === "").map(flagOf);
   if (missing.length > 0)
     throw usageError(
-      `restore with --layout ${given.layout} also needs ${missing.join(", ")}. See the examples of \`restore --help\`.`,
+      `restore with --layout ${flags.layout} also needs ${missing.join(", ")}. See the examples of \`restore --help\`.`,
     );
-  const { from = "", name = "default", layout } = given;
-  const dataDir = given.dataDir ?? (layout === "dev" ? DATA_DIR_DEFAULT : `${name}.quorate`);
-  return { ...given, from, dataDir };
+  const { from = "", name = "default", layout } = flags;
+  const dataDir = flags.dataDir ?? (layout === "dev" ? DATA_DIR_DEFAULT : `${name}.quorate`);
+  return { ...flags, from, dataDir };
 }
 
 /**
- * Completes the flags by the members that the cluster had.
+ * Fills in the flags from the members that the backed-up cluster had.
  *
- * @param initialCluster In the form of that flag.
- * @throws {CommandError} There were several, and it is not clear which one this is, or what they all call the new cluster.
+ * @param initialCluster Those members, in the form of `--initial-cluster`.
+ * @throws {CommandError} There were several members, and `--name` or `--initial-cluster-token` is missing.
  */
 export function withMembers(flags: RestoreFlags, initialCluster: string): RestoreFlags {
   const names = [...new Set(initialCluster.split(",").map((part) => part.slice(0, part.indexOf("="))))];

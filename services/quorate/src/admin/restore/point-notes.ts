@@ -1,10 +1,10 @@
 import { clockJumps, type Manifest, type RestorePoint } from "@quorate/backup";
 import { timeText } from "../../terminal/time-text";
 
-/** Only the newest jumps are listed. They are enough to see the problem. */
-const JUMPS_TOLD_MAX = 3;
+/** How many clock jumps are reported. The newest few are enough to show the problem. */
+const REPORTED_JUMPS_MAX = 3;
 
-/** Names the revisions that may also have been written by the wanted time. They are from its last two seconds at most. */
+/** Returns a warning that names the later revisions which may also have been written by the requested time. They are from its last two seconds at most. */
 export function laterRevisionsNote({ revision, time, next }: RestorePoint, flag: string): string[] {
   if (next === undefined || next.revision === revision) return [];
   return [
@@ -13,10 +13,14 @@ export function laterRevisionsNote({ revision, time, next }: RestorePoint, flag:
   ];
 }
 
-/** Returns a note for each jump of an agent's clock. @param manifests In the order in which they were made. */
+/**
+ * Returns a warning for each jump of an agent's clock.
+ *
+ * @param manifests The backups, in the order in which they were made.
+ */
 export function jumpNotes(manifests: readonly Manifest[]): string[] {
   return clockJumps(manifests)
-    .slice(-JUMPS_TOLD_MAX)
+    .slice(-REPORTED_JUMPS_MAX)
     .map(
       ({ before, after }) =>
         `The clock of a backup agent jumped: ${after.id} was made after ${before.id}, but is dated earlier. Times near them may be wrong. Revisions are right.`,

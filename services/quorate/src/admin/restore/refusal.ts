@@ -1,4 +1,4 @@
-/** Turns a refusal of the judge of backups into a message with the command line for each choice. */
+/** Turns the restore planner's refusal into a message that has the command line for each alternative. */
 import { HistoryChoiceError, partsOfId, PointUnavailableError, type RestorePlan } from "@quorate/backup";
 import { CommandError } from "../../terminal/command-error";
 import { repeatedCommand } from "../../terminal/repeated-command";
@@ -7,13 +7,13 @@ import { givenWords } from "../../terminal/word-bytes";
 import { historyTable } from "./history-table";
 import { withInstants } from "./time-flag";
 
-/** A state that the user may choose, and the command that takes it. */
+/** A state that the user may restore instead, and the command that does so. */
 export interface Choice {
   readonly what: string;
   readonly command: string;
 }
 
-/** Returns the command that takes a state. */
+/** Returns the command line that restores a state. */
 export type CommandFor = (plan: RestorePlan) => string;
 
 const POINT_FLAGS = [
@@ -26,17 +26,21 @@ const POINT_FLAGS = [
   "--users-from",
 ];
 
-/** Returns this command with other flags. @param dropped Flags that take a value. */
+/**
+ * Returns the current command line with some flags replaced.
+ *
+ * @param dropped The flags to remove. Each takes a value.
+ */
 export function commandWith(dropped: readonly string[], added: readonly string[]): string {
   return repeatedCommand(withInstants(givenWords()), dropped, added);
 }
 
-/** For `restore`, `recover`, and `undelete` without `--as-of`. */
+/** Returns the current command line with the flags that select a restore point. For `restore`, `recover`, and `undelete` without `--as-of`. */
 export function withPointFlags({ point: { id, revision }, history }: RestorePlan): string {
-  const isNamed = partsOfId(id)?.revision === revision;
+  const isEndOfBackup = partsOfId(id)?.revision === revision;
   return commandWith(
     POINT_FLAGS,
-    isNamed ? ["--backup", id] : ["--history", history.id, "--to-revision", `${revision}`],
+    isEndOfBackup ? ["--backup", id] : ["--history", history.id, "--to-revision", `${revision}`],
   );
 }
 
@@ -44,12 +48,16 @@ export function withAsOf({ point }: RestorePlan): string {
   return commandWith(["--as-of", "--plan"], ["--as-of", `${point.revision}`]);
 }
 
-/** @returns Other errors as they are. */
-export function explainedRefusal(error: unknown, commandFor: CommandFor): unknown {
+/**
+ * Turns a refusal of the restore planner into a `CommandError` that lists the alternatives. Other errors are returned unchanged.
+ *
+ * @returns Other errors as they are.
+ */
+export function explainedRefusal(error: unknown, buildCommand: CommandFor): unknown {
   if (error instanceof PointUnavailableError)
     return refusal(
       error.message,
-      error.offers.map((plan) => choiceOf(plan, commandFor)),
+      error.offers.map((plan) => choiceOf(plan, buildCommand)),
       error,
     );
   if (!(error instanceof HistoryChoiceError)) return error;
@@ -61,15 +69,15 @@ export function explainedRefusal(error: unknown, commandFor: CommandFor): unknow
   return refusal(error.message, choices, error);
 }
 
-export function choiceOf(plan: RestorePlan, commandFor: CommandFor): Choice {
+export function choiceOf(plan: RestorePlan, buildCommand: CommandFor): Choice {
   return {
     what: `revision ${plan.point.revision}, written by ${timeText(plan.point.time)}`,
-    command: commandFor(plan),
+    command: buildCommand(plan),
   };
 }
 
-export function refusal(why: string, choices: readonly Choice[], cause?: unknown): CommandError {
-  const lines = choices.flatMap(({ what, command }) => [`To take ${what}:`, `  ${command}`]);
-  const first = `${why}. Nothing was changed.${choices.length > 0 ? "" : " No state can be restored."}`;
+export function refusal(reason: string, choices: readonly Choice[], cause?: unknown): CommandError {
+  const lines = choices.flatMap(({ what: description, command }) => [`To take ${description}:`, `  ${command}`]);
+  const first = `${reason}. Nothing was changed.${choices.length > 0 ? "" : " No state can be restored."}`;
   return new CommandError([first, ...lines], 1, { cause });
 }

@@ -1,4 +1,4 @@
-/** What agents and members know of the backups. It shows the judge a target that lacks the newest ones. */
+/** The last backups that agents and members have recorded. With them, the restore planner can detect a target that has lost its newest backups. */
 import type { RememberedBackup } from "@quorate/backup";
 import type { AgentStatus } from "@quorate/backup-agent";
 import { readSources, type KnownBackups } from "@quorate/raft-node";
@@ -16,29 +16,33 @@ export async function rememberedIn(
   { status, cluster }: { readonly status?: AgentStatus | undefined; readonly cluster?: string } = {},
 ): Promise<RememberedBackup[]> {
   const address = await addressOf(target, s3Files);
-  return rememberedAt(address, knownAt(dataDir ?? readableMember()?.dataDir), status, cluster);
+  return rememberedAt(address, readRecordedBackups(dataDir ?? readableMember()?.dataDir), status, cluster);
 }
 
-/** @param known What a member remembers. */
+/**
+ * Returns the last backups at an address, according to the agent's status and a member's records.
+ *
+ * @param recorded The backups that a member has recorded.
+ */
 export function rememberedAt(
   address: string,
-  known: readonly KnownBackups[],
+  recorded: readonly KnownBackups[],
   status: AgentStatus | undefined,
   cluster?: string,
 ): RememberedBackup[] {
   const last = status?.targetAddress === address ? status.last : undefined;
-  const ofAgent = last && {
+  const fromAgent = last && {
     agent: status!.active.name,
     cluster,
     history: status!.histories?.own,
     revision: last.revision,
     createdAt: last.createdAt,
   };
-  const ofMember = known.filter(({ target }) => target === address);
-  return [...(ofAgent ? [ofAgent] : []), ...ofMember.flatMap(rememberedOf)];
+  const fromMember = recorded.filter(({ target }) => target === address);
+  return [...(fromAgent ? [fromAgent] : []), ...fromMember.flatMap(rememberedOf)];
 }
 
-/** The first result holds whichever history a command reads, because the target may lack the remembered one altogether. */
+/** Converts a member's record of its last backup. The first result has no history, and so applies to whichever history a command reads, because the target may lack the recorded history altogether. */
 export function rememberedOf({
   agent,
   cluster,
@@ -50,12 +54,12 @@ export function rememberedOf({
   return history === undefined ? [backup] : [backup, { ...backup, history }];
 }
 
-/** Several clusters may share a target. */
+/** Keeps only the backups of one cluster. Several clusters may share a target. */
 export function ofCluster(remembered: readonly RememberedBackup[] = [], name: string): RememberedBackup[] {
   return remembered.filter(({ cluster = name }) => cluster === name);
 }
 
-function knownAt(dataDir: string | undefined): readonly KnownBackups[] {
+function readRecordedBackups(dataDir: string | undefined): readonly KnownBackups[] {
   try {
     return dataDir === undefined ? [] : readSources(dataDir).backups;
   } catch {

@@ -91,39 +91,43 @@ export function restoreCommand(): Command {
       "--keep-revisions",
       "keep the revision and the history, to look at old data; revisions that clients have seen are used again",
     )
-    .action(async (given: GivenRestoreFlags) => {
-      const member = given.from === undefined && given.layout === "member" ? installedMember() : undefined;
-      const flags = completed(member === undefined ? given : withInstalled(given, member));
+    .action(async (givenFlags: GivenRestoreFlags) => {
+      const member = givenFlags.from === undefined && givenFlags.layout === "member" ? installedMember() : undefined;
+      const flags = completed(member === undefined ? givenFlags : withInstalled(givenFlags, member));
       const dataDir = resolve(flags.dataDir);
-      await expected(dataDir, () => restore({ ...flags, dataDir }, member));
+      await withRestoreErrors(dataDir, () => restore({ ...flags, dataDir }, member));
     });
 }
 
-/** @param installed Set if the flags come from this machine's settings. */
-async function restore(given: RestoreFlags, installed: InstalledMember | undefined): Promise<void> {
-  // Wrong flags are refused before the store is read, unless their meaning depends on it.
-  selectionOf(given);
-  const bumpRevision = bumpOf(given);
-  if (given.sameMembers !== true) layoutOf(given);
-  for (const directory of unfinishedRestores(given.dataDir))
+/**
+ * Restores a backup into a data directory.
+ *
+ * @param installed Set if the flags come from this machine's settings.
+ */
+async function restore(givenFlags: RestoreFlags, installed: InstalledMember | undefined): Promise<void> {
+  // Validate the flags before the store is read, except those whose meaning depends on the backup.
+  selectionOf(givenFlags);
+  const bumpRevision = bumpOf(givenFlags);
+  if (givenFlags.sameMembers !== true) layoutOf(givenFlags);
+  for (const directory of unfinishedRestores(givenFlags.dataDir))
     printWarning(
       `${directory} holds an unfinished restore. Unless that still runs, delete it to free the disk space`,
     );
-  const member = installed?.dataDir === given.dataDir ? installed : undefined;
+  const member = installed?.dataDir === givenFlags.dataDir ? installed : undefined;
   if (member !== undefined) expectRoom(member);
-  if (installed !== undefined) await becomeInstalledUser(installed, given);
-  checkTarget(given.dataDir);
-  await using opened = await openKnownPoint(given, installed !== undefined);
+  if (installed !== undefined) await becomeInstalledUser(installed, givenFlags);
+  checkTarget(givenFlags.dataDir);
+  await using opened = await openKnownPoint(givenFlags, installed !== undefined);
   expectBulkData();
   const { repository, clusterOf, histories, highestRevision } = opened;
   const clusterIds = new Set(histories.map(({ lineage }) => lineage.clusterId));
   await opened.read(async (plan, state) => {
     const { point } = plan;
-    const access = await restoredAccess(opened, plan, given.usersFrom);
+    const access = await restoredAccess(opened, plan, givenFlags.usersFrom);
     const flags = {
-      ...(given.sameMembers === true
-        ? withMembers(given, await formerMembers(readEnd(repository, point)))
-        : given),
+      ...(givenFlags.sameMembers === true
+        ? withMembers(givenFlags, await formerMembers(readEnd(repository, point)))
+        : givenFlags),
     };
     const layout = layoutOf(flags, (cluster, id) =>
       cluster === clusterOf ? restoredId(id, point.id, clusterIds, printWarning) : id,
@@ -141,8 +145,8 @@ async function restore(given: RestoreFlags, installed: InstalledMember | undefin
           clusterId: layout.clusterId,
           members: layout.members,
           bumpRevision,
-          jumpAbove: jumpsByClock(given) ? highestRevision : undefined,
-          source: access === undefined ? point.id : `${point.id} ${given.usersFrom!}`,
+          jumpAbove: jumpsByClock(givenFlags) ? highestRevision : undefined,
+          source: access === undefined ? point.id : `${point.id} ${givenFlags.usersFrom!}`,
           formerIds: [plan.history.lineage.clusterId],
         },
         origin: originOf(plan),
@@ -155,23 +159,23 @@ async function restore(given: RestoreFlags, installed: InstalledMember | undefin
       return members;
     });
     rows.end();
-    const next = nextSteps(flags, layout, member?.unit);
-    process.stdout.write(`${report({ ...opened, ...plan }, flags, restored)}\n${next}`);
+    const instructions = nextSteps(flags, layout, member?.unit);
+    process.stdout.write(`${restoreSummary({ ...opened, ...plan }, flags, restored)}\n${instructions}`);
   });
 }
 
-function report(
+function restoreSummary(
   { clusterOf, point }: OpenRestorePoint,
   flags: RestoreFlags,
   { position, hash }: Awaited<ReturnType<typeof restoreMembers>>,
 ): string {
   const newest = position.revision;
   const { chain, revision, time } = point;
+  const continuation =
+    newest === revision ? "" : `The cluster continues at revision ${newest}. All earlier ones are compacted.\n`;
   const bumped = jumpsByClock(flags)
     ? "At the first start the revision jumps, and all earlier ones are compacted. To read the old history, restore with --keep-revisions.\n"
-    : newest === revision
-      ? ""
-      : `The cluster continues at revision ${newest}. All earlier ones are compacted.\n`;
+    : continuation;
   const [base] = chain;
   const isContinuous = base?.stream !== undefined && chain.length > 1;
   const sources = isContinuous
@@ -184,10 +188,10 @@ function report(
   );
 }
 
-/** Shows an error with a code in one line. Any other error is unexpected, and its stack is shown. */
-async function expected(dataDir: string, work: () => Promise<void>): Promise<void> {
+/** Runs `action`, and reports an error that has a code in one line. Any other error is unexpected, and its stack is shown. */
+async function withRestoreErrors(dataDir: string, action: () => Promise<void>): Promise<void> {
   try {
-    await work();
+    await action();
   } catch (thrown) {
     const error = asError(thrown);
     if (error instanceof CommandError) throw error;

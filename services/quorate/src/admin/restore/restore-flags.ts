@@ -10,21 +10,21 @@ export const HISTORY_HELP =
 /** The flags that choose a state in a store of backups. */
 export interface BackupChoice {
   readonly from: string;
-  /** `undefined`: the only cluster in the store. */
+  /** The name of the cluster that was backed up. `undefined`: the only cluster in the store. */
   readonly clusterOf?: string;
-  /** `undefined`: the history that has replaced all others of that name. */
+  /** The id of the backup history to read. `undefined`: the history that has replaced all others of that name. */
   readonly history?: string;
   readonly backup?: string;
   readonly toRevision?: string;
   readonly toTime?: string;
   readonly encryptionKeyFile?: string;
-  /** Not a flag: the files of a service that open the bucket. */
+  /** Not a flag: a service's credential files, with which the S3 bucket is opened. */
   readonly s3Files?: S3Files | undefined;
   /** Set if `--as-of` has chosen the point, so that advice names this flag. */
   readonly asOf?: string;
   /** Not a flag: the revision that the running cluster knows for `toTime`. */
   readonly revisionAtTime?: number | undefined;
-  /** Not a flag: what agents and members know of these backups. */
+  /** Not a flag: the last backups that agents and members have recorded for this store. */
   readonly remembered?: readonly RememberedBackup[];
 }
 
@@ -49,20 +49,28 @@ export interface RestoreFlags extends BackupChoice {
   readonly keepRevisions?: boolean;
 }
 
-/** @throws {CommandError} A flag is invalid, or two flags contradict each other. */
+/**
+ * Returns the restore point that the flags request: a backup, a revision, a time, or the newest state.
+ *
+ * @throws {CommandError} A flag is invalid, or two flags contradict each other.
+ */
 export function selectionOf({
   backup,
   toRevision,
   toTime,
 }: Omit<BackupChoice, "from">): RestoreWish["target"] {
-  if ([backup, toRevision, toTime].filter((given) => given !== undefined).length > 1)
+  if ([backup, toRevision, toTime].filter((flag) => flag !== undefined).length > 1)
     throw usageError("--backup, --to-revision and --to-time exclude each other");
   if (backup !== undefined) return { backup };
   if (toRevision !== undefined) return { revision: countOf("--to-revision", toRevision) };
   return toTime === undefined ? "newest" : { time: timeOf("--to-time", toTime).time };
 }
 
-/** Returns the value of --bump-revision, or 0. @throws {CommandError} --bump-revision or --mark-compacted is missing or invalid. */
+/**
+ * Returns the value of --bump-revision, or 0.
+ *
+ * @throws {CommandError} --bump-revision or --mark-compacted is missing or invalid.
+ */
 export function bumpOf({ bumpRevision, markCompacted, keepRevisions }: RestoreFlags): number {
   if (keepRevisions === true && bumpRevision !== undefined)
     throw usageError("--keep-revisions and --bump-revision exclude each other");
@@ -74,6 +82,7 @@ export function bumpOf({ bumpRevision, markCompacted, keepRevisions }: RestoreFl
   return bumpRevision === undefined ? 0 : countOf("--bump-revision", bumpRevision, RESTORED_REVISION_MAX);
 }
 
+/** Returns true if the restored cluster's revision jumps ahead by an amount that is derived from the clock. That is the default. */
 export function jumpsByClock({ bumpRevision, keepRevisions }: RestoreFlags): boolean {
   return bumpRevision === undefined && keepRevisions !== true;
 }

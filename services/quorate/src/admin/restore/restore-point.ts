@@ -26,111 +26,120 @@ import { selectionOf, type BackupChoice } from "./restore-flags";
 import { textLine } from "../../output/output-format";
 import { printWarning } from "../../output/print-warning";
 
-/** What `restoreState` needs. Its chunks can be read once. */
-type State = Pick<RestoreRequest, "backups" | "revision" | "expected">;
+/** The input that `restoreState` needs. Its chunks can be read only once. */
+type RestoreInput = Pick<RestoreRequest, "backups" | "revision" | "expected">;
 
 /** Chooses a history if the flags don't. */
-type Prefer = (histories: ListedTarget["histories"]) => History<Manifest> | undefined;
+type HistoryChooser = (histories: ListedTarget["histories"]) => History<Manifest> | undefined;
 
-/** The store has backups of the cluster, but all are corrupt, closed to this user, or need another key. */
+/** The store has backups of the cluster, but all are corrupt, unreadable for this user, or need another key. */
 export class NoReadableBackupError extends NoSuchBackupError {}
 
+/** A restore point that the restore planner has accepted, with the means to read it. */
 export interface JudgedPoint extends RestorePlan {
   readonly repository: BackupRepository;
   readonly wish: RestoreWish;
-  /** All that have backups under the cluster's name. */
+  /** All histories that have backups under the cluster's name. */
   readonly histories: readonly History<Manifest>[];
-  /** Of all those. */
+  /** The highest revision in any of these histories. */
   readonly highestRevision: number;
-  readonly state: State;
-  /** The backups that can't be used, with those that `read` has found. */
+  readonly state: RestoreInput;
+  /** Returns the backups that can't be used, including those that `read` has found. */
   problems(): ListedTarget["problems"];
   /**
-   * Calls `work`, and again if it finds a backup corrupt or unreadable while other backups lead to the same state.
+   * Calls `action` to read the backups. If it finds one corrupt or unreadable, and other backups lead to the same state, it is called again with those.
    *
-   * @throws {CommandError} No others do. It names the newest state that is left.
+   * @throws {CommandError} No other backups lead to that state. The error names the newest state that is left.
    */
-  read<T>(work: (plan: RestorePlan, state: State) => Promise<T>): Promise<T>;
+  read<T>(action: (plan: RestorePlan, state: RestoreInput) => Promise<T>): Promise<T>;
 }
 
 export interface OpenRestorePoint extends JudgedPoint, AsyncDisposable {
   readonly clusterOf: string;
 }
 
-/** Opens the store of the backups, and finds those that the flags choose. @throws As {@link findPoint}. */
-export async function openRestorePoint(given: BackupChoice, prefer?: Prefer): Promise<OpenRestorePoint> {
-  const { encryptionKeyFile } = given;
-  selectionOf(given);
+/**
+ * Opens the backup store, and finds the restore point that the flags choose.
+ *
+ * @throws The errors of {@link findPoint}.
+ */
+export async function openRestorePoint(choice: BackupChoice, chooseHistory?: HistoryChooser): Promise<OpenRestorePoint> {
+  const { encryptionKeyFile } = choice;
+  selectionOf(choice);
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
   await using stack = new AsyncDisposableStack();
-  using _settings = await useS3Settings(given.from, given.s3Files);
-  const store = stack.use(await openBlobStore(given.from, { warn: printWarning }));
-  const clusterOf = given.clusterOf ?? (await onlyClusterIn(store, given.from));
+  using _settings = await useS3Settings(choice.from, choice.s3Files);
+  const store = stack.use(await openBlobStore(choice.from, { warn: printWarning }));
+  const clusterOf = choice.clusterOf ?? (await onlyClusterIn(store, choice.from));
   const repository = new BackupRepository({ cluster: clusterOf, key }, { store });
-  const found = await findPoint(
+  const resolved = await findPoint(
     repository,
-    { ...given, remembered: ofCluster(given.remembered, clusterOf) },
-    given.asOf === undefined ? withPointFlags : withAsOf,
-    prefer,
+    { ...choice, remembered: ofCluster(choice.remembered, clusterOf) },
+    choice.asOf === undefined ? withPointFlags : withAsOf,
+    chooseHistory,
   );
   const owned = stack.move();
-  return { ...found, clusterOf, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+  return { ...resolved, clusterOf, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }
 
-/** @throws {CommandError} The backups give no exact answer. It has the judge's error as its cause, and names the choices. */
+/**
+ * Finds the restore point that the flags choose in a repository.
+ *
+ * @throws {CommandError} The backups don't have exactly that point. The error lists the alternatives, and has the restore planner's error as its cause.
+ */
 export async function findPoint(
   repository: BackupRepository,
-  given: Omit<BackupChoice, "from">,
-  commandFor: CommandFor,
-  prefer: Prefer = () => undefined,
+  choice: Omit<BackupChoice, "from">,
+  buildCommand: CommandFor,
+  chooseHistory: HistoryChooser = () => undefined,
 ): Promise<JudgedPoint> {
-  const { remembered, revisionAtTime } = given;
-  const target = selectionOf(given);
-  const isNamed = typeof target === "object" && "backup" in target;
-  const told = new Set<string>();
-  const wishFor = ({ histories, problems }: ListedTarget): RestoreWish => {
+  const { remembered, revisionAtTime } = choice;
+  const target = selectionOf(choice);
+  const namesBackup = typeof target === "object" && "backup" in target;
+  const reportedTopics = new Set<string>();
+  const buildRequest = ({ histories, problems }: ListedTarget): RestoreWish => {
     for (const { id, error } of problems.toReversed()) {
-      // A key may have thousands of backups, and the newest stands for all.
+      // Thousands of backups may have the same missing encryption key, so only the newest is reported.
       const topic = error instanceof BackupKeyError ? error.why : id;
-      if (!told.has(topic)) process.stderr.write(textLine(error.message));
-      told.add(topic);
+      if (!reportedTopics.has(topic)) process.stderr.write(textLine(error.message));
+      reportedTopics.add(topic);
     }
-    if (histories.length === 0 && problems.length > 0 && !isNamed)
+    if (histories.length === 0 && problems.length > 0 && !namesBackup)
       throw new NoReadableBackupError("There are no backups that can be read");
     return {
       target,
       revisionAtTime,
-      history: given.history ?? (isNamed ? undefined : prefer(histories)?.id),
+      history: choice.history ?? (namesBackup ? undefined : chooseHistory(histories)?.id),
     };
   };
   const refuse = (error: unknown): never => {
-    throw explainedRefusal(error, commandFor);
+    throw explainedRefusal(error, buildCommand);
   };
-  const judged = await judgeTarget(repository, wishFor, remembered).catch(refuse);
-  const { contents, wish, plan } = judged;
+  const planned = await judgeTarget(repository, buildRequest, remembered).catch(refuse);
+  const { contents, wish: request, plan } = planned;
   const { histories } = contents;
-  if (histories.length > 1 && !isNamed)
+  if (histories.length > 1 && !namesBackup)
     process.stderr.write(
       `The target has ${histories.length} histories of this name. Reading ${plan.history.id}.\n`,
     );
-  for (const note of laterRevisionsNote(plan.point, given.asOf === undefined ? "--to-revision" : "--as-of"))
-    process.stderr.write(`${note}\n`);
-  const stateOf = ({ point }: RestorePlan): State => ({
+  for (const warning of laterRevisionsNote(plan.point, choice.asOf === undefined ? "--to-revision" : "--as-of"))
+    process.stderr.write(`${warning}\n`);
+  const stateOf = ({ point }: RestorePlan): RestoreInput => ({
     backups: readChain(repository, point),
     revision: point.revision,
     expected: point.chain.at(-1)!.hashKv,
   });
   let { problems } = contents;
-  const read: JudgedPoint["read"] = (work) =>
+  const read: JudgedPoint["read"] = (action) =>
     readJudged(
-      judged,
+      planned,
       remembered,
       (current) => {
         if (current !== plan)
           process.stderr.write(
             textLine("Other backups lead to the same state, so the restore begins again."),
           );
-        return work(current, stateOf(current));
+        return action(current, stateOf(current));
       },
       (problem) => {
         process.stderr.write(textLine(problem.error.message));
@@ -141,7 +150,7 @@ export async function findPoint(
   return {
     ...plan,
     repository,
-    wish,
+    wish: request,
     histories,
     highestRevision,
     state: stateOf(plan),
@@ -150,7 +159,11 @@ export async function findPoint(
   };
 }
 
-/** @throws {CommandError} The store has backups of no cluster, or of several. */
+/**
+ * Returns the name of the only cluster that has backups in the store.
+ *
+ * @throws {CommandError} The store has backups of no cluster, or of several.
+ */
 async function onlyClusterIn(store: BlobStore, from: string): Promise<string> {
   const clusters = await clustersIn(store, printWarning);
   const [only, ...others] = clusters;

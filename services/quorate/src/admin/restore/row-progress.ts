@@ -12,7 +12,7 @@ export class RowProgress implements Disposable {
 
   readonly progress = (rows: number): void => this.#line.reach("restored", rows, this.#total);
 
-  /** Must come before other output. */
+  /** Ends the progress line. Call this before printing anything else. */
   end(): void {
     this.#line.end();
   }

@@ -1,10 +1,10 @@
-/** Reads a time as people type it. */
+/** Parses times as people type them: as an age such as `10m`, or as a timestamp. */
 import { usageError } from "../../terminal/command-error";
 
 export interface GivenTime {
   /** Milliseconds since 1970. */
   readonly time: number;
-  /** With an age in seconds, the same text means another time at each call. */
+  /** The age in seconds, if the time was given as one. The same text then means a different time in each run. */
   readonly age?: number;
 }
 
@@ -15,39 +15,44 @@ const UNITS: readonly (readonly [name: RegExp, seconds: number])[] = [
   [/^(?:d|days?)$/, 86_400],
   [/^(?:w|weeks?)$/, 604_800],
 ];
-const AMOUNT = /(\d+(?:\.\d+)?|an? ) ?([a-z]+) ?/gy;
-/** As `date`, git and Go print it: a space may stand for the `T` and before the zone, whose name may follow its offset. */
-const INSTANT =
+const AMOUNT_WITH_UNIT = /(\d+(?:\.\d+)?|an? ) ?([a-z]+) ?/gy;
+/** Matches a timestamp as `date`, git and Go print it. A space may replace the `T` and precede the zone, whose name may follow its offset. */
+const TIMESTAMP =
   /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(?:Z|UTC|GMT|([+-]\d\d):?(\d\d)?(?: [A-Z]{3,5})?)$/i;
 
-/** Ages count from the start of the command, so each reading of a flag gives the same time. */
+/** The time at which the command started. Ages count from it, so a flag gives the same time whenever it is parsed. */
 export const STARTED_AT = Math.floor(performance.timeOrigin);
 
-/** Returns the arguments with an instant in place of each age, which would mean a later time when they are run again. */
-export function withInstants(words: readonly string[], now = STARTED_AT): string[] {
-  // The name of a plan has its instant.
-  if (words.some((word) => /^--plan(?:=|$)/.test(word))) return [...words];
-  return words.map((word, at) => {
-    const [, flag = "", text] = /^(--(?:to-time|as-of)=)(.*)$/s.exec(word) ?? [];
-    const given = text ?? (["--to-time", "--as-of"].includes(words[at - 1]!) ? word : "");
-    const seconds = ageOf(given);
+/** Returns the arguments with each age replaced by a timestamp. An age would mean a later time when the command is run again. */
+export function withInstants(args: readonly string[], now = STARTED_AT): string[] {
+  // The name of a plan already contains its timestamp.
+  if (args.some((arg) => /^--plan(?:=|$)/.test(arg))) return [...args];
+  return args.map((arg, index) => {
+    const [, flag = "", text] = /^(--(?:to-time|as-of)=)(.*)$/s.exec(arg) ?? [];
+    const value = text ?? (["--to-time", "--as-of"].includes(args[index - 1]!) ? arg : "");
+    const seconds = parseAgeSeconds(value);
     return seconds === undefined
-      ? word
+      ? arg
       : `${flag}${new Date(Math.round(now - seconds * 1000)).toISOString()}`;
   });
 }
 
-/** @param orElse What else the flag takes, for the message. @throws {CommandError} */
-export function timeOf(flag: string, given: string, now = STARTED_AT, orElse = ""): GivenTime {
-  const text = given.trim().replaceAll(/\s+/g, " ");
-  const seconds = ageOf(given);
+/**
+ * Parses a flag that takes an age or a timestamp.
+ *
+ * @param orElse What else the flag takes, for the error message.
+ * @throws {CommandError} The value is neither.
+ */
+export function timeOf(flag: string, value: string, now = STARTED_AT, orElse = ""): GivenTime {
+  const text = value.trim().replaceAll(/\s+/g, " ");
+  const seconds = parseAgeSeconds(value);
   if (seconds !== undefined && seconds * 1000 < now)
     return { time: Math.round(now - seconds * 1000), age: seconds };
-  const [, day = "", clock, hours, minutes = "00"] = INSTANT.exec(text) ?? [];
+  const [, day = "", clock, hours, minutes = "00"] = TIMESTAMP.exec(text) ?? [];
   const time = Date.parse(`${day}T${clock}${hours === undefined ? "Z" : `${hours}:${minutes}`}`);
   if (Number.isNaN(time) || !isDay(day))
     throw usageError(
-      `${flag} needs ${orElse}an age such as 10m, or a time with its zone, such as 2026-01-31T12:00:00Z, not "${given}"`,
+      `${flag} needs ${orElse}an age such as 10m, or a time with its zone, such as 2026-01-31T12:00:00Z, not "${value}"`,
     );
   return { time };
 }
@@ -58,14 +63,14 @@ function isDay(day: string): boolean {
   return !Number.isNaN(date.getTime()) && date.toISOString().startsWith(day);
 }
 
-/** Returns the seconds of `1h30m` or `10 minutes ago`. */
-function ageOf(given: string): number | undefined {
-  const text = given
+/** Parses an age such as `1h30m` or `10 minutes ago`, and returns it in seconds. */
+function parseAgeSeconds(value: string): number | undefined {
+  const text = value
     .trim()
     .replaceAll(/\s+/g, " ")
     .toLowerCase()
     .replace(/^-| ago$/, "");
-  const parts = [...text.matchAll(AMOUNT)];
+  const parts = [...text.matchAll(AMOUNT_WITH_UNIT)];
   if (parts.length === 0 || parts.map(([all]) => all).join("") !== text) return undefined;
   const seconds = parts.reduce((sum, [, amount = "", unit = ""]) => {
     const [, size = NaN] = UNITS.find(([name]) => name.test(unit)) ?? [];

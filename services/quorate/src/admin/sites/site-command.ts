@@ -13,7 +13,7 @@ interface SiteFlags extends OutputFlags {
 }
 
 const POLL_MS = 300;
-const FINISH_MS = 90_000;
+const FINISH_TIMEOUT_MS = 90_000;
 
 /** `quorate site`: moves the votes to a site of standbys. */
 export function siteCommand(): Command {
@@ -48,65 +48,69 @@ async function switchTo(sites: readonly string[], flags: SiteFlags): Promise<voi
   const move = await withClient(flags, ({ membership }) =>
     membership.switchSite({ site: sites.join(), dryRun: flags.dryRun }),
   );
-  say(flags, ...move.notes);
+  printLines(flags, ...move.notes);
   await finish(move, flags);
 }
 
 async function failOver(site: string | undefined, flags: SiteFlags): Promise<void> {
-  const order = (choice: SiteChoice): Promise<SiteMove> =>
+  const requestFailover = (choice: SiteChoice): Promise<SiteMove> =>
     withClient({ ...flags, healthIsEnough: true }, ({ membership }) => membership.failOver(choice));
-  const asks = flags.yes !== true && flags.dryRun !== true;
-  const plan = await order({ site, dryRun: asks || flags.dryRun });
-  say(flags, ...plan.notes);
-  if (!asks) return await finish(plan, flags);
+  const needsConfirmation = flags.yes !== true && flags.dryRun !== true;
+  const plan = await requestFailover({ site, dryRun: needsConfirmation || flags.dryRun });
+  printLines(flags, ...plan.notes);
+  if (!needsConfirmation) return await finish(plan, flags);
   if (plan.source === "")
     throw new CommandError(
       "The cluster lives, so nothing was changed. `quorate site switch` moves the votes without a loss.",
     );
   await confirm(`Is the other site lost, and shall site ${plan.site} take over? Type yes: `);
-  const move = await order({ site: plan.site, source: plan.source });
-  // Members may have come or gone while the question was open.
-  say(flags, ...move.notes.filter((note) => !plan.notes.includes(note)));
+  const move = await requestFailover({ site: plan.site, source: plan.source });
+  // Members may have joined or left while the prompt was open, so print the remarks that are new.
+  printLines(flags, ...move.notes.filter((remark) => !plan.notes.includes(remark)));
   await finish(move, flags);
 }
 
 async function finish(move: SiteMove, flags: SiteFlags): Promise<void> {
-  if (flags.dryRun === true) say(flags, "This was a dry run. Nothing was changed.");
+  if (flags.dryRun === true) printLines(flags, "This was a dry run. Nothing was changed.");
   else await awaitVotes(move, flags);
   if (flags.writeOut === "json")
     process.stdout.write(`${JSON.stringify({ ...move, clusterId: hexId(move.clusterId) })}\n`);
 }
 
 async function awaitVotes(move: SiteMove, flags: SiteFlags): Promise<void> {
-  say(
+  printLines(
     flags,
     `Waiting for ${move.source || `site ${move.site}`} to serve. The change goes on if you stop this command.`,
   );
-  const deadline = systemClock.now() + FINISH_MS;
+  const deadline = systemClock.now() + FINISH_TIMEOUT_MS;
   let hasServed = false;
   let obstacle = "";
   for (; systemClock.now() < deadline; await pause(POLL_MS)) {
-    // After a failover the members start again, so each look needs a new connection.
-    const found = await look(move, flags).catch(messageOf);
-    if (typeof found === "string") {
-      obstacle = found;
+    // After a failover the members restart, so each poll needs a new connection.
+    const progress = await checkProgress(move, flags).catch(messageOf);
+    if (typeof progress === "string") {
+      obstacle = progress;
       continue;
     }
-    if (!hasServed) say(flags, `Site ${move.site} serves, at revision ${found.revision}.`);
+    if (!hasServed) printLines(flags, `Site ${move.site} serves, at revision ${progress.revision}.`);
     hasServed = true;
-    if (found.waiting.length === 0) return say(flags, `Done. The voters are ${found.voters.join(", ")}.`);
-    obstacle = `these members have no vote yet: ${found.waiting.join(", ")}`;
+    if (progress.waiting.length === 0) return printLines(flags, `Done. The voters are ${progress.voters.join(", ")}.`);
+    obstacle = `these members have no vote yet: ${progress.waiting.join(", ")}`;
   }
   throw new CommandError(
-    `The change has begun, but has not finished within ${FINISH_MS / 1000} s (${obstacle}). \`quorate doctor\` and the logs of the members say why. ` +
+    `The change has begun, but has not finished within ${FINISH_TIMEOUT_MS / 1000} s (${obstacle}). \`quorate doctor\` and the logs of the members say why. ` +
       (move.source === ""
         ? "If a site was lost in the middle of the switch, run `quorate site failover` at the other one."
         : `If ${move.source} has stopped, start it. If it is lost, run this command again.`),
   );
 }
 
-/** @returns A text while the site doesn't serve. */
-function look(
+/**
+ * Checks how far the move of the votes has got.
+ *
+ * @returns The voters and those still waiting, or a text that says why the site doesn't serve yet.
+ */
+function checkProgress(
   move: SiteMove,
   flags: SiteFlags,
 ): Promise<string | (Record<"voters" | "waiting", string[]> & { readonly revision: number })> {
@@ -129,7 +133,7 @@ function look(
   });
 }
 
-/** With `-w json`, standard output has only the result. */
-function say({ writeOut }: SiteFlags, ...lines: readonly string[]): void {
+/** Prints progress messages. With `-w json` they go to standard error, so that standard output has only the result. */
+function printLines({ writeOut }: SiteFlags, ...lines: readonly string[]): void {
   (writeOut === "json" ? process.stderr : process.stdout).write(textLines(lines.map(printable)));
 }

@@ -11,7 +11,7 @@ import { ProgressBar } from "../../terminal/progress-line";
 import { exitCodeOf, formatOf, renderFindings } from "../check/check-output";
 
 const SAME_OPTIONS = "It takes the flags, ETCD_* variables or --config-file of the etcd on this machine.";
-/** etcd gets the processor first. With a lower priority, a starting member would wait for this process on a busy machine. */
+/** How much the preparation lowers its CPU priority, so that etcd comes first. With an even lower priority, a starting member would wait for this process on a busy machine. */
 const NICENESS = 5;
 const FOLDER_FLAGS = ["name", "data-dir", "wal-dir"];
 
@@ -26,7 +26,7 @@ interface PrepareFlags extends FolderFlags {
   readonly hashKv?: boolean;
 }
 
-/** `quorate takeover`. Its own options may stand anywhere among those of etcd. */
+/** Builds `quorate takeover`. Its own options may appear anywhere among those of etcd. */
 export function takeoverProgram(): Command {
   const program = new Command("takeover").description("prepare the migration from a running etcd");
   program
@@ -58,20 +58,20 @@ export function takeoverProgram(): Command {
   return program;
 }
 
-function flagsOfEtcd(words: readonly string[], { dataDir, configFile }: FolderFlags): string[] {
+function flagsOfEtcd(args: readonly string[], { dataDir, configFile }: FolderFlags): string[] {
   return [
     ...(dataDir === undefined ? [] : [`--data-dir=${dataDir}`]),
     ...(configFile === undefined ? [] : [`--config-file=${configFile}`]),
-    ...words,
+    ...args,
   ];
 }
 
 async function check(
-  words: readonly string[],
+  args: readonly string[],
   flags: FolderFlags & { readonly output: string },
 ): Promise<void> {
   const format = formatOf(flags.output);
-  const { parsed, isPartial, findings } = optionsToCheck(flagsOfEtcd(words, flags));
+  const { parsed, isPartial, findings } = optionsToCheck(flagsOfEtcd(args, flags));
   const checked = parsed === undefined ? [] : await checkTakeover(parsed.options);
   const unchecked = warning("certificates", {
     text: "they were not checked",
@@ -79,44 +79,44 @@ async function check(
   });
   const all = [
     ...findings,
-    ...checked.map((each) => (isPartial && each.subject === unchecked.subject ? unchecked : each)),
+    ...checked.map((finding) => (isPartial && finding.subject === unchecked.subject ? unchecked : finding)),
   ];
   process.stdout.write(renderFindings(all, format));
   process.exitCode = exitCodeOf(all);
 }
 
-/** Flags that a member refuses are findings, too. The other checks then go on without them, so that one run names everything. */
-function optionsToCheck(words: readonly string[]): {
+/** Parses etcd's flags as a member would. Flags that a member rejects become findings. The other checks then continue without them, so that one run reports everything. */
+function optionsToCheck(args: readonly string[]): {
   readonly parsed: ReturnType<typeof parseMemberOptions> | undefined;
-  /** Only the flags that name the directory count. */
+  /** True if only the flags that name the data directory could be used. */
   readonly isPartial: boolean;
   readonly findings: readonly Finding[];
 } {
   const refused: string[] = [];
-  const sources = new Set<string>();
-  const attempt = (counts: Parameters<typeof parseMemberOptions>[2], isSilent = false) =>
-    withUsage(() => {
+  const rejectedSources = new Set<string>();
+  const tryParse = (includesFlag: Parameters<typeof parseMemberOptions>[2], isQuiet = false) =>
+    withUsageErrors(() => {
       try {
-        return parseMemberOptions(words, process.env, counts);
+        return parseMemberOptions(args, process.env, includesFlag);
       } catch (error) {
         if (!(error instanceof ConfigurationError)) throw error;
-        if (!isSilent) for (const line of error.message.split("\n").slice(1)) refused.push(line.trim());
-        for (const { source } of error.problems) sources.add(source);
+        if (!isQuiet) for (const line of error.message.split("\n").slice(1)) refused.push(line.trim());
+        for (const { source } of error.problems) rejectedSources.add(source);
         const unknown = /unknown option '([^=']+)/.exec(error.message)?.[1];
-        if (unknown !== undefined) sources.add(unknown);
+        if (unknown !== undefined) rejectedSources.add(unknown);
         return undefined;
       }
     });
   const isAccepted = ({ source, name }: { source: string; name: string }): boolean =>
-    !sources.has(source) && !sources.has(`--${name}`);
-  // etcd's flags are judged first, then their values, and then whether they fit together.
-  let parsed = attempt(undefined);
-  for (let known = 0; parsed === undefined && sources.size > known;) {
-    known = sources.size;
-    parsed = attempt(isAccepted);
+    !rejectedSources.has(source) && !rejectedSources.has(`--${name}`);
+  // The parser checks flag names first, then their values, and then their combination. So parse repeatedly, each time without the flags rejected so far.
+  let parsed = tryParse(undefined);
+  for (let rejectedCount = 0; parsed === undefined && rejectedSources.size > rejectedCount;) {
+    rejectedCount = rejectedSources.size;
+    parsed = tryParse(isAccepted);
   }
   const isPartial = parsed === undefined;
-  parsed ??= attempt(({ name }) => FOLDER_FLAGS.includes(name), true);
+  parsed ??= tryParse(({ name }) => FOLDER_FLAGS.includes(name), true);
   const findings = [
     ...[...new Set(refused)].map((text) =>
       failure("flags", { text: text.replace(/\.$/, ""), remedy: "A member doesn't start with this." }),
@@ -132,28 +132,28 @@ function optionsToCheck(words: readonly string[]): {
   };
 }
 
-async function prepare(words: readonly string[], flags: PrepareFlags): Promise<void> {
+async function prepare(args: readonly string[], flags: PrepareFlags): Promise<void> {
   const settings = {
     bytesPerSecond: flags.rate === undefined ? undefined : rateOf(flags.rate),
     follows: flags.follow === true,
     asksForHash: flags.hashKv === true,
   };
-  const { options } = withUsage(() => parseMemberOptions(flagsOfEtcd(words, flags), process.env));
+  const { options } = withUsageErrors(() => parseMemberOptions(flagsOfEtcd(args, flags), process.env));
   setPriority(Math.min(getPriority() + NICENESS, constants.priority.PRIORITY_LOW));
   const bar = new ProgressBar(process.stderr);
-  const say = (text: string): void => {
+  const print = (text: string): void => {
     bar.end();
     console.log(printable(text));
   };
   try {
     await becomeUserOfEtcd(options);
     process.exitCode = await interruptible(async (signal) => {
-      const isWhole = await prepareTakeover(options, settings, {
-        say,
+      const isComplete = await prepareTakeover(options, settings, {
+        say: print,
         signal,
-        progress: (what, share) => bar.show(what, share),
+        progress: (label, fraction) => bar.show(label, fraction),
       });
-      if (!isWhole)
+      if (!isComplete)
         throw new CommandError(
           "The preparation was stopped before its end. The next run goes on from there.",
         );
@@ -166,7 +166,7 @@ async function prepare(words: readonly string[], flags: PrepareFlags): Promise<v
   }
 }
 
-function withUsage<T>(parse: () => T): T {
+function withUsageErrors<T>(parse: () => T): T {
   try {
     return parse();
   } catch (error) {

@@ -1,14 +1,15 @@
 /**
- * Tells whether a CronJob that comes back would repeat a run.
+ * Decides whether a restored CronJob would repeat a run.
  *
- * Kubernetes starts the newest scheduled run that is later than the last one in the `status`. If that run fell due after the deletion, the
- * CronJob only goes on with its schedule. But if it happened before the deletion, the old `status` doesn't know of it.
+ * Kubernetes starts the newest scheduled run that is later than the last one in the `status`. If that run became due after the deletion, the CronJob just continues its schedule. But if it happened before the deletion, the old `status` doesn't record it, and it would run again.
  */
 import { cronSchedule } from "@quorate/backup-agent";
 import { equalBytes } from "@quorate/base";
 import { objectOf, textAt, valueAt, type Json } from "@quorate/kubernetes";
 
 /**
+ * Returns true if restoring the value `old` of a CronJob may repeat a run.
+ *
  * @param time Now, in milliseconds since 1970.
  * @param deleted The value that the CronJob had when it was deleted, if that is known.
  */
@@ -19,9 +20,9 @@ export function mayRepeatRun(old: Uint8Array, time: number, deleted?: Uint8Array
   const spec = valueAt(cronJob, "spec");
   if (valueAt(spec, "suspend") === true) return false;
   const earliestStart = time - Number(valueAt(spec, "startingDeadlineSeconds") ?? Infinity) * 1000;
-  const given = textAt(spec, "timeZone");
-  // Without a zone it has that of kube-controller-manager: UTC in a container, and else most likely this machine's.
-  const zones = given === undefined ? ["UTC", new Intl.DateTimeFormat().resolvedOptions().timeZone] : [given];
+  const timeZone = textAt(spec, "timeZone");
+  // Without a time zone, a CronJob uses that of kube-controller-manager: UTC in a container, and otherwise most likely this machine's.
+  const zones = timeZone === undefined ? ["UTC", new Intl.DateTimeFormat().resolvedOptions().timeZone] : [timeZone];
   try {
     return zones.some((zone) => {
       const schedule = cronSchedule(textAt(spec, "schedule") ?? "", zone);

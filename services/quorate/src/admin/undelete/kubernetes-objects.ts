@@ -1,4 +1,4 @@
-/** Reads what an undo must know of a stored Kubernetes object. It is little, so that a plan need not keep or decode the object again. */
+/** Extracts what an undo needs to know about a stored Kubernetes object. The summary is small, so a plan doesn't have to keep the object or decode it again. */
 import type { KeyValue } from "@quorate/client";
 import {
   decodeValue,
@@ -15,14 +15,14 @@ import {
 
 export interface Owner {
   readonly uid: string | undefined;
-  /** Where it may be stored: in its dependant's namespace, or outside any. */
+  /** The keys under which the owner may be stored: in its dependant's namespace, or cluster-scoped. */
   readonly keys: readonly string[];
-  /** False for a custom resource, whose definition may choose any plural. It may have none of the `keys` then. */
+  /** False for a custom resource. Its definition may choose any plural, so its real key may not be among `keys`. */
   readonly isBuiltIn: boolean;
   readonly isController: boolean;
 }
 
-/** Of an encrypted object, only the key tells something. */
+/** What an undo knows about a Kubernetes object. For an encrypted object, only the fields from its key are known. */
 export interface KubernetesObject extends RegistryKey {
   /** The resource with its group, such as `pods` or `example.com/databases`. */
   readonly path: string;
@@ -30,41 +30,41 @@ export interface KubernetesObject extends RegistryKey {
   /** The provider and the name of the key, such as `aescbc:v1:key1`. */
   readonly encryptionKey: string | undefined;
   readonly uid: string | undefined;
-  /** The objects without which Kubernetes deletes this one. For a volume that may be its claim. */
+  /** The objects without which Kubernetes deletes this one. For a PersistentVolume, that may be its claim. */
   readonly owners: readonly Owner[];
-  /** Kubernetes marks a namespace, a pod, or an object with finalizers before it deletes the key. */
+  /** True if the object has a `deletionTimestamp`. Kubernetes sets it on a namespace, a pod, or an object with finalizers before it deletes the key. */
   readonly isBeingDeleted: boolean;
   /** True for Endpoints and EndpointSlices that a controller fills. */
   readonly listsPods: boolean;
   /** The UID of a volume's claim, or the name of a claim's volume. */
   readonly binding: string | undefined;
-  /** What only one Service may have, such as `cluster IP 10.0.0.7` and `node port 30080`. */
+  /** The addresses that no other Service may have, such as `cluster IP 10.0.0.7` and `node port 30080`. */
   readonly addresses: readonly string[];
-  /** True for a Job, or a Pod that does its work once, which is not known to have ended. */
+  /** True for a Job or a run-to-completion Pod that is not known to have finished. */
   readonly isUnfinished: boolean;
 }
 
-/** They find the end of an unknown prefix. Of the objects outside namespaces, only these two kinds matter to an undo. */
-const PATH_IN_NAMESPACE = /(?<=.\/)(?:(?:services|[^/]*\.[^/]*)\/)?[^/]+\/[^/]+\/[^/]+$/;
-const PATH_OUTSIDE = /(?<=\/)(?:namespaces|persistentvolumes)\/[^/]+$/;
+/** These patterns match the part of a key after the API server's prefix, if that prefix is unknown. Of the cluster-scoped objects, only namespaces and volumes matter to an undo. */
+const NAMESPACED_PATH = /(?<=.\/)(?:(?:services|[^/]*\.[^/]*)\/)?[^/]+\/[^/]+\/[^/]+$/;
+const CLUSTER_SCOPED_PATH = /(?<=\/)(?:namespaces|persistentvolumes)\/[^/]+$/;
 
 /**
- * Returns `undefined` for a key that is not of Kubernetes.
+ * Summarizes the Kubernetes object in a key. Returns `undefined` for a key that Kubernetes didn't write.
  *
- * @param given The API server's prefix, if the user has said that the keys are of Kubernetes. Otherwise the value must show that.
+ * @param knownPrefix The API server's prefix, if the user has said that these are Kubernetes keys. Otherwise the value must show that.
  */
 export function kubernetesObjectOf(
   { keyText, value }: KeyValue,
-  given?: string,
+  knownPrefix?: string,
 ): KubernetesObject | undefined {
   const stored = decodeValue(value);
   const json = "object" in stored ? stored.object : undefined;
   const uid = textAt(json, "metadata", "uid");
-  const isUsual = keyText.startsWith(REGISTRY_PREFIX);
-  const isManifest = stored.format === "json" && !isUsual && uid === undefined;
-  if (given === undefined && (stored.format === "other" || isManifest)) return undefined;
-  const ending = PATH_OUTSIDE.test(keyText) ? PATH_OUTSIDE : PATH_IN_NAMESPACE;
-  const prefix = given ?? (isUsual ? REGISTRY_PREFIX : keyText.replace(ending, ""));
+  const hasDefaultPrefix = keyText.startsWith(REGISTRY_PREFIX);
+  const isManifest = stored.format === "json" && !hasDefaultPrefix && uid === undefined;
+  if (knownPrefix === undefined && (stored.format === "other" || isManifest)) return undefined;
+  const pathPattern = CLUSTER_SCOPED_PATH.test(keyText) ? CLUSTER_SCOPED_PATH : NAMESPACED_PATH;
+  const prefix = knownPrefix ?? (hasDefaultPrefix ? REGISTRY_PREFIX : keyText.replace(pathPattern, ""));
   const key = parseRegistryKey(keyText, prefix);
   if (key === undefined) return undefined;
   const path = key.group === undefined ? key.resource : `${key.group}/${key.resource}`;
@@ -79,23 +79,23 @@ export function kubernetesObjectOf(
     owners,
     isBeingDeleted: textAt(json, "metadata", "deletionTimestamp") !== undefined,
     listsPods:
-      path === "endpointslices" ? owners.length > 0 : path === "services/endpoints" && isFilled(json),
+      path === "endpointslices" ? owners.length > 0 : path === "services/endpoints" && isControllerManaged(json),
     binding: bindingOf(path, json),
     addresses: path === "services/specs" ? addressesOf(valueAt(json, "spec")) : [],
     isUnfinished: path === "jobs" ? !hasEnded(json) : path === "pods" && (isEncrypted || isStillToRun(json)),
   };
 }
 
-function ownersOf({ prefix, namespace: own }: RegistryKey, path: string, json: Json | undefined): Owner[] {
+function ownersOf({ prefix, namespace: ownNamespace }: RegistryKey, path: string, json: Json | undefined): Owner[] {
   const ownerOf = (reference: Json, apiVersion: string, kind: string): Owner => {
     const stored = storedResourceOf(apiVersion, kind);
     const resources = stored ? [stored] : [`${apiVersion.split("/")[0]}/${pluralOf(kind)}`, pluralOf(kind)];
     const name = textAt(reference, "name") ?? "";
-    const namespace = textAt(reference, "namespace") ?? own;
+    const namespace = textAt(reference, "namespace") ?? ownNamespace;
     const names = namespace === undefined ? [name] : [`${namespace}/${name}`, name];
     return {
       uid: textAt(reference, "uid"),
-      keys: resources.flatMap((resource) => names.map((one) => `${prefix}${resource}/${one}`)),
+      keys: resources.flatMap((resource) => names.map((qualifiedName) => `${prefix}${resource}/${qualifiedName}`)),
       isBuiltIn: stored !== undefined,
       isController: valueAt(reference, "controller") === true,
     };
@@ -108,8 +108,8 @@ function ownersOf({ prefix, namespace: own }: RegistryKey, path: string, json: J
   );
 }
 
-/** The controller of Endpoints leaves a label since Kubernetes 1.33, and an annotation after most changes. */
-function isFilled(endpoints: Json | undefined): boolean {
+/** Returns true if a controller maintains this Endpoints object. It leaves a label since Kubernetes 1.33, and an annotation after most changes. */
+function isControllerManaged(endpoints: Json | undefined): boolean {
   const label = valueAt(endpoints, "metadata", "labels", "endpoints.kubernetes.io/managed-by");
   const trigger = valueAt(
     endpoints,
@@ -144,7 +144,7 @@ function hasEnded(job: Json | undefined): boolean {
   );
 }
 
-/** False for a Pod that runs always, or has ended. */
+/** Returns true for a run-to-completion Pod that hasn't finished. A Pod that is always restarted doesn't count. */
 function isStillToRun(pod: Json | undefined): boolean {
   const isService = (textAt(pod, "spec", "restartPolicy") ?? "Always") === "Always";
   return !isService && !["Succeeded", "Failed"].includes(textAt(pod, "status", "phase") ?? "");

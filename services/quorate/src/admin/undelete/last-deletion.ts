@@ -18,29 +18,31 @@ import { keysText } from "./undo-step";
 
 type Client = Pick<QuorateClient, "get" | "range" | "pages" | "deletedKeys">;
 
-/** The client library sends concurrent reads in one message. */
-const READS_AT_ONCE = 200;
-/** The search for the last deletion begins with so many revisions, and widens by this factor. */
-const SEARCH = { revisions: 1000, factor: 16 };
+/** How many single reads are made concurrently. The client library sends them in one message. */
+const CONCURRENT_READS = 200;
+/** The search for the last deletion starts with this many recent revisions, and widens by this factor. */
+const SEARCH_WINDOW = { revisions: 1000, factor: 16 };
 
 /**
- * @param given All deletions after this revision count. Default: only the last one. If its keys are back, a repeated call must not take an earlier one.
+ * Finds the deleted keys of a range, with the values that they had.
+ *
+ * @param afterRevision All deletions after this revision count. Default: only the last one, even if its keys are back, so that a repeated command doesn't undo an earlier deletion.
  * @throws {CommandError} There is no such deletion.
  */
 export async function lastDeletion(
   range: KeyRange,
-  given: number | undefined,
+  afterRevision: number | undefined,
   client: Client,
 ): Promise<PastKeys> {
   const { keys, lastRevision, compactRevision, more, searchedAfter } = await findDeletions(
     range,
-    given,
+    afterRevision,
     client,
   );
-  const after = given ?? Math.max(lastRevision - 1, 0);
-  const notes: string[] = [];
+  const after = afterRevision ?? Math.max(lastRevision - 1, 0);
+  const warnings: string[] = [];
   if (compactRevision > 0)
-    notes.push(
+    warnings.push(
       `What was deleted up to revision ${compactRevision} is unknown: the history was compacted.`,
       "--from looks in the backups, or in a snapshot.",
     );
@@ -50,29 +52,29 @@ export async function lastDeletion(
         ? " Only this one key was looked for. Add --prefix for all keys that begin with it."
         : "";
     throw new CommandError([
-      `No such key was deleted${given ? ` after revision ${given}` : ""}.${hint}`,
-      ...notes,
+      `No such key was deleted${afterRevision ? ` after revision ${afterRevision}` : ""}.${hint}`,
+      ...warnings,
     ]);
   }
   const chosen = keys.filter(({ revision }) => revision > after);
   const earlier = keys.find(({ revision }) => revision <= after)?.revision;
   if (earlier !== undefined)
-    notes.unshift(
+    warnings.unshift(
       `Others were deleted earlier, the last one at revision ${earlier}. --rev ${earlier - 1} adds it.`,
     );
-  else if (given === undefined && searchedAfter > 0 && compactRevision === 0)
-    notes.unshift(
+  else if (afterRevision === undefined && searchedAfter > 0 && compactRevision === 0)
+    warnings.unshift(
       `Deletions up to revision ${searchedAfter} were not looked for. An earlier --rev adds them.`,
     );
   const period = periodText(chosen);
-  if (period !== undefined) notes.unshift(`Deleted ${period}.`);
+  if (period !== undefined) warnings.unshift(`Deleted ${period}.`);
   const gaps: string[] = [];
   if (more && earlier === undefined)
     gaps.push(
       "More keys were deleted than one call can bring back. Repeat it with a longer prefix for the rest.",
     );
-  if (given !== undefined && given < compactRevision)
-    gaps.push(`The deletions between the revisions ${given} and ${compactRevision} are compacted.`);
+  if (afterRevision !== undefined && afterRevision < compactRevision)
+    gaps.push(`The deletions between the revisions ${afterRevision} and ${compactRevision} are compacted.`);
   async function* pages(): AsyncGenerator<KeyPage> {
     let lost = chosen.length;
     yield { revision: after, keyValues: [] };
@@ -85,52 +87,52 @@ export async function lastDeletion(
         `${keysText(lost)} can't come back, because the values were compacted. A backup may have them.`,
       );
   }
-  const deletions = new Map(chosen.map((one) => [binaryString(one.key), one]));
-  return { source: "history", pages: pages(), notes, gaps, deletions };
+  const deletions = new Map(chosen.map((deleted) => [binaryString(deleted.key), deleted]));
+  return { source: "history", pages: pages(), notes: warnings, gaps, deletions };
 }
 
-/** Reads no more of the history than it must, because the store reads the changes of all keys for that. */
+/** Searches the history backwards in growing windows, and stops at the first that has a deletion. Each search is expensive, because the store reads the changes of all keys. */
 async function findDeletions(
   range: KeyRange,
-  given: number | undefined,
+  afterRevision: number | undefined,
   client: Client,
 ): Promise<DeletedKeys & { readonly searchedAfter: number }> {
   const { revision } = await currentHeader({ range }, client);
-  for (let span = SEARCH.revisions; ; span *= SEARCH.factor) {
-    const after = given ?? (2 * span > revision ? 0 : revision - span);
-    const found = await client.deletedKeys(range, { ...DELETIONS_READ, times: true, after });
-    const isLast = given !== undefined || after === 0 || found.compactRevision > 0;
-    if (isLast || found.lastRevision > 0) return { ...found, searchedAfter: after };
+  for (let span = SEARCH_WINDOW.revisions; ; span *= SEARCH_WINDOW.factor) {
+    const after = afterRevision ?? (2 * span > revision ? 0 : revision - span);
+    const result = await client.deletedKeys(range, { ...DELETIONS_READ, times: true, after });
+    const isLast = afterRevision !== undefined || after === 0 || result.compactRevision > 0;
+    if (isLast || result.lastRevision > 0) return { ...result, searchedAfter: after };
   }
 }
 
-/** Leaves out the values that are compacted. */
+/** Yields the values that the keys had before their deletion, except those that are compacted. */
 async function* lastValues(
   chosen: readonly DeletedKey[],
   client: Client,
 ): AsyncGenerator<KeyPage["keyValues"]> {
   const scattered: DeletedKey[] = [];
-  for (const [deletedAt, together] of Map.groupBy(chosen, (one) => one.revision)) {
+  for (const [deletedAt, deletedTogether] of Map.groupBy(chosen, (deleted) => deleted.revision)) {
     const revision = deletedAt - 1;
-    const range = await rangeAround(together, revision, client);
+    const range = await rangeAround(deletedTogether, revision, client);
     if (range === undefined) {
-      pushAll(scattered, together);
+      pushAll(scattered, deletedTogether);
       continue;
     }
-    const wanted = new Set(together.map(({ key }) => binaryString(key)));
+    const deletedKeys = new Set(deletedTogether.map(({ key }) => binaryString(key)));
     for await (const { keyValues } of client.pages(range, { revision, timeoutMs: CALL_TIMEOUT_MS }))
-      yield keyValues.filter(({ key }) => wanted.has(binaryString(key)));
+      yield keyValues.filter(({ key }) => deletedKeys.has(binaryString(key)));
   }
-  for (let at = 0; at < scattered.length; at += READS_AT_ONCE) {
+  for (let offset = 0; offset < scattered.length; offset += CONCURRENT_READS) {
     const reads = scattered
-      .slice(at, at + READS_AT_ONCE)
+      .slice(offset, offset + CONCURRENT_READS)
       .map(({ key, revision }) => versionAt(key, revision - 1, client));
-    yield (await Promise.all(reads)).flatMap((found) => found ?? []);
+    yield (await Promise.all(reads)).flatMap((keyValue) => keyValue ?? []);
   }
 }
 
 /**
- * Returns the range around many keys, unless most of its keys were others at that revision. A list costs half as much as single reads.
+ * Returns one range that covers many keys, because a range read costs half as much as single reads. Returns `undefined` if most keys in that range at that revision are unrelated.
  *
  * @param keys In key order.
  */
@@ -140,7 +142,7 @@ async function rangeAround(
   client: Client,
 ): Promise<KeyRange | undefined> {
   const range = between(keys[0]!.key, successorOf(keys.at(-1)!.key));
-  if (keys.length < READS_AT_ONCE || !(await isReadable(revision, { range }, client))) return undefined;
+  if (keys.length < CONCURRENT_READS || !(await isReadable(revision, { range }, client))) return undefined;
   const { count } = await withRetries((options) =>
     client.range(range, { ...options, revision, countOnly: true }),
   );

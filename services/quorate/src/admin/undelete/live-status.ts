@@ -1,8 +1,7 @@
 /**
- * Keeps an object's `status` through an undo. The status is what controllers have seen and done, so an old one would make them do it again.
+ * Keeps an object's live `status` through an undo. The status records what controllers have seen and done, so an old one would make them do it again.
  *
- * The live status is spliced into the old value. Decoding and encoding the whole object instead could lose fields that this build doesn't
- * know, or digits of a number. The generation goes on too, because a controller takes one that it has already observed for no change.
+ * The live status is spliced into the old value. Decoding and encoding the whole object instead could lose fields that this build doesn't know, or digits of a number. The generation is incremented too, because a controller ignores a generation that it has already observed.
  */
 import { concatBytes, textOf, utf8 } from "@quorate/base";
 import {
@@ -20,13 +19,13 @@ import {
 import { Writer } from "protobufjs/minimal";
 
 const MAGIC_BYTES = "k8s\0".length;
-/** Field numbers: of the object in its envelope, of the metadata in any object, and of the generation in those. */
+/** Protobuf field numbers: of the object in its envelope, of the metadata in any object, and of the generation in the metadata. */
 const FIELD = { object: 2, metadata: 1, generation: 7 };
 const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[[\]{},:]/g;
 
 /** True if two values are objects that differ at most in their status and in the API server's bookkeeping. */
-export function differOnlyInStatus(one: Uint8Array, other: Uint8Array): boolean {
-  const wanted = (object: JsonObject): JsonObject => ({
+export function differOnlyInStatus(a: Uint8Array, b: Uint8Array): boolean {
+  const withoutStatus = (object: JsonObject): JsonObject => ({
     ...object,
     status: null,
     metadata: {
@@ -36,9 +35,9 @@ export function differOnlyInStatus(one: Uint8Array, other: Uint8Array): boolean 
       resourceVersion: null,
     },
   });
-  const first = objectOf(one);
-  const second = first && objectOf(other);
-  return first !== undefined && second !== undefined && equalJson(wanted(first), wanted(second));
+  const first = objectOf(a);
+  const second = first && objectOf(b);
+  return first !== undefined && second !== undefined && equalJson(withoutStatus(first), withoutStatus(second));
 }
 
 /** Returns `past` with the status of `live`; `undefined` if one is encrypted, or their formats allow no splice. */
@@ -48,19 +47,24 @@ export function withLiveStatus(past: Uint8Array, live: Uint8Array): Uint8Array |
   if (old.format === "encrypted" || current.format === "encrypted") return undefined;
   if (old.format === "other" || current.format === "other") return past;
   const apiVersion = textAt(current.object, "apiVersion")!;
-  const isAlike = old.format === current.format && textAt(old.object, "apiVersion") === apiVersion;
+  const hasSameFormat = old.format === current.format && textAt(old.object, "apiVersion") === apiVersion;
   const generation = Number(valueAt(current.object, "metadata", "generation") ?? 0);
-  if (isAlike && old.format === "json") return spliceJson(textOf(past), textOf(live), generation);
+  if (hasSameFormat && old.format === "json") return spliceJson(textOf(past), textOf(live), generation);
   const status = fieldNumberOf(apiVersion, textAt(current.object, "kind")!, "status");
-  // A kind that the table lacks shows its fields by number, and any of them may be the status.
+  // A kind that the schema lacks has its fields by number, and any of them may be the status.
   const isUnknown = Object.keys(current.object).some((name) => name.startsWith("#"));
-  if (isAlike && old.format === "protobuf" && (status !== undefined || !isUnknown))
+  if (hasSameFormat && old.format === "protobuf" && (status !== undefined || !isUnknown))
     return spliceProtobuf(past, live, status, generation);
   const isSame = equalJson(old.object["status"] ?? null, current.object["status"] ?? null);
   return isSame && !isUnknown ? past : undefined;
 }
 
-/** @param status The field's number, if the kind has one. @param generation The live one; 0 if the kind has none. */
+/**
+ * Puts the live status and the next generation into an old protobuf value.
+ *
+ * @param status The number of the status field, if the kind has one.
+ * @param generation The live generation; 0 if the kind has none.
+ */
 function spliceProtobuf(
   past: Uint8Array,
   live: Uint8Array,
@@ -77,39 +81,39 @@ function spliceProtobuf(
   return concatBytes([past.subarray(0, MAGIC_BYTES), withField(envelope, FIELD.object, object)]);
 }
 
-function fieldOf(message: Uint8Array, wanted: number): Uint8Array | undefined {
-  return protobufFields(message)?.find(({ number }) => number === wanted)?.bytes;
+function fieldOf(message: Uint8Array, fieldNumber: number): Uint8Array | undefined {
+  return protobufFields(message)?.find(({ number }) => number === fieldNumber)?.bytes;
 }
 
 /** Replaces, adds or removes one field. All others keep their bytes and their order. */
-function withField(message: Uint8Array, wanted: number, value: Uint8Array | number | undefined): Uint8Array {
-  const old = protobufFields(message)?.find(({ number }) => number === wanted);
+function withField(message: Uint8Array, fieldNumber: number, value: Uint8Array | number | undefined): Uint8Array {
+  const old = protobufFields(message)?.find(({ number }) => number === fieldNumber);
   const writer = new Writer();
-  if (typeof value === "number") writer.uint32(wanted * 8 + WIRE_TYPE.varint).int64(value);
-  else if (value !== undefined) writer.uint32(wanted * 8 + WIRE_TYPE.lengthDelimited).bytes(value);
+  if (typeof value === "number") writer.uint32(fieldNumber * 8 + WIRE_TYPE.varint).int64(value);
+  else if (value !== undefined) writer.uint32(fieldNumber * 8 + WIRE_TYPE.lengthDelimited).bytes(value);
   const { start = message.length, end = message.length } = old ?? {};
   return concatBytes([message.subarray(0, start), writer.finish(), message.subarray(end)]);
 }
 
 function spliceJson(past: string, live: string, generation: number): Uint8Array {
-  let object = withMember(past, "status", membersOf(live).get('"status"'));
-  const metadata = membersOf(object).get('"metadata"');
+  let object = withProperty(past, "status", splitProperties(live).get('"status"'));
+  const metadata = splitProperties(object).get('"metadata"');
   if (generation > 0 && metadata !== undefined)
-    object = withMember(object, "metadata", withMember(metadata, "generation", `${generation + 1}`));
+    object = withProperty(object, "metadata", withProperty(metadata, "generation", `${generation + 1}`));
   return utf8(object);
 }
 
-/** Replaces, adds or removes one member. All others keep their text and their order. */
-function withMember(object: string, name: string, value: string | undefined): string {
-  const members = membersOf(object);
-  if (value === undefined) members.delete(`"${name}"`);
-  else members.set(`"${name}"`, value);
-  return `{${[...members].map((member) => member.join(":")).join(",")}}`;
+/** Replaces, adds or removes one property of a JSON object. All others keep their text and their order. */
+function withProperty(object: string, name: string, value: string | undefined): string {
+  const properties = splitProperties(object);
+  if (value === undefined) properties.delete(`"${name}"`);
+  else properties.set(`"${name}"`, value);
+  return `{${[...properties].map((property) => property.join(":")).join(",")}}`;
 }
 
 /** Splits a valid JSON object into the texts of its names and values. */
-function membersOf(object: string): Map<string, string> {
-  const members = new Map<string, string>();
+function splitProperties(object: string): Map<string, string> {
+  const properties = new Map<string, string>();
   let depth = 0;
   let name: string | undefined;
   let start = 0;
@@ -117,11 +121,11 @@ function membersOf(object: string): Map<string, string> {
     if (depth === 1 && token.startsWith('"')) name ??= token;
     if (depth === 1 && token === ":") start = index + 1;
     if (depth === 1 && name !== undefined && (token === "," || token === "}")) {
-      members.set(name, object.slice(start, index));
+      properties.set(name, object.slice(start, index));
       name = undefined;
     }
     if (token === "{" || token === "[") depth += 1;
     if (token === "}" || token === "]") depth -= 1;
   }
-  return members;
+  return properties;
 }

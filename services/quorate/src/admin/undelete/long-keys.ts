@@ -1,22 +1,21 @@
 import { operation, QuorateError, type KeyValue, type QuorateClient } from "@quorate/client";
 import { CommandError } from "../../terminal/command-error";
 
-/** Every cluster takes a key of so many bytes. */
+/** The key length that every cluster accepts. */
 const SHORT_KEY_BYTES = 1024;
 const SHOWN_CHARACTERS = 200;
 
 /**
- * Asks whether the cluster takes the longest key, which may be older than the limit for keys. A cluster checks that limit also for the
- * branch of a transaction that never runs.
+ * Checks that the cluster accepts the longest key, which may have been written before there was a limit on key length. The check writes nothing, because a cluster enforces that limit even in a branch of a transaction that never runs.
  *
- * @throws {CommandError} It doesn't.
+ * @throws {CommandError} The cluster rejects the key.
  */
 export async function requireWritableKeys(
   keyValues: readonly KeyValue[],
   client: Pick<QuorateClient, "txn">,
 ): Promise<void> {
   let longest: KeyValue | undefined;
-  for (const one of keyValues) if (one.key.length > (longest?.key.length ?? SHORT_KEY_BYTES)) longest = one;
+  for (const keyValue of keyValues) if (keyValue.key.length > (longest?.key.length ?? SHORT_KEY_BYTES)) longest = keyValue;
   if (longest === undefined) return;
   try {
     await client.txn().else(operation.put(longest.key, "")).commit();

@@ -1,24 +1,22 @@
 /**
- * Applies the rules that depend on an object's owners.
+ * Applies the undo rules that depend on an object's owners.
  *
- * Kubernetes deletes an object when none of its owners exists with the UID that it names. To write a missing one is then only useless. But a
- * live one, which a new owner has adopted since, would be lost.
+ * Kubernetes deletes an object when none of its owners exists with the UID that the object names. Restoring such an object is merely useless if it is missing. But overwriting a live one, which a new owner has adopted since, would get it deleted.
  *
- * Some objects are made by their controller whenever it needs them, and an old one would only compete with its successor. They come back
- * only together with that controller. Pods and EndpointSlices also need a missing namespace: in any other, the controller is faster.
+ * Some objects are created by their controller on demand, and an old one would only compete with its successor. They are restored only together with that controller. Pods and EndpointSlices also need a missing namespace: in an existing one, the controller replaces them first.
  */
 import type { KeyValue } from "@quorate/client";
 import { kubernetesObjectOf, type KubernetesObject, type Owner } from "./kubernetes-objects";
 import { isWrite, type UndoAction, type UndoStep } from "./undo-step";
 
 const SHORT_LIVED = ["pods", "endpointslices"];
-const MADE_ON_DEMAND = [...SHORT_LIVED, "jobs", "replicasets", "controllerrevisions"];
+const CREATED_ON_DEMAND = [...SHORT_LIVED, "jobs", "replicasets", "controllerrevisions"];
 
-/** What is known of the owners that have no step. */
+/** What is known about the owners that the undo has no step for. */
 export interface OtherOwners {
   /** The live values of {@link otherOwnerKeys}, as far as the user may read them. */
   readonly live: ReadonlyMap<string, KeyValue | undefined>;
-  /** The keys that are as they were, even if an earlier undo has given them new revisions. */
+  /** The keys that still have their old values, even if an earlier undo has given them new revisions. */
   readonly restored: ReadonlySet<string>;
   readonly pastRevision: number;
 }
@@ -43,53 +41,54 @@ export function missingNamespaces(steps: readonly UndoStep[]): Set<string | unde
   return new Set(created.map(({ object }) => object!.name));
 }
 
+/** Returns the steps, with those skipped that a controller manages or that would become orphans. */
 export function withOwnership(steps: readonly UndoStep[], others: OtherOwners): UndoStep[] {
   const objects = steps.filter(({ object }) => object !== undefined);
   const stepOf = ownerFinder(objects);
-  const missing = missingNamespaces(objects);
+  const missingNames = missingNamespaces(objects);
   const skipped = new Map<UndoStep, UndoAction>();
   const isWritten = (step: UndoStep): boolean => isWrite(step) && !skipped.has(step);
-  const isGone = (step: UndoStep): boolean =>
+  const staysDeleted = (step: UndoStep): boolean =>
     !isWritten(step) && (step.live === undefined || step.isAnew === true);
 
-  /** `undefined` if it is unknown. */
+  /** Returns whether an owner exists after the undo, or `undefined` if that is unknown. */
   const exists = (owner: Owner, { prefix }: KubernetesObject): boolean | undefined => {
     const step = stepOf(owner);
-    if (step !== undefined) return !isGone(step) && (step.object!.uid ?? owner.uid) === owner.uid;
-    const found = owner.keys.map((key) => others.live.get(key)).find(Boolean);
-    if (found === undefined)
+    if (step !== undefined) return !staysDeleted(step) && (step.object!.uid ?? owner.uid) === owner.uid;
+    const liveOwner = owner.keys.map((key) => others.live.get(key)).find(Boolean);
+    if (liveOwner === undefined)
       return owner.isBuiltIn && owner.keys.every((key) => others.live.has(key)) ? false : undefined;
-    const uid = kubernetesObjectOf(found, prefix)?.uid;
+    const uid = kubernetesObjectOf(liveOwner, prefix)?.uid;
     if (uid !== undefined) return uid === owner.uid;
-    return found.createRevision <= others.pastRevision || others.restored.has(found.keyText) || undefined;
+    return liveOwner.createRevision <= others.pastRevision || others.restored.has(liveOwner.keyText) || undefined;
   };
   const isManaged = ({ live, object }: UndoStep): boolean => {
     const { path, owners, namespace, isUnfinished } = object!;
     const controller = owners.find(({ isController }) => isController);
-    if (live !== undefined || controller === undefined || !MADE_ON_DEMAND.includes(path)) return false;
-    if (SHORT_LIVED.includes(path) && (!missing.has(namespace) || isUnfinished)) return true;
+    if (live !== undefined || controller === undefined || !CREATED_ON_DEMAND.includes(path)) return false;
+    if (SHORT_LIVED.includes(path) && (!missingNames.has(namespace) || isUnfinished)) return true;
     // After an interruption, the controller in a missing namespace may be back already.
     const step = stepOf(controller);
-    if (missing.has(namespace)) return exists(controller, object!) === false;
+    if (missingNames.has(namespace)) return exists(controller, object!) === false;
     return step === undefined || step.live !== undefined || !isWritten(step);
   };
   const isOrphan = ({ action, object, liveObject }: UndoStep): boolean => {
-    const found = object!.owners.map((owner) => exists(owner, object!));
-    if (action === "create") return found.length > 0 && found.every((one) => one === false);
-    // A live object needs proof, unless it keeps an owner that it has now.
+    const ownerExists = object!.owners.map((owner) => exists(owner, object!));
+    if (action === "create") return ownerExists.length > 0 && ownerExists.every((doesExist) => doesExist === false);
+    // A live object is overwritten only if one of its old owners is known to exist, or if it keeps an owner that it has now.
     const keepsOwner = object!.owners.some(({ uid }) =>
       liveObject!.owners.some((owner) => owner.uid === uid),
     );
-    return found.length > 0 && !found.includes(true) && !keepsOwner;
+    return ownerExists.length > 0 && !ownerExists.includes(true) && !keepsOwner;
   };
-  // An encrypted value hides its owners, so it overwrites a live object only if no object stays away.
+  // An encrypted value hides its owners, so it overwrites a live object only if no possible owner stays deleted.
   const mayOwn = (step: UndoStep): boolean => ![...SHORT_LIVED, "events"].includes(step.object!.path);
   for (let count = -1; count < skipped.size;) {
     count = skipped.size;
-    const isOwnerGone = objects.some((step) => isGone(step) && mayOwn(step));
+    const mayLackOwner = objects.some((step) => staysDeleted(step) && mayOwn(step));
     for (const step of objects) {
       if (skipped.has(step) || !(isWrite(step) || step.action === "rerun")) continue;
-      const risksLiveObject = isOwnerGone && step.object!.isEncrypted && step.live && step.isChosen !== true;
+      const risksLiveObject = mayLackOwner && step.object!.isEncrypted && step.live && step.isChosen !== true;
       if (isManaged(step)) skipped.set(step, "managed");
       else if (isWrite(step) && (risksLiveObject || isOrphan(step))) skipped.set(step, "orphan");
     }

@@ -1,7 +1,4 @@
-/**
- * The name of a plan pins both its revisions, because the history forgets times as they age. A checksum of the request and the cluster follows,
- * and for an age such as 10m the instant that it has meant.
- */
+/** The name of an undo plan pins both of its revisions, because the history loses the times of old revisions. It also has a checksum of the request and the cluster and, for an age such as 10m, the time that this age meant. */
 import { crc32, utf8 } from "@quorate/base";
 import type { KeyRange } from "@quorate/client";
 import { usageError } from "../../terminal/command-error";
@@ -16,7 +13,7 @@ export interface PlanFacts {
   readonly isUnseen: boolean;
 }
 
-/** What must be the same when a plan is carried out. */
+/** The arguments that must be the same when a plan is carried out. */
 export interface PlanRequest {
   readonly range: KeyRange;
   readonly namespace: string | undefined;
@@ -30,23 +27,31 @@ const PLAN_NAME =
   /^(?<source>history|backups|snapshot)-(?<past>[1-9]\d{0,15})-(?<plannedAt>[1-9]\d{0,15})-(?<checksum>[0-9a-f]{4})(?:-(?<time>\d{1,15}))?(?<unseen>-unseen)?$/;
 
 export function planName(
-  { source, pastRevision, plannedAt, isUnseen }: PlanFacts,
+  { source, pastRevision, plannedAt, isUnseen: isUnreviewed }: PlanFacts,
   request: PlanRequest,
 ): string {
   const { moment } = request;
   const instant = "age" in moment ? `-${moment.time}` : "";
-  return `${source}-${pastRevision}-${plannedAt}-${checksumOf(request)}${instant}${isUnseen ? "-unseen" : ""}`;
+  return `${source}-${pastRevision}-${plannedAt}-${checksumOf(request)}${instant}${isUnreviewed ? "-unseen" : ""}`;
 }
 
-/** An age means the same instant as when the plan was shown. @throws {CommandError} That is no name of a plan. */
+/**
+ * Resolves an age to the same time as when the named plan was shown.
+ *
+ * @throws {CommandError} `name` isn't the name of a plan.
+ */
 export function pinnedMoment(moment: Moment, name: string | undefined): Moment {
-  const time = name === undefined ? undefined : partsOf(name)["time"];
+  const time = name === undefined ? undefined : planNameParts(name)["time"];
   return "age" in moment && time !== undefined ? { ...moment, time: Number(time) } : moment;
 }
 
-/** @throws {CommandError} The plan was made for another request. */
+/**
+ * Parses the name of a plan, and checks that it belongs to this request.
+ *
+ * @throws {CommandError} The plan was made for another request.
+ */
 export function planNamed(name: string, request: PlanRequest): PlanFacts {
-  const { source, past, plannedAt, checksum, unseen } = partsOf(name);
+  const { source, past, plannedAt, checksum, unseen } = planNameParts(name);
   if (checksum !== checksumOf(request))
     throw usageError(
       "That plan was made for other keys, or for another --as-of, --replace, --rerun or cluster. Nothing was changed. Give the same again, or leave --plan out.",
@@ -59,7 +64,7 @@ export function planNamed(name: string, request: PlanRequest): PlanFacts {
   };
 }
 
-function partsOf(name: string): Readonly<Record<string, string | undefined>> {
+function planNameParts(name: string): Readonly<Record<string, string | undefined>> {
   const parts = PLAN_NAME.exec(name)?.groups;
   if (parts === undefined)
     throw usageError(`"${name}" is not the name of a plan. Run the command without --plan to get one.`);
@@ -67,7 +72,7 @@ function partsOf(name: string): Readonly<Record<string, string | undefined>> {
 }
 
 function checksumOf({ range, namespace, moment, replaced, rerun, clusterId }: PlanRequest): string {
-  const asked = [
+  const fields = [
     [...range.start],
     range.end && [...range.end],
     namespace,
@@ -76,5 +81,5 @@ function checksumOf({ range, namespace, moment, replaced, rerun, clusterId }: Pl
     ...rerun.map((start) => [start]),
     `${clusterId}`,
   ];
-  return (crc32(utf8(JSON.stringify(asked))) & 0xffff).toString(16).padStart(4, "0");
+  return (crc32(utf8(JSON.stringify(fields))) & 0xffff).toString(16).padStart(4, "0");
 }

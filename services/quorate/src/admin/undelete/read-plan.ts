@@ -13,10 +13,11 @@ import type { ValueSpool } from "./value-spool";
 
 export interface PlanReading extends UndoRequest {
   readonly selection: KeySelection;
-  /** The revision of a plan that the user has seen. */
+  /** The `plannedAt` revision of an earlier plan that the user has reviewed. */
   readonly earlierPlanAt: number | undefined;
 }
 
+/** An undo plan, with what was learned while the past and the live keys were compared. */
 export interface ReadPlan extends UndoPlan {
   /** The revision to which the keys go back. */
   readonly pastRevision: number;
@@ -26,11 +27,11 @@ export interface ReadPlan extends UndoPlan {
   readonly plannedAt: number;
   /** The revision before the first write of this undo, also of an attempt that was interrupted. */
   readonly revisionBefore: number;
-  /** The number of keys that are as they were. */
+  /** The number of keys that still have their old values. */
   readonly unchanged: number;
   /** The number of keys that exist now and didn't then. An undo deletes nothing. */
   readonly newer: number;
-  /** True if an earlier plan's revision is compacted, so that nothing tells which keys were deleted after it. */
+  /** True if an earlier plan's revision is compacted, so that it is unknown which keys were deleted after it. */
   readonly missesDeletions: boolean;
   /** The keys that an interrupted attempt at the same plan has written. */
   readonly resumed: readonly UndoStep[];
@@ -38,13 +39,17 @@ export interface ReadPlan extends UndoPlan {
   readonly unmatched: readonly string[];
 }
 
-/** The keys are in memory until they are written, and their values in a {@link ValueSpool}. */
+/** The limits of one undo. Its keys stay in memory until they are written, and their values in a {@link ValueSpool}. */
 export const UNDO_LIMITS = { keys: 100_000, bytes: 512 * 1024 * 1024 };
 export const DELETIONS_READ = { limit: UNDO_LIMITS.keys, timeoutMs: 300_000, keysOnly: true };
 
 type Client = Pick<QuorateClient, "get" | "range" | "pages" | "timeToLive" | "deletedKeys">;
 
-/** @throws {CommandError} Too many keys differ. */
+/**
+ * Compares the past keys with the live ones, and plans the undo.
+ *
+ * @throws {CommandError} Too many keys differ.
+ */
 export async function readPlan(
   past: PastKeys,
   request: PlanReading,
@@ -56,53 +61,53 @@ export async function readPlan(
   const resumed: UndoStep[] = [];
   const restored = new Set<string>();
   const counts = { unchanged: 0, existing: 0, bytes: 0 };
-  // A last deletion has no limit of bytes, because the history has limited its keys.
+  // The undo of the last deletion has no byte limit, because the history has already limited its keys.
   const isFull = (): boolean =>
     steps.length > UNDO_LIMITS.keys || (counts.bytes > UNDO_LIMITS.bytes && !past.deletions);
   let unmatched = [...request.replaced, ...request.rerun];
   let pastRevision = 0;
-  let latest = 0;
-  let now = 0;
+  let latestRevision = 0;
+  let liveRevision = 0;
   let deletedLater: ReadonlySet<string> | undefined;
   for await (const page of past.pages) {
-    // Only now, because the first page of a backup may take so long that this revision would be compacted.
-    if (now === 0) {
-      now = (await currentHeader(selection, client)).revision;
-      if ((earlierPlanAt ?? 0) > now)
+    // The live revision is read only after the first page, because that page may take so long to come from a backup that an earlier revision would be compacted.
+    if (liveRevision === 0) {
+      liveRevision = (await currentHeader(selection, client)).revision;
+      if ((earlierPlanAt ?? 0) > liveRevision)
         throw new CommandError(
           "That plan was made for another cluster, or before a restore. Leave --plan out.",
         );
       if (earlierPlanAt !== undefined) deletedLater = await deletedAfter(earlierPlanAt, selection, client);
     }
     pastRevision = page.revision;
-    // Whoever has seen the plan has accepted its revision.
+    // A user who has reviewed the plan has accepted its revision.
     const isAccepted = onlyMissing || (earlierPlanAt !== undefined && !request.isUnseen);
-    latest = isAccepted ? pastRevision : (page.latestRevision ?? now);
+    latestRevision = isAccepted ? pastRevision : (page.latestRevision ?? liveRevision);
     const common = {
-      plannedAt: earlierPlanAt ?? now,
-      doubtUntil: latest > pastRevision ? latest : undefined,
+      plannedAt: earlierPlanAt ?? liveRevision,
+      doubtUntil: latestRevision > pastRevision ? latestRevision : undefined,
     };
-    const reads = page.keyValues.map(async (one): Promise<KeyFacts> => ({
+    const reads = page.keyValues.map(async (pastKeyValue): Promise<KeyFacts> => ({
       ...common,
       ...(past.deletions
         ? { live: undefined }
-        : await liveVersions(one, now, common.plannedAt, request, client)),
-      past: one,
-      wasDeletedLater: deletedLater?.has(binaryString(one.key)) === true,
+        : await liveVersions(pastKeyValue, liveRevision, common.plannedAt, request, client)),
+      past: pastKeyValue,
+      wasDeletedLater: deletedLater?.has(binaryString(pastKeyValue.key)) === true,
     }));
-    for (const facts of await Promise.all(reads)) {
-      const step = stepFor(facts, request);
-      unmatched = unmatched.filter((start) => !facts.past.keyText.startsWith(start));
-      if (facts.live !== undefined) counts.existing += 1;
-      const kept = step && { ...step, past: spool.keep(step.past), live: step.live && spool.keep(step.live) };
-      if (kept !== undefined && kept.writtenAt === undefined) {
-        steps.push(kept);
-        counts.bytes += facts.past.value.length;
+    for (const versions of await Promise.all(reads)) {
+      const step = stepFor(versions, request);
+      unmatched = unmatched.filter((start) => !versions.past.keyText.startsWith(start));
+      if (versions.live !== undefined) counts.existing += 1;
+      const spooled = step && { ...step, past: spool.keep(step.past), live: step.live && spool.keep(step.live) };
+      if (spooled !== undefined && spooled.writtenAt === undefined) {
+        steps.push(spooled);
+        counts.bytes += versions.past.value.length;
         continue;
       }
-      if (kept !== undefined) resumed.push(kept);
+      if (spooled !== undefined) resumed.push(spooled);
       counts.unchanged += 1;
-      if (facts.live!.createRevision > pastRevision && !onlyMissing) restored.add(facts.past.keyText);
+      if (versions.live!.createRevision > pastRevision && !onlyMissing) restored.add(versions.past.keyText);
     }
     if (!isFull()) continue;
     if (!onlyMissing)
@@ -113,20 +118,20 @@ export async function readPlan(
     break;
   }
   steps.sort((a, b) => compareBytes(a.past.key, b.past.key));
-  const newer = onlyMissing ? 0 : (await countKeys(selection, now, client)) - counts.existing;
-  const around = {
-    ...(await surroundingsOf(steps, client)),
-    proven: await provenSteps(steps, past, latest),
+  const newer = onlyMissing ? 0 : (await countKeys(selection, liveRevision, client)) - counts.existing;
+  const surroundings = {
+    ...(await readSurroundings(steps, client)),
+    proven: await provenSteps(steps, past, latestRevision),
     deletedCronJobs: await deletedCronJobs(steps, pastRevision, client),
     restored,
     pastRevision,
   };
   return {
-    ...planUndo(steps, around, request),
+    ...planUndo(steps, surroundings, request),
     pastRevision,
-    isInexact: latest > pastRevision,
-    plannedAt: earlierPlanAt ?? now,
-    revisionBefore: minOf([now, ...resumed.map(({ writtenAt }) => writtenAt! - 1)]),
+    isInexact: latestRevision > pastRevision,
+    plannedAt: earlierPlanAt ?? liveRevision,
+    revisionBefore: minOf([liveRevision, ...resumed.map(({ writtenAt }) => writtenAt! - 1)]),
     unchanged: counts.unchanged,
     newer,
     missesDeletions: earlierPlanAt !== undefined && deletedLater === undefined,
@@ -135,15 +140,15 @@ export async function readPlan(
   };
 }
 
-/** The earlier versions are read only for an object whose revisions leave a doubt. */
+/** Reads the live version of a key. Its earlier versions are read only for a Kubernetes object that was recreated, or has changed since the plan. */
 async function liveVersions(
   past: KeyValue,
-  now: number,
+  liveRevision: number,
   plannedAt: number,
   { kubernetesPrefix, onlyMissing }: UndoRequest,
   client: Client,
 ): Promise<Pick<KeyFacts, "live" | "first" | "planned">> {
-  const live = await withRetries((options) => client.get(past.key, { ...options, revision: now }));
+  const live = await withRetries((options) => client.get(past.key, { ...options, revision: liveRevision }));
   if (live === undefined || onlyMissing) return { live };
   const isLater = live.modRevision > plannedAt;
   const isRecreated = live.createRevision !== past.createRevision;
@@ -160,7 +165,7 @@ export async function firstVersionOf(
   return live.version === 1 ? live : await versionAt(live.key, live.createRevision, client);
 }
 
-async function surroundingsOf(
+async function readSurroundings(
   steps: readonly UndoStep[],
   client: Client,
 ): Promise<Pick<Surroundings, "endedLeases" | "live" | "services" | "usedKeys">> {
@@ -168,18 +173,18 @@ async function surroundingsOf(
   await forEachConcurrently(otherOwnerKeys(steps), async (key) => {
     await unless(
       "PERMISSION_DENIED",
-      withRetries((options) => client.get(key, options)).then((found) => live.set(key, found)),
+      withRetries((options) => client.get(key, options)).then((keyValue) => live.set(key, keyValue)),
     );
   });
   const objects = steps.filter(isWrite).flatMap(({ object }) => object ?? []);
   const usedKeys = new Set<string>();
-  for (const [use, [object]] of Map.groupBy(objects, keyUseOf)) {
-    if (use === undefined) continue;
+  for (const [keyUse, [object]] of Map.groupBy(objects, keyUseOf)) {
+    if (keyUse === undefined) continue;
     const users = await unless(
       "PERMISSION_DENIED",
-      liveObjects(object!, client, (other) => keyUseOf(other) === use, 1),
+      liveObjects(object!, client, (other) => keyUseOf(other) === keyUse, 1),
     );
-    if (users?.length === 1) usedKeys.add(use);
+    if (users?.length === 1) usedKeys.add(keyUse);
   }
   const service = objects.find(({ path }) => path === "services/specs");
   const services = service
@@ -191,7 +196,7 @@ async function surroundingsOf(
   return { live, usedKeys, services, endedLeases: await endedLeases(steps, client) };
 }
 
-/** Reads the history only if a missing CronJob may repeat a run. */
+/** Returns the last values of the deleted CronJobs. The history is read only if a missing CronJob may repeat a run. */
 async function deletedCronJobs(
   steps: readonly UndoStep[],
   after: number,
@@ -211,21 +216,21 @@ async function deletedCronJobs(
 
 /** Searches the live objects of a resource in all namespaces. */
 async function liveObjects(
-  like: KubernetesObject,
+  example: KubernetesObject,
   client: Client,
-  isWanted: (object: KubernetesObject) => boolean,
+  matches: (object: KubernetesObject) => boolean,
   limit = Infinity,
 ): Promise<LiveObject[]> {
-  const found: LiveObject[] = [];
-  const range = prefix(`${like.prefix}${like.path}/`);
+  const results: LiveObject[] = [];
+  const range = prefix(`${example.prefix}${example.path}/`);
   for await (const { keyValues } of client.pages(range, { timeoutMs: CALL_TIMEOUT_MS }))
-    for (const one of keyValues) {
-      const object = kubernetesObjectOf(one, like.prefix);
-      if (object && isWanted(object))
-        found.push({ keyText: one.keyText, modRevision: one.modRevision, object });
-      if (found.length === limit) return found;
+    for (const keyValue of keyValues) {
+      const object = kubernetesObjectOf(keyValue, example.prefix);
+      if (object && matches(object))
+        results.push({ keyText: keyValue.keyText, modRevision: keyValue.modRevision, object });
+      if (results.length === limit) return results;
     }
-  return found;
+  return results;
 }
 
 export async function endedLeases(
@@ -241,16 +246,16 @@ export async function endedLeases(
   return ended;
 }
 
-/** A key's value at the given time is certain if it was still the same at `latest`, the last revision that may be from before that time. */
+/** Returns the uncertain steps whose old value turns out to be certain. That is so if the key was unchanged at `latest`, the last revision that may be from before the given time. */
 async function provenSteps(
   steps: readonly UndoStep[],
   past: PastKeys,
   latest: number,
 ): Promise<Set<UndoStep>> {
-  const open = steps.filter(({ isUncertain, live }) => isUncertain === true && live!.modRevision > latest);
-  const byKey = new Map(open.map((step) => [binaryString(step.past.key), step]));
+  const uncertain = steps.filter(({ isUncertain, live }) => isUncertain === true && live!.modRevision > latest);
+  const byKey = new Map(uncertain.map((step) => [binaryString(step.past.key), step]));
   const proven = new Set<UndoStep>();
-  if (open.length === 0 || past.pagesAt === undefined) return proven;
+  if (uncertain.length === 0 || past.pagesAt === undefined) return proven;
   try {
     for await (const { keyValues } of await past.pagesAt(latest))
       for (const { key, modRevision } of keyValues) {
@@ -263,7 +268,7 @@ async function provenSteps(
   return proven;
 }
 
-/** Returns the keys as binary strings; `undefined` if the history can't tell all of them. */
+/** Returns the keys that were deleted after a revision, as binary strings. Returns `undefined` if the history doesn't have all of them. */
 async function deletedAfter(
   revision: number,
   selection: KeySelection,

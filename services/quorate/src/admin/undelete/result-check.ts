@@ -13,7 +13,7 @@ const REMEDY =
   "Run the command without --plan and --yes for a new plan. If the objects were marked for deletion, give --as-of a time before that. " +
   "Before you remove a replacement, check what belongs to it: a claim may take its volume with it.";
 
-/** Says what has happened to a written key; `undefined` if it is still the same object. */
+/** Describes what has happened to a key since the undo wrote it. Returns `undefined` if it is still the same object. */
 export function lossOf(
   { writtenAt = Infinity, object }: UndoStep,
   current: KeyValue | undefined,
@@ -25,12 +25,16 @@ export function lossOf(
     : undefined;
 }
 
-/** @throws {CommandError} An object is gone. */
+/**
+ * Waits for the controllers, and checks that the written objects still exist.
+ *
+ * @throws {CommandError} An object was deleted or replaced.
+ */
 export async function checkResult(
   done: readonly UndoStep[],
   client: Pick<QuorateClient, "get">,
 ): Promise<void> {
-  // An event ends with its lease.
+  // Keys with a lease are skipped: a Kubernetes event is deleted when its lease expires.
   const objects = done.filter((step) => isWrite(step) && step.object !== undefined && step.past.lease === 0n);
   if (objects.length === 0) return;
   process.stderr.write(textLine(`Waiting ${SETTLE_MS / 1000} s to see whether Kubernetes keeps them ...`));

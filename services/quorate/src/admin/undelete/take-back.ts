@@ -1,17 +1,17 @@
 import { repeatedCommand } from "../../terminal/repeated-command";
 
-/** They choose what an undo reads and writes, and would be wrong for its reversal. */
-const DROPPED = ["--as-of", "--plan", "--history", "--cluster-of", "--rerun", "--confirm"];
+/** The flags that choose what an undo reads and writes. They would be wrong for the command that reverts it. */
+const DROPPED_FLAGS = ["--as-of", "--plan", "--history", "--cluster-of", "--rerun", "--confirm"];
 
 /**
- * Returns the command that takes an undo back: the same keys and the same connection, as of the revision before its first write.
+ * Returns the command that reverts an undo: the same keys and the same connection, as of the revision before its first write.
  *
- * @param words The arguments of the undo, without the program.
+ * @param args The arguments of the undo, without the program.
  */
-export function takeBackCommand(words: readonly string[], revision: number, isFromSnapshot = false): string {
+export function takeBackCommand(args: readonly string[], revision: number, isFromSnapshot = false): string {
   return repeatedCommand(
-    words,
-    [...DROPPED, ...(isFromSnapshot ? ["--from"] : [])],
+    args,
+    [...DROPPED_FLAGS, ...(isFromSnapshot ? ["--from"] : [])],
     ["--as-of", `${revision}`, "--yes"],
   );
 }

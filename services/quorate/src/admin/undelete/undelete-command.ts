@@ -70,13 +70,17 @@ function collect(value: string, others: readonly string[] = []): string[] {
   return [...others, value];
 }
 
-/** @throws {CommandError} A flag has an invalid value, or doesn't fit the source of the past. */
+/**
+ * Validates the flags.
+ *
+ * @throws {CommandError} A flag has an invalid value, or doesn't apply to the chosen source: history, backups or snapshot.
+ */
 function checkFlags(flags: UndoFlags): void {
   const { asOf, from, rev } = flags;
   const point = flags.backup ?? flags.toRevision ?? flags.toTime;
-  const ofBackups = point ?? flags.clusterOf ?? flags.history ?? flags.encryptionKeyFile;
+  const backupFlag = point ?? flags.clusterOf ?? flags.history ?? flags.encryptionKeyFile;
   if (isSnapshotFile(from)) {
-    if ((rev ?? ofBackups) !== undefined)
+    if ((rev ?? backupFlag) !== undefined)
       throw usageError(`${from} is a snapshot, so leave out --rev and the flags that choose a backup.`);
   } else if (asOf !== undefined) {
     if ((rev ?? point) !== undefined)
@@ -92,11 +96,11 @@ function checkFlags(flags: UndoFlags): void {
     throw usageError(`${which} --as-of, the time or revision to go back to. ${other}`);
   } else if (from !== undefined && rev !== undefined)
     throw usageError("--rev is for the history. With --from, give --to-revision.");
-  else if (from === undefined && ofBackups !== undefined)
+  else if (from === undefined && backupFlag !== undefined)
     throw usageError("The flags that choose a backup need --from, the store of the backups.");
   if (flags.replace?.includes("") || flags.rerun?.includes(""))
     throw usageError("--replace and --rerun need a prefix of keys, such as /registry/jobs/shop/.");
-  const unknown = flags.confirm?.find((word) => !CONFIRMATIONS.some((known) => known === word));
+  const unknown = flags.confirm?.find((value) => !CONFIRMATIONS.some((known) => known === value));
   if (unknown !== undefined)
     throw usageError(`--confirm "${unknown}" is not one of ${CONFIRMATIONS.join(", ")}.`);
 }

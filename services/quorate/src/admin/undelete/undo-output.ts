@@ -25,12 +25,12 @@ import { isWrite, keysText, namesOf, withValue, type UndoAction, type UndoStep }
 export interface PlanView {
   readonly format: OutputFormat;
   readonly showSecrets?: boolean | undefined;
-  /** `undefined` for the undo of a deletion. Its list has only the keys that come back, each with a revision in place of its action. */
+  /** The plan's name. `undefined` for the undo of a deletion, whose list has only the restored keys, each with a revision instead of an action. */
   readonly name: string | undefined;
   readonly deletions?: PastKeys["deletions"];
 }
 
-/** Each text follows the number of keys. */
+/** For each action that skips a key, the explanation that is printed after the number of such keys. */
 const SKIP_TEXTS: Readonly<Partial<Record<UndoAction, string>>> = {
   managed: "left to Kubernetes, because controllers write them. Live Jobs, Pods and Leases always stay.",
   rerun: "left alone, because Kubernetes may run a Job or Pod a second time. --rerun PREFIX allows that.",
@@ -53,9 +53,9 @@ export function renderPlan(
 ): Iterable<Uint8Array> {
   const { name, deletions } = view;
   const isList = name === undefined;
-  // The objects that were created anew come last, apart from the others.
-  const isApart = ({ isAnew, object }: UndoStep): number => Number(isAnew === true && object !== undefined);
-  const rows = isList ? steps.filter(isWrite) : steps.toSorted((one, other) => isApart(one) - isApart(other));
+  // Recreated objects are listed last, apart from the others.
+  const sortGroup = ({ isAnew, object }: UndoStep): number => Number(isAnew === true && object !== undefined);
+  const rows = isList ? steps.filter(isWrite) : steps.toSorted((a, b) => sortGroup(a) - sortGroup(b));
   const deletionOf = ({ past }: UndoStep) =>
     deletions?.get(binaryString(past.key)) ?? { revision: pastRevision, time: undefined };
   const labelOf = (step: UndoStep): string =>
@@ -68,13 +68,13 @@ export function renderPlan(
       return isList
         ? jsonLineParts({ confirm }, "deleted", rows, (step) => ({
             revision: deletionOf(step).revision,
-            prev_kv: keyValueJson(visible(step, view)),
+            prev_kv: keyValueJson(redactedKeyValue(step, view)),
             ...hiddenJson(step, view),
             ...timeJson(deletionOf(step).time),
           }))
         : jsonLineParts({ plan: name, revision: pastRevision, confirm }, "keys", rows, (step) => ({
             action: labelOf(step),
-            kv: keyValueJson(visible(step, view)),
+            kv: keyValueJson(redactedKeyValue(step, view)),
             ...(step.isAnew === true && { created_anew: true }),
             ...(step.isUncertain === true && { uncertain: true }),
             ...hiddenJson(step, view),
@@ -84,7 +84,7 @@ export function renderPlan(
       return inParts(rows, (step) =>
         fieldLines([
           isList ? ["DeletedRevision", deletionOf(step).revision] : ["Action", labelOf(step)],
-          ...keyValueFields(visible(step, view), isList ? "Prev" : ""),
+          ...keyValueFields(redactedKeyValue(step, view), isList ? "Prev" : ""),
         ]),
       );
     case "table": {
@@ -104,7 +104,7 @@ export function renderPlan(
   }
 }
 
-/** Shows what the undo would change in each live key, as `quorate changes` does. Scripts read the list of keys, so this is not part of it. */
+/** Shows what the undo would change in each live key, as `quorate changes` does. It is separate from the list of keys, because scripts parse that list. */
 export function renderDifferences(steps: readonly UndoStep[], view: PlanView): Iterable<Uint8Array> {
   return inParts(steps, (step) => {
     const comparison = comparisonOf(step, view);
@@ -130,7 +130,7 @@ function valueText({ past, object }: UndoStep, { showSecrets }: PlanView): strin
   return described === undefined ? past.text : described.text.trimEnd() || described.title;
 }
 
-/** Only a value that names a Secret, or whose key does, is decoded for this. */
+/** Returns true if a value has Secret data that must be hidden. To save time, it is decoded only if its key or its bytes mention a Secret. */
 function isHidden({ past, object }: UndoStep, { showSecrets }: PlanView): boolean {
   if (showSecrets === true) return false;
   const { keyText, value } = past;
@@ -142,8 +142,8 @@ function isHidden({ past, object }: UndoStep, { showSecrets }: PlanView): boolea
   return describeObject(keyText, value, { prefix: object?.prefix })?.hasHidden === true;
 }
 
-/** Returns the key-value for scripts. One with a Secret's data has no value. */
-function visible(step: UndoStep, view: PlanView): KeyValue {
+/** Returns the key-value to print for scripts. If it has a Secret's data, its value is removed. */
+function redactedKeyValue(step: UndoStep, view: PlanView): KeyValue {
   return isHidden(step, view) ? withValue(step.past, EMPTY_BYTES) : step.past;
 }
 
@@ -158,15 +158,15 @@ function differencesJsonOf(step: UndoStep, view: PlanView): JsonObject {
 
 export function summaryOf(plan: ReadPlan, { source }: PastKeys, { name }: PlanView): string[] {
   const { pastRevision, isInexact, steps, unchanged, newer, missesDeletions } = plan;
-  const all = (action: UndoAction): UndoStep[] => steps.filter((step) => step.action === action);
-  const note = (chosen: readonly UndoStep[], text: string): string[] =>
+  const stepsWith = (action: UndoAction): UndoStep[] => steps.filter((step) => step.action === action);
+  const summaryLine = (chosen: readonly UndoStep[], text: string): string[] =>
     chosen.length === 0 ? [] : [`${keysText(chosen.length)} ${text} (${namesOf(chosen)})`];
-  const creates = all("create");
-  const overwrites = all("overwrite");
+  const creates = stepsWith("create");
+  const overwrites = stepsWith("overwrite");
   const writes = [...creates, ...overwrites];
-  const anew = overwrites.filter(({ isAnew }) => isAnew);
-  const marked = writes.filter(({ object }) => object?.isBeingDeleted);
-  const lines = Object.entries(SKIP_TEXTS).flatMap(([action, text]) => note(all(action as UndoAction), text));
+  const recreated = overwrites.filter(({ isAnew }) => isAnew);
+  const beingDeleted = writes.filter(({ object }) => object?.isBeingDeleted);
+  const lines = Object.entries(SKIP_TEXTS).flatMap(([action, text]) => summaryLine(stepsWith(action as UndoAction), text));
   if (name !== undefined)
     lines.unshift(
       `Back to revision ${pastRevision}, from the ${source}: ${keysText(creates.length)} to create, ${overwrites.length} to overwrite, ${unchanged} unchanged.`,
@@ -175,15 +175,15 @@ export function summaryOf(plan: ReadPlan, { source }: PastKeys, { name }: PlanVi
     lines.unshift(
       `The backup was read at revision ${pastRevision}. For keys that were gone by then, give an earlier --to-revision or --to-time.`,
     );
-  if (anew.length > 0)
+  if (recreated.length > 0)
     lines.push(
-      `To be overwritten although they were created anew: ${keysText(anew.length)} (${namesOf(anew)}).`,
+      `To be overwritten although they were created anew: ${keysText(recreated.length)} (${namesOf(recreated)}).`,
     );
-  if (anew.some(({ object }) => object))
+  if (recreated.some(({ object }) => object))
     lines.push("Kubernetes will delete what belongs to the new objects, such as the volume of a claim.");
-  for (const { past } of marked.slice(0, 1))
+  for (const { past } of beingDeleted.slice(0, 1))
     lines.push(
-      `${past.keyText} ${marked.length === 1 ? "has" : `and ${marked.length - 1} more have`} a deletionTimestamp, so Kubernetes will delete them again. ` +
+      `${past.keyText} ${beingDeleted.length === 1 ? "has" : `and ${beingDeleted.length - 1} more have`} a deletionTimestamp, so Kubernetes will delete them again. ` +
         "If that deletion is the mistake, give --as-of a time or revision before it began.",
     );
   if (name === undefined && writes.some(({ object }) => object?.isEncrypted))
@@ -192,15 +192,15 @@ export function summaryOf(plan: ReadPlan, { source }: PastKeys, { name }: PlanVi
     );
   return [
     ...lines,
-    ...note(
+    ...summaryLine(
       writes.filter(({ leaseNeed }) => leaseNeed === "ended"),
       "whose lease has ended will be written without a lease. Such keys stay until they are deleted.",
     ),
-    ...note(
-      [...overwrites, ...all("uncertain")].filter(({ isUncertain }) => isUncertain),
+    ...summaryLine(
+      [...overwrites, ...stepsWith("uncertain")].filter(({ isUncertain }) => isUncertain),
       "may have had a later value by then, because that time is not known exactly. --yes alone doesn't overwrite them.",
     ),
-    ...note(
+    ...summaryLine(
       isInexact ? creates : [],
       `to create may have been changed or deleted between revision ${pastRevision} and then, because that time is not known exactly.`,
     ),

@@ -1,8 +1,7 @@
 /**
- * The planner of every undo. It is pure: `read-plan.ts` asks the cluster, and `undo-writes.ts` acts.
+ * The planner of every undo. It is pure: `read-plan.ts` reads from the cluster, and `undo-writes.ts` writes.
  *
- * `stepFor` has judged each key by itself, while the past was streamed. This file judges the steps together: their leases and owners, the
- * order of the writes, and what only the user can rule out.
+ * `stepFor` has decided on each key by itself, while the past was streamed. This file checks the steps together: their leases and owners, the order of the writes, and the hazards that only the user can rule out.
  */
 import { mayRepeatRun } from "./cron-jobs";
 import type { KubernetesObject } from "./kubernetes-objects";
@@ -14,7 +13,7 @@ import { writeOrder, type WriteOrder } from "./write-order";
 export const CONFIRMATIONS = ["controllers-stopped", "address-conflict", "encryption-key"] as const;
 export type Confirmation = (typeof CONFIRMATIONS)[number];
 
-/** A danger for which `--yes` is not enough. */
+/** A risk that the user must accept with `--confirm`, because `--yes` is not enough. */
 export interface Hazard {
   readonly confirmation: Confirmation;
   readonly text: string;
@@ -26,21 +25,21 @@ export interface LiveObject {
   readonly object: KubernetesObject;
 }
 
-/** What the cluster has beside the keys of the steps. */
+/** The state of the cluster, apart from the undo's own keys, that the planner needs. */
 export interface Surroundings extends OtherOwners {
   readonly endedLeases: ReadonlySet<bigint>;
   /** The uncertain steps whose keys still had their old values at the last revision that may be from before the given time. */
   readonly proven: ReadonlySet<UndoStep>;
   /** The last values of the deleted CronJobs that may repeat a run, as far as the history has them. */
   readonly deletedCronJobs: ReadonlyMap<string, Uint8Array>;
-  /** Of all namespaces, if a step writes a Service. `undefined` if the user may not read them. */
+  /** The live Services of all namespaces, if a step writes a Service. `undefined` if the user may not read them. */
   readonly services: readonly LiveObject[] | undefined;
   /** The encryption keys that live objects use, as {@link keyUseOf} names them. */
   readonly usedKeys: ReadonlySet<string>;
 }
 
 export interface UndoPlan {
-  /** For the keys that differ. */
+  /** One step for each key that differs. */
   readonly steps: readonly UndoStep[];
   readonly order: WriteOrder;
   readonly hazards: readonly Hazard[];
@@ -54,47 +53,48 @@ const UNSAFE_TEXTS: Readonly<Record<keyof WriteOrder["unsafe"], string>> = {
 
 export function planUndo(
   differing: readonly UndoStep[],
-  around: Surroundings,
+  context: Surroundings,
   request: UndoRequest,
 ): UndoPlan {
   const certain = differing.map((step): UndoStep => {
-    const isUncertain = step.isUncertain === true && !around.proven.has(step);
-    const deleted = step.action === "rerun" ? around.deletedCronJobs.get(step.past.keyText) : undefined;
-    const goesOn = deleted !== undefined && !mayRepeatRun(step.past.value, request.time, deleted);
-    const action = isUncertain && request.isUnseen ? "uncertain" : goesOn ? "create" : step.action;
-    return withEndedLeases({ ...step, action, isUncertain }, around.endedLeases);
+    const isUncertain = step.isUncertain === true && !context.proven.has(step);
+    const deleted = step.action === "rerun" ? context.deletedCronJobs.get(step.past.keyText) : undefined;
+    const continuesSchedule = deleted !== undefined && !mayRepeatRun(step.past.value, request.time, deleted);
+    const certainAction = continuesSchedule ? "create" : step.action;
+    const action = isUncertain && request.isUnseen ? "uncertain" : certainAction;
+    return withEndedLeases({ ...step, action, isUncertain }, context.endedLeases);
   });
-  const steps = withOwnership(certain, around);
+  const steps = withOwnership(certain, context);
   const order = writeOrder(steps);
   const writes = steps.filter((step) => isWrite(step) && step.object !== undefined);
   return {
     steps,
     order,
-    hazards: [...unsafeOrder(order), ...takenAddresses(writes, around), ...lostKeys(writes, around)],
+    hazards: [...orderHazards(order), ...addressHazards(writes, context), ...encryptionKeyHazards(writes, context)],
   };
 }
 
-/** Returns the values of `--confirm` that lift the hazards. */
+/** Returns the values of `--confirm` that accept these hazards. */
 export function confirmationsOf(hazards: readonly Hazard[]): Confirmation[] {
   return [...new Set(hazards.map(({ confirmation }) => confirmation))];
 }
 
-/** Returns the hazards that forbid the writes. */
+/** Returns the hazards that the user hasn't confirmed, and that therefore block the writes. */
 export function unconfirmed({ hazards }: UndoPlan, confirmed: readonly string[] = []): Hazard[] {
   return hazards.filter(({ confirmation }) => !confirmed.includes(confirmation));
 }
 
-/** True for a key that was asked for and isn't back. Nobody misses what controllers make again, or an event that has expired. */
+/** Returns true for a key that the user requested but that isn't restored. Objects that controllers recreate and expired events don't count. */
 export function isMissed(step: UndoStep): boolean {
   return !isWrite(step) && step.action !== "managed" && step.object?.path !== "events";
 }
 
-/** The API server has a list of encryption keys for each resource. */
+/** Returns an id for the pair of an object's resource and encryption key. The API server has a separate list of encryption keys for each resource. */
 export function keyUseOf(object: KubernetesObject | undefined): string | undefined {
   return object?.encryptionKey && `${object.path} ${object.encryptionKey}`;
 }
 
-function unsafeOrder({ unsafe }: WriteOrder): Hazard[] {
+function orderHazards({ unsafe }: WriteOrder): Hazard[] {
   const reasons = (Object.keys(unsafe) as (keyof typeof unsafe)[]).filter(
     (reason) => unsafe[reason].length > 0,
   );
@@ -106,17 +106,17 @@ function unsafeOrder({ unsafe }: WriteOrder): Hazard[] {
   }));
 }
 
-function takenAddresses(
+function addressHazards(
   writes: readonly UndoStep[],
   { services, pastRevision, restored }: Surroundings,
 ): Hazard[] {
-  const wanted = writes.filter(({ object }) => object!.path === "services/specs");
-  const written = new Set(wanted.map(({ past }) => past.keyText));
+  const serviceWrites = writes.filter(({ object }) => object!.path === "services/specs");
+  const written = new Set(serviceWrites.map(({ past }) => past.keyText));
   const others = services?.filter(({ keyText }) => !written.has(keyText)) ?? [];
   const holders = new Map(
-    others.flatMap(({ keyText, object }) => object.addresses.map((one) => [one, keyText])),
+    others.flatMap(({ keyText, object }) => object.addresses.map((address) => [address, keyText])),
   );
-  const texts = wanted.flatMap(({ past, object }) =>
+  const texts = serviceWrites.flatMap(({ past, object }) =>
     object!.addresses
       .filter((address) => holders.has(address))
       .map(
@@ -126,11 +126,11 @@ function takenAddresses(
       ),
   );
   // Only a Service that was written since can have taken an address.
-  const rivals = others.filter(
+  const changedServices = others.filter(
     ({ keyText, modRevision }) => modRevision > pastRevision && !restored.has(keyText),
   );
-  const isHidden = services === undefined || rivals.some(({ object }) => object.isEncrypted);
-  const unknown = wanted.filter(({ object }) => isHidden || (object!.isEncrypted && rivals.length > 0));
+  const isHidden = services === undefined || changedServices.some(({ object }) => object.isEncrypted);
+  const unknown = serviceWrites.filter(({ object }) => isHidden || (object!.isEncrypted && changedServices.length > 0));
   if (unknown.length > 0)
     texts.push(
       `Another Service may have taken an address of ${namesOf(unknown)}, but this command can't read them all. Check that with kubectl`,
@@ -138,7 +138,7 @@ function takenAddresses(
   return texts.map((text) => ({ confirmation: "address-conflict", text }));
 }
 
-function lostKeys(writes: readonly UndoStep[], { usedKeys }: Surroundings): Hazard[] {
+function encryptionKeyHazards(writes: readonly UndoStep[], { usedKeys }: Surroundings): Hazard[] {
   const unused = writes.filter(({ object }) => object!.encryptionKey && !usedKeys.has(keyUseOf(object)!));
   return [...Map.groupBy(unused, ({ object }) => keyUseOf(object)).values()].map((steps) => {
     const { path, encryptionKey } = steps[0]!.object!;

@@ -1,20 +1,21 @@
-/** The first half of the planner: what an undo does with one key, judged by that key alone. It is pure. */
+/** The first half of the undo planner: decides what to do with one key, from that key alone. It is pure. */
 import { equalBytes } from "@quorate/base";
 import { KeyValue } from "@quorate/client";
+import { ALWAYS_MANAGED } from "@quorate/kubernetes";
 import { mayRepeatRun } from "./cron-jobs";
 import { kubernetesObjectOf, type KubernetesObject } from "./kubernetes-objects";
 import { differOnlyInStatus, withLiveStatus } from "./live-status";
 
 /**
- * Only the first two write. The key is left alone if
+ * What an undo does with a key. Only "create" and "overwrite" write. The key is skipped if
  * - "changed": it has changed after the plan;
- * - "leased": its lease has ended, or it is a place in a lock;
- * - "uncertain": it may have had another value at the given time, and nobody has seen the plan;
- * - "managed": it is the work of a controller, and so no part of the user's mistake;
+ * - "leased": its lease has expired, or it is the key of a lock holder or waiter;
+ * - "uncertain": it may have had another value at the given time, and nobody has reviewed the plan;
+ * - "managed": a controller wrote it, so it isn't part of the user's mistake;
  * - "rerun": Kubernetes would run it again;
- * - "anew": it is another object of Kubernetes now;
- * - "orphan": its owner doesn't come back;
- * - "harmful": the old value would get a live object deleted, part a volume and its claim, or rewind a status.
+ * - "anew": it was recreated, and is a different Kubernetes object now;
+ * - "orphan": its owner isn't restored;
+ * - "harmful": the old value would get a live object deleted, unbind a volume from its claim, or rewind a status.
  */
 export type UndoAction =
   | "create"
@@ -28,28 +29,29 @@ export type UndoAction =
   | "orphan"
   | "harmful";
 
+/** What an undo does with one key. */
 export interface UndoStep {
   readonly action: UndoAction;
-  /** What is written. For a live object that is the old value with the live status. */
+  /** The version to write. For a live Kubernetes object, that is the old value with the live status. */
   readonly past: KeyValue;
-  /** The key must still have this revision when it is written. */
+  /** The live version, if the key exists. The key must still have its revision when it is written. */
   readonly live: KeyValue | undefined;
-  /** Set if `past` is an object of Kubernetes. */
+  /** Set if `past` is a Kubernetes object. */
   readonly object?: KubernetesObject | undefined;
   readonly liveObject?: KubernetesObject | undefined;
   /** The key was deleted and created again. */
   readonly isAnew?: boolean;
-  /** The user has named it with `--replace`. */
+  /** True if the user has selected the key with `--replace`. */
   readonly isChosen?: boolean;
   /** `past` may have been replaced before the given time. */
   readonly isUncertain?: boolean;
-  /** "optional": the key comes back also if its lease has ended. "ended": it has. */
+  /** "optional": the key is restored even if its lease has expired. "ended": it has expired, so the key is written without a lease. */
   readonly leaseNeed?: "optional" | "ended" | undefined;
-  /** The revision at which the undo has written it. */
+  /** The revision at which the undo has written the key. */
   readonly writtenAt?: number;
 }
 
-/** What the user has asked for. */
+/** The options of an undo that the planner needs. */
 export interface UndoRequest {
   /** True for the undo of a deletion, which leaves all live keys alone. */
   readonly onlyMissing: boolean;
@@ -60,16 +62,17 @@ export interface UndoRequest {
   readonly rerun: readonly string[];
   /** True if the plan is carried out without a dry run, so that nobody has accepted an inexact time. */
   readonly isUnseen: boolean;
-  /** Milliseconds since 1970. */
+  /** The current time, in milliseconds since 1970. */
   readonly time: number;
 }
 
+/** The versions of one key, from which its undo step is decided. */
 export interface KeyFacts {
   readonly past: KeyValue;
   readonly live: KeyValue | undefined;
   /** No key that has changed after this revision is written. */
   readonly plannedAt: number;
-  /** The live key as it was created, and as it was at the plan. They matter only for objects, and may be compacted. */
+  /** The live key as it was created (`first`), and as it was when the plan was made (`planned`). They matter only for Kubernetes objects, and may be compacted. */
   readonly first?: KeyValue | undefined;
   readonly planned?: KeyValue | undefined;
   /** True if the key was deleted after the plan, also if it was missing at the plan and written in between. */
@@ -78,51 +81,49 @@ export interface KeyFacts {
   readonly doubtUntil?: number | undefined;
 }
 
-/** An old version of these would repeat work, or take a lock from its holder. */
-export const ALWAYS_MANAGED = ["jobs", "pods", "leases", "events"];
-/** These can be overwritten even if they are encrypted. */
+/** The resources that have no status, and so can be overwritten even if they are encrypted. */
 const WITHOUT_STATUS = ["secrets", "configmaps", "serviceaccounts", "roles", "rolebindings"];
-/** A note names so many keys. */
-const NAMED_MAX = 10;
+/** How many keys a message lists by name. */
+const LISTED_KEYS_MAX = 10;
 
-/** Returns no step if the key is as it was, and one with `writtenAt` if an interrupted attempt at the same plan has written it. */
-export function stepFor(facts: KeyFacts, request: UndoRequest): UndoStep | undefined {
-  const { past, live, plannedAt, planned, doubtUntil } = facts;
+/** Decides what an undo does with one key. Returns no step if the key still has its old value, and a step with `writtenAt` if an interrupted attempt at the same plan has written it. */
+export function stepFor(versions: KeyFacts, request: UndoRequest): UndoStep | undefined {
+  const { past, live, plannedAt, planned, doubtUntil: uncertainUntil } = versions;
   if (
     live !== undefined &&
     (request.onlyMissing || (live.modRevision <= plannedAt && isAsBefore(live, past)))
   )
     return undefined;
   const object = kubernetesObjectOf(past, request.kubernetesPrefix);
-  const known = { past, live, object };
+  const common = { past, live, object };
   if (live === undefined) {
     const leaseNeed =
-      request.onlyMissing && object === undefined && !isPlaceInLock(past) ? "optional" : undefined;
-    return { ...known, action: actionForMissing(facts, object, request), leaseNeed };
+      request.onlyMissing && object === undefined && !isLockKey(past) ? "optional" : undefined;
+    return { ...common, action: actionForMissing(versions, object, request), leaseNeed };
   }
-  const isLater = live.modRevision > plannedAt && !(object && planned && isAsBefore(live, planned, object));
-  const isAnew = object
-    ? isCreatedAnew(object, past, live, facts.first)
+  const changedAfterPlan = live.modRevision > plannedAt && !(object && planned && isAsBefore(live, planned, object));
+  const isRecreated = object
+    ? isCreatedAnew(object, past, live, versions.first)
     : live.createRevision !== past.createRevision;
-  // An object that is back may have been changed by its controller since, so its last revision is not that of the undo.
+  // A restored object may have been changed by its controller since, so its last revision is not that of the undo.
   const writtenAt = object ? Math.max(live.createRevision, plannedAt + 1) : live.modRevision;
-  if (isAsBefore(live, past, object)) return isLater ? { ...known, action: "create", writtenAt } : undefined;
-  if (object && !isAnew && live.createRevision > plannedAt) return { ...known, action: "create", writtenAt };
+  if (isAsBefore(live, past, object)) return changedAfterPlan ? { ...common, action: "create", writtenAt } : undefined;
+  if (object && !isRecreated && live.createRevision > plannedAt) return { ...common, action: "create", writtenAt };
 
   const liveObject = object && kubernetesObjectOf(live, object.prefix);
-  const isChosen = request.replaced.some((start) => past.keyText.startsWith(start));
-  const step = (action: UndoAction): UndoStep => ({ ...known, action, liveObject, isAnew, isChosen });
+  const isForced = request.replaced.some((start) => past.keyText.startsWith(start));
+  const step = (action: UndoAction): UndoStep => ({ ...common, action, liveObject, isAnew: isRecreated, isChosen: isForced });
   if (liveObject && (ALWAYS_MANAGED.includes(liveObject.path) || liveObject.listsPods))
     return step("managed");
-  // The plan has promised nothing for it, so its later changes don't matter.
-  if (object && isAnew && !isChosen && live.createRevision <= plannedAt) return step("anew");
-  if (isLater) return step("changed");
-  if (isPlaceInLock(past)) return step("leased");
+  // The plan never meant to write this object, so its later changes don't matter.
+  if (object && isRecreated && !isForced && live.createRevision <= plannedAt) return step("anew");
+  if (changedAfterPlan) return step("changed");
+  if (isLockKey(past)) return step("leased");
   const restored = restoredVersion(step("overwrite"));
-  if (object && !isChosen && (restored === undefined || isHarmful(object, liveObject!)))
+  if (object && !isForced && (restored === undefined || isHarmful(object, liveObject!)))
     return step("harmful");
-  if ((isAnew || restored === undefined) && wouldRerun(past, object, request)) return step("rerun");
-  const isUncertain = doubtUntil !== undefined && !isUnchangedUntil(doubtUntil, past, live);
+  if ((isRecreated || restored === undefined) && wouldRerun(past, object, request)) return step("rerun");
+  const isUncertain = uncertainUntil !== undefined && !isUnchangedUntil(uncertainUntil, past, live);
   return { ...step("overwrite"), past: restored ?? past, isUncertain };
 }
 
@@ -132,8 +133,8 @@ function actionForMissing(
   request: UndoRequest,
 ): UndoAction {
   if (wasDeletedLater === true) return "changed";
-  // A holder whose key was deleted by mistake still has its lease, and its place.
-  if (isPlaceInLock(past) && !request.onlyMissing) return "leased";
+  // When a deletion is undone, a lock key is restored: its holder still has its lease, and gets its position back.
+  if (isLockKey(past) && !request.onlyMissing) return "leased";
   return wouldRerun(past, object, request) ? "rerun" : "create";
 }
 
@@ -147,10 +148,10 @@ function wouldRerun(
   return object.path === "cronjobs" ? mayRepeatRun(past.value, time) : object.isUnfinished;
 }
 
-/** Returns what overwrites the live key; `undefined` if its status can't be kept. */
-export function restoredVersion({ past, live, object, liveObject, isAnew }: UndoStep): KeyValue | undefined {
-  if (object === undefined || isAnew === true || WITHOUT_STATUS.includes(object.path)) return past;
-  // The phase Terminating belongs to the mark of deletion. Without that, it would close the namespace for ever.
+/** Returns the version that overwrites the live key, or `undefined` if the live status can't be kept. */
+export function restoredVersion({ past, live, object, liveObject, isAnew: isRecreated }: UndoStep): KeyValue | undefined {
+  if (object === undefined || isRecreated === true || WITHOUT_STATUS.includes(object.path)) return past;
+  // The phase Terminating goes with the `deletionTimestamp`. Kept without it, that phase would block the namespace for ever.
   if (object.path === "namespaces" && liveObject?.isBeingDeleted === true) return past;
   const value = withLiveStatus(past.value, live!.value);
   return value && withValue(past, value);
@@ -163,7 +164,11 @@ export function withValue(
   return new KeyValue({ key, value, createRevision, modRevision, version, lease });
 }
 
-/** @param object Set for an object of Kubernetes, whose status doesn't count. */
+/**
+ * Returns true if the live key has the same value and lease as the past one.
+ *
+ * @param object Set for a Kubernetes object, whose status is then ignored.
+ */
 export function isAsBefore(live: KeyValue, past: KeyValue, object?: KubernetesObject): boolean {
   if (live.lease !== past.lease) return false;
   return (
@@ -172,7 +177,7 @@ export function isAsBefore(live: KeyValue, past: KeyValue, object?: KubernetesOb
 }
 
 /**
- * Whether an object was deleted and created again since `past`. An earlier undo does that too, but brings the same object back.
+ * Returns true if an object was deleted and created again since `past`. An earlier undo also recreates the key, but brings the same object back, and doesn't count.
  *
  * @param first The first value of `live`; `undefined` if it is unknown.
  */
@@ -187,7 +192,7 @@ export function isCreatedAnew(
   return first === undefined || !equalBytes(first.value, past.value);
 }
 
-/** Whether to overwrite a live object would mark it for deletion, or part a volume and its claim. */
+/** Returns true if overwriting a live object would mark it for deletion, or unbind a volume from its claim. */
 function isHarmful(past: KubernetesObject, live: KubernetesObject): boolean {
   return (past.isBeingDeleted && !live.isBeingDeleted) || (!!live.binding && live.binding !== past.binding);
 }
@@ -201,11 +206,8 @@ function isUnchangedUntil(revision: number, past: KeyValue, live: KeyValue): boo
   );
 }
 
-/**
- * Whether the key is a place in a lock or election, a worker's claim on a job, or a marker of `transact`. Once its owner has given it up, or
- * without its lease, it would only block others.
- */
-function isPlaceInLock({ keyText, lease }: KeyValue): boolean {
+/** Returns true for the key of a contender in a lock or election, a worker's claim on a job, or a marker of `transact`. Once its owner has released it, or without its lease, such a key would only block others. */
+function isLockKey({ keyText, lease }: KeyValue): boolean {
   if (lease === 0n) return false;
   const contender = new RegExp(`/${lease.toString(16)}(-\\d+)?$`);
   return (
@@ -227,6 +229,6 @@ export function keysText(keys: number): string {
 }
 
 export function namesOf(steps: readonly UndoStep[]): string {
-  const names = steps.slice(0, NAMED_MAX).map(({ past }) => past.keyText);
-  return [...names, ...(steps.length > NAMED_MAX ? ["…"] : [])].join(", ");
+  const names = steps.slice(0, LISTED_KEYS_MAX).map(({ past }) => past.keyText);
+  return [...names, ...(steps.length > LISTED_KEYS_MAX ? ["…"] : [])].join(", ");
 }

@@ -19,12 +19,14 @@ import {
 import { NESTING, type WriteOrder } from "./write-order";
 
 const FLAT_KEYS_MAX = 128;
-/** Time for the controllers' caches to get the objects of a stage, in milliseconds. */
-const CACHE_MS = 1000;
+/** The pause between stages, in which the controllers' caches receive the objects of the previous stage. */
+const CACHE_SYNC_MS = 1000;
 
 type Client = Pick<QuorateClient, "txn" | "get" | "timeToLive">;
 
 /**
+ * Writes the stages of an undo in order.
+ *
  * @param progress Called after each transaction, with its number of keys.
  * @returns The steps, each with what was really done.
  */
@@ -35,7 +37,7 @@ export async function carryOut(
 ): Promise<UndoStep[]> {
   const writer = new UndoWriter(order, client);
   for (const stage of order.stages) {
-    if (writer.done.length > 0) await pause(CACHE_MS);
+    if (writer.done.length > 0) await pause(CACHE_SYNC_MS);
     for (const steps of stage) {
       await writer.write(steps);
       progress?.(steps.length);
@@ -46,26 +48,26 @@ export async function carryOut(
 
 class UndoWriter {
   readonly done: UndoStep[] = [];
-  /** The objects that don't come back after all, because somebody has deleted or replaced them meanwhile. */
+  /** The objects that aren't restored after all, because somebody has deleted or replaced them since the plan. */
   readonly #lost = new Set<UndoStep>();
-  /** The steps whose objects have got a newer status meanwhile. */
-  readonly #renewed = new Map<UndoStep, UndoStep>();
+  /** For each step whose live object has got a newer status since the plan, the updated step. */
+  readonly #refreshed = new Map<UndoStep, UndoStep>();
 
   constructor(
     private readonly order: WriteOrder,
     private readonly client: Client,
   ) {}
 
-  async write(wanted: readonly UndoStep[]): Promise<void> {
-    const steps = wanted.filter((step) => !this.#leavesOrphan(step));
+  async write(planned: readonly UndoStep[]): Promise<void> {
+    const steps = planned.filter((step) => !this.#skipIfOrphaned(step));
     if (steps.length === 0) return;
     try {
       const { revision: writtenAt, written } = await this.#commit(steps);
       pushAll(
         this.done,
-        steps.filter((_, at) => written[at]).map((step) => ({ ...step, writtenAt })),
+        steps.filter((_, index) => written[index]).map((step) => ({ ...step, writtenAt })),
       );
-      await this.write(await this.#stillUnchanged(steps.filter((_, at) => !written[at])));
+      await this.write(await this.#stillUnchanged(steps.filter((_, index) => !written[index])));
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       if (error.code === "NOT_FOUND") {
@@ -81,7 +83,7 @@ class UndoWriter {
         );
         return await this.write(checked.filter(isWrite));
       }
-      // The cluster may allow less in one transaction.
+      // The cluster's transaction limits may be lower than the defaults, so try again in two halves.
       if (error.code !== "INVALID_ARGUMENT" || steps.length === 1) throw error;
       const half = Math.ceil(steps.length / 2);
       await this.write(steps.slice(0, half));
@@ -89,7 +91,8 @@ class UndoWriter {
     }
   }
 
-  #leavesOrphan(step: UndoStep): boolean {
+  /** Skips a step if one of its owners was lost, and returns true if it did. */
+  #skipIfOrphaned(step: UndoStep): boolean {
     if (this.order.owners.get(step)?.some((owner) => this.#lost.has(owner)) !== true) return false;
     if (step.action === "create") this.#lost.add(step);
     this.done.push({ ...step, action: "orphan" });
@@ -102,10 +105,10 @@ class UndoWriter {
     const isUnchanged = (step: UndoStep) =>
       compare.modRevision(step.past.key, "=", this.#expectedRevision(step));
     const put = (step: UndoStep) => {
-      const { past, leaseNeed } = this.#renewed.get(step) ?? step;
+      const { past, leaseNeed } = this.#refreshed.get(step) ?? step;
       return operation.put(past.key, past.value, { lease: leaseNeed === "ended" ? 0n : past.lease });
     };
-    // The conditions make a repetition harmless.
+    // The conditions make a retry harmless.
     const commit = (transaction: ReturnType<Client["txn"]>) =>
       withRetries((options) => transaction.commit(options));
     if (steps.length <= FLAT_KEYS_MAX) {
@@ -113,33 +116,33 @@ class UndoWriter {
       const { revision, succeeded } = await commit(flat.then(...steps.map(put)));
       return { revision, written: steps.map(() => succeeded) };
     }
-    const together = new Set(steps);
-    const singles = steps.map((step) => {
+    const inTransaction = new Set(steps);
+    const perKeyTxns = steps.map((step) => {
       const needed = new Set([step]);
-      for (const one of needed)
-        for (const owner of this.order.owners.get(one) ?? []) if (together.has(owner)) needed.add(owner);
+      for (const dependant of needed)
+        for (const owner of this.order.owners.get(dependant) ?? []) if (inTransaction.has(owner)) needed.add(owner);
       const conditions = [...needed].slice(0, NESTING.conditions).map(isUnchanged);
       return operation.txn({ conditions, then: [put(step)], otherwise: [] });
     });
-    const parts = Array.from({ length: Math.ceil(singles.length / NESTING.keys) }, (_, at) =>
+    const parts = Array.from({ length: Math.ceil(perKeyTxns.length / NESTING.keys) }, (_, index) =>
       operation.txn({
         conditions: [],
-        then: singles.slice(at * NESTING.keys, (at + 1) * NESTING.keys),
+        then: perKeyTxns.slice(index * NESTING.keys, (index + 1) * NESTING.keys),
         otherwise: [],
       }),
     );
     const { revision, results } = await commit(this.client.txn().then(...parts));
     const outcomes = results.flatMap((part) => (part.kind === "txn" ? part.results : []));
-    return { revision, written: outcomes.map((one) => one.kind === "txn" && one.succeeded) };
+    return { revision, written: outcomes.map((outcome) => outcome.kind === "txn" && outcome.succeeded) };
   }
 
-  /** Settles the keys whose conditions have failed, and returns the others. */
+  /** Reads the keys of a failed transaction again. Records the outcome for those that have changed, and returns the others for a retry. */
   async #stillUnchanged(steps: readonly UndoStep[]): Promise<UndoStep[]> {
     const unchanged = new Set<UndoStep>();
     await forEachConcurrently(steps, async (step) => {
       const current = await withRetries((options) => this.client.get(step.past.key, options));
       const isUnchanged = (current?.modRevision ?? 0) === this.#expectedRevision(step);
-      if (isUnchanged || (current !== undefined && this.#renews(step, current)))
+      if (isUnchanged || (current !== undefined && this.#tryRefreshStatus(step, current)))
         return void unchanged.add(step);
       const isSame = current !== undefined && (await this.#isSameObject(step, current));
       if (!isSame) this.#lost.add(step);
@@ -158,15 +161,15 @@ class UndoWriter {
   }
 
   #expectedRevision(step: UndoStep): number {
-    return (this.#renewed.get(step) ?? step).live?.modRevision ?? 0;
+    return (this.#refreshed.get(step) ?? step).live?.modRevision ?? 0;
   }
 
-  /** The status of a failing workload changes all the time. That must not keep its undo from being written. */
-  #renews(step: UndoStep, current: KeyValue): boolean {
+  /** Updates a step if only the live object's status has changed, and returns true if it did. The status of a failing workload changes all the time, and that must not block its undo. */
+  #tryRefreshStatus(step: UndoStep, current: KeyValue): boolean {
     if (step.object === undefined || step.live === undefined || !isAsBefore(current, step.live, step.object))
       return false;
     const past = restoredVersion({ ...step, live: current });
-    if (past !== undefined) this.#renewed.set(step, { ...step, past, live: current });
+    if (past !== undefined) this.#refreshed.set(step, { ...step, past, live: current });
     return past !== undefined;
   }
 

@@ -1,7 +1,4 @@
-/**
- * The one flow of `quorate undelete`. A source of the past (the history, the backups or a snapshot) and a selection (the keys as of a moment,
- * or those that are missing) feed the planner. The plan is shown, confirmed, written and checked.
- */
+/** The flow of `quorate undelete`. The planner gets a source (the history, the backups or a snapshot) and a selection (the keys as of a moment, or those that are missing). The plan is then shown, confirmed, written and checked. */
 import { textOf } from "@quorate/base";
 import { prefix, QuorateError, type QuorateClient } from "@quorate/client";
 import { isInNamespace, isNamespaceName, parseRegistryKey, REGISTRY_PREFIX } from "@quorate/kubernetes";
@@ -48,32 +45,36 @@ export interface UndoFlags extends OutputFlags, KeyFlags, Partial<BackupChoice> 
   readonly yes?: boolean;
 }
 
-/** The request, as far as it chooses the past. */
-interface Wanted {
+/** The part of the request that chooses which past state is read. */
+interface PastSelection {
   readonly flags: UndoFlags;
   readonly selection: KeySelection;
   readonly namespace: Namespace | undefined;
   readonly snapshot: Snapshot | undefined;
-  /** `undefined`: only missing keys come back. */
+  /** The time or revision to go back to. `undefined`: only missing keys are restored. */
   readonly moment: Moment | undefined;
-  /** The plan that the user has seen. */
+  /** The earlier plan that `--plan` names. */
   readonly earlier: PlanFacts | undefined;
 }
 
-/** A write that takes longer than so many milliseconds is mentioned, because its retries may take minutes. */
+/** The user is told if a write takes longer than this, because its retries may take minutes. */
 const SLOW_WRITE_MS = 5000;
 
-/** @param key With `--kubernetes-namespace` it is the API server's prefix, and may be missing. */
+/**
+ * Plans an undo and prints the plan. With `--yes`, also carries it out.
+ *
+ * @param key With `--kubernetes-namespace` it is the API server's prefix, and may be missing.
+ */
 export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promise<void> {
   const { asOf, replace: replaced = [], rerun = [], showSecrets } = flags;
   const format = parseOutputFormat(flags.writeOut);
-  const namespace = namespaceOf(key, flags);
-  const selection = namespace ? keysOf(namespace) : { range: keyRange(key!, flags) };
-  const given = asOf === undefined ? undefined : pinnedMoment(momentOf(asOf), flags.plan);
+  const namespace = parseNamespace(key, flags);
+  const selection = namespace ? namespaceSelection(namespace) : { range: keyRange(key!, flags) };
+  const asOfMoment = asOf === undefined ? undefined : pinnedMoment(momentOf(asOf), flags.plan);
   using snapshot = isSnapshotFile(flags.from) ? await Snapshot.open(flags.from) : undefined;
-  const moment = given ?? (snapshot && { revision: snapshot.revision });
+  const moment = asOfMoment ?? (snapshot && { revision: snapshot.revision });
   await withClient(flags, async (client, { cluster }) => {
-    const asked = moment && {
+    const planRequest = moment && {
       range: selection.range,
       namespace: namespace?.name,
       moment,
@@ -81,37 +82,37 @@ export async function undo(key: Uint8Array | undefined, flags: UndoFlags): Promi
       rerun,
       clusterId: (await currentHeader(selection, client)).clusterId,
     };
-    const earlier = asked && flags.plan !== undefined ? planNamed(flags.plan, asked) : undefined;
-    const wanted = { flags, selection, namespace, snapshot, moment, earlier };
-    const past = await pastOf(wanted, client, cluster);
+    const earlierPlan = planRequest && flags.plan !== undefined ? planNamed(flags.plan, planRequest) : undefined;
+    const pastSelection = { flags, selection, namespace, snapshot, moment, earlier: earlierPlan };
+    const past = await readPast(pastSelection, client, cluster);
     const request = {
       selection,
       replaced,
       rerun,
       kubernetesPrefix: namespace?.prefix,
-      earlierPlanAt: earlier?.plannedAt,
+      earlierPlanAt: earlierPlan?.plannedAt,
       onlyMissing: moment === undefined,
-      isUnseen: earlier?.isUnseen ?? flags.yes === true,
+      isUnseen: earlierPlan?.isUnseen ?? flags.yes === true,
       time: Date.now(),
     };
     using spool = new ValueSpool();
     const plan = await readPlan(past, request, client, spool).catch(explainCompaction);
-    requireMatches(plan, past, wanted);
-    const isUnseen = plan.steps.some(({ action }) => action === "uncertain");
-    const name = asked && planName({ ...plan, source: past.source, isUnseen }, asked);
+    requireMatches(plan, past, pastSelection);
+    const isUnreviewed = plan.steps.some(({ action }) => action === "uncertain");
+    const name = planRequest && planName({ ...plan, source: past.source, isUnseen: isUnreviewed }, planRequest);
     const view = { format, showSecrets, name, deletions: past.deletions };
     await printParts(renderPlan(plan, view));
     if (format !== "json") await printParts(renderDifferences(plan.steps, view), process.stderr);
-    const notes = namespace ? await namespaceNotes(namespace, plan.steps, client) : [];
-    for (const line of [...past.notes, ...summaryOf(plan, past, view), ...notes]) say(line);
+    const warnings = namespace ? await namespaceNotes(namespace, plan.steps, client) : [];
+    for (const line of [...past.notes, ...summaryOf(plan, past, view), ...warnings]) printToStderr(line);
     if (flags.yes === true) await carryOutAndCheck(plan, past, name, flags, client);
-    else advise(plan, past, name, flags);
+    else printNextSteps(plan, past, name, flags);
   });
 }
 
-async function pastOf(wanted: Wanted, client: QuorateClient, cluster: string | undefined): Promise<PastKeys> {
-  const { flags, selection, snapshot, moment, earlier } = wanted;
-  const findBackups = (why: string): Promise<BackupChoice> => backupsOf(flags, cluster, why);
+async function readPast(pastSelection: PastSelection, client: QuorateClient, cluster: string | undefined): Promise<PastKeys> {
+  const { flags, selection, snapshot, moment, earlier } = pastSelection;
+  const findBackups = (reason: string): Promise<BackupChoice> => backupsOf(flags, cluster, reason);
   if (moment === undefined) {
     const after = flags.rev === undefined ? undefined : wholeNumber("--rev", flags.rev);
     if (flags.from === undefined) return await lastDeletion(selection.range, after, client);
@@ -123,10 +124,10 @@ async function pastOf(wanted: Wanted, client: QuorateClient, cluster: string | u
       throw usageError(
         "etcd doesn't record when a revision was written. With a snapshot, leave --as-of out, or give a revision.",
       );
-    await requireOwnSnapshot(snapshot, selection, client, wanted.namespace?.prefix);
+    await requireOwnSnapshot(snapshot, selection, client, pastSelection.namespace?.prefix);
     return { source: "snapshot", pages: snapshot.pagesAt(moment.revision, selection), notes: [], gaps: [] };
   }
-  if ("time" in moment) say(`Going back to ${timeText(moment.time)}.`);
+  if ("time" in moment) printToStderr(`Going back to ${timeText(moment.time)}.`);
   const request = {
     moment: earlier?.source === "history" && !earlier.isUnseen ? { revision: earlier.pastRevision } : moment,
     selection,
@@ -137,8 +138,12 @@ async function pastOf(wanted: Wanted, client: QuorateClient, cluster: string | u
   return await pastKeys(request, client);
 }
 
-/** @throws {CommandError} A name or a plan that the user has given matches nothing. */
-function requireMatches(plan: ReadPlan, past: PastKeys, { flags, namespace, earlier }: Wanted): void {
+/**
+ * Checks that the arguments match something.
+ *
+ * @throws {CommandError} A key, prefix or plan that the user has given matches nothing.
+ */
+function requireMatches(plan: ReadPlan, past: PastKeys, { flags, namespace, earlier }: PastSelection): void {
   const { pastRevision, steps, unchanged, unmatched } = plan;
   if (earlier !== undefined && pastRevision !== earlier.pastRevision)
     throw new CommandError(
@@ -156,27 +161,31 @@ function requireMatches(plan: ReadPlan, past: PastKeys, { flags, namespace, earl
     );
 }
 
-/** Ends a dry run with the way on. */
-function advise(plan: ReadPlan, past: PastKeys, name: string | undefined, flags: UndoFlags): void {
+/** Ends a dry run by printing the flags that carry the plan out. */
+function printNextSteps(plan: ReadPlan, past: PastKeys, name: string | undefined, flags: UndoFlags): void {
   const writes = plan.steps.filter(isWrite).length;
-  const yes = ["--yes", ...confirmFlags(plan, flags)].join(" ");
-  for (const line of past.gaps) say(line);
+  const yesFlags = ["--yes", ...confirmFlags(plan, flags)].join(" ");
+  for (const line of past.gaps) printToStderr(line);
   for (const { text } of plan.hazards) printWarning(text);
   if (name === undefined)
-    say(
+    printToStderr(
       writes > 0
-        ? `${keysText(writes)} can come back. Add ${yes} to write them.`
+        ? `${keysText(writes)} can come back. Add ${yesFlags} to write them.`
         : "No deleted key can come back.",
     );
   else if (writes > 0)
-    say(`Keys that change from now on are left alone if you carry out this plan with: ${yes} --plan ${name}`);
+    printToStderr(`Keys that change from now on are left alone if you carry out this plan with: ${yesFlags} --plan ${name}`);
 }
 
 function confirmFlags(plan: ReadPlan, flags: UndoFlags): string[] {
-  return confirmationsOf(unconfirmed(plan, flags.confirm)).map((word) => `--confirm ${word}`);
+  return confirmationsOf(unconfirmed(plan, flags.confirm)).map((confirmation) => `--confirm ${confirmation}`);
 }
 
-/** @throws {CommandError} A hazard forbids the writes, or not all that was asked for is back. */
+/**
+ * Writes the plan, and checks the result.
+ *
+ * @throws {CommandError} An unconfirmed hazard blocks the writes, or not all requested keys were restored.
+ */
 async function carryOutAndCheck(
   plan: ReadPlan,
   past: PastKeys,
@@ -195,20 +204,20 @@ async function carryOutAndCheck(
     writes.map((step) => step.past),
     client,
   );
-  const again = name === undefined ? "" : ` with: --plan ${name}`;
-  if (writes.length > 0) say(`If this is interrupted, repeat it${again || "."}`);
+  const retryHint = name === undefined ? "" : ` with: --plan ${name}`;
+  if (writes.length > 0) printToStderr(`If this is interrupted, repeat it${retryHint || "."}`);
   if (name !== undefined && (writes.some(({ live }) => live) || plan.resumed.length > 0))
-    say(
+    printToStderr(
       `To take this undo back: ${takeBackCommand(givenWords(), plan.revisionBefore, past.source === "snapshot")}`,
     );
   if (writes.some(({ live }) => !live))
-    say(
+    printToStderr(
       `To take back the keys that it creates, delete them with ${writes.some(({ object }) => object) ? "kubectl delete" : "quorate del"}.`,
     );
-  const done = [...plan.steps.filter((step) => !isWrite(step)), ...(await write(plan, again, client))];
-  say(`${keysText(done.filter(isWrite).length)} came back.`);
+  const done = [...plan.steps.filter((step) => !isWrite(step)), ...(await write(plan, retryHint, client))];
+  printToStderr(`${keysText(done.filter(isWrite).length)} came back.`);
   await checkResult([...plan.resumed, ...done], client);
-  // Whoever asks only for the work of controllers has got nothing.
+  // If nothing was restored and nothing was unchanged, even the keys that controllers manage count as failures.
   const missed = plan.unchanged === 0 && !done.some(isWrite) ? done : done.filter(isMissed);
   const failures = [
     ...[...Map.groupBy(missed, ({ action }) => action).values()].map(failureText),
@@ -217,7 +226,11 @@ async function carryOutAndCheck(
   if (failures.length > 0) throw new CommandError(failures);
 }
 
-/** @param steps They have the same action. */
+/**
+ * Explains why some keys weren't restored.
+ *
+ * @param steps Steps that all have the same action.
+ */
 function failureText(steps: readonly UndoStep[]): string {
   const { action, past } = steps[0]!;
   const keys = keysText(steps.length);
@@ -228,30 +241,35 @@ function failureText(steps: readonly UndoStep[]): string {
   return `${keys} didn't come back (skip-${action}): ${namesOf(steps)}.${advice}`;
 }
 
-/** @param again The flag for a repetition. @throws {QuorateError} The cluster has failed, perhaps after some of the writes. */
-async function write({ order }: ReadPlan, again: string, client: QuorateClient): Promise<UndoStep[]> {
-  const slow = setTimeout(() => say("The cluster is slow to answer. Still trying ..."), SLOW_WRITE_MS);
+/**
+ * Writes the plan, and shows the progress.
+ *
+ * @param retryHint The text that names the flag for running the command again.
+ * @throws {QuorateError} The cluster has failed, perhaps after some of the writes.
+ */
+async function write({ order }: ReadPlan, retryHint: string, client: QuorateClient): Promise<UndoStep[]> {
+  const slowWriteTimer = setTimeout(() => printToStderr("The cluster is slow to answer. Still trying ..."), SLOW_WRITE_MS);
   const line = new ProgressLine(process.stderr);
   const total = order.stages.flat(2).length;
   const progress = (keys: number): void => {
-    slow.refresh();
+    slowWriteTimer.refresh();
     line.add("written", keys, total);
   };
   try {
     return await carryOut(order, client, progress).finally(() => line.end());
   } catch (error) {
-    const who =
+    const userHint =
       error instanceof QuorateError && error.code === "PERMISSION_DENIED"
         ? " as a user who may write them"
         : "";
-    say(`Some keys may be back already. To finish, repeat the command${who}${again || "."}`);
+    printToStderr(`Some keys may be back already. To finish, repeat the command${userHint}${retryHint || "."}`);
     throw error;
   } finally {
-    clearTimeout(slow);
+    clearTimeout(slowWriteTimer);
   }
 }
 
-function namespaceOf(key: Uint8Array | undefined, flags: UndoFlags): Namespace | undefined {
+function parseNamespace(key: Uint8Array | undefined, flags: UndoFlags): Namespace | undefined {
   const { kubernetesNamespace: name } = flags;
   if (name === undefined) return undefined;
   if (!isNamespaceName(name)) throw usageError(`"${name}" is not the name of a Kubernetes namespace.`);
@@ -260,7 +278,7 @@ function namespaceOf(key: Uint8Array | undefined, flags: UndoFlags): Namespace |
   return { name, prefix: key?.length ? textOf(key).replace(/\/?$/, "/") : REGISTRY_PREFIX };
 }
 
-function keysOf(namespace: Namespace): KeySelection {
+function namespaceSelection(namespace: Namespace): KeySelection {
   const has = (key: Uint8Array): boolean => {
     const parsed = parseRegistryKey(textOf(key), namespace.prefix);
     return parsed !== undefined && isInNamespace(parsed, namespace.name);
@@ -275,6 +293,6 @@ function explainCompaction(error: unknown): never {
   );
 }
 
-function say(line: string): void {
+function printToStderr(line: string): void {
   process.stderr.write(textLine(line));
 }

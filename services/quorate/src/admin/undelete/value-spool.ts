@@ -9,7 +9,7 @@ import { KeyValue } from "@quorate/client";
 import { ScratchFile } from "../past/scratch-file";
 
 export interface ValueSpoolOptions {
-  /** So many bytes of values stay in memory. Default: 16 MiB, so that a usual undo needs no file. */
+  /** How many bytes of values stay in memory. Default: 16 MiB, so that a typical undo needs no file. */
   readonly memoryBytes?: number;
   /** Default: `TMPDIR`. */
   readonly directory?: string;
@@ -24,7 +24,7 @@ export class ValueSpool implements Disposable {
     this.#file = new ScratchFile(directory);
   }
 
-  /** Returns an equal key-value. Each use of its `value` may read the file, which works until the spool is disposed. */
+  /** Stores a key-value, and returns an equal one. Each access to its `value` may read the file, which works until the spool is disposed. */
   keep(keyValue: KeyValue): KeyValue {
     const { value } = keyValue;
     this.#memoryLeft -= value.length;
@@ -57,7 +57,7 @@ class SpooledKeyValue implements KeyValue {
     private readonly file: ScratchFile,
     private readonly position: number,
   ) {
-    // The given key shares its memory with the values that were read with it.
+    // Copy the key, because it shares its memory with the values that were read with it.
     this.key = new Uint8Array(keyValue.key);
     this.createRevision = keyValue.createRevision;
     this.modRevision = keyValue.modRevision;

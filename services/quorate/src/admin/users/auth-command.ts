@@ -35,15 +35,19 @@ export function authCommand(): Command {
     );
 }
 
-/** @param done Printed in every format, as etcdctl does. */
-function changeCommand(name: string, done: string, change: (auth: ClusterAuth) => Promise<unknown>): Command {
+/**
+ * Builds a command that changes the authentication settings.
+ *
+ * @param successMessage Printed in every format, as etcdctl does.
+ */
+function changeCommand(name: string, successMessage: string, change: (auth: ClusterAuth) => Promise<unknown>): Command {
   return clusterCommand(name).action(async (flags: OutputFlags) => {
     await withClient(flags, ({ auth }) => change(auth));
-    process.stdout.write(`${done}\n`);
+    process.stdout.write(`${successMessage}\n`);
   });
 }
 
-/** Like etcdctl, gives the user root its role if that is all that is missing. */
+/** Enables authentication. Like etcdctl, it gives the user root its role if only that is missing. */
 async function enable(auth: ClusterAuth): Promise<void> {
   try {
     return await auth.enable();
