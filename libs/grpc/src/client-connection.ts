@@ -7,9 +7,9 @@ import { framed, MessageReader } from "./messages";
 import { ServerProbe } from "./server-probe";
 import { type GrpcStatus, GrpcCode } from "./status";
 
-/** Where a client address leads. */
+/** A parsed client URL of a gRPC server. */
 export interface GrpcAddress {
-  /** As the user wrote it. */
+  /** The address as the user wrote it. */
   readonly text: string;
   readonly isTls: boolean;
   readonly target: { readonly host: string; readonly port: number } | { readonly path: string };
@@ -31,7 +31,7 @@ export interface GrpcStream {
 
 export interface StreamListener {
   readonly message: (message: Uint8Array) => void;
-  /** Called once. Nothing follows. */
+  /** Called once when the stream ends. No message follows. */
   readonly ended: (status: GrpcStatus) => void;
 }
 
@@ -65,10 +65,10 @@ const SESSION_MEGABYTES = 256;
 export class GrpcConnection implements Disposable {
   readonly #probe: ServerProbe;
   #openStreams = 0;
-  /** Those of the open streams that have a deadline. */
+  /** The number of open streams that are unary calls, and so have a deadline. */
   #openCalls = 0;
   /** Set by a GOAWAY. The server may have begun the streams up to this id. */
-  #lastBegunId = 0;
+  #lastAcceptedStreamId = 0;
 
   private constructor(
     readonly address: GrpcAddress,
@@ -89,13 +89,13 @@ export class GrpcConnection implements Disposable {
     this.#probe = probe;
     socket.once("close", () => probe.stop());
     session.on("goaway", (_code: number, lastId: number) => {
-      this.#lastBegunId = lastId;
+      this.#lastAcceptedStreamId = lastId;
       setImmediate(() => this.#destroyIfDrained());
     });
   }
 
   /**
-   * Resolves when the server has greeted in HTTP/2. Rejects with the reason why it can't be reached.
+   * Resolves when the server has sent its HTTP/2 settings. Rejects with the reason why it can't be reached.
    *
    * @param signal Ends the attempt. It has no effect on an open connection.
    */
@@ -110,7 +110,7 @@ export class GrpcConnection implements Disposable {
         reject(
           error.code === "ERR_HTTP2_ERROR" ? new Error("it doesn't speak HTTP/2", { cause: error }) : error,
         );
-      const greet = (): void => {
+      const startSession = (): void => {
         const session = connect(`${isTls ? "https" : "http"}://localhost`, {
           settings: { initialWindowSize: STREAM_WINDOW_BYTES, enablePush: false },
           maxSessionMemory: SESSION_MEGABYTES,
@@ -119,29 +119,29 @@ export class GrpcConnection implements Disposable {
         // The listener stays, because an error without a listener would end the process.
         session.on("error", fail);
         session.once("remoteSettings", () => {
-          settled();
+          cleanUp();
           session.setLocalWindowSize(16 * STREAM_WINDOW_BYTES);
           resolve(new GrpcConnection(address, session, socket, clock, bytesMax));
         });
-        session.once("close", closed);
-        socket.off("close", closed);
+        session.once("close", onClose);
+        socket.off("close", onClose);
       };
       // The session begins only when the server's certificate is accepted.
       const socket: Socket = isTls
-        ? tls!.connect({ ...target, ALPNProtocols: ["h2"] }, greet)
-        : connectSocket(target, greet);
+        ? tls!.connect({ ...target, ALPNProtocols: ["h2"] }, startSession)
+        : connectSocket(target, startSession);
       const timer = startTimer(dialTimeoutMs, () => socket.destroy(new Error("no answer in time")));
       const abort = (): void => void socket.destroy();
       signal?.addEventListener("abort", abort);
-      const settled = (): void => {
+      const cleanUp = (): void => {
         timer.cancel();
         signal?.removeEventListener("abort", abort);
       };
-      const closed = (): void => {
-        settled();
+      const onClose = (): void => {
+        cleanUp();
         reject(new Error("it closed the connection"));
       };
-      socket.on("error", fail).once("close", closed);
+      socket.on("error", fail).once("close", onClose);
     });
   }
 
@@ -162,7 +162,7 @@ export class GrpcConnection implements Disposable {
       return process.nextTick(done, { code: GrpcCode.RESOURCE_EXHAUSTED, message }, undefined);
     }
     let answer: Uint8Array | undefined;
-    let isLate = false;
+    let hasTimedOut = false;
     this.#openCalls += 1;
     const stream = this.#open(
       path,
@@ -172,13 +172,13 @@ export class GrpcConnection implements Disposable {
         ended: (status) => {
           this.#openCalls -= 1;
           deadline.cancel();
-          if (!isLate) done(status, answer);
+          if (!hasTimedOut) done(status, answer);
         },
       },
     );
-    // A server that hangs doesn't keep the deadline itself.
+    // A server that hangs doesn't enforce the deadline itself.
     const deadline = startTimer(timeoutMs, () => {
-      isLate = true;
+      hasTimedOut = true;
       stream.cancel();
       done(TOO_LATE, undefined);
     });
@@ -199,7 +199,7 @@ export class GrpcConnection implements Disposable {
     this.#destroy(undefined);
   }
 
-  /** The session alone would wait for a dead server to take its last frames. */
+  /** Destroys the session and the socket. The session alone would wait for a dead server to read its last frames. */
   #destroy(error: Error | undefined): void {
     this.session.destroy(error);
     this.socket.destroy();
@@ -269,7 +269,7 @@ export class GrpcConnection implements Disposable {
       for (let chunk = stream.read() as Buffer | null; chunk !== null; chunk = stream.read() as Buffer | null)
         readData(chunk);
       const message = `the connection to ${text} broke before the answer came${failure}`;
-      const wasNotSent = stream.rstCode === constants.NGHTTP2_REFUSED_STREAM && id > this.#lastBegunId;
+      const wasNotSent = stream.rstCode === constants.NGHTTP2_REFUSED_STREAM && id > this.#lastAcceptedStreamId;
       listener.ended(status ?? { code: GrpcCode.UNAVAILABLE, message, wasNotSent });
     });
     return {

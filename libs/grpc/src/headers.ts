@@ -2,26 +2,26 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http2";
 import { ACCEPTED_ENCODINGS } from "./messages";
 import { type GrpcStatus, GrpcCode } from "./status";
 
-/** The headers of every response. All answers share this object, so don't change it. */
+/** The headers of every response. All responses share this object, so don't change it. */
 export const RESPONSE_HEADERS: OutgoingHttpHeaders = {
   ":status": 200,
   "content-type": "application/grpc",
   "grpc-accept-encoding": ACCEPTED_ENCODINGS,
 };
 
-const NAME = "quorate-error";
-const DETAILS = "quorate-error-details";
+const ERROR_NAME_HEADER = "quorate-error";
+const ERROR_DETAILS_HEADER = "quorate-error-details";
 
 const OK_TRAILERS: OutgoingHttpHeaders = { "grpc-status": "0" };
 
-/** Returns the trailers of a response. Most answers share one object, so don't change it. */
+/** Returns the trailers of a response. Most responses share one object, so don't change it. */
 export function trailersOf(status: GrpcStatus): OutgoingHttpHeaders {
   const { code, message, retryMs } = status;
   if (code === GrpcCode.OK && message === "") return OK_TRAILERS;
   return {
     "grpc-status": `${code}`,
     ...(message !== "" && { "grpc-message": encodeStatusMessage(message) }),
-    // gRPC's name for it, which its clients obey when they repeat calls.
+    // gRPC's standard header for the retry delay, which its clients obey.
     ...(retryMs !== undefined && { "grpc-retry-pushback-ms": `${retryMs}` }),
     ...failureHeaders(status),
   };
@@ -32,7 +32,7 @@ export function failureHeaders({
   name,
   details,
 }: Pick<GrpcStatus, "name" | "details">): Record<string, string> {
-  return { ...(name && { [NAME]: name }), ...(details && { [DETAILS]: details }) };
+  return { ...(name && { [ERROR_NAME_HEADER]: name }), ...(details && { [ERROR_DETAILS_HEADER]: details }) };
 }
 
 /**
@@ -49,7 +49,7 @@ export function encodeStatusMessage(text: string): string {
     );
 }
 
-/** What the responses of proxies mean, by gRPC's specification. */
+/** The gRPC codes for the HTTP errors of proxies, as gRPC's specification maps them. */
 const CODE_OF_HTTP_STATUS: Readonly<Record<number, number>> = {
   400: GrpcCode.INTERNAL,
   401: GrpcCode.UNAUTHENTICATED,
@@ -61,13 +61,13 @@ const CODE_OF_HTTP_STATUS: Readonly<Record<number, number>> = {
   504: GrpcCode.UNAVAILABLE,
 };
 
-/** Reads the status in the headers or trailers of a response. `undefined`: it comes later. */
+/** Reads the gRPC status from the headers or trailers of a response. Returns `undefined` if the status comes later. */
 export function statusIn(headers: IncomingHttpHeaders): GrpcStatus | undefined {
   const code = headers["grpc-status"];
   if (code !== undefined) {
     const message = decodeStatusMessage(String(headers["grpc-message"] ?? ""));
-    const name = firstValue(headers[NAME]);
-    const details = firstValue(headers[DETAILS]);
+    const name = firstValue(headers[ERROR_NAME_HEADER]);
+    const details = firstValue(headers[ERROR_DETAILS_HEADER]);
     return { code: Number(code), message, ...(name && { name }), ...(details && { details }) };
   }
   const http = headers[":status"];

@@ -4,9 +4,9 @@ import { ErrorCode } from "./http2/frames";
 
 /** etcd's `--grpc-keepalive-*`, in milliseconds. */
 export interface KeepaliveOptions {
-  /** The shortest interval between pings of a client with running calls. 0: that of grpc-go. */
+  /** The shortest interval between pings of a client with running calls. 0 selects grpc-go's default. */
   readonly minTimeMs: number;
-  /** The server pings a client after this time without a sign of life. 0: grpc-go's defaults hold, for `timeoutMs` too. */
+  /** The server pings a client that has been idle for this time. 0 selects grpc-go's defaults, for `timeoutMs` too. */
   readonly intervalMs: number;
   /** How long the client may take to answer before it is disconnected. */
   readonly timeoutMs: number;
@@ -20,7 +20,7 @@ export const KEEPALIVE: KeepaliveOptions = {
   intervalMs: 2 * HOUR_MS,
   timeoutMs: 20_000,
 };
-/** grpc-go's own values. They hold where etcd passes none on. */
+/** grpc-go's own defaults. They apply where etcd passes no value on. */
 const GRPC_MIN_TIME_MS = 5 * 60 * 1000;
 const GRPC_INTERVAL_MS_MIN = 1000;
 /** How often a client without running calls may ping. */
@@ -38,7 +38,7 @@ export function keepAlive(
 ): void {
   const { intervalMs, timeoutMs } = options;
   const isSet = intervalMs > 0 && timeoutMs > 0;
-  probe(connection, clock, isSet ? options : KEEPALIVE);
+  pingWhenIdle(connection, clock, isSet ? options : KEEPALIVE);
   if (!isEncrypted) limitPings(connection, clock, options.minTimeMs || GRPC_MIN_TIME_MS);
 }
 
@@ -54,12 +54,12 @@ function limitPings(connection: Http2Connection, clock: Clock, minMs: number): v
   });
 }
 
-function probe(connection: Http2Connection, clock: Clock, options: KeepaliveOptions): void {
+function pingWhenIdle(connection: Http2Connection, clock: Clock, options: KeepaliveOptions): void {
   const intervalMs = Math.max(options.intervalMs, GRPC_INTERVAL_MS_MIN);
   let timer: Timer;
   const wait = (): void => {
-    const silentMs = clock.now() - connection.receivedAt;
-    timer = clock.setTimer(Math.max(0, intervalMs - silentMs), check);
+    const idleMs = clock.now() - connection.receivedAt;
+    timer = clock.setTimer(Math.max(0, intervalMs - idleMs), check);
   };
   const check = (): void => {
     const { receivedAt } = connection;
@@ -77,7 +77,7 @@ function probe(connection: Http2Connection, clock: Clock, options: KeepaliveOpti
 export interface PingGuardOptions {
   /** The shortest interval between pings of a client with running calls, in milliseconds. */
   readonly minMs: number;
-  /** The same for a client without running calls. */
+  /** The shortest interval between pings of a client without running calls. */
   readonly idleMinMs: number;
 }
 
@@ -103,9 +103,9 @@ export class PingGuard {
   /** @returns True if the connection must be closed. */
   pinged(now: Instant, hasCalls: boolean): boolean {
     const { minMs, idleMinMs } = this.options;
-    const before = this.#pingedAt;
+    const previousPingAt = this.#pingedAt;
     this.#pingedAt = now;
-    if (before === undefined || now - before >= (hasCalls ? minMs : idleMinMs)) return false;
+    if (previousPingAt === undefined || now - previousPingAt >= (hasCalls ? minMs : idleMinMs)) return false;
     this.#strikes += 1;
     return this.#strikes > STRIKES_MAX;
   }

@@ -22,8 +22,8 @@ export interface MessageWriterDependencies {
  */
 export class MessageWriter {
   #chunk: Buffer | undefined;
-  #used = 0;
-  #blocked = false;
+  #usedBytes = 0;
+  #isBlocked = false;
   /** True while a message is written only in part. */
   #isInMessage = false;
   /** True after a write returned false: `drained` must be called. */
@@ -34,7 +34,7 @@ export class MessageWriter {
     private readonly dependencies: MessageWriterDependencies,
   ) {
     stream.on("drain", () => {
-      this.#blocked = false;
+      this.#isBlocked = false;
       if (!this.#mustCallDrained) return;
       this.#mustCallDrained = false;
       dependencies.drained();
@@ -44,22 +44,21 @@ export class MessageWriter {
   /**
    * Writes one message. Its bytes are read before this returns.
    *
-   * @param followingBytes Above 0: the next calls complete the message with so many bytes. Its parts are not copied, and lent
-   * memory is returned once they are sent.
+   * @param followingBytes If it is above 0, the next calls complete the message with that many bytes. The parts of such a message are not copied, and pooled memory is returned once they are sent.
    * @returns False if the caller should wait for `drained`.
    */
   write(message: Uint8Array, followingBytes = 0): boolean {
     if (followingBytes > 0 || this.#isInMessage) return this.#writePart(message, followingBytes);
     const length = PREFIX_BYTES + message.length;
-    this.#makeRoom(length);
+    this.#flushIfFull(length);
     if (length > CHUNK_BYTES) {
       this.#send(framed(message));
     } else {
-      const at = this.#used + PREFIX_BYTES;
+      const offset = this.#usedBytes + PREFIX_BYTES;
       const chunk = this.#chunkInUse();
-      writePrefix(chunk, this.#used, message.length);
-      chunk.set(message, at);
-      this.#used += length;
+      writePrefix(chunk, this.#usedBytes, message.length);
+      chunk.set(message, offset);
+      this.#usedBytes += length;
     }
     return this.#canContinue();
   }
@@ -71,15 +70,15 @@ export class MessageWriter {
   writeShared(messages: SharedMessages): boolean {
     while (messages.left > 0) {
       const length = PREFIX_BYTES + messages.nextLength;
-      this.#makeRoom(length);
-      if (this.#blocked) break;
+      this.#flushIfFull(length);
+      if (this.#isBlocked) break;
       if (length > CHUNK_BYTES) {
         const [head] = messages.takeAlike(1);
         this.#sendLarge(head!, messages.rest);
         continue;
       }
-      const heads = messages.takeAlike(Math.floor((CHUNK_BYTES - this.#used) / length));
-      this.#writeAlike(heads, messages.rest);
+      const heads = messages.takeAlike(Math.floor((CHUNK_BYTES - this.#usedBytes) / length));
+      this.#writeSameLength(heads, messages.rest);
     }
     return this.#canContinue();
   }
@@ -93,33 +92,33 @@ export class MessageWriter {
   }
 
   /** Writes one large message without copying the part that it shares with others. */
-  #sendLarge(head: Uint8Array, rest: Uint8Array): void {
+  #sendLarge(head: Uint8Array, sharedTail: Uint8Array): void {
     const first = new Uint8Array(PREFIX_BYTES + head.length);
-    writePrefix(first, 0, head.length + rest.length);
+    writePrefix(first, 0, head.length + sharedTail.length);
     first.set(head, PREFIX_BYTES);
     this.#send(first);
-    this.#send(rest);
+    this.#send(sharedTail);
   }
 
   /** Writes messages of one length. The chunk must have room for them. */
-  #writeAlike(heads: readonly Uint8Array[], rest: Uint8Array): void {
+  #writeSameLength(heads: readonly Uint8Array[], sharedTail: Uint8Array): void {
     const chunk = this.#chunkInUse();
-    const from = this.#used;
+    const from = this.#usedBytes;
     const headLength = heads[0]!.length;
-    const length = PREFIX_BYTES + headLength + rest.length;
-    writePrefix(chunk, from, headLength + rest.length);
-    chunk.set(rest, from + PREFIX_BYTES + headLength);
-    this.#used = from + heads.length * length;
-    if (heads.length > 1) chunk.fill(chunk.subarray(from, from + length), from + length, this.#used);
-    let at = from + PREFIX_BYTES;
+    const length = PREFIX_BYTES + headLength + sharedTail.length;
+    writePrefix(chunk, from, headLength + sharedTail.length);
+    chunk.set(sharedTail, from + PREFIX_BYTES + headLength);
+    this.#usedBytes = from + heads.length * length;
+    if (heads.length > 1) chunk.fill(chunk.subarray(from, from + length), from + length, this.#usedBytes);
+    let offset = from + PREFIX_BYTES;
     for (const head of heads) {
-      for (let byte = 0; byte < headLength; byte += 1) chunk[at + byte] = head[byte]!;
-      at += length;
+      for (let byte = 0; byte < headLength; byte += 1) chunk[offset + byte] = head[byte]!;
+      offset += length;
     }
   }
 
-  #makeRoom(length: number): void {
-    if (this.#used + length > CHUNK_BYTES) this.flush();
+  #flushIfFull(length: number): void {
+    if (this.#usedBytes + length > CHUNK_BYTES) this.flush();
   }
 
   #chunkInUse(): Buffer {
@@ -129,8 +128,8 @@ export class MessageWriter {
   }
 
   #canContinue(): boolean {
-    if (this.#blocked) this.#mustCallDrained = true;
-    return !this.#blocked;
+    if (this.#isBlocked) this.#mustCallDrained = true;
+    return !this.#isBlocked;
   }
 
   /** Sends everything that is written so far. */
@@ -139,8 +138,8 @@ export class MessageWriter {
     if (chunk === undefined) return;
     this.#chunk = undefined;
     const { chunks } = this.dependencies;
-    const used = chunk.subarray(0, this.#used);
-    this.#used = 0;
+    const used = chunk.subarray(0, this.#usedBytes);
+    this.#usedBytes = 0;
     if (used.length * 2 < CHUNK_BYTES) {
       // Copied, because the chunk would hold all its memory until the client has read these few bytes.
       this.#send(new Uint8Array(used));
@@ -153,6 +152,6 @@ export class MessageWriter {
   }
 
   #send(bytes: Uint8Array, sent?: (error?: Error | null) => void): void {
-    if (this.stream.writable && !this.stream.write(bytes, sent)) this.#blocked = true;
+    if (this.stream.writable && !this.stream.write(bytes, sent)) this.#isBlocked = true;
   }
 }

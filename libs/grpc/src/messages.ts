@@ -16,7 +16,7 @@ export interface MessageFault {
   readonly detail: string;
 }
 
-/** The text is grpc-go's. */
+/** Returns grpc-go's error text for a message that is too large. */
 export function tooLargeText(length: number, bytesMax: number): string {
   return `grpc: received message larger than max (${length} vs. ${bytesMax})`;
 }
@@ -31,7 +31,7 @@ const DECOMPRESSORS: ReadonlyMap<string, Decompress> = new Map([
   ["deflate", inflateSync],
 ]);
 
-/** As in grpc-go, an unknown `grpc-encoding` fails the call even if no message is compressed. */
+/** Returns the fault for an unknown `grpc-encoding`. As in grpc-go, it fails the call even if no message is compressed. */
 export function encodingFault(encoding: string): MessageFault | undefined {
   if (encoding === "" || encoding === "identity" || DECOMPRESSORS.has(encoding)) return undefined;
   return {
@@ -64,9 +64,9 @@ export class MessageReader {
     return this.#bytes;
   }
 
-  /** The size of that message with its prefix; 0 until the prefix has arrived. */
+  /** The size of the incomplete message with its prefix, or 0 until the prefix has arrived. */
   get announcedBytes(): number {
-    return this.#bytes < PREFIX_BYTES ? 0 : PREFIX_BYTES + this.#joined(PREFIX_BYTES).readUInt32BE(1);
+    return this.#bytes < PREFIX_BYTES ? 0 : PREFIX_BYTES + this.#contiguousBytes(PREFIX_BYTES).readUInt32BE(1);
   }
 
   push(chunk: Uint8Array): void {
@@ -74,7 +74,7 @@ export class MessageReader {
     this.#bytes += chunk.length;
   }
 
-  /** Must be called if the rest of a message is awaited after a `push`. */
+  /** Merges small chunks to save memory. Call it after a `push` that has left a message incomplete. */
   compact(): void {
     compactLast(this.#chunks);
   }
@@ -82,32 +82,32 @@ export class MessageReader {
   /** Returns a copy of the next message; `undefined` until it is complete. */
   next(): Uint8Array | MessageFault | undefined {
     if (this.#bytes < PREFIX_BYTES) return undefined;
-    const prefix = this.#joined(PREFIX_BYTES);
+    const prefix = this.#contiguousBytes(PREFIX_BYTES);
     const length = prefix.readUInt32BE(1);
     if (length > this.bytesMax)
       return { code: "message-too-large", detail: tooLargeText(length, this.bytesMax) };
     const end = PREFIX_BYTES + length;
     if (this.#bytes < end) return undefined;
-    const all = this.#joined(end);
-    const message = all.subarray(PREFIX_BYTES, end);
-    if (all.length > end) this.#chunks[0] = all.subarray(end);
+    const buffer = this.#contiguousBytes(end);
+    const message = buffer.subarray(PREFIX_BYTES, end);
+    if (buffer.length > end) this.#chunks[0] = buffer.subarray(end);
     else this.#chunks.shift();
     this.#bytes -= end;
     const format = prefix[0]!;
     if (format === 0) return new Uint8Array(message);
-    if (format === COMPRESSED) return this.#decompressed(message);
+    if (format === COMPRESSED) return this.#decompress(message);
     return { code: "unreadable-message", detail: `grpc: received unexpected payload format ${format}` };
   }
 
   /** Returns the first chunk. Joins all chunks if it has fewer than `bytes` bytes. */
-  #joined(bytes: number): Buffer {
+  #contiguousBytes(bytes: number): Buffer {
     const [first] = this.#chunks;
     if (first === undefined || first.length < bytes) this.#chunks = [Buffer.concat(this.#chunks)];
     const { buffer, byteOffset, length } = this.#chunks[0]!;
     return Buffer.from(buffer, byteOffset, length);
   }
 
-  #decompressed(message: Uint8Array): Uint8Array | MessageFault {
+  #decompress(message: Uint8Array): Uint8Array | MessageFault {
     const decompress = DECOMPRESSORS.get(this.encoding);
     if (decompress === undefined)
       return {
@@ -142,10 +142,10 @@ export function prefixOf(length: number): Uint8Array {
   return prefix;
 }
 
-export function writePrefix(target: Uint8Array, at: number, length: number): void {
-  target[at] = 0;
-  target[at + 1] = length >>> 24;
-  target[at + 2] = length >>> 16;
-  target[at + 3] = length >>> 8;
-  target[at + 4] = length;
+export function writePrefix(target: Uint8Array, offset: number, length: number): void {
+  target[offset] = 0;
+  target[offset + 1] = length >>> 24;
+  target[offset + 2] = length >>> 16;
+  target[offset + 3] = length >>> 8;
+  target[offset + 4] = length;
 }

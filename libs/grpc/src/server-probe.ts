@@ -1,8 +1,8 @@
 import type { Clock, Timer } from "@quorate/base";
 
-/** The times of etcdctl. Its gRPC library pings at most every 10 seconds, because servers drop clients that ping more often. */
+/** The keepalive times of etcdctl. Its gRPC library pings at most every 10 seconds, because servers drop clients that ping more often. */
 const PING_AFTER_SECONDS = 10;
-const ANSWER_SECONDS = 6;
+const PING_TIMEOUT_SECONDS = 6;
 
 export interface ProbedConnection {
   readonly hasCalls: () => boolean;
@@ -12,8 +12,8 @@ export interface ProbedConnection {
 
 /** Notices a server whose machine has died without closing the connection. */
 export class ServerProbe {
-  /** Ticks are counted, so the time in which this process was suspended doesn't count against the server. */
-  #silentSeconds = 0;
+  /** The seconds since the server last sent something. They are counted in ticks, so the time in which this process was suspended doesn't count against the server. */
+  #idleSeconds = 0;
   #timer: Timer;
 
   constructor(
@@ -25,7 +25,7 @@ export class ServerProbe {
 
   /** Called for everything that the server sends. */
   heard(): void {
-    this.#silentSeconds = 0;
+    this.#idleSeconds = 0;
   }
 
   stop(): void {
@@ -34,9 +34,9 @@ export class ServerProbe {
 
   readonly #tick = (): void => {
     // etcd allows pings only while calls are running.
-    if (this.#silentSeconds >= PING_AFTER_SECONDS || this.connection.hasCalls()) this.#silentSeconds += 1;
-    if (this.#silentSeconds === PING_AFTER_SECONDS + ANSWER_SECONDS) return this.connection.giveUp();
-    if (this.#silentSeconds === PING_AFTER_SECONDS) this.connection.ping();
+    if (this.#idleSeconds >= PING_AFTER_SECONDS || this.connection.hasCalls()) this.#idleSeconds += 1;
+    if (this.#idleSeconds === PING_AFTER_SECONDS + PING_TIMEOUT_SECONDS) return this.connection.giveUp();
+    if (this.#idleSeconds === PING_AFTER_SECONDS) this.connection.ping();
     this.#timer = this.clock.setTimer(1000, this.#tick);
   };
 }

@@ -1,7 +1,4 @@
-/**
- * Encoded messages that consist of different heads and the same rest. Events for thousands of watchers of a stream are encoded
- * once, and a message is joined only when the client reads it.
- */
+/** Encoded messages that have different heads and the same tail. Events for thousands of watchers of a stream are encoded once, and a message is assembled only when the client reads it. */
 export class SharedMessages {
   #taken = 0;
   /** The bytes of all messages that were taken. */
@@ -17,16 +14,16 @@ export class SharedMessages {
     return this.heads.length - this.#taken;
   }
 
-  /** Takes the next heads: between one and `most`, all of the same length. */
-  takeAlike(most: number): readonly Uint8Array[] {
+  /** Takes the heads of the next messages: at least one and at most `maxCount`, all of the same length. */
+  takeAlike(maxCount: number): readonly Uint8Array[] {
     const from = this.#taken;
     const { length } = this.heads[from]!;
-    const until = Math.min(from + most, this.heads.length);
-    let at = from + 1;
-    while (at < until && this.heads[at]!.length === length) at += 1;
-    this.#taken = at;
-    this.takenBytes += (at - from) * (length + this.rest.length);
-    return this.heads.slice(from, at);
+    const until = Math.min(from + maxCount, this.heads.length);
+    let end = from + 1;
+    while (end < until && this.heads[end]!.length === length) end += 1;
+    this.#taken = end;
+    this.takenBytes += (end - from) * (length + this.rest.length);
+    return this.heads.slice(from, end);
   }
 
   /** The length of the next message. */

@@ -83,9 +83,9 @@ export class RawClient {
   async received(): Promise<string[]> {
     await new Promise((resolve) => setImmediate(resolve));
     const frames: string[] = [];
-    let at = 0;
-    for (; at < this.#received.length; at += FRAME_HEAD_BYTES + this.#received.readUIntBE(at, 3))
-      frames.push(described(this.#received.subarray(at)));
+    let offset = 0;
+    for (; offset < this.#received.length; offset += FRAME_HEAD_BYTES + this.#received.readUIntBE(offset, 3))
+      frames.push(describeFrame(this.#received.subarray(offset)));
     this.#received = Buffer.alloc(0);
     return frames;
   }
@@ -95,7 +95,7 @@ export class RawClient {
   }
 }
 
-function described(bytes: Buffer): string {
+function describeFrame(bytes: Buffer): string {
   const payload = bytes.subarray(FRAME_HEAD_BYTES, FRAME_HEAD_BYTES + bytes.readUIntBE(0, 3));
   const type = bytes[3]!;
   const flags = bytes[4]!;

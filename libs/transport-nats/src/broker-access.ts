@@ -27,13 +27,13 @@ export interface BrokerAccess extends Pick<
   NatsTransportOptions,
   "servers" | "user" | "pass" | "authenticator" | "credentialsFile" | "tls"
 > {
-  /** A token that identifies the user in inbox subjects; `undefined` for anonymous. */
+  /** The subject token that identifies the user's inboxes, or `undefined` for an anonymous user. */
   readonly login: string | undefined;
 }
 
 /** The number of characters of the public key that identify a user. Enough to be unique. */
 const LOGIN_CHARACTERS = 16;
-/** A broker takes no larger JWT. */
+/** The size limit of a credentials file. A broker accepts no larger JWT. */
 const CREDENTIALS_BYTES_MAX = 2 ** 20;
 /** The token in a creds file. */
 const USER_JWT = /-----BEGIN NATS USER JWT-----\s+(\S+)\s/;
@@ -48,28 +48,28 @@ const USER_AND_PASSWORD = /^([^\s:]{1,64}):(.+)$/;
 export function brokerAccess(settings: BrokerSettings): BrokerAccess {
   const { natsUrl, brokerCredentials } = settings;
   // The errors of the `nats` package would have the whole address, in which a password may have lost its `@`.
-  const invalidAt = natsUrl.findIndex((url) => !isServerAddress(url));
-  if (invalidAt >= 0)
+  const invalidIndex = natsUrl.findIndex((url) => !isServerAddress(url));
+  if (invalidIndex >= 0)
     throw new BrokerAccessError(
-      `The broker's address${natsUrl.length > 1 ? ` number ${invalidAt + 1}` : ""} is not like nats://HOST:PORT or nats://USER:PASSWORD@HOST:PORT. ` +
+      `The broker's address${natsUrl.length > 1 ? ` number ${invalidIndex + 1}` : ""} is not like nats://HOST:PORT or nats://USER:PASSWORD@HOST:PORT. ` +
         "It is not shown, because it may hold a password",
     );
   const urls = natsUrl.map(splitCredentials);
   const servers = urls.map(({ server }) => server);
   const tls = BrokerTls.of(servers, settings);
-  const [inUrl] = urls.flatMap(({ user, pass }) => (user === undefined ? [] : [{ user, pass }]));
+  const [urlLogin] = urls.flatMap(({ user, pass }) => (user === undefined ? [] : [{ user, pass }]));
   const access = { servers, ...(tls && { tls }) };
   if (brokerCredentials !== undefined) {
-    if (inUrl !== undefined)
+    if (urlLogin !== undefined)
       throw new BrokerAccessError("Give the broker's credentials as a file or in its URL, not both");
-    return { ...access, ...credentialsIn(brokerCredentials) };
+    return { ...access, ...loadCredentials(brokerCredentials) };
   }
-  if (inUrl === undefined) return { ...access, login: undefined };
-  const others = urls.filter(({ user, pass }) => user !== inUrl.user || pass !== inUrl.pass);
-  if (others.length > 0) throw new BrokerAccessError("All broker URLs must have the same user and password");
-  if (inUrl.user === "" || inUrl.user.length > 64)
+  if (urlLogin === undefined) return { ...access, login: undefined };
+  const mismatches = urls.filter(({ user, pass }) => user !== urlLogin.user || pass !== urlLogin.pass);
+  if (mismatches.length > 0) throw new BrokerAccessError("All broker URLs must have the same user and password");
+  if (urlLogin.user === "" || urlLogin.user.length > 64)
     throw new BrokerAccessError("The user in a broker's URL must have 1 to 64 characters");
-  return { ...access, ...inUrl, login: loginOfUser(inUrl.user) };
+  return { ...access, ...urlLogin, login: loginOfUser(urlLogin.user) };
 }
 
 /** Creates credentials for a new user: the seed for its file, and the public key for the broker. */
@@ -84,18 +84,18 @@ export function newBrokerCredentials(): { readonly seed: string; readonly public
  * @throws {BrokerAccessError}
  */
 export function publicKeyIn(path: string): string {
-  return keyIn(contentOf(path), path).publicKey;
+  return parseUserKey(readCredentialsFile(path), path).publicKey;
 }
 
-/** Returns the login token for a public key, see {@link BrokerAccess}. */
+/** Returns the inbox token for a public key: see {@link BrokerAccess.login}. */
 export function loginOf(publicKey: string): string {
   return publicKey.slice(0, LOGIN_CHARACTERS);
 }
 
-/** Returns the login token for a user with a password. Characters that can't be part of a token become `%` and their bytes. */
+/** Returns the inbox token for a user with a password. Characters that can't be part of a subject token are percent-encoded. */
 export function loginOfUser(user: string): string {
-  return user.replaceAll(/[^A-Za-z0-9_-]/gu, (one) =>
-    Buffer.from(one).toString("hex").replaceAll(/../g, "%$&"),
+  return user.replaceAll(/[^A-Za-z0-9_-]/gu, (character) =>
+    Buffer.from(character).toString("hex").replaceAll(/../g, "%$&"),
   );
 }
 
@@ -103,19 +103,23 @@ export function loginOfUser(user: string): string {
 export type BrokerIdentity =
   | {
       readonly publicKey: string;
-      /** An account of `nsc` has signed it. */
+      /** True if the key comes with a JWT that an `nsc` account has signed. */
       readonly isSigned?: boolean;
-      /** The token of its inboxes. Default: that of its key. */
+      /** The subject token of the user's inboxes. Default: the token that is derived from the key. */
       readonly login?: string;
     }
   | { readonly user: string; readonly password: string };
 
-/** @throws {BrokerAccessError} */
+/**
+ * Reads a user's identity from a credentials file.
+ *
+ * @throws {BrokerAccessError}
+ */
 export function identityIn(path: string): BrokerIdentity {
-  const content = contentOf(path);
+  const content = readCredentialsFile(path);
   const [, user, password = ""] = USER_AND_PASSWORD.exec(content) ?? [];
   if (user !== undefined) return { user, password };
-  const { publicKey } = keyIn(content, path);
+  const { publicKey } = parseUserKey(content, path);
   const jwt = USER_JWT.exec(content)?.[1];
   return {
     publicKey,
@@ -129,45 +133,45 @@ type Secret = { readonly login: string } & (
   | { readonly key: UserKey; readonly jwt: string | undefined }
 );
 
-function credentialsIn(given: string): Pick<BrokerAccess, "authenticator" | "credentialsFile" | "login"> {
-  const first = secretIn(given);
-  const path = resolve(given);
+function loadCredentials(givenPath: string): Pick<BrokerAccess, "authenticator" | "credentialsFile" | "login"> {
+  const initialSecret = readSecret(givenPath);
+  const path = resolve(givenPath);
   // A pipe can be read only once.
   const isPipe = statSync(path, { throwIfNoEntry: false })?.isFile() === false;
-  const secret = new Renewable(first, () => (isPipe ? first : secretIn(path)));
+  const secret = new Renewable(initialSecret, () => (isPipe ? initialSecret : readSecret(path)));
   const credentialsFile: CredentialsFile = {
     refresh: () => secret.refresh(),
     accept: () => secret.accept(),
     inboxPrefix: (prefix) =>
-      prefix.endsWith(`.inbox.${first.login}`)
-        ? prefix.slice(0, -first.login.length) + secret.offered.login
+      prefix.endsWith(`.inbox.${initialSecret.login}`)
+        ? prefix.slice(0, -initialSecret.login.length) + secret.offered.login
         : prefix,
     whyRefused: () => secret.problem ?? whyRefused(secret.newest, path),
   };
   return {
-    authenticator: (nonce = "") => proofOf(secret.offer(), nonce),
+    authenticator: (nonce = "") => toLoginFields(secret.offer(), nonce),
     credentialsFile,
-    login: first.login,
+    login: initialSecret.login,
   };
 }
 
-function secretIn(path: string): Secret {
-  const content = contentOf(path);
+function readSecret(path: string): Secret {
+  const content = readCredentialsFile(path);
   const [, user, pass = ""] = USER_AND_PASSWORD.exec(content) ?? [];
   if (user !== undefined) return { user, pass, login: loginOfUser(user) };
-  const key = keyIn(content, path);
+  const key = parseUserKey(content, path);
   const jwt = USER_JWT.exec(content)?.[1];
-  const ofKey = loginOf(key.publicKey);
-  return { key, jwt, login: jwt === undefined ? ofKey : loginOfJwt(jwt, ofKey) };
+  const keyToken = loginOf(key.publicKey);
+  return { key, jwt, login: jwt === undefined ? keyToken : loginOfJwt(jwt, keyToken) };
 }
 
-function proofOf(secret: Secret, nonce: string): Auth {
+function toLoginFields(secret: Secret, nonce: string): Auth {
   if ("user" in secret) return { user: secret.user, pass: secret.pass };
   const { key, jwt } = secret;
   return { nkey: key.publicKey, sig: key.sign(nonce), ...(jwt !== undefined && { jwt }) };
 }
 
-/** A broker gives the same error for all causes. */
+/** Guesses why a login was refused. A broker gives the same error for all causes. */
 function whyRefused(secret: Secret, path: string): string {
   if ("user" in secret || secret.jwt === undefined) return `the broker doesn't know the secret in ${path}`;
   const expiry = expiryOfJwt(secret.jwt) ?? Infinity;
@@ -176,7 +180,7 @@ function whyRefused(secret: Secret, path: string): string {
     : `the user in ${path} may be revoked, or its account unknown or expired`;
 }
 
-function contentOf(path: string): string {
+function readCredentialsFile(path: string): string {
   try {
     const stats = statSync(path);
     if (stats.isDirectory()) throw new Error("it is a directory: name the file in it");
@@ -193,11 +197,11 @@ function contentOf(path: string): string {
   }
 }
 
-/** Never quotes the file's content, because it may be another secret. */
-function keyIn(content: string, path: string): UserKey {
+/** Finds the user's nkey in the content of a credentials file. An error never quotes the content, because it may be another secret. */
+function parseUserKey(content: string, path: string): UserKey {
   const lines = content.split("\n").map((line) => line.trim());
   const candidates = lines.length === 1 || USER_JWT.test(content) ? lines : [];
-  const key = candidates.map((line) => UserKey.ofSeed(line)).find((found) => found !== undefined);
+  const key = candidates.map((line) => UserKey.ofSeed(line)).find((candidate) => candidate !== undefined);
   if (key === undefined)
     throw new BrokerAccessError(
       `${path} contains no user credentials: it must have the seed of an nkey (SU...) or USER:PASSWORD in one line, or be a creds file from nsc`,

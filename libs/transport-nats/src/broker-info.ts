@@ -15,7 +15,7 @@ export interface BrokerInfo {
   /** The maximum message size in bytes. */
   readonly payloadBytesMax: number;
   readonly isLameDuck: boolean;
-  /** Whether it has sent the INFO only after a TLS handshake. */
+  /** True if the broker sent the INFO only after a TLS handshake. */
   readonly isHandshakeFirst: boolean;
 }
 
@@ -23,7 +23,7 @@ export interface BrokerInfo {
  * Reads the INFO of a broker without logging in.
  *
  * @param url `nats://HOST:PORT`, as for services.
- * @param settings For a broker that greets only after the TLS handshake.
+ * @param settings The TLS settings, for a broker that sends its INFO only after the TLS handshake.
  * @throws {BrokerUnreachableError} There was no response within `timeoutMs`, or it was no INFO.
  */
 export async function askBroker(
@@ -33,28 +33,28 @@ export async function askBroker(
 ): Promise<BrokerInfo> {
   const server = splitLogin(url).address;
   const done = new AbortController();
-  const greeted = new AbortController();
+  const infoReceived = new AbortController();
   try {
     const tls = settings instanceof BrokerTls ? settings : BrokerTls.of([server], settings);
     const plain = readGreeting(server, {
       timeoutMs,
       signal: done.signal,
       beforeLeaving: async (line, socket) => {
-        greeted.abort();
+        infoReceived.abort();
         if (/"tls_required": ?true/.test(line)) await leaveAfterHandshake(socket, tls?.ownContext);
       },
     }).then((line) => ({ line, isHandshakeFirst: false }));
-    const encrypted = tls?.greetingAfterSilence(server, timeoutMs, greeted.signal).then(
+    const encrypted = tls?.greetingAfterSilence(server, timeoutMs, infoReceived.signal).then(
       (line) => ({ line, isHandshakeFirst: true }),
       () => plain,
     );
     const { line, isHandshakeFirst } = await Promise.race([plain, encrypted ?? plain]);
-    return { ...infoOf(line), isHandshakeFirst };
+    return { ...parseBrokerInfo(line), isHandshakeFirst };
   } catch (cause) {
     throw new BrokerUnreachableError([server], timeoutMs, { cause });
   } finally {
     done.abort();
-    greeted.abort();
+    infoReceived.abort();
   }
 }
 
@@ -72,13 +72,13 @@ export async function independentBrokers(
   const answers = await Promise.all(
     urls.map((url) => askBroker(url, timeoutMs, settings).catch(() => undefined)),
   );
-  const known = answers.filter((answer) => answer !== undefined);
-  if (known.length === 0) return undefined;
-  if (known.some(({ cluster }) => cluster !== undefined)) return Math.max(2, known.length);
-  return new Set(known.map(({ id }) => id)).size;
+  const infos = answers.filter((answer) => answer !== undefined);
+  if (infos.length === 0) return undefined;
+  if (infos.some(({ cluster }) => cluster !== undefined)) return Math.max(2, infos.length);
+  return new Set(infos.map(({ id }) => id)).size;
 }
 
-function infoOf(line: string): Omit<BrokerInfo, "isHandshakeFirst"> {
+function parseBrokerInfo(line: string): Omit<BrokerInfo, "isHandshakeFirst"> {
   const refusal = errorTextOf(line);
   if (refusal !== undefined) throw new BrokerClosedError(refusal);
   if (!line.startsWith("INFO ")) throw new Error("it is not a NATS server");

@@ -23,18 +23,15 @@ interface PingState {
 }
 
 const INTERVAL_MS = 500;
-const OUT_MAX = 2;
-/** Each connection has its turn within this many intervals. After its `ping_interval` of 2 s, the broker would ping it at another moment. */
-const TURN_INTERVALS = 3;
+const UNANSWERED_PINGS_MAX = 2;
+/** Each connection is pinged once within this many intervals. Otherwise the broker would ping it after its `ping_interval` of 2 s, and wake the process at another moment. */
+const INTERVALS_PER_CYCLE = 3;
 
-/**
- * Finds out whether a broker still answers. The library can do this too, but each connection would wake the process at moments of its
- * own, and a member has six. Connections to one broker take turns, until one of them misses a response.
- */
+/** Pings a broker to detect that it hangs. The `nats` library can do this too, but each connection would wake the process at moments of its own, and a member has six. The connections to one broker are pinged round-robin, until one of them misses a pong. */
 export class BrokerPings {
   #states: PingState[] = [];
-  #beat: Timer | undefined;
-  #turn = 0;
+  #timer: Timer | undefined;
+  #roundRobinIndex = 0;
 
   constructor(
     private readonly options: BrokerPingsOptions,
@@ -49,21 +46,21 @@ export class BrokerPings {
 
   add(connection: PingedConnection): void {
     this.#states.push({ connection, unanswered: 0, receivedBytes: 0 });
-    this.#beat ??= everyBeat(this.clock, this.options.pingIntervalMs ?? INTERVAL_MS, () => this.#next());
+    this.#timer ??= everyBeat(this.clock, this.options.pingIntervalMs ?? INTERVAL_MS, () => this.#tick());
   }
 
   remove(connection: PingedConnection): void {
     this.#states = this.#states.filter((state) => state.connection !== connection);
     if (this.#states.length > 0) return;
-    this.#beat?.cancel();
-    this.#beat = undefined;
+    this.#timer?.cancel();
+    this.#timer = undefined;
   }
 
   #connected(): PingState[] {
     return this.#states.filter(({ connection }) => connection.isConnected());
   }
 
-  #next(): void {
+  #tick(): void {
     for (const state of this.#states) {
       const bytes = state.connection.receivedBytes();
       // On a slow link, a response waits behind a large message. So any byte shows that the broker lives.
@@ -72,22 +69,22 @@ export class BrokerPings {
     }
     const connected = this.#connected();
     const isAnswerMissing = connected.some(({ unanswered }) => unanswered > 0);
-    const count = isAnswerMissing ? connected.length : Math.ceil(connected.length / TURN_INTERVALS);
-    for (let asked = 0; asked < count; asked += 1) {
-      this.#turn = (this.#turn + 1) % connected.length;
-      this.#pingOrGiveUp(connected[this.#turn]!);
+    const count = isAnswerMissing ? connected.length : Math.ceil(connected.length / INTERVALS_PER_CYCLE);
+    for (let pinged = 0; pinged < count; pinged += 1) {
+      this.#roundRobinIndex = (this.#roundRobinIndex + 1) % connected.length;
+      this.#pingOrGiveUp(connected[this.#roundRobinIndex]!);
     }
   }
 
   #pingOrGiveUp(state: PingState): void {
-    const forget = (): void => {
+    const resetCount = (): void => {
       state.unanswered = 0;
     };
-    if (state.unanswered >= (this.options.pingOutMax ?? OUT_MAX)) {
-      forget();
+    if (state.unanswered >= (this.options.pingOutMax ?? UNANSWERED_PINGS_MAX)) {
+      resetCount();
       return state.connection.stale();
     }
     state.unanswered += 1;
-    state.connection.ping().then(forget, forget); // without a connection, no response is missing
+    state.connection.ping().then(resetCount, resetCount); // without a connection, no response is missing
   }
 }

@@ -33,29 +33,29 @@ const TLS_FLAGS = {
   key: "--broker-key-file",
   trustedCa: "--broker-trusted-ca-file",
 };
-/** A broker that hasn't greeted after this time may wait for a TLS handshake. Other brokers log such a handshake as an error. */
-const SILENCE_MS = 200;
-/** A reconnect to brokers that used to greet waits longer. After a failure they are busy, and further handshakes add to their load. */
-const RECONNECT_SILENCE_MS = 1000;
+/** A broker that hasn't sent its INFO after this time may be waiting for a TLS handshake. The handshake isn't tried earlier, because other brokers log it as an error. */
+const INFO_WAIT_MS = 200;
+/** The longer wait of a reconnect to brokers that used to send their INFO first. After a failure they are busy, and further handshakes add to their load. */
+const RECONNECT_INFO_WAIT_MS = 1000;
 /** What OpenSSL reports if it gets plain text. */
 const PLAIN_TEXT = /^ERR_SSL_(?:WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG)/;
 /** Before 1.4, Bun trusts the system's CAs in spite of a given one. Some of these versions don't check the host name either. */
 const UNSAFE_BUN = /^(?:0|1\.[0-3])\./;
 
-/** The TLS of one connection to the brokers: its current certificates, and whether the handshake comes before the broker's greeting. */
+/** The TLS state of one connection to the brokers: its current certificates, and whether the handshake comes before the broker's INFO (`handshake_first`). */
 export class BrokerTls {
-  readonly #own: Renewable<Certificates>;
-  readonly #trusted: Renewable<Certificates>;
+  readonly #clientCertificate: Renewable<Certificates>;
+  readonly #trustedCas: Renewable<Certificates>;
   #isHandshakeFirst = false;
-  /** Counts the handshakes that followed a plain greeting. */
-  #greetings = 0;
+  /** The number of handshakes that have followed a plaintext INFO. */
+  #plainInfoCount = 0;
 
   private constructor(
     private readonly servers: readonly string[],
     { trustedCa, cert, key }: CertificateFiles,
   ) {
-    this.#own = renewable({ cert, key });
-    this.#trusted = renewable({ trustedCa });
+    this.#clientCertificate = renewable({ cert, key });
+    this.#trustedCas = renewable({ trustedCa });
   }
 
   /** @returns `undefined` if nothing asks for TLS. @throws {BrokerAccessError} */
@@ -97,81 +97,80 @@ export class BrokerTls {
 
   /** What is wrong with the files, as far as this side can tell. */
   get problem(): string | undefined {
-    const { cert } = this.#own.newest;
+    const { cert } = this.#clientCertificate.newest;
     const expiry = cert === undefined ? Infinity : Date.parse(new X509Certificate(cert).validTo);
     const expired =
       expiry < Date.now()
         ? `the certificate of ${TLS_FLAGS.cert} (tls.certFile) expired at ${new Date(expiry).toISOString()}`
         : undefined;
-    return this.#own.problem ?? this.#trusted.problem ?? expired;
+    return this.#clientCertificate.problem ?? this.#trustedCas.problem ?? expired;
   }
 
   /** This client's certificate, for a handshake that checks nothing. */
   get ownContext(): SecureContext {
-    return secureContextOf(this.#own.newest);
+    return secureContextOf(this.#clientCertificate.newest);
   }
 
-  /** Notes that the last attempt has succeeded. */
+  /** Records that the last attempt to connect has succeeded. */
   accept(): void {
-    this.#own.accept();
+    this.#clientCertificate.accept();
   }
 
-  /** Returns the greeting of a broker with `handshake_first`. It waits first, so that a plain greeting can abort it. */
+  /** Returns the INFO line of a broker with `handshake_first`. It waits before the handshake, so that a plaintext INFO on another connection can abort it. */
   async greetingAfterSilence(server: string, timeoutMs: number, signal: AbortSignal): Promise<string> {
-    await silence(SILENCE_MS, signal);
+    await abortableDelay(INFO_WAIT_MS, signal);
     return readGreeting(server, { timeoutMs, signal, secureContext: this.ownContext });
   }
 
   /**
-   * Finds out whether the brokers have `handshake_first`, beside an attempt to connect. If only some have, the handshake comes first:
-   * the others refuse that at once, while the opposite mistake takes a timeout.
+   * Detects whether the brokers have `handshake_first`, in parallel with an attempt to connect. If only some have it, the handshake comes first: the others refuse that at once, while the opposite mistake takes a timeout.
    *
-   * @returns True if the attempt has the wrong order, and later ones will have the other. Never rejects.
+   * @returns True if the running attempt uses the wrong order of handshake and INFO. Later attempts use the right one. Never rejects.
    */
   async findOrder(timeoutMs: number, signal: AbortSignal, isReconnect: boolean): Promise<boolean> {
-    const before = this.#isHandshakeFirst;
-    const greetings = this.#greetings;
+    const wasHandshakeFirst = this.#isHandshakeFirst;
+    const plainInfoCount = this.#plainInfoCount;
     try {
-      await silence(isReconnect && !before ? RECONNECT_SILENCE_MS : SILENCE_MS, signal);
-      if (this.#greetings > greetings) return false;
-      this.#own.refresh();
+      await abortableDelay(isReconnect && !wasHandshakeFirst ? RECONNECT_INFO_WAIT_MS : INFO_WAIT_MS, signal);
+      if (this.#plainInfoCount > plainInfoCount) return false;
+      this.#clientCertificate.refresh();
       const options = { timeoutMs, signal, secureContext: this.ownContext };
       setMaxListeners(this.servers.length + 1, signal);
       await Promise.any(this.servers.map((server) => readGreeting(server, options)));
       this.#isHandshakeFirst = true;
     } catch (error) {
       const { errors = [] } = error as { readonly errors?: readonly NodeJS.ErrnoException[] };
-      const plain = this.servers.filter((_, at) => PLAIN_TEXT.test(errors[at]?.code ?? ""));
-      if (!signal.aborted) await this.#followFirstLines(plain, { timeoutMs, signal });
+      const plaintextServers = this.servers.filter((_, index) => PLAIN_TEXT.test(errors[index]?.code ?? ""));
+      if (!signal.aborted) await this.#detectOrderFromFirstLines(plaintextServers, { timeoutMs, signal });
     }
-    return this.#isHandshakeFirst !== before;
+    return this.#isHandshakeFirst !== wasHandshakeFirst;
   }
 
   /**
    * Sets the order by the first line of brokers that have answered a handshake in plain text. An ordinary broker sends an INFO. A broker with
    * `handshake_first` sends an error if it is at `max_connections`.
    *
-   * A wrong order could last for ever: an attempt that waits for an INFO takes the last free connection, so the broker refuses `findOrder`.
+   * A wrong order could last for ever: an attempt that waits for an INFO takes the last free connection, so the broker refuses the connection of `detectHandshakeOrder`.
    */
-  async #followFirstLines(servers: readonly string[], options: GreetingOptions): Promise<void> {
+  async #detectOrderFromFirstLines(servers: readonly string[], options: GreetingOptions): Promise<void> {
     const lines = await Promise.all(servers.map((server) => readGreeting(server, options).catch(() => "")));
     if (options.signal.aborted) return;
     if (lines.some((line) => line.startsWith("INFO "))) this.#isHandshakeFirst = false;
     else if (lines.some((line) => errorTextOf(line) !== undefined)) this.#isHandshakeFirst = true;
   }
 
-  /** An earlier certificate of this client may be tried again, but a CA that was removed is never trusted again. */
+  /** Returns the TLS context for the next attempt. An earlier certificate of this client may be tried again, but a CA that was removed is never trusted again. */
   #nextContext(): SecureContext {
-    if (!this.#isHandshakeFirst) this.#greetings += 1;
-    this.#trusted.refresh();
-    return secureContextOf({ ...this.#own.offer(), ...this.#trusted.newest });
+    if (!this.#isHandshakeFirst) this.#plainInfoCount += 1;
+    this.#trustedCas.refresh();
+    return secureContextOf({ ...this.#clientCertificate.offer(), ...this.#trustedCas.newest });
   }
 }
 
-/** Rejects when `signal` is aborted, and then leaves no timer that would keep a short program alive. */
-function silence(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((passed, reject) => {
-    const timer = startTimer(ms, passed);
+/** Waits for `ms`. Rejects when `signal` is aborted, and then leaves no timer that would keep a short program alive. */
+function abortableDelay(ms: number, signal: AbortSignal): Promise<void> {
+  return new Promise((elapsed, reject) => {
+    const timer = startTimer(ms, elapsed);
     signal.addEventListener("abort", () => {
       timer.cancel();
       reject(new Error("the attempt has ended"));
@@ -184,15 +183,15 @@ function renewable(files: CertificateFiles): Renewable<Certificates> {
   return new Renewable(read(), read);
 }
 
-/** The library doesn't tell Node the IP address of a broker, so Node would look for `localhost` in its certificate. */
+/** Returns the check of a broker's certificate against its address. The `nats` library doesn't pass a broker's IP address to Node, so Node would look for `localhost` in the certificate. */
 function identityCheck(urls: readonly string[]): typeof checkServerIdentity {
   const addresses = urls.map(hostOf).filter((host) => isIP(host) > 0);
-  return (host: string, shown: PeerCertificate) => {
-    const certificate = new X509Certificate(shown.raw);
+  return (host: string, presented: PeerCertificate) => {
+    const certificate = new X509Certificate(presented.raw);
     const hosts = host === "localhost" ? [host, ...addresses] : [host];
-    return hosts.some((each) => isForServer(certificate, each))
+    return hosts.some((candidate) => isForServer(certificate, candidate))
       ? undefined
-      : checkServerIdentity(host, shown);
+      : checkServerIdentity(host, presented);
   };
 }
 

@@ -19,7 +19,7 @@ export interface ClientInternals {
   readonly isEncrypted: boolean;
   /** Called synchronously with each status. The public iterator reports it some turns later. */
   onStatus(listener: (status: Status) => void): void;
-  /** Called with the text of each `-ERR` of the broker, before its status. That has only a code, the same for all limits. */
+  /** Called with the text of each `-ERR` of the broker, before the status event. That event has only a code, which is the same for all limits. */
   onError(listener: (text: string) => void): void;
   /** Called with each ping of the broker, which the library answers without a status. */
   onPing(listener: () => void): void;
@@ -35,7 +35,7 @@ export interface ClientInternals {
   endAbandonedAttempts(): void;
   /** Restores servers that the library removed because they did not answer its first attempt to connect. */
   restoreServers(servers: readonly string[]): void;
-  /** Gives the announced brokers the name that their certificates must have. The library knows it only if it has connected by that name. */
+  /** Sets the TLS server name of the brokers that were learned by gossip. The library knows that name only if it has connected by it. */
   nameServers(first: BrokerAddress): void;
   /** The brokers that the library may connect to, including those that a broker announced. */
   readonly servers: readonly BrokerAddress[];
@@ -75,10 +75,10 @@ interface Protocol {
   flushPending(): void;
   processPing(): void;
   processError(line: Uint8Array): void;
-  /** A new one for each socket. */
+  /** The library creates a new parser for each socket. */
   parser: PayloadParser;
   readonly listeners: { push(status: Status): void; stop(): void }[];
-  /** A new one for each attempt to connect. */
+  /** The library creates a new transport for each attempt to connect. */
   transport: Attempt | undefined;
   readonly servers: {
     /** `lastConnect`: the time of the last attempt, in milliseconds since 1970; 0 means never. */
@@ -128,9 +128,9 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
       };
     },
     onPing: (listener) => {
-      const answer = protocol.processPing.bind(protocol);
+      const sendPong = protocol.processPing.bind(protocol);
       protocol.processPing = () => {
-        answer();
+        sendPong();
         listener();
       };
     },
@@ -151,8 +151,8 @@ export function internalsOf(connection: NatsConnection): ClientInternals {
         .map(({ src, listen, tlsName }) => ({ url: src, address: listen, tlsName }));
     },
     restoreServers: (servers) => {
-      const known = new Set(protocol.servers.getServers().map(({ src }) => src));
-      for (const server of servers) if (!known.has(server)) protocol.servers.addServer(server, false);
+      const knownUrls = new Set(protocol.servers.getServers().map(({ src }) => src));
+      for (const server of servers) if (!knownUrls.has(server)) protocol.servers.addServer(server, false);
     },
     nameServers: ({ url, tlsName }) => {
       protocol.servers.tlsName ||= tlsName;
@@ -222,10 +222,7 @@ interface EndpointStats {
   countError(error: Error): void;
 }
 
-/**
- * Returns the statistics of a service's endpoint. The library itself only counts the errors that a handler throws, and
- * ours answer later.
- */
+/** Returns the statistics of a service's endpoint. The library itself counts only the errors that a handler throws, but our handlers respond asynchronously. */
 export function endpointStatsOf(service: Service, endpoint: string): EndpointStats | undefined {
   const { handlers } = service as Service & {
     readonly handlers?: readonly { readonly name: string; readonly stats: EndpointStats }[];
@@ -237,12 +234,12 @@ interface DiscoveryHandler {
   readonly sub: { callback: (error: Error | null, message: Msg) => void };
 }
 
-/** Lets a service answer only some of the requests of discovery. The library would answer to any reply subject. */
+/** Filters the discovery requests (`$SRV.*`) to which a service responds. The library would respond to any reply subject. */
 export function guardDiscovery(service: Service, accepts: (request: Msg) => boolean): void {
   for (const { sub } of (service as Service & { readonly internal: readonly DiscoveryHandler[] }).internal) {
-    const answer = sub.callback;
+    const respond = sub.callback;
     sub.callback = (error, request) => {
-      if (error !== null || accepts(request)) answer(error, request);
+      if (error !== null || accepts(request)) respond(error, request);
     };
   }
 }

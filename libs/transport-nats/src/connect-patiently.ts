@@ -17,7 +17,7 @@ export interface ConnectRetryOptions {
    * Gets a warning after each failed round, some seconds apart. Later it gets the broker's notices, as long as the
    * connection exists.
    */
-  readonly logger: { warn(message: string, facts: Readonly<Record<string, unknown>>): void };
+  readonly logger: { warn(message: string, fields: Readonly<Record<string, unknown>>): void };
   /**
    * Called when the broker later denies something in `needs`, so that the process can't work any more. May be called
    * several times.
@@ -43,14 +43,14 @@ export async function connectWithRetry(
   const { clock } = dependencies;
   const { servers, needs } = options;
   const deadline = clock.now() + waitMs;
-  const watch = new PermissionMonitor(needs, logger);
-  const watched = { ...options, onNotice: watch.onNotice };
+  const monitor = new PermissionMonitor(needs, logger);
+  const monitoredOptions = { ...options, onNotice: monitor.onNotice };
   for (;;) {
     try {
       // The last round keeps its full time limit, because the same limit applies to all later attempts to reconnect.
-      const transport = await NatsTransport.connect(watched, dependencies);
-      await watch.probe(transport);
-      watch.denied = denied;
+      const transport = await NatsTransport.connect(monitoredOptions, dependencies);
+      await monitor.probe(transport);
+      monitor.denied = denied;
       return transport;
     } catch (error) {
       if (!(error instanceof BrokerUnreachableError)) throw error;
@@ -67,9 +67,9 @@ export async function connectWithRetry(
 
 /** Separates denials that stop the process from working from harmless ones. */
 class PermissionMonitor {
-  /** Not set during the first check. */
+  /** Called when a needed permission is denied later. It is not set during the first check. */
   denied: ((error: BrokerDeniedError) => void) | undefined;
-  #probing: BrokerDeniedError[] | undefined;
+  #denialsDuringProbe: BrokerDeniedError[] | undefined;
 
   constructor(
     private readonly needs: BrokerNeeds | undefined,
@@ -85,33 +85,33 @@ class PermissionMonitor {
     const error = new BrokerDeniedError(operation === "subscription" ? "subscribe to" : "publish to", [
       subject,
     ]);
-    if (this.#probing !== undefined) this.#probing.push(error);
+    if (this.#denialsDuringProbe !== undefined) this.#denialsDuringProbe.push(error);
     else this.denied?.(error);
   };
 
-  /** The broker reports a denial before it answers the `flush` that follows. */
+  /** Publishes to the probe subjects, and throws if one is denied. The broker reports a denial before it answers the `flush` that follows. */
   async probe(transport: Transport): Promise<void> {
     if (this.needs === undefined) return;
-    this.#probing = [];
+    this.#denialsDuringProbe = [];
     for (const subject of this.needs.probes) transport.publish(subject, EMPTY_BYTES);
     // If the connection breaks meanwhile, the library reconnects, and missing permissions are reported later.
     await transport.flush().catch(() => undefined);
-    const missing = this.#probing;
-    this.#probing = undefined;
+    const missing = this.#denialsDuringProbe;
+    this.#denialsDuringProbe = undefined;
     const [first] = missing;
     if (first === undefined) return;
     await transport[Symbol.asyncDispose]();
-    const alike = missing.filter(({ operation }) => operation === first.operation);
+    const sameOperation = missing.filter(({ operation }) => operation === first.operation);
     throw new BrokerDeniedError(
       first.operation,
-      alike.flatMap(({ subjects }) => subjects),
+      sameOperation.flatMap(({ subjects }) => subjects),
     );
   }
 }
 
 /** The permissions that a process needs. Subjects may have wildcards. */
 export interface BrokerNeeds {
-  /** Must not match a subject that a client can choose. */
+  /** The subjects to which the process publishes. They must not match a subject that a client can choose. */
   readonly publish: readonly string[];
   /** Each subject as the process subscribes to it, or a wider pattern. */
   readonly subscribe: readonly string[];
@@ -119,7 +119,7 @@ export interface BrokerNeeds {
   readonly probes: readonly string[];
 }
 
-/** The subscription for responses. After a renewal it may be that of another user than `needs` names. */
+/** Matches the subscription for responses. After the credentials were renewed, it may be that of another user than `needs` names. */
 const OWN_INBOX = /\.inbox\.[^.]+\.[^.]+\.\*\.\*$/;
 
 type Denial = Extract<TransportNotice, { readonly kind: "permission-denied" }>;

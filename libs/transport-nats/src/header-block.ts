@@ -23,21 +23,21 @@ export function readHeaderBlock(block: Uint8Array): HeaderBlock {
   const firstEnd = lineEnd(text, 0);
   const status = Number(FIRST_LINE.exec(text.slice(0, firstEnd))?.[1] ?? 0);
   const values = new Map<string, string>();
-  let read = 0;
-  for (let at = firstEnd + 2; at < text.length && read < HEADERS_MAX; read += 1) {
-    const end = lineEnd(text, at);
-    const line = text.slice(at, end);
+  let lineCount = 0;
+  for (let offset = firstEnd + 2; offset < text.length && lineCount < HEADERS_MAX; lineCount += 1) {
+    const end = lineEnd(text, offset);
+    const line = text.slice(offset, end);
     const colon = line.indexOf(":");
     if (colon > 0) {
       const name = line.slice(0, colon);
       if (!values.has(name)) values.set(name, line.slice(colon + 1).trim());
     }
-    at = end + 2;
+    offset = end + 2;
   }
   return { status, headers: Object.fromEntries(values) };
 }
 
-/** Names and values must have no line breaks. */
+/** Encodes the headers of a message. Names and values must have no line breaks. */
 export function writeHeaderBlock(headers: Headers): Uint8Array {
   const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`);
   return Buffer.from(`NATS/1.0\r\n${lines.join("")}\r\n`);

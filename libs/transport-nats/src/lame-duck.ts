@@ -20,14 +20,14 @@ export async function leaveLameDuck(
   { clock }: { readonly clock: Clock },
 ): Promise<void> {
   let timer: Timer | undefined;
-  const late = new Promise<void>((resolve) => {
+  const timeout = new Promise<void>((resolve) => {
     timer = clock.setTimer(withinMs, resolve);
   });
   // An error here means that the broker is already gone.
   const prepared = beforeMove()
     .then(() => broker.flush())
     .catch(() => undefined);
-  await Promise.race([prepared, late]);
+  await Promise.race([prepared, timeout]);
   timer?.cancel();
   broker.leave();
 }

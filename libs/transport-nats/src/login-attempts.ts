@@ -15,22 +15,22 @@ import {
   type NatsTransportOptions,
 } from "./options";
 
-/** So many refusals are no reason to slow down or to warn: a broker that reloads refuses everybody, and two secrets may be tried. */
-const USUAL_REFUSALS = 3;
-/** The least time between attempts after more refusals. The broker logs each. */
+/** This many refused logins are no reason to slow down or to warn. A broker that reloads refuses everybody, and two secrets may be tried. */
+const TOLERATED_REFUSALS = 3;
+/** The shortest time between attempts after more refusals than that. The broker logs each refusal. */
 const REFUSED_WAIT_MS = 500;
-/** Files and brokers are looked at no more often than this, besides the attempts themselves. */
-const LOOK_MS = 1000;
+/** The shortest time between two checks of the credential files or of the brokers' handshake order, apart from the attempts themselves. */
+const RECHECK_INTERVAL_MS = 1000;
 
-/** Follows the attempts of one connection to log in: tells its secrets what has worked, and its owner why nothing does. */
+/** Tracks the login attempts of one connection. It records which credentials have worked, and reports to the connection's owner why logins fail. */
 export class LoginAttempts {
   /** Called during each login, once the user is chosen. The library hasn't repeated its subscriptions yet. */
   onAttempt: () => void = () => {};
   #refusals = 0;
-  #reported: string | undefined;
-  #lookedAt = -Infinity;
-  #search: AbortController | undefined;
-  /** The library reads these again for each attempt. */
+  #lastReportedReason: string | undefined;
+  #lastRecheckAt = -Infinity;
+  #orderDetection: AbortController | undefined;
+  /** The TLS options that were given to the library, which reads them again for each attempt. */
   #tlsOptions: { servername?: string } | undefined;
   #inboxPrefix: string | undefined;
   #changedInboxPrefix: string | undefined;
@@ -49,8 +49,8 @@ export class LoginAttempts {
       return this.options.onSilent === undefined ? proof : Object.assign({ [CHOOSES_BROKER]: true }, proof);
     };
     const reconnectDelayHandler = (): number => {
-      const leastMs = this.#refusals > USUAL_REFUSALS ? REFUSED_WAIT_MS : 0;
-      return Math.round(Math.max(leastMs, reconnectWaitMsOf(this.options)) * (1 + Math.random()));
+      const minDelayMs = this.#refusals > TOLERATED_REFUSALS ? REFUSED_WAIT_MS : 0;
+      return Math.round(Math.max(minDelayMs, reconnectWaitMsOf(this.options)) * (1 + Math.random()));
     };
     const options = connectionOptions(this.options);
     const servername = this.options.first?.tlsName;
@@ -79,64 +79,68 @@ export class LoginAttempts {
     this.options.credentialsFile?.accept();
     this.options.tls?.accept();
     this.#refusals = 0;
-    this.#reported = undefined;
+    this.#lastReportedReason = undefined;
     this.endSearch();
   }
 
-  /** @returns True if the event is a refused login, which needs no further notice. */
+  /**
+   * Handles a status event of the library.
+   *
+   * @returns True if the event is a refused login, which needs no further notice.
+   */
   follow({ type, data }: Status): boolean {
     const { tls, credentialsFile } = this.options;
     if (
       type === DebugEvents.Reconnecting &&
       tls !== undefined &&
-      this.#search === undefined &&
-      this.#mayLook()
+      this.#orderDetection === undefined &&
+      this.#tryStartRecheck()
     ) {
       this.#report(tls.problem);
-      void this.#findOrder(true);
+      void this.#detectHandshakeOrder(true);
     }
     if (type !== Events.Error || data !== ErrorCode.AuthorizationViolation) return false;
     this.#refusals += 1;
-    if (this.#refusals > USUAL_REFUSALS)
+    if (this.#refusals > TOLERATED_REFUSALS)
       this.#report(tls?.problem ?? credentialsFile?.whyRefused() ?? "the broker refuses the user");
     return true;
   }
 
   /** True if the file has a secret that wasn't tried yet. */
   hasNewSecret(): boolean {
-    return this.#mayLook() && this.options.credentialsFile?.refresh() === true;
+    return this.#tryStartRecheck() && this.options.credentialsFile?.refresh() === true;
   }
 
-  /** Checks the order of the first attempt. See `BrokerTls.findOrder`. */
+  /** True if the first attempt uses the wrong order of TLS handshake and INFO. See `BrokerTls.detectHandshakeOrder`. */
   async hasWrongOrder(): Promise<boolean> {
     const { tls, first } = this.options;
-    return first?.isHandshakeFirst !== tls?.isHandshakeFirst && this.#findOrder(false);
+    return first?.isHandshakeFirst !== tls?.isHandshakeFirst && this.#detectHandshakeOrder(false);
   }
 
   endSearch(): void {
-    this.#search?.abort();
-    this.#search = undefined;
+    this.#orderDetection?.abort();
+    this.#orderDetection = undefined;
   }
 
-  async #findOrder(isReconnect: boolean): Promise<boolean> {
+  async #detectHandshakeOrder(isReconnect: boolean): Promise<boolean> {
     const { tls } = this.options;
     if (tls === undefined) return false;
-    const search = (this.#search = new AbortController());
-    const isWrong = await tls.findOrder(connectTimeoutMsOf(this.options), search.signal, isReconnect);
-    if (this.#search === search) this.endSearch();
+    const detection = (this.#orderDetection = new AbortController());
+    const isWrong = await tls.findOrder(connectTimeoutMsOf(this.options), detection.signal, isReconnect);
+    if (this.#orderDetection === detection) this.endSearch();
     return isWrong;
   }
 
-  #mayLook(): boolean {
+  #tryStartRecheck(): boolean {
     const now = this.clock.now();
-    if (now - this.#lookedAt < LOOK_MS) return false;
-    this.#lookedAt = now;
+    if (now - this.#lastRecheckAt < RECHECK_INTERVAL_MS) return false;
+    this.#lastRecheckAt = now;
     return true;
   }
 
   #report(reason: string | undefined): void {
-    if (reason === undefined || reason === this.#reported) return;
-    this.#reported = reason;
+    if (reason === undefined || reason === this.#lastReportedReason) return;
+    this.#lastReportedReason = reason;
     this.options.onNotice?.({ kind: "login-failed", reason });
   }
 }

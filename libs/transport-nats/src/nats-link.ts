@@ -55,9 +55,9 @@ export class NatsLink implements BrokerLink {
   readonly #clock: Clock;
   #status: TransportStatus;
   #statusChanged: (status: TransportStatus) => void = () => {};
-  #answerersLost: (subjects: ReadonlySet<string>) => void = () => {};
+  #onRespondersLost: (subjects: ReadonlySet<string>) => void = () => {};
   #closing: Promise<void> | undefined;
-  #moving = false;
+  #isLeavingBroker = false;
 
   constructor(
     private readonly options: NatsLinkOptions,
@@ -73,17 +73,17 @@ export class NatsLink implements BrokerLink {
     this.inbox = `${logins.inboxPrefix}.${name}`;
     logins.onAttempt = () => {
       const inbox = `${logins.inboxPrefix}.${name}`;
-      if (inbox === this.inbox || this.#unusable) return;
+      if (inbox === this.inbox || this.#isUnusable) return;
       this.inbox = inbox;
       this.#statusChanged("disconnected");
     };
-    this.#tellBroker();
+    this.#reportServerInfo();
     this.#status = internals.connected ? "connected" : "disconnected";
     const onNotice = (notice: TransportNotice): void => {
       options.onNotice(notice);
-      if (notice.kind === "lame-duck") this.#moveAway();
+      if (notice.kind === "lame-duck") this.#leaveLameDuckBroker();
       if (notice.kind !== "permission-denied") return;
-      if (options.endsDeniedRequests) this.#answerersLost(new Set([notice.subject]));
+      if (options.endsDeniedRequests) this.#onRespondersLost(new Set([notice.subject]));
       // A JWT has its permissions in it, so the new one may allow more.
       if (logins.hasNewSecret()) internals.destroySocket();
     };
@@ -96,7 +96,7 @@ export class NatsLink implements BrokerLink {
       reportStatus(
         status,
         { ...options, onNotice, errorText },
-        { connection, internals, changed: this.#change },
+        { connection, internals, changed: this.#setStatus },
       );
     });
     explainFailedReconnects(internals, options.tls, clock, (error) =>
@@ -112,7 +112,7 @@ export class NatsLink implements BrokerLink {
     void connection.closed().then(() => {
       options.pings.remove(pinged);
       logins.endSearch();
-      this.#change("closed");
+      this.#setStatus("closed");
     });
   }
 
@@ -135,9 +135,9 @@ export class NatsLink implements BrokerLink {
 
   attach(
     statusChanged: (status: TransportStatus) => void,
-    answerersLost: (subjects: ReadonlySet<string>) => void,
+    onRespondersLost: (subjects: ReadonlySet<string>) => void,
   ): void {
-    this.#answerersLost = answerersLost;
+    this.#onRespondersLost = onRespondersLost;
     this.#statusChanged = statusChanged;
   }
 
@@ -168,7 +168,7 @@ export class NatsLink implements BrokerLink {
   }
 
   subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription {
-    if (this.#unusable) throw new TransportClosedError(`subscribe to ${subject}`);
+    if (this.#isUnusable) throw new TransportClosedError(`subscribe to ${subject}`);
     const subscription = this.#connection.subscribe(subject, {
       ...(queue === undefined ? {} : { queue }),
       callback: (error, message) => {
@@ -191,7 +191,7 @@ export class NatsLink implements BrokerLink {
     endpoints,
     acceptsReply,
   }: LinkServiceDefinition): Promise<LinkServiceHandle> {
-    if (this.#unusable) throw new TransportClosedError(`serve ${name}`);
+    if (this.#isUnusable) throw new TransportClosedError(`serve ${name}`);
     const service = await this.#connection.services.add({ name, version, description, queue, metadata });
     guardDiscovery(service, ({ reply = "", subject }) => acceptsReply?.(reply, subject) !== false);
     for (const { name: endpoint, subject, metadata: details = {}, receive } of endpoints) {
@@ -215,7 +215,7 @@ export class NatsLink implements BrokerLink {
   }
 
   async flush(): Promise<void> {
-    if (this.#unusable) throw new TransportClosedError("flush");
+    if (this.#isUnusable) throw new TransportClosedError("flush");
     if (!this.connected) throw new NotConnectedError("flush");
     try {
       await this.#connection.flush();
@@ -229,22 +229,22 @@ export class NatsLink implements BrokerLink {
     return this.#closing;
   }
 
-  get #unusable(): boolean {
+  get #isUnusable(): boolean {
     return this.#closing !== undefined || this.#status === "closed";
   }
 
-  /** If there is no other broker, it stays connected as long as possible. */
-  #moveAway(): void {
-    if (this.#moving || this.#internals.servers.length < 2) return;
-    this.#moving = true;
-    const lame = this.#connection.getServer();
+  /** Leaves a broker that is in lame duck mode. If there is no other broker, the link stays connected as long as possible. */
+  #leaveLameDuckBroker(): void {
+    if (this.#isLeavingBroker || this.#internals.servers.length < 2) return;
+    this.#isLeavingBroker = true;
+    const lameDuckServer = this.#connection.getServer();
     const broker = {
       flush: () => this.flush(),
       leave: () => {
-        this.#moving = false;
+        this.#isLeavingBroker = false;
         // The broker may have closed the connection meanwhile, and the library may have reconnected elsewhere.
-        const isThere = this.connected && this.#connection.getServer() === lame;
-        if (isThere && this.#closing === undefined) this.#internals.destroySocket();
+        const isStillConnected = this.connected && this.#connection.getServer() === lameDuckServer;
+        if (isStillConnected && this.#closing === undefined) this.#internals.destroySocket();
       },
     };
     void leaveLameDuck(this.options.lameDuck, broker, { clock: this.#clock });
@@ -254,31 +254,31 @@ export class NatsLink implements BrokerLink {
     // Without a connection there is nothing to drain, and the library would wait for one.
     if (this.connected) {
       const drained = this.#connection.drain().catch(() => {});
-      let late: Timer | undefined;
+      let timer: Timer | undefined;
       const timeLimit = new Promise<void>((resolve) => {
-        late = this.#clock.setTimer(this.options.drainTimeoutMs, resolve);
+        timer = this.#clock.setTimer(this.options.drainTimeoutMs, resolve);
       });
       await Promise.race([drained, timeLimit]);
-      late?.cancel();
+      timer?.cancel();
     }
     const closed = this.#connection.close(); // harmless if the drain has already closed it
     // The library would wait for a broker that is paused, and nothing else ends such a connection.
     if (this.options.onSilent !== undefined) this.#internals.destroySocket();
     await closed;
-    this.#change("closed");
+    this.#setStatus("closed");
   }
 
-  #tellBroker(): void {
+  #reportServerInfo(): void {
     const { info } = this.#connection;
     if (info !== undefined) this.options.onBroker?.(info);
   }
 
-  readonly #change = (status: TransportStatus): void => {
+  readonly #setStatus = (status: TransportStatus): void => {
     if (status === this.#status || this.#status === "closed") return;
     if (status === "connected") {
       if (this.#closing !== undefined) return; // listeners could no longer subscribe
       this.options.logins.succeeded();
-      this.#tellBroker();
+      this.#reportServerInfo();
     }
     this.#status = status;
     this.#statusChanged(status);

@@ -7,7 +7,7 @@ import { readHeaderBlock, type HeaderBlock } from "./header-block";
 const NO_RESPONDERS_STATUS = 503;
 
 /**
- * A received message as {@link LinkMessage}. Headers are decoded only when they are read, because most answers need
+ * A received message as {@link LinkMessage}. Headers are decoded only when they are read, because most responses need
  * only the payload.
  */
 export class NatsMessage implements LinkMessage {
@@ -43,7 +43,7 @@ export class NatsMessage implements LinkMessage {
   }
 }
 
-/** They encode themselves, so connections of the successor of `nats` take them, too. */
+/** Converts headers to those of the `nats` package. They encode themselves, so connections of that package's successor accept them too. */
 export function natsHeaders(headers: Headers): MsgHdrs {
   const result = newHeaders();
   for (const [name, value] of Object.entries(headers)) result.set(name, value);

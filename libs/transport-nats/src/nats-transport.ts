@@ -36,7 +36,7 @@ export const NatsTransport = {
    * @throws {TransportConfigurationError} The options contradict each other or the broker's payload limit.
    */
   async connect(options: NatsTransportOptions, dependencies: NatsTransportDependencies): Promise<Transport> {
-    const { clock, shortWay } = dependencies;
+    const { clock, shortWay: directLink } = dependencies;
     checkOptions(options);
     const { connection, logins } = await dial(options, clock);
     try {
@@ -72,10 +72,10 @@ export const NatsTransport = {
         internals,
         clock,
       );
-      const joined = shortWay?.join(link) ?? link;
-      const core = new TransportCore(options, { clock, link: joined, scheduler: { post: queueMicrotask } });
+      const combinedLink = directLink?.join(link) ?? link;
+      const core = new TransportCore(options, { clock, link: combinedLink, scheduler: { post: queueMicrotask } });
       return Object.assign(core, {
-        broker: () => brokerOf(connection),
+        broker: () => describeBroker(connection),
         inboxPrefix: () => logins.inboxPrefix,
       });
     } catch (error) {
@@ -85,7 +85,7 @@ export const NatsTransport = {
   },
 };
 
-function brokerOf(connection: NatsConnection): ReturnType<NonNullable<Transport["broker"]>> {
+function describeBroker(connection: NatsConnection): ReturnType<NonNullable<Transport["broker"]>> {
   const { info } = connection;
   return info && { name: info.server_name, version: info.version, address: connection.getServer() };
 }
@@ -105,20 +105,20 @@ export async function dial(
   for (;;) {
     const leftMs = deadline - clock.now();
     if (leftMs <= 0) {
-      const known = tlsError ?? (options.first === undefined ? await refusalOf(options.servers) : undefined);
+      const knownCause = tlsError ?? (options.first === undefined ? await findRefusal(options.servers) : undefined);
       throw new BrokerUnreachableError(options.servers, withinMs, {
-        cause: known ?? withTlsHint(cause, options.tls !== undefined),
+        cause: knownCause ?? withTlsHint(cause, options.tls !== undefined),
       });
     }
     const logins = new LoginAttempts(options, clock);
-    const dialled = connect(logins.connectionOptions);
-    const unlessWrong = logins.hasWrongOrder().then((isWrong) => {
-      if (!isWrong) return dialled;
+    const connecting = connect(logins.connectionOptions);
+    const orderCheck = logins.hasWrongOrder().then((isWrong) => {
+      if (!isWrong) return connecting;
       deadline = Math.min(clock.now(), firstDeadline) + withinMs;
       throw new NoAnswerError();
     });
     try {
-      const connection = await within(leftMs, Promise.race([dialled, unlessWrong]), clock);
+      const connection = await withTimeLimit(leftMs, Promise.race([connecting, orderCheck]), clock);
       logins.succeeded();
       return { connection, logins };
     } catch (error) {
@@ -135,26 +135,26 @@ export async function dial(
       cause = error;
       if (options.first !== undefined) deadline = 0; // its owner decides when to try again
       tlsError ??= tlsErrorOf(error);
-      void dialled.then((tooLate) => tooLate.close()).catch(() => {});
+      void connecting.then((lateConnection) => lateConnection.close()).catch(() => {});
     }
     await pause(reconnectWaitMsOf(options), clock);
   }
 }
 
-/** During a first connect, the library reports a timeout in place of a broker's refusal. */
-async function refusalOf(servers: readonly string[]): Promise<BrokerClosedError | undefined> {
-  const text = (await Promise.all(servers.map(readRefusal))).find((each) => each !== undefined);
+/** Asks the brokers whether they refuse connections. During a first connect, the library reports a timeout instead of a broker's refusal. */
+async function findRefusal(servers: readonly string[]): Promise<BrokerClosedError | undefined> {
+  const text = (await Promise.all(servers.map(readRefusal))).find((refusal) => refusal !== undefined);
   return text === undefined ? undefined : new BrokerClosedError(text);
 }
 
-/** The library limits neither the time of a DNS lookup nor the total time of its attempts. */
-async function within<T>(limitMs: number, result: Promise<T>, clock: Clock): Promise<T> {
+/** Rejects if `result` takes longer than `limitMs`. The library limits neither the time of a DNS lookup nor the total time of its attempts. */
+async function withTimeLimit<T>(limitMs: number, result: Promise<T>, clock: Clock): Promise<T> {
   let timer: Timer | undefined;
-  const late = new Promise<never>((_resolve, reject) => {
+  const timeout = new Promise<never>((_resolve, reject) => {
     timer = clock.setTimer(limitMs, () => reject(new NoAnswerError()));
   });
   try {
-    return await Promise.race([result, late]);
+    return await Promise.race([result, timeout]);
   } finally {
     timer?.cancel();
   }

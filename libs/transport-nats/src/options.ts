@@ -8,7 +8,7 @@ import type { TransportNotice } from "./notice";
 export interface CredentialsFile {
   /** Reads the file. @returns True if it has a new secret. */
   refresh(): boolean;
-  /** Notes that the last login has succeeded. */
+  /** Records that the last login has succeeded. */
   accept(): void;
   /** Turns the inbox prefix of the file's first user into that of the user who has logged in last. */
   inboxPrefix(first: string): string;
@@ -23,7 +23,7 @@ export interface BrokerAddress {
   readonly address: string;
   /** The name that its certificate must have, if the address has none. */
   readonly tlsName: string;
-  /** Set if its greeting has just been read. The connection then needn't probe the brokers for `handshake_first`. */
+  /** Set if the broker's INFO has just been read. The connection then needn't probe the brokers for `handshake_first`. */
   readonly isHandshakeFirst?: boolean;
 }
 
@@ -70,14 +70,11 @@ export interface NatsTransportOptions extends TransportCoreOptions {
   readonly moveWithinMs?: number;
   /** Gets the brokers that the connection knows, at first and after each announcement. Must not throw. */
   readonly onAddresses?: ((addresses: readonly BrokerAddress[]) => void) | undefined;
-  /**
-   * Called in place of closing the connection when pings stay unanswered. The owner then chooses its broker itself, so a member without
-   * quorum doesn't send it away either.
-   */
+  /** Called instead of closing the connection when pings stay unanswered. The owner then chooses its broker itself, so a member without a quorum doesn't disconnect it either. */
   readonly onSilent?: (() => void) | undefined;
-  /** Returns `inboxPrefix` for a client that can tell it only from the greeting of its first broker. */
+  /** Returns `inboxPrefix` for a client that can derive it only from the INFO of its first broker. */
   readonly inboxPrefixAt?: ((info: ServerInfo | undefined) => string) | undefined;
-  /** Gets the greeting of each broker, before any message is sent there. Must not throw. */
+  /** Called with the INFO of each broker, before any message is sent there. Must not throw. */
   readonly onBroker?: (info: ServerInfo) => void;
   /** Called synchronously by the connection. Must not throw. */
   readonly onNotice?: (notice: TransportNotice) => void;

@@ -1,5 +1,4 @@
-// A broker's greeting doesn't tell its `ping_interval`, and a service can't observe it, because a broker doesn't ping a client that sends
-// something. So this file opens a connection that only answers pings, and takes the time between the first two.
+// A broker's INFO doesn't contain its `ping_interval`, and a service can't observe it, because a broker doesn't ping a client that sends something. So this file opens a connection that only answers pings, and measures the time between the first two.
 import type { Clock, Timer } from "@quorate/base";
 import { Events } from "nats";
 import { internalsOf } from "./client-internals";
@@ -9,7 +8,7 @@ import type { NatsTransportOptions } from "./options";
 /** A broker sends its first ping within this time after the login, whatever its interval is. */
 const FIRST_PING_MS = 2400;
 /** The time that a ping may be late on a busy machine. */
-const LATE_MS = 1000;
+const PING_TOLERANCE_MS = 1000;
 
 /** How often a broker pings its clients. */
 export interface PingInterval {
@@ -37,7 +36,7 @@ export async function measurePingInterval(
   try {
     return await new Promise((resolve) => {
       let firstAt: number | undefined;
-      timer = clock.setTimer(FIRST_PING_MS + intervalMsMax + LATE_MS, () =>
+      timer = clock.setTimer(FIRST_PING_MS + intervalMsMax + PING_TOLERANCE_MS, () =>
         // Without any ping, the broker hangs, or a proxy answers in its place.
         resolve(firstAt === undefined ? undefined : { broker, intervalMs: Infinity }),
       );

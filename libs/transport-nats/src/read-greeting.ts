@@ -3,22 +3,22 @@ import { connect as connectTls, type SecureContext } from "node:tls";
 import { startTimer } from "@quorate/base";
 import { NoAnswerError } from "./tls-advice";
 
-/** Even with hundreds of brokers the line is below 32 KiB. */
+/** The size limit of the INFO line. Even with hundreds of brokers it is below 32 KiB. */
 const LINE_BYTES_MAX = 64 * 1024;
 const DEFAULT_PORT = 4222;
 
 export interface GreetingOptions {
   readonly timeoutMs: number;
   readonly signal: AbortSignal;
-  /** Begins with a TLS handshake. The broker's certificate isn't checked: no secret is sent, and a plain greeting proves nothing either. */
+  /** If set, the connection begins with a TLS handshake. The broker's certificate isn't checked: no secret is sent, and a plaintext INFO proves nothing either. */
   readonly secureContext?: SecureContext;
   /** Returns the first line that is no INFO. Only a broker that refuses the connection sends one by itself. */
   readonly skipsInfo?: boolean;
-  /** Runs between the greeting and the end of the connection. Must not reject. */
+  /** Runs after the line was read, before the connection is closed. Must not reject. */
   readonly beforeLeaving?: (line: string, socket: Socket) => Promise<void>;
 }
 
-/** Returns the first line that a broker sends. */
+/** Returns the first line that a broker sends, which is usually its INFO. */
 export async function readGreeting(
   server: string,
   { timeoutMs, signal, secureContext, skipsInfo = false, beforeLeaving }: GreetingOptions,
@@ -39,19 +39,19 @@ export async function readGreeting(
   const timer = startTimer(timeoutMs, giveUp);
   signal.addEventListener("abort", giveUp);
   try {
-    const greeting = await new Promise<string>((resolve, reject) => {
+    const firstLine = await new Promise<string>((resolve, reject) => {
       let received = "";
       socket.on("error", reject).on("end", () => reject(new Error("it closed the connection")));
       socket.setEncoding("utf8").on("data", (text: string) => {
         received += text;
-        const [line = "", ...later] = received
+        const [line = "", ...laterLines] = received
           .split("\r\n")
           .slice(skipsInfo && received.startsWith("INFO ") ? 1 : 0);
-        if (later.length > 0 || received.length >= LINE_BYTES_MAX) resolve(line);
+        if (laterLines.length > 0 || received.length >= LINE_BYTES_MAX) resolve(line);
       });
     });
-    await beforeLeaving?.(greeting, socket.removeAllListeners("data"));
-    return greeting;
+    await beforeLeaving?.(firstLine, socket.removeAllListeners("data"));
+    return firstLine;
   } finally {
     timer.cancel();
     signal.removeEventListener("abort", giveUp);
@@ -67,7 +67,7 @@ export function errorTextOf(line: string): string | undefined {
 /** Longest wait for a handshake whose result nobody needs. */
 const HANDSHAKE_MS = 1000;
 
-/** Makes the TLS handshake that a greeting has demanded, and closes. A broker logs an error for a client that leaves before it. */
+/** Completes the TLS handshake that an INFO has demanded, and closes. A broker logs an error for a client that disconnects before it. */
 export async function leaveAfterHandshake(
   socket: Socket,
   secureContext: SecureContext | undefined,

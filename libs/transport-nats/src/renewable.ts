@@ -1,10 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { messageOf } from "@quorate/base";
 
-/**
- * A secret in files that others replace. Each attempt to connect reads them again. Nothing watches them: a broker ends a connection
- * whose secret no longer counts, and to end it earlier would only fail more requests.
- */
+/** A secret that is read from files which may be rotated. Each attempt to connect reads them again. Nothing watches them: a broker closes a connection whose secret is no longer valid, and closing it earlier would only fail more requests. */
 export class Renewable<Secret> {
   /** Why the files couldn't be used at the last reading. */
   problem: string | undefined;
@@ -19,7 +16,9 @@ export class Renewable<Secret> {
     first: Secret,
     private readonly read: () => Secret,
   ) {
-    this.#newest = this.#offered = this.#accepted = first;
+    this.#newest = first;
+    this.#offered = first;
+    this.#accepted = first;
   }
 
   /** The last valid content of the files. */
@@ -35,10 +34,10 @@ export class Renewable<Secret> {
   /** Reads the files. @returns True if they have a new, valid secret. */
   refresh(): boolean {
     try {
-      const found = this.read();
+      const secret = this.read();
       this.problem = undefined;
-      if (isDeepStrictEqual(found, this.#newest)) return false;
-      this.#newest = found;
+      if (isDeepStrictEqual(secret, this.#newest)) return false;
+      this.#newest = secret;
       this.#attempts = 0;
       return true;
     } catch (error) {
@@ -50,14 +49,14 @@ export class Renewable<Secret> {
   /** Returns the secret for an attempt: first the newest, then the last accepted one, because the brokers may not know the newest yet. */
   offer(): Secret {
     this.refresh();
-    // Brokers are tried in turn. If secrets were too, each broker might always get the one that it refuses.
+    // Brokers are tried round-robin. If secrets were too, each broker might always get the one that it refuses.
     const takesNewest = this.#attempts < 2 ? this.#attempts === 0 : Math.random() < 0.5;
     this.#attempts += 1;
     this.#offered = takesNewest ? this.#newest : this.#accepted;
     return this.#offered;
   }
 
-  /** Notes that the last attempt has succeeded. */
+  /** Records that the last attempt has succeeded. */
   accept(): void {
     this.#accepted = this.#offered;
     this.#attempts = 0;

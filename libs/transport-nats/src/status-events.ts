@@ -36,7 +36,7 @@ export function reportStatus(
       changed("disconnected");
       return internals.destroySocket();
     case Events.LDM:
-      return options.onNotice({ kind: "lame-duck", server: described(event.data) });
+      return options.onNotice({ kind: "lame-duck", server: formatServer(event.data) });
     case Events.Error:
       return options.onNotice(errorNotice(event, options.errorText));
     default:
@@ -56,6 +56,6 @@ function errorNotice(event: Status, text: string): TransportNotice {
 }
 
 /** The library's type for this data is loose; server addresses are strings. */
-function described(data: Status["data"]): string {
+function formatServer(data: Status["data"]): string {
   return typeof data === "string" ? data : JSON.stringify(data);
 }

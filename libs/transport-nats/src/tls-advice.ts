@@ -17,14 +17,14 @@ export function tlsErrorOf(cause: unknown): BrokerTlsError | undefined {
   return advice === undefined ? undefined : new BrokerTlsError(advice, { cause });
 }
 
-/** The broker has said nothing for too long. */
+/** The broker has not responded in time. */
 export class NoAnswerError extends Error {
   constructor(message = "no answer in time") {
     super(message);
   }
 }
 
-/** Explains silence. With TLS 1.3 a broker refuses a certificate after the handshake. The library misses that, and waits until its timeout. */
+/** Adds likely causes to a timeout or a closed connection. With TLS 1.3 a broker refuses a certificate after the handshake. The library misses that, and waits until its timeout. */
 export function withTlsHint(cause: unknown, hasTls: boolean): unknown {
   const advice = hasTls
     ? CLIENT_CERTIFICATE_ADVICE
@@ -33,13 +33,13 @@ export function withTlsHint(cause: unknown, hasTls: boolean): unknown {
     return new Error(`no answer in time; perhaps ${advice}; or the account is at its limit of connections`, {
       cause,
     });
-  return wasClosedInSilence(cause)
+  return wasClosedWithoutResponse(cause)
     ? new Error(`the connection was closed without an answer; perhaps ${advice}`, { cause })
     : cause;
 }
 
 /** A broker closes a connection on which no handshake arrives. The library reports that as a refusal, but without the system's error code. */
-function wasClosedInSilence(cause: unknown): boolean {
+function wasClosedWithoutResponse(cause: unknown): boolean {
   if (!(cause instanceof NatsError) || cause.code !== ErrorCode.ConnectionRefused) return false;
   return cause.chainedError !== undefined && !("code" in cause.chainedError);
 }

@@ -9,31 +9,30 @@ interface UserClaims {
 }
 
 /**
- * Returns the token of a user's inboxes. A JWT can name one, so that permissions and exports stay the same when the user gets a new key.
- * The name grants nothing: the broker still decides who may subscribe there.
+ * Returns the subject token of a user's inboxes. A JWT can name one, so that permissions and exports stay the same when the user gets a new key. The name grants nothing: the broker still decides who may subscribe there.
  *
- * @param ofKey The token of the user's key. Without a tag it is kept wherever the permissions allow it, because exports may name it.
+ * @param keyToken The token that is derived from the user's key. Without a tag it is kept wherever the permissions allow it, because exports may name it.
  */
-export function loginOfJwt(jwt: string, ofKey: string): string {
-  const { nats } = claimsOf(jwt);
-  const [tagged] = textsIn(nats?.tags).flatMap((tag) => INBOX_TAG.exec(tag)?.[1] ?? []);
+export function loginOfJwt(jwt: string, keyToken: string): string {
+  const { nats } = decodeClaims(jwt);
+  const [tagged] = stringItems(nats?.tags).flatMap((tag) => INBOX_TAG.exec(tag)?.[1] ?? []);
   if (tagged !== undefined) return tagged;
-  const allowed = textsIn(nats?.sub?.allow);
+  const allowed = stringItems(nats?.sub?.allow);
   const inboxes = allowed.map((subject) => INBOX_PERMISSION.exec(subject)).filter((match) => match !== null);
   const allowsKey = inboxes.some(([, root = ""]) =>
-    allowed.some((pattern) => subjectMatches(pattern, `${root}.${ofKey}.name.r.0`)),
+    allowed.some((pattern) => subjectMatches(pattern, `${root}.${keyToken}.name.r.0`)),
   );
-  return allowsKey ? ofKey : (inboxes[0]?.[2] ?? ofKey);
+  return allowsKey ? keyToken : (inboxes[0]?.[2] ?? keyToken);
 }
 
 /** Returns when a JWT expires, in milliseconds since 1970; `undefined` for never. */
 export function expiryOfJwt(jwt: string): number | undefined {
-  const { exp } = claimsOf(jwt);
+  const { exp } = decodeClaims(jwt);
   return typeof exp === "number" && exp > 0 ? exp * 1000 : undefined;
 }
 
-/** Only the broker judges a JWT, so one that can't be read has no claims here. */
-function claimsOf(jwt: string): UserClaims {
+/** Decodes the claims of a JWT. Only the broker validates a JWT, so one that can't be decoded just has no claims here. */
+function decodeClaims(jwt: string): UserClaims {
   try {
     return (JSON.parse(Buffer.from(jwt.split(".")[1] ?? "", "base64url").toString()) ?? {}) as UserClaims;
   } catch {
@@ -41,6 +40,6 @@ function claimsOf(jwt: string): UserClaims {
   }
 }
 
-function textsIn(list: unknown): string[] {
+function stringItems(list: unknown): string[] {
   return Array.isArray(list) ? list.filter((entry) => typeof entry === "string") : [];
 }

@@ -1,8 +1,8 @@
 import { createPrivateKey, createPublicKey, randomBytes, sign, type KeyObject } from "node:crypto";
 
 /** The prefixes in an encoded key. In base32, a user's public key starts with U, and a seed with SU. */
-const USER = 20 << 3;
-const SEED = 18 << 3;
+const USER_PREFIX = 20 << 3;
+const SEED_PREFIX = 18 << 3;
 /** The bytes before the 32 bytes of an Ed25519 key in PKCS #8 (RFC 8410). */
 const PKCS8 = Buffer.from("302e020100300506032b657004220420", "hex");
 const ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
@@ -15,18 +15,18 @@ const SEED_BYTES = 36;
 export class UserKey {
   /** Identifies the user to the broker. */
   readonly publicKey: string;
-  readonly #private: KeyObject;
+  readonly #privateKey: KeyObject;
 
   private constructor(raw: Uint8Array) {
-    this.#private = createPrivateKey({ key: Buffer.concat([PKCS8, raw]), format: "der", type: "pkcs8" });
-    const spki = createPublicKey(this.#private).export({ format: "der", type: "spki" });
-    this.publicKey = encoded([USER], spki.subarray(-32));
+    this.#privateKey = createPrivateKey({ key: Buffer.concat([PKCS8, raw]), format: "der", type: "pkcs8" });
+    const spki = createPublicKey(this.#privateKey).export({ format: "der", type: "spki" });
+    this.publicKey = encodeNkey([USER_PREFIX], spki.subarray(-32));
   }
 
   /** @returns `undefined` if `seed` isn't a valid seed of a user. */
   static ofSeed(seed: string): UserKey | undefined {
     const bytes = fromBase32(seed);
-    if (bytes?.length !== SEED_BYTES || bytes[0] !== (SEED | (USER >> 5)) || bytes[1] !== (USER & 31) << 3)
+    if (bytes?.length !== SEED_BYTES || bytes[0] !== (SEED_PREFIX | (USER_PREFIX >> 5)) || bytes[1] !== (USER_PREFIX & 31) << 3)
       return undefined;
     const content = bytes.subarray(0, -2);
     return bytes.readUInt16LE(SEED_BYTES - 2) === crc16(content)
@@ -36,19 +36,19 @@ export class UserKey {
 
   /** Creates the secret of a new user. */
   static newSeed(): string {
-    return encoded([SEED | (USER >> 5), (USER & 31) << 3], randomBytes(32));
+    return encodeNkey([SEED_PREFIX | (USER_PREFIX >> 5), (USER_PREFIX & 31) << 3], randomBytes(32));
   }
 
   /** Signs the nonce that the broker sends at login. */
   sign(nonce: string): string {
-    return sign(undefined, Buffer.from(nonce), this.#private).toString("base64url");
+    return sign(undefined, Buffer.from(nonce), this.#privateKey).toString("base64url");
   }
 }
 
-function encoded(prefix: readonly number[], raw: Uint8Array): string {
+function encodeNkey(prefix: readonly number[], raw: Uint8Array): string {
   const content = Buffer.from([...prefix, ...raw]);
-  const check = crc16(content);
-  return toBase32(Buffer.from([...content, check & 0xff, check >> 8]));
+  const checksum = crc16(content);
+  return toBase32(Buffer.from([...content, checksum & 0xff, checksum >> 8]));
 }
 
 /** CRC-16 with the polynomial 0x1021 and initial value 0 ("XMODEM"). */
@@ -63,11 +63,11 @@ function crc16(bytes: Uint8Array): number {
 
 function toBase32(bytes: Uint8Array): string {
   const bits = Array.from(bytes, (byte) => byte.toString(2).padStart(8, "0")).join("");
-  return bits.replaceAll(/.{1,5}/g, (five) => ALPHABET[parseInt(five.padEnd(5, "0"), 2)]!);
+  return bits.replaceAll(/.{1,5}/g, (fiveBits) => ALPHABET[parseInt(fiveBits.padEnd(5, "0"), 2)]!);
 }
 
 function fromBase32(text: string): Buffer | undefined {
   if (!/^[A-Z2-7]*$/.test(text)) return undefined;
   const bits = Array.from(text, (letter) => ALPHABET.indexOf(letter).toString(2).padStart(5, "0")).join("");
-  return Buffer.from((bits.match(/.{8}/g) ?? []).map((eight) => parseInt(eight, 2)));
+  return Buffer.from((bits.match(/.{8}/g) ?? []).map((eightBits) => parseInt(eightBits, 2)));
 }

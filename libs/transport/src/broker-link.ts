@@ -26,16 +26,18 @@ export interface BrokerLink {
   readonly localAddress?: string | undefined;
   readonly isEncrypted?: boolean;
   /**
-   * Called once, before anything else. `statusChanged` is then called synchronously on each change of the connection.
-   * `answerersLost` is called if messages to these subjects took a way that broke: requests may have no response.
+   * Registers the link's listeners. It is called once, before anything else.
+   *
+   * @param statusChanged Called synchronously on each change of the connection.
+   * @param onRespondersLost Called if the path of the messages to these subjects has broken, so that requests may get no response.
    */
   attach(
     statusChanged: (status: TransportStatus) => void,
-    answerersLost: (subjects: ReadonlySet<string>) => void,
+    onRespondersLost: (subjects: ReadonlySet<string>) => void,
   ): void;
   /** True if messages to `subject` don't go through the broker at the moment. */
   isDirect?(subject: string): boolean;
-  /** True if a message of this size can go to `subject` in one piece, although it is above the broker's limit. */
+  /** True if a message of this size can go to `subject` without fragmentation, although it is above the broker's limit. */
   carriesWhole?(subject: string, bytes: number): boolean;
   /** The bytes that wait in this process for the client that receives `subject`. */
   unreadBytes?(subject: string): number;
@@ -57,7 +59,11 @@ export interface BrokerLink {
     reply: string | undefined,
     headers: Headers | undefined,
   ): boolean;
-  /** After each reconnect the broker is told again. @throws {TransportClosedError} */
+  /**
+   * Subscribes to `subject`. The subscription is renewed after each reconnect.
+   *
+   * @throws {TransportClosedError}
+   */
   subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription;
   serve(definition: LinkServiceDefinition): Promise<LinkServiceHandle>;
   /** @throws {NotConnectedError} */
@@ -66,15 +72,15 @@ export interface BrokerLink {
   close(): Promise<void>;
 }
 
-/** Carries some of the messages without the broker. */
+/** Adds a direct path to a link, on which some messages bypass the broker. */
 export interface ShortWay {
-  /** Returns a link that takes this way where possible, and uses `link` for all other messages. */
+  /** Returns a link that uses the direct path where possible, and `link` for all other messages. */
   join(link: BrokerLink): BrokerLink;
 }
 
-/** Combines ways. The first one that can carry a message does. */
-export function shortWays(...ways: readonly (ShortWay | undefined)[]): ShortWay {
-  return { join: (link) => ways.reduceRight((below, way) => way?.join(below) ?? below, link) };
+/** Combines several providers. A message takes the first direct path that can carry it. */
+export function shortWays(...providers: readonly (ShortWay | undefined)[]): ShortWay {
+  return { join: (link) => providers.reduceRight((inner, provider) => provider?.join(inner) ?? inner, link) };
 }
 
 export type LinkReceiver = (message: LinkMessage) => void;
@@ -86,7 +92,7 @@ export interface LinkMessage extends InboundMessage {
 
 export interface LinkServiceDefinition extends Omit<ServiceDefinition, "endpoints"> {
   readonly endpoints: readonly LinkEndpoint[];
-  /** For the requests of discovery, which the link answers itself. See `TransportCoreOptions`. */
+  /** Decides whether a discovery request, to which the link responds itself, may use this reply subject. See `TransportCoreOptions`. */
   readonly acceptsReply?: (reply: string, subject: string) => boolean;
 }
 
@@ -101,7 +107,7 @@ export interface LinkServiceHandle extends ServiceHandle {
   countError(endpoint: string, why: string): void;
 }
 
-/** What a link that sends some messages another way leaves to the link below it. */
+/** The base class of a link that wraps another one, to send some messages on another path. It delegates everything except `send` to the wrapped link. */
 export abstract class LinkLayer implements Omit<BrokerLink, "send"> {
   protected constructor(protected readonly link: BrokerLink) {}
 

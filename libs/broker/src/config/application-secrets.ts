@@ -17,24 +17,24 @@ import { BrokerAccessError, identityIn } from "@quorate/transport-nats";
 import type { BrokerLogin } from "./broker-users";
 import { notedPrefixes, secretFilesOf, secretPathOf } from "./credential-files";
 
-/** By the name of the secret's file. */
+/** The content of `applications.txt`: whether each secret gives access, by the name of its file. */
 export type SecretList = ReadonlyMap<string, "admitted" | "removed">;
 
 /** The names that `quorate broker-config --clients` gives to secrets. */
-const SECRET = /^(client-.+)\.(?:nkey|password)$/;
-const ADMIN_SECRET = /^(admin-.+)\.nkey$/;
-const LIST = "applications.txt";
+const CLIENT_SECRET_FILE = /^(client-.+)\.(?:nkey|password)$/;
+const ADMIN_SECRET_FILE = /^(admin-.+)\.nkey$/;
+const LIST_FILE = "applications.txt";
 const LIST_LINE =
   /^(admitted|removed)\s+((?:client|admin)-(?:(?!\.(?:nkey|password)\s).)+\.(?:nkey|password))$/;
-/** It stands last, so that a list which was copied only in part is noticed. */
+/** The last line of the list. If it is missing, the list was copied only in part. */
 const LIST_END = "# Written by `quorate broker-config` for members with --nats-clients.";
 
 /**
- * Writes the list: the secrets of all other applications are removed.
+ * Writes `applications.txt`. It admits the secrets of `users`, and marks those of all other applications as removed.
  *
  * @param users The names of all users, such as `client-billing`.
- * @param earlierUsers Those of the last run. Members may still have secrets that were deleted here.
- * @returns The paths of the secrets that are newly removed, and still in `folder`.
+ * @param earlierUsers The users of the previous run. Members may still have secrets that were deleted here.
+ * @returns The paths of the secrets that are newly removed, and still in the directory.
  */
 export function listApplications(
   folder: string,
@@ -42,49 +42,49 @@ export function listApplications(
   earlierUsers: readonly string[],
   admitsAdmins = false,
 ): string[] {
-  const before = listIn(textOfList(folder) ?? "");
-  const present = filesIn(folder);
+  const previousList = parseSecretList(readListText(folder) ?? "");
+  const existingFiles = listFiles(folder);
   const admitted = users.map((name) => basename(secretPathOf(folder, name)));
-  const left = earlierUsers.filter((name) => !users.includes(name)).flatMap(secretFilesOf);
-  const files = [...new Set([...before.keys(), ...present, ...left])].filter(
-    (file) => SECRET.test(file) || (admitsAdmins && ADMIN_SECRET.test(file)),
+  const removedFiles = earlierUsers.filter((name) => !users.includes(name)).flatMap(secretFilesOf);
+  const files = [...new Set([...previousList.keys(), ...existingFiles, ...removedFiles])].filter(
+    (file) => CLIENT_SECRET_FILE.test(file) || (admitsAdmins && ADMIN_SECRET_FILE.test(file)),
   );
   if (files.length === 0) return [];
   const lines = files.map((file) => `${admitted.includes(file) ? "admitted" : "removed"} ${file}`);
-  writeFileSync(join(folder, LIST), [...lines.sort(), LIST_END, ""].join("\n"));
+  writeFileSync(join(folder, LIST_FILE), [...lines.sort(), LIST_END, ""].join("\n"));
   return files
-    .filter((file) => present.includes(file) && !admitted.includes(file) && before.get(file) !== "removed")
+    .filter((file) => existingFiles.includes(file) && !admitted.includes(file) && previousList.get(file) !== "removed")
     .map((file) => join(folder, file));
 }
 
 /**
  * Returns the broker's users for the applications whose secrets are in `folder`. There are none if all were removed.
  *
- * @param unlisted Gets each secret of an application that the list doesn't name.
+ * @param onUnlisted Gets each secret of an application that the list doesn't name.
  * @param options `mayBeEmpty`: missing secrets are no error. `list`: used in place of the directory's list.
  * @throws {BrokerAccessError} The directory, the list or a secret can't be read, or the list or the secrets are missing.
  */
 export function applicationLogins(
   folder: string,
-  unlisted?: (path: string) => void,
+  onUnlisted?: (path: string) => void,
   options: { readonly mayBeEmpty?: boolean; readonly list?: SecretList | undefined } = {},
 ): readonly BrokerLogin[] {
-  const present = filesIn(folder);
+  const existingFiles = listFiles(folder);
   const list = options.list ?? readSecretList(folder);
-  if (list === undefined && present.some((file) => SECRET.test(file)))
+  if (list === undefined && existingFiles.some((file) => CLIENT_SECRET_FILE.test(file)))
     throw new BrokerAccessError(
-      `--nats-clients: ${folder} has no ${LIST}, which says who is admitted and who is removed. Run quorate broker-config --clients, and copy all of credentials/`,
+      `--nats-clients: ${folder} has no ${LIST_FILE}, which says who is admitted and who is removed. Run quorate broker-config --clients, and copy all of credentials/`,
     );
-  for (const file of present) if (SECRET.test(file) && !list?.has(file)) unlisted?.(join(folder, file));
-  const files = present.filter((file) => list?.get(file) === "admitted");
-  const names = new Set(files.flatMap((file) => SECRET.exec(file)?.[1] ?? []));
+  for (const file of existingFiles) if (CLIENT_SECRET_FILE.test(file) && !list?.has(file)) onUnlisted?.(join(folder, file));
+  const files = existingFiles.filter((file) => list?.get(file) === "admitted");
+  const names = new Set(files.flatMap((file) => CLIENT_SECRET_FILE.exec(file)?.[1] ?? []));
   const areAllRemoved = list !== undefined && list.size > 0 && ![...list.values()].includes("admitted");
   if (names.size === 0 && !areAllRemoved && options.mayBeEmpty !== true)
     throw new BrokerAccessError(
       `--nats-clients: ${folder} has no secret of an application. Write them with quorate broker-config --clients`,
     );
   const admins = files.flatMap((file): BrokerLogin[] => {
-    const name = ADMIN_SECRET.exec(file)?.[1];
+    const name = ADMIN_SECRET_FILE.exec(file)?.[1];
     return name === undefined ? [] : [{ name, roles: ["admin"], ...identityIn(join(folder, file)) }];
   });
   const applications = [...names].map((name): BrokerLogin => ({
@@ -103,25 +103,25 @@ export function applicationLogins(
 
 /** Returns the list in `folder`, if there is one. @throws {BrokerAccessError} It is incomplete or unreadable. */
 export function readSecretList(folder: string): SecretList | undefined {
-  const text = textOfList(folder);
+  const text = readListText(folder);
   if (text?.includes(LIST_END) === false)
     throw new BrokerAccessError(
-      `--nats-clients: ${join(folder, LIST)} is incomplete. Copy it again, or run quorate broker-config again`,
+      `--nats-clients: ${join(folder, LIST_FILE)} is incomplete. Copy it again, or run quorate broker-config again`,
     );
   if (text === undefined) return undefined;
   // Another line may admit the application that this one removes.
-  const unclear = linesOf(text).find((line) => /removed/i.test(line) && !LIST_LINE.test(line));
-  if (unclear !== undefined)
+  const malformedLine = linesWithoutComments(text).find((line) => /removed/i.test(line) && !LIST_LINE.test(line));
+  if (malformedLine !== undefined)
     throw new BrokerAccessError(
-      `--nats-clients: ${join(folder, LIST)} has the line "${printable(unclear)}", which is not like "removed client-NAME.nkey". Correct it, or run quorate broker-config again`,
+      `--nats-clients: ${join(folder, LIST_FILE)} has the line "${printable(malformedLine)}", which is not like "removed client-NAME.nkey". Correct it, or run quorate broker-config again`,
     );
-  return listIn(text);
+  return parseSecretList(text);
 }
 
-/** A file that is named twice is removed if one of its lines says so. */
-function listIn(text: string): SecretList {
+/** Parses the text of `applications.txt`. A file that is named twice is removed if one of its lines says so. */
+function parseSecretList(text: string): SecretList {
   const list = new Map<string, "admitted" | "removed">();
-  for (const line of linesOf(text)) {
+  for (const line of linesWithoutComments(text)) {
     const [, state, file] = LIST_LINE.exec(line) ?? [];
     if (file !== undefined && list.get(file) !== "removed")
       list.set(file, state === "admitted" ? "admitted" : "removed");
@@ -130,12 +130,12 @@ function listIn(text: string): SecretList {
 }
 
 /** Returns the lines without their comments. */
-function linesOf(text: string): string[] {
+function linesWithoutComments(text: string): string[] {
   return text.split("\n").map((line) => line.replace(/(?:^|\s)#.*/s, "").trim());
 }
 
-function textOfList(folder: string): string | undefined {
-  const path = join(folder, LIST);
+function readListText(folder: string): string | undefined {
+  const path = join(folder, LIST_FILE);
   try {
     return editedText(readSmallFile(path));
   } catch (cause) {
@@ -144,7 +144,7 @@ function textOfList(folder: string): string | undefined {
   }
 }
 
-function filesIn(folder: string): readonly string[] {
+function listFiles(folder: string): readonly string[] {
   try {
     return readdirSync(folder).sort();
   } catch (cause) {

@@ -3,21 +3,22 @@ import { withZoneSign } from "@quorate/options";
 import { PRIVATE_BROKER_SUFFIX } from "@quorate/protocol";
 import { HANDSHAKE_MS } from "@quorate/tls";
 
+/** The settings from which the configuration of a member's nats-server is generated. */
 export interface BrokerPlan {
   readonly name: string;
   /** Listen address for services and applications: `nats://HOST:PORT`. */
   readonly listenUrl: string;
   /** Address that applications learn from other brokers: `SCHEME://HOST:PORT`. Default: `listenUrl`. */
   readonly advertisedUrl?: string | undefined;
-  /** Address at which the member accepts applications for this broker. */
+  /** The address of the member's NATS proxy, which accepts applications for this broker. */
   readonly entranceUrl?: string | undefined;
-  /** Default: the broker is alone. */
+  /** The routes to other brokers. Default: the broker runs standalone. */
   readonly routes?: RoutesPlan;
   /** A client with more unread bytes is disconnected. Default: 64 MiB. */
   readonly pendingBytesMax?: number;
-  /** The files that the broker may open. It refuses clients before it has none left for other brokers. Default: no limit. */
+  /** The broker's limit of open files. It refuses clients before it has none left for other brokers. Default: no limit. */
   readonly filesMax?: number | undefined;
-  /** The text of its users. Messages from other brokers are not checked again. Default: everybody may use every subject. */
+  /** The configuration block with the broker's users. Messages from other brokers are not checked again. Default: everybody may use every subject. */
   readonly users?: string | undefined;
 }
 
@@ -39,7 +40,7 @@ export interface RoutesPlan {
    * one. True turns the pool off; earlier versions refuse that setting.
    */
   readonly withoutPool?: boolean;
-  /** Greets other brokers, but refuses them all until {@link withOpenRoutes}. */
+  /** If true, the broker sends its INFO to other brokers, but refuses their logins until {@link withOpenRoutes} is applied. */
   readonly isLocked?: boolean;
 }
 
@@ -48,16 +49,16 @@ export interface BrokerTls {
   readonly cert: string;
   readonly key: string;
   readonly trustedCa: string;
-  /** By their names in nats-server. Default: its choice. */
+  /** The allowed cipher suites, by their names in nats-server. Default: those of nats-server. */
   readonly cipherSuites?: readonly string[] | undefined;
 }
 
 /** Quorate sends at most 512 KiB in one message. The limit is higher for other clients of this broker. */
 const MAX_PAYLOAD = "8MB";
-/** The limit that nats-server has by itself. */
+/** The default of `max_connections` in nats-server. */
 const DEFAULT_CONNECTIONS_MAX = 65_536;
-/** The part of its files that clients may take. */
-const CONNECTIONS_SHARE = 0.75;
+/** The fraction of the broker's file descriptors that clients may use. */
+const CLIENT_FILES_FRACTION = 0.75;
 
 /** Returns a configuration of nats-server. */
 export function brokerConfig({
@@ -70,7 +71,7 @@ export function brokerConfig({
   filesMax = Infinity,
   users = "",
 }: BrokerPlan): string {
-  const connectionsMax = Math.floor(filesMax * CONNECTIONS_SHARE);
+  const connectionsMax = Math.floor(filesMax * CLIENT_FILES_FRACTION);
   return [
     // The broker refuses spaces. The suffix lets clients send passwords.
     `server_name: ${quoted(encodeURIComponent(name) + PRIVATE_BROKER_SUFFIX)}`,
@@ -136,12 +137,12 @@ export function withOpenRoutes(config: string): string {
   return config.replace(/^ {2}authorization \{ user: locked, .*\n/m, "");
 }
 
-/** Returns a configuration with that lock, in which the broker calls no other broker either. */
+/** Returns a configuration in which the broker neither accepts routes nor connects to other brokers. */
 export function withLockedRoutes(config: string): string {
   return withOpenRoutes(config).replace(/^ {2}routes: .*$/m, () => `${routesLine([])}\n${lockLine()}`);
 }
 
-/** Nobody gets this password. */
+/** Returns the line that locks the routes. It demands a random password that nobody knows. */
 function lockLine(): string {
   return `  authorization { user: locked, password: ${quoted(randomUUID())} }`;
 }

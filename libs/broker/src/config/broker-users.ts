@@ -12,7 +12,7 @@ export interface PlannedLogin {
   readonly roles: readonly BrokerRole[];
   /** Member id in hex, for the role `node`; `*` allows any id. */
   readonly member?: string;
-  /** The prefixes of the keys whose changes it may hear. Default: all that are published. */
+  /** The key prefixes whose change events the user may subscribe to. Default: all events that are published. */
   readonly hears?: readonly Uint8Array[] | undefined;
 }
 
@@ -21,16 +21,16 @@ export interface BrokerUsers {
   readonly logins: readonly BrokerLogin[];
   /** Accepts connections without credentials, with the permissions of a client. */
   readonly allowsAnonymous: boolean;
-  /** Password with which a `NatsEntrance` logs in connections without credentials. Default: the broker itself lets them in. */
+  /** The password with which the NATS proxy logs in connections that have no credentials. Default: the broker itself lets them in. */
   readonly anonymousPassword?: string | undefined;
-  /** As `hears` of a login. */
+  /** Like `eventPrefixes` of a login, for connections without credentials. */
   readonly anonymousHears?: readonly Uint8Array[] | undefined;
 }
 
 /** No user may use a subject that begins with this token. */
 export const REFUSED_PREFIX = "not-your-inbox";
-/** The groups of public subjects on which only services may listen. */
-const REQUESTS = ["kv", "lease", "auth", "lock", "election", "cluster", "maintenance", "watch", "audit"];
+/** The groups of public subjects to which only services may subscribe. */
+const REQUEST_GROUPS = ["kv", "lease", "auth", "lock", "election", "cluster", "maintenance", "watch", "audit"];
 
 /**
  * Returns the users and permissions for the configuration of nats-server 2.9 and newer. All users are in one account, so only
@@ -43,20 +43,20 @@ export function brokerUsersText({
   logins,
   allowsAnonymous,
   anonymousPassword,
-  anonymousHears: hears,
+  anonymousHears: eventPrefixes,
 }: BrokerUsers): string {
-  const users = loginsText(cluster, logins);
-  const { publish, subscribe } = brokerPermissions(cluster, { roles: ["client"], user: undefined, hears });
+  const users = formatLogins(cluster, logins);
+  const { publish, subscribe } = brokerPermissions(cluster, { roles: ["client"], user: undefined, hears: eventPrefixes });
   const guardedInbox = { subject: `${new Subjects(cluster).inbox(ANONYMOUS_USER)}.>`, queue: "any" } as const;
-  const anonymous = userText(
+  const anonymous = formatUser(
     "connections without credentials: client",
     // The broker demands a password here, also if nobody has to give it.
     [`user: ${quoted(ANONYMOUS_USER)}`, `password: ${quoted(anonymousPassword ?? ANONYMOUS_USER)}`],
     { publish, subscribe: anonymousPassword === undefined ? subscribe : [...subscribe, guardedInbox] },
   );
-  const admitsByItself = allowsAnonymous && anonymousPassword === undefined;
-  const text = authorizationText([...users, ...(allowsAnonymous ? anonymous : [])]);
-  return admitsByItself ? `no_auth_user: ${quoted(ANONYMOUS_USER)}\n${text}` : text;
+  const usesNoAuthUser = allowsAnonymous && anonymousPassword === undefined;
+  const text = formatAuthorization([...users, ...(allowsAnonymous ? anonymous : [])]);
+  return usesNoAuthUser ? `no_auth_user: ${quoted(ANONYMOUS_USER)}\n${text}` : text;
 }
 
 /** Returns a configuration with other applications than before. @throws {TypeError} As {@link brokerUsersText}. */
@@ -67,24 +67,24 @@ export function withApplications(
 ): string {
   return config
     .replace(/^ {4}# client-[^]*?^ {4}\}\n/gm, "")
-    .replace(/^ {2}users: \[$/m, (start) => [start, ...loginsText(cluster, logins)].join("\n"));
+    .replace(/^ {2}users: \[$/m, (start) => [start, ...formatLogins(cluster, logins)].join("\n"));
 }
 
 /** Returns the same users for the block of an account. @throws {TypeError} As {@link brokerUsersText}. */
 export function accountUsersText(cluster: ClusterName, logins: readonly BrokerLogin[]): string {
-  return ["users: [", ...loginsText(cluster, logins), "]", ""].join("\n");
+  return ["users: [", ...formatLogins(cluster, logins), "]", ""].join("\n");
 }
 
-/** Returns the token of the user's inboxes. */
+/** Returns the subject token that identifies the user's inboxes. */
 export function inboxTokenOf(identity: BrokerIdentity): string {
   return "user" in identity ? loginOfUser(identity.user) : (identity.login ?? loginOf(identity.publicKey));
 }
 
-function loginsText(cluster: ClusterName, logins: readonly BrokerLogin[]): string[] {
+function formatLogins(cluster: ClusterName, logins: readonly BrokerLogin[]): string[] {
   if (new Set(logins.map(inboxTokenOf)).size < logins.length)
     throw new TypeError("two users of the broker have keys that begin alike");
   return logins.flatMap((login) =>
-    userText(
+    formatUser(
       `${login.name}: ${login.roles.join(", ")}${login.member === undefined ? "" : ` ${login.member}`}`,
       "user" in login
         ? [`user: ${quoted(login.user)}`, `password: ${quoted(login.password)}`]
@@ -95,11 +95,10 @@ function loginsText(cluster: ClusterName, logins: readonly BrokerLogin[]): strin
 }
 
 /**
- * Returns the users of a development cluster's broker. Its applications can't hear each other or speak for a service. Unlike at a
- * member's broker they may do what operators may, and use subjects of their own.
+ * Returns the users of a development cluster's broker. Its applications can't read each other's responses or impersonate a service. Unlike at a member's broker, they have an operator's permissions, and may use subjects of their own.
  *
  * @param serviceKey The public key that all services share.
- * @param password With it a `NatsEntrance` logs the applications in.
+ * @param password The password with which the NATS proxy logs the applications in.
  */
 export function developmentUsersText(cluster: string, serviceKey: string, password: string): string {
   const denied = (subjects: readonly string[]): { deny: string[] } => ({
@@ -109,18 +108,18 @@ export function developmentUsersText(cluster: string, serviceKey: string, passwo
       ...subjects.map((subject) => `quorate.${cluster}.${subject}`),
     ],
   });
-  const sent = ["event.>", "audit.>", "backup.event.>", "inbox.*.*.r.*", "inbox.*.*.i.*"];
-  const heard = [...REQUESTS.map((group) => `${group}.>`), "backup.*", `inbox.${loginOf(serviceKey)}.>`];
-  return authorizationText([
+  const noPublish = ["event.>", "audit.>", "backup.event.>", "inbox.*.*.r.*", "inbox.*.*.i.*"];
+  const noSubscribe = [...REQUEST_GROUPS.map((group) => `${group}.>`), "backup.*", `inbox.${loginOf(serviceKey)}.>`];
+  return formatAuthorization([
     `    { nkey: ${quoted(serviceKey)} }`,
     `    { user: ${quoted(ANONYMOUS_USER)}, password: ${quoted(password)}, permissions {`,
-    ...listText("publish", denied(sent)),
-    ...listText("subscribe", denied(heard)),
+    ...formatPermission("publish", denied(noPublish)),
+    ...formatPermission("subscribe", denied(noSubscribe)),
     "    } }",
   ]);
 }
 
-function authorizationText(users: readonly string[]): string {
+function formatAuthorization(users: readonly string[]): string {
   // The default of 2 s is too short when all processes of a machine start at once.
   return ["authorization {", "  timeout: 10", "  users: [", ...users, "  ]", "}", ""].join("\n");
 }
@@ -140,25 +139,25 @@ export function permissionLists({ publish, subscribe }: BrokerPermissions): Perm
   return { pub: { allow: publish }, sub: { allow: allowed, deny: denied } };
 }
 
-function userText(comment: string, identity: readonly string[], permissions: BrokerPermissions): string[] {
+function formatUser(comment: string, identity: readonly string[], permissions: BrokerPermissions): string[] {
   const { pub, sub } = permissionLists(permissions);
   return [
     `    # ${comment}`,
     "    {",
     ...identity.map((line) => `      ${line}`),
     "      permissions {",
-    ...listText("publish", pub),
-    ...listText("subscribe", sub),
+    ...formatPermission("publish", pub),
+    ...formatPermission("subscribe", sub),
     "      }",
     "    }",
   ];
 }
 
-function listText(operation: string, lists: Readonly<Record<string, readonly string[]>>): string[] {
-  const given = Object.entries(lists).filter(([, subjects]) => subjects.length > 0);
+function formatPermission(operation: string, lists: Readonly<Record<string, readonly string[]>>): string[] {
+  const nonEmptyLists = Object.entries(lists).filter(([, subjects]) => subjects.length > 0);
   return [
     `        ${operation} {`,
-    ...given.flatMap(([verdict, subjects]) => [
+    ...nonEmptyLists.flatMap(([verdict, subjects]) => [
       `          ${verdict}: [`,
       ...subjects.map((subject) => `            ${quoted(subject)}`),
       "          ]",

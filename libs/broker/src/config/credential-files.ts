@@ -33,16 +33,16 @@ export function secretFilesOf(name: string): string[] {
   return ["creds", "password", "nkey"].map((kind) => `${name}.${kind}`);
 }
 
-/** Returns the file of a user's secret: one that the operator has put into `folder`, or else the place for an nkey. */
+/** Returns the path of a user's secret: an existing file in the directory, or else the path for a new nkey. */
 export function secretPathOf(folder: string, name: string): string {
   const paths = secretFilesOf(name).map((file) => join(folder, file));
   return paths.find((path) => existsSync(path)) ?? paths.at(-1)!;
 }
 
 /**
- * Notes beside an application's secret whose changes it may hear, because a member writes the permissions of its own broker.
+ * Stores the key prefixes whose events an application may subscribe to, in a file beside its secret. A member needs them, because it writes the permissions of its own broker.
  *
- * @param prefixes `undefined`: all that are published.
+ * @param prefixes `undefined` allows all events that are published.
  */
 export function noteHeardPrefixes(
   folder: string,
@@ -54,7 +54,11 @@ export function noteHeardPrefixes(
   else writeFileSync(path, `${prefixes.join()}\n`);
 }
 
-/** Returns what {@link noteHeardPrefixes} has noted. @throws {BrokerAccessError} The note is invalid or unreadable. */
+/**
+ * Returns the prefixes that {@link writeEventPrefixes} has stored.
+ *
+ * @throws {BrokerAccessError} The file is invalid or unreadable.
+ */
 export function notedPrefixes(folder: string, name: string): string[] | undefined {
   const path = join(folder, `${name}.events`);
   let text: string;

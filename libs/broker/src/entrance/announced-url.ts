@@ -12,32 +12,32 @@ export interface AdvertisedUrls {
 
 /** The host of a URL that has no zone, in brackets for IPv6. */
 const HOST = /(?<=:\/\/)(?:\[[0-9a-f:]+\]|[^/:[]+)(?=:\d)/i;
-const NO_HOST_FOR_OTHERS = /^(?:localhost|127\.[\d.]+|0\.0\.0\.0|\[::1?\])$/i;
+const LOOPBACK_OR_WILDCARD = /^(?:localhost|127\.[\d.]+|0\.0\.0\.0|\[::1?\])$/i;
 
 /**
  * Returns the address that NATS clients learn for a member that listens on all addresses.
  *
- * @param guessed The listen URL with the address of the default route. It is the result if the operator has given nothing better.
+ * @param guessedUrl The listen URL with the address of the default route. It is the result if the operator has given nothing better.
  */
 export function announcedUrl(
-  guessed: string,
+  guessedUrl: string,
   advertised: AdvertisedUrls,
   interfaces: ReturnType<typeof networkInterfaces>,
 ): string {
-  const given = hostsOf(advertised.clients);
-  if (hostsOf([guessed]).some((host) => given.includes(host))) return guessed;
-  const own = Object.values(interfaces)
+  const clientHosts = externalHosts(advertised.clients);
+  if (externalHosts([guessedUrl]).some((host) => clientHosts.includes(host))) return guessedUrl;
+  const localAddresses = Object.values(interfaces)
     .flatMap((addresses) => addresses ?? [])
     .map(({ family, address }) => (family === "IPv6" ? `[${address}]` : address));
   // With TLS, clients need a host that the certificate names. Without it, an address also serves those that can't resolve the member's name.
-  const ofPeers = guessed.startsWith("tls:") ? hostsOf(advertised.peers) : [];
-  const host = given.find((each) => own.includes(each) || ofPeers.includes(each));
-  return host === undefined ? guessed : guessed.replace(HOST, () => host);
+  const peerHosts = guessedUrl.startsWith("tls:") ? externalHosts(advertised.peers) : [];
+  const host = clientHosts.find((candidate) => localAddresses.includes(candidate) || peerHosts.includes(candidate));
+  return host === undefined ? guessedUrl : guessedUrl.replace(HOST, () => host);
 }
 
-function hostsOf(urls: readonly string[]): string[] {
+function externalHosts(urls: readonly string[]): string[] {
   return urls
     .filter((url) => !url.startsWith("unix"))
     .flatMap((url) => HOST.exec(url)?.[0] ?? [])
-    .filter((host) => !NO_HOST_FOR_OTHERS.test(host));
+    .filter((host) => !LOOPBACK_OR_WILDCARD.test(host));
 }

@@ -2,10 +2,10 @@ import type { ClusterName } from "@quorate/protocol";
 import { Subjects } from "@quorate/wire";
 import { inboxTokenOf, type BrokerLogin } from "../config/broker-users";
 
-/** The broker reads the names of fields in any case. So with `NKEY` beside `nkey`, it would check another user than the one found here. */
-const USUAL_FIELD = /^[a-z_]+$/;
+/** Matches a lowercase field name. The broker ignores the case of field names. So with `NKEY` beside `nkey`, it would check another user than the one found here. */
+const LOWERCASE_FIELD = /^[a-z_]+$/;
 
-/** Tells which application a login names. Only the broker can tell whether its secret is right. */
+/** Finds the inbox prefix of the application that a login names. Only the broker can check whether its secret is right. */
 export class ApplicationInboxes {
   readonly #byKey = new Map<unknown, string>();
   readonly #byUser = new Map<unknown, string>();
@@ -34,9 +34,9 @@ export class ApplicationInboxes {
    */
   prefixOf(login: Readonly<Record<string, unknown>>): string | undefined {
     const { nkey, user, jwt, auth_token: token } = login;
-    const isClear =
-      Object.keys(login).every((name) => USUAL_FIELD.test(name)) &&
+    const isUnambiguous =
+      Object.keys(login).every((name) => LOWERCASE_FIELD.test(name)) &&
       [nkey, user, jwt, token].filter(Boolean).length === 1;
-    return isClear ? (this.#byKey.get(nkey) ?? this.#byUser.get(user)) : undefined;
+    return isUnambiguous ? (this.#byKey.get(nkey) ?? this.#byUser.get(user)) : undefined;
   }
 }

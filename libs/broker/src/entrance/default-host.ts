@@ -9,14 +9,14 @@ const ALL_ADDRESSES = /^((?:https?|tls|nats):\/\/)(?:0\.0\.0\.0|\[::\])(?=:)/;
  */
 export function reachableUrls(urls: readonly string[]): readonly string[] {
   if (!urls.some((url) => ALL_ADDRESSES.test(url))) return urls;
-  const host = defaultHost(networkInterfaces(), routes());
+  const host = defaultHost(networkInterfaces(), readRouteTable());
   return host === undefined ? urls : urls.map((url) => url.replace(ALL_ADDRESSES, `$1${host}`));
 }
 
 /** True if other machines can reach the listen URL at several addresses, so that no single one serves all clients. */
 export function hasSeveralAddresses(url: string): boolean {
   if (!ALL_ADDRESSES.test(url)) return false;
-  const addresses = Object.values(networkInterfaces()).flatMap((some) => some ?? []);
+  const addresses = Object.values(networkInterfaces()).flatMap((interfaceAddresses) => interfaceAddresses ?? []);
   return addresses.filter(({ internal, scopeid = 0 }) => !internal && scopeid === 0).length > 1;
 }
 
@@ -40,8 +40,8 @@ export function defaultHost(
   return external.find(({ family }) => family === "IPv4")?.address ?? (ipv6 && `[${ipv6.address}]`);
 }
 
-/** Only Linux has this file. */
-function routes(): string {
+/** Returns the kernel's routing table. Only Linux has this file, so it is empty elsewhere. */
+function readRouteTable(): string {
   try {
     // eslint-disable-next-line quorate/no-blocking-calls -- runs only at the start, or in a command
     return readFileSync("/proc/net/route", "utf8");

@@ -15,20 +15,20 @@ import { brokerPermissions } from "@quorate/wire";
 import { needsQuorum } from "./lame-duck";
 import type { UnreadMessages } from "./unread-messages";
 
-/** Gives a response to the client that asked. Returns false if the response must go through the broker. */
+/** Writes a response directly to the client that sent the request. Returns false if the response must go through the broker. */
 export type AnswerWriter = (payload: Uint8Array, reply?: string, headers?: Headers) => boolean;
 
-/** A gateway drops some malformed requests without a response. So at this many callers, all are forgotten: the broker finds them too. */
+/** The most callers that are remembered. A gateway drops some malformed requests without a response, so entries can leak. At this limit all are forgotten, and their responses go through the broker. */
 const CALLERS_MAX = 4096;
 
-/** A gateway's link to the broker, on which the gateway also gets requests from the entrance in its process. */
+/** A gateway's link to the broker, on which the gateway also gets requests directly from the NATS proxy in its process. */
 export class GatewayLink extends LinkLayer implements BrokerLink {
-  /** By the subject of their service, such as `quorate.<cluster>.kv.*`. */
+  /** The gateway's endpoints, by their subjects, such as `quorate.<cluster>.kv.*`. */
   readonly #endpoints = new Map<string, LinkEndpoint>();
-  /** By the subject of the response. */
+  /** The clients that wait for a response, by their reply subjects. */
   readonly #callers = new Map<string, AnswerWriter>();
   /** The subjects that every application may call. The broker checks who calls the others. */
-  readonly #open: ReadonlySet<string>;
+  readonly #openSubjects: ReadonlySet<string>;
   /** Gets the messages to the gateway's inbox. */
   #inboxReceiver: LinkReceiver | undefined;
 
@@ -40,18 +40,22 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
     private readonly unread: Pick<UnreadMessages, "bytesFor">,
   ) {
     super(link);
-    this.#open = new Set(brokerPermissions(cluster, { roles: ["client"], user: undefined }).publish);
+    this.#openSubjects = new Set(brokerPermissions(cluster, { roles: ["client"], user: undefined }).publish);
   }
 
-  /** Whether it may take the request. That can still depend on the payload. */
+  /** True if the gateway may accept a request to `subject` directly. That can still depend on the payload. */
   takes(subject: string): boolean {
-    return this.#receiverOf(subject, () => false) !== undefined;
+    return this.#findReceiver(subject, () => false) !== undefined;
   }
 
-  /** @returns False if the gateway doesn't take the request. */
+  /**
+   * Hands a request to the gateway. Returns false if the gateway doesn't accept it.
+   *
+   * @returns False if the gateway doesn't take the request.
+   */
   call(message: LinkMessage & { readonly reply: string }, answer: AnswerWriter): boolean {
     const { subject, payload } = message;
-    const receive = this.#receiverOf(subject, () =>
+    const receive = this.#findReceiver(subject, () =>
       needsQuorum(subject, Buffer.from(payload.buffer, payload.byteOffset, payload.length)),
     );
     if (receive === undefined) return false;
@@ -101,17 +105,17 @@ export class GatewayLink extends LinkLayer implements BrokerLink {
     );
   }
 
-  /** A gateway without its broker reaches no member, so it takes nothing. */
-  #receiverOf(subject: string, isForQuorum: () => boolean): LinkReceiver | undefined {
+  /** Returns the handler for a request that bypasses the broker. A gateway without its broker reaches no member, so it accepts nothing. */
+  #findReceiver(subject: string, isForQuorum: () => boolean): LinkReceiver | undefined {
     if (!this.connected) return undefined;
     // Every application may send to an instance subject, and its sender has chosen this gateway.
     if (subject.startsWith(`${this.inbox}.s.`))
       return groupSubjectOf(subject) === undefined ? undefined : this.#inboxReceiver;
     const endpoint = this.#endpoints.get(`${subject.slice(0, subject.lastIndexOf("."))}.*`);
     if (endpoint === undefined) return undefined;
-    const isAllOpen = this.#open.has(endpoint.subject);
+    const isAllOpen = this.#openSubjects.has(endpoint.subject);
     if (isAllOpen && endpoint.takesOwnClients?.() === true) return endpoint.receive;
-    const isOpen = isAllOpen || this.#open.has(subject);
+    const isOpen = isAllOpen || this.#openSubjects.has(subject);
     return isOpen && endpoint.takesOwnReads?.() === true && !isForQuorum() ? endpoint.receive : undefined;
   }
 }

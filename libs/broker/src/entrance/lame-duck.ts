@@ -1,11 +1,9 @@
 /**
- * Sends plain NATS clients away from a member that has no quorum.
+ * Disconnects plain NATS clients from a member that has no quorum, so that they reconnect to another member.
  *
- * Such a client knows nothing of leaders. Its broker answers every ping, so it would stay, and fail, for as long as a partition lasts. NATS
- * has one way to say "go elsewhere": the notice of lame duck mode, followed by the end of the connection. The broker's own mode also
- * refuses new clients, and can't be ended. So the entrance plays it for single connections.
+ * Such a client knows nothing of leaders. Its broker answers every ping, so it would stay, and fail, for as long as a partition lasts. NATS has one way to say "go elsewhere": the notice of lame duck mode, followed by the end of the connection. The broker's own mode also refuses new clients, and can't be ended. So the NATS proxy imitates it for single connections.
  *
- * Only a client that has used the quorum is sent away. One that reads serializably, or asks for the status, stays.
+ * Only a client that has needed the quorum is disconnected. One that makes serializable reads, or requests the status, stays.
  */
 import type { Clock } from "@quorate/base";
 import { decodeBatchRequest, decodeMessage, etcdserverpb, tryDecode } from "@quorate/protocol";
@@ -23,15 +21,19 @@ export interface ClientConnection {
 
 /** The time from the notice until the connection ends. */
 const GRACE_MS = 400;
-/** A client that comes during the outage may have nowhere else to go. So it may stay as long as the outage had lasted then, up to this time. */
+/** The longest that a client may stay if it connects during the outage. It may have nowhere else to go, so it may stay as long as the outage had lasted when it connected. */
 const STAY_MS_MAX = 10_000;
-/** Some NATS libraries first reconnect to the same broker, at once. Only if that fails do they try the next one. */
-const RETURN_MS = 1000;
-/** An address that is no longer announced may soon be that of another pod. So it is forgotten if the member still has a leader after this time. */
-const WITHDRAWN_MS = 60_000;
+/** How long the reconnect of a disconnected client is refused. Some NATS libraries first reconnect to the same broker at once, and try the next one only if that fails. */
+const REFUSE_RECONNECT_MS = 1000;
+/** How long the address of a broker is remembered after it was last announced, while the member has a leader. It may soon be the address of another pod. */
+const WITHDRAWN_URL_TTL_MS = 60_000;
 const NEEDS_QUORUM = /^quorate\.[^.]+\.(?:kv|lease|lock|election|watch|event)\./;
 
-/** @param payload Without headers. A probe is an empty batch, so a client that makes only serializable reads stays at its member. */
+/**
+ * True if a message to this subject can only be served with a quorum.
+ *
+ * @param payload The payload without headers. A probe is an empty batch, so a client that makes only serializable reads stays at its member.
+ */
 export function needsQuorum(sentTo: string, payload?: Buffer): boolean {
   const subject = groupSubjectOf(sentTo) ?? sentTo;
   if (!NEEDS_QUORUM.test(subject)) return false;
@@ -56,13 +58,13 @@ function isSerializable(range: Uint8Array): boolean {
 }
 
 export class LameDuck {
-  /** With the time of their arrival, and of their notice. */
+  /** The connected clients, with the times at which they connected and got the lame duck notice. */
   readonly #clients = new Map<ClientConnection, { readonly cameAt: number; notifiedAt?: number }>();
-  /** The addresses of all brokers, with the time of their withdrawal. A broker that is cut off no longer announces the others. */
+  /** The addresses of all brokers, with the time since which they are no longer announced. A partitioned broker stops announcing the others. */
   readonly #urls = new Map<string, number>();
-  /** By host: the connections that were just closed, and have not tried to return. */
-  readonly #closed = new Map<string, { readonly count: number; readonly at: number }>();
-  #cutOffAt: number | undefined;
+  /** For each host, the number of connections that were just closed and have not tried to reconnect yet. */
+  readonly #recentlyClosed = new Map<string, { readonly count: number; readonly at: number }>();
+  #partitionedAt: number | undefined;
 
   constructor(private readonly clock: Clock) {}
 
@@ -74,9 +76,9 @@ export class LameDuck {
 
   /** Called for each new connection. It refuses one for each connection of this host that was just closed. */
   refuses(host: string): boolean {
-    const { count = 0, at = 0 } = this.#closed.get(host) ?? {};
-    if (count === 0 || this.clock.now() - at >= RETURN_MS) return false;
-    this.#closed.set(host, { count: count - 1, at });
+    const { count = 0, at = 0 } = this.#recentlyClosed.get(host) ?? {};
+    if (count === 0 || this.clock.now() - at >= REFUSE_RECONNECT_MS) return false;
+    this.#recentlyClosed.set(host, { count: count - 1, at });
     return true;
   }
 
@@ -88,34 +90,34 @@ export class LameDuck {
   }
 
   /** Must be called a few times a second. Returns the number of clients that it has told to leave. */
-  check(isCutOff: boolean): number {
+  check(isPartitioned: boolean): number {
     const now = this.clock.now();
     for (const [url, withdrawnAt] of this.#urls)
-      if (!isCutOff && now - withdrawnAt >= WITHDRAWN_MS) this.#urls.delete(url);
-    if (!isCutOff && this.#cutOffAt === undefined) return 0;
-    for (const [host, { at }] of this.#closed) if (now - at >= RETURN_MS) this.#closed.delete(host);
-    let notified = 0;
-    const cutOffAt = (this.#cutOffAt ??= now);
-    for (const [client, visit] of this.#clients) {
-      const { cameAt, notifiedAt } = visit;
-      const mayStay = now - cameAt < Math.min(cameAt - cutOffAt, STAY_MS_MAX);
+      if (!isPartitioned && now - withdrawnAt >= WITHDRAWN_URL_TTL_MS) this.#urls.delete(url);
+    if (!isPartitioned && this.#partitionedAt === undefined) return 0;
+    for (const [host, { at }] of this.#recentlyClosed) if (now - at >= REFUSE_RECONNECT_MS) this.#recentlyClosed.delete(host);
+    let notifiedCount = 0;
+    const partitionedAt = (this.#partitionedAt ??= now);
+    for (const [client, times] of this.#clients) {
+      const { cameAt: connectedAt, notifiedAt } = times;
+      const mayStay = now - connectedAt < Math.min(connectedAt - partitionedAt, STAY_MS_MAX);
       if (notifiedAt !== undefined) {
-        if (now - notifiedAt < GRACE_MS && isCutOff) continue;
-        this.#closed.set(client.host, { count: (this.#closed.get(client.host)?.count ?? 0) + 1, at: now });
+        if (now - notifiedAt < GRACE_MS && isPartitioned) continue;
+        this.#recentlyClosed.set(client.host, { count: (this.#recentlyClosed.get(client.host)?.count ?? 0) + 1, at: now });
         client.close();
       } else if (
-        isCutOff &&
+        isPartitioned &&
         client.usesQuorum &&
         !mayStay &&
         client.notify({ ldm: true, connect_urls: [...this.#urls.keys()] })
       ) {
-        visit.notifiedAt = now;
-        notified += 1;
+        times.notifiedAt = now;
+        notifiedCount += 1;
       }
     }
-    if (isCutOff) return notified;
-    this.#cutOffAt = undefined;
-    this.#closed.clear();
+    if (isPartitioned) return notifiedCount;
+    this.#partitionedAt = undefined;
+    this.#recentlyClosed.clear();
     return 0;
   }
 }

@@ -1,18 +1,15 @@
 /**
- * Keeps the logins of clients apart from the reloads of their broker.
+ * Keeps the logins of clients from overlapping with configuration reloads of their broker.
  *
- * At each reload, nats-server checks the secrets of all its connections. One that it has greeted, and whose login it hasn't read yet, has
- * no secret, so it gets "Authorization Violation". NATS libraries don't repeat a first login after that answer. The entrance can't repeat
- * it either, because the client signs a nonce that belongs to one connection.
+ * At each reload, nats-server checks the secrets of all its connections. A connection that has got the INFO, but whose CONNECT hasn't been read yet, has no secret, so it gets "Authorization Violation". NATS libraries don't repeat a first login after that error. The NATS proxy can't repeat it either, because the client signs a nonce that belongs to one connection.
  *
- * So a reload waits for a moment without logins, and new clients wait for the end of the reload. The wait of a reload is limited, because
- * it may take a secret's access away, and anybody can begin a login.
+ * So a reload waits for a moment without logins, and new clients wait for the end of the reload. The wait of a reload is limited, because it may revoke a secret's access, and anybody can begin a login.
  */
 import type { Clock } from "@quorate/base";
 
-/** How long a reload waits while new logins still begin. A silent connection delays no other client during this time. */
+/** How long a reload waits while new logins may still begin. An idle connection delays no other client during this time. */
 const OPEN_WAIT_MS = 2000;
-/** How long it then waits while new clients wait, too. NATS libraries give a connection up after 2 s. */
+/** How long a reload waits after that, while new logins are blocked. NATS libraries give a connection up after 2 s. */
 const CLOSED_WAIT_MS = 1000;
 
 export interface Login {
@@ -23,24 +20,24 @@ export interface Login {
 }
 
 export class LoginGate {
-  readonly #underWay = new Set<Login>();
+  readonly #inProgress = new Set<Login>();
   readonly #waiting = new Set<Login>();
   #isClosed = false;
-  #lastLoginEnded: (() => void) | undefined;
+  #onLastLoginEnded: (() => void) | undefined;
   #reloads = Promise.resolve();
 
   constructor(private readonly clock: Clock) {}
 
   enter(login: Login): void {
     if (this.#isClosed) return void this.#waiting.add(login);
-    this.#underWay.add(login);
+    this.#inProgress.add(login);
     login.begin();
   }
 
   /** Call this when the broker has answered the login, or the client is gone. */
   leave(login: Login): void {
     this.#waiting.delete(login);
-    if (this.#underWay.delete(login) && this.#underWay.size === 0) this.#lastLoginEnded?.();
+    if (this.#inProgress.delete(login) && this.#inProgress.size === 0) this.#onLastLoginEnded?.();
   }
 
   /** Runs reloads one after the other. @param reload Must settle when the broker has finished. */
@@ -55,7 +52,7 @@ export class LoginGate {
     this.#isClosed = true;
     try {
       await this.#untilNoLogins(CLOSED_WAIT_MS);
-      for (const login of takeAll(this.#underWay)) login.tooSlow();
+      for (const login of takeAll(this.#inProgress)) login.tooSlow();
       await reload();
     } finally {
       this.#isClosed = false;
@@ -64,12 +61,12 @@ export class LoginGate {
   }
 
   async #untilNoLogins(waitMsMax: number): Promise<void> {
-    if (this.#underWay.size === 0) return;
+    if (this.#inProgress.size === 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     const timer = this.clock.setTimer(waitMsMax, resolve);
-    this.#lastLoginEnded = resolve;
+    this.#onLastLoginEnded = resolve;
     await promise;
-    this.#lastLoginEnded = undefined;
+    this.#onLastLoginEnded = undefined;
     timer.cancel();
   }
 }

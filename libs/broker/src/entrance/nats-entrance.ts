@@ -30,38 +30,35 @@ export interface NatsEntranceOptions extends InboxGuardOptions {
   readonly tls: TlsOptions | undefined;
   /** True if the broker lets no client in without a secret. */
   readonly needsSecret?: boolean;
-  /** The applications with a secret that may take the short way to the gateway. Default: none. */
+  /** The applications with a secret whose requests may bypass the broker. Default: none. */
   readonly inboxes?: ApplicationInboxes;
 }
 
 /** A client that hasn't logged in yet. */
-interface Arrival {
+interface PendingLogin {
   readonly broker: Socket;
   /** Called when the client's login is passed on to the broker. */
   readonly sent: () => void;
-  /** Called when the broker has accepted it. */
+  /** Called when the broker has accepted the login. */
   readonly accepted: () => void;
 }
 
-/** The first lines of both sides are longer in no client or broker. A login with a JWT has some KiB. */
+/** The size limit of the INFO and CONNECT lines. No client or broker exceeds it: a login with a JWT has some KiB. */
 const LINE_BYTES_MAX = 64 * 1024;
 
-/**
- * Accepts applications, and connects them with this member's broker. nats-server itself can't keep clients without a secret apart. It
- * knows neither lists of revoked certificates nor allowed names, and would encrypt the member's own connections, too.
- */
+/** The NATS proxy accepts applications, and connects them with this member's broker. It exists because nats-server can't isolate anonymous clients from each other. nats-server also knows neither certificate revocation lists nor allowed names, and would encrypt the member's own connections too. */
 export class NatsEntrance {
   readonly lameDuck = new LameDuck(systemClock);
-  /** Lets clients without credentials in. Other programs of this machine don't know it, so they can't go around this entrance. */
+  /** The password with which the proxy logs in anonymous clients. Other programs on this machine don't know it, so they can't bypass the proxy. */
   readonly password = randomBytes(24).toString("base64url");
   readonly #server: Server;
   readonly #termination: TlsTermination | undefined;
   /** Each client by its address, until the end of its handshake. */
-  readonly #waiting = new Map<string, Arrival>();
+  readonly #pendingLogins = new Map<string, PendingLogin>();
   readonly #logins = new LoginGate(systemClock);
   readonly #shared: Omit<ApplicationConnectionDependencies, "client" | "broker" | "gateway">;
   #gateway: GatewayLink | undefined;
-  /** The broker's last greeting, as clients get it. */
+  /** The fields of the broker's last INFO, as clients get them. */
   #info: Fields = {};
 
   /** @throws {TlsFilesError} */
@@ -89,12 +86,12 @@ export class NatsEntrance {
       new TlsTermination(options.tls, {
         revoked,
         now: () => performance.now(),
-        opened: (client) => this.#contain(client, this.#join(client)),
+        opened: (client) => this.#closeOnError(client, this.#forwardLogin(client)),
         logger: logger.child({ natsUrl: options.url }),
       });
     this.#server = createServer({ noDelay: true }, (client) => {
       const isRefused = this.lameDuck.refuses(withoutMapping(client.remoteAddress ?? ""));
-      if (!isRefused && PROCESS_FILES.admit(client, "client", 2)) this.#arrive(client);
+      if (!isRefused && PROCESS_FILES.admit(client, "client", 2)) this.#accept(client);
       else client.destroy();
     });
   }
@@ -111,7 +108,7 @@ export class NatsEntrance {
     await listenOn(this.#server, this.options.url);
   }
 
-  /** Returns the way for the connections of this process's gateway. It then gets the requests of applications from here. */
+  /** Returns the link provider for the gateway in this process. With it, the gateway gets the requests of applications directly from the proxy. */
   gatewayWay(cluster: ClusterName): ShortWay {
     return {
       join: (link) =>
@@ -129,19 +126,19 @@ export class NatsEntrance {
     this.#server.close();
   }
 
-  #contain(client: Socket, work: Promise<void>): void {
+  #closeOnError(client: Socket, work: Promise<void>): void {
     work.catch((error: unknown) => {
       client.destroy();
       this.#shared.metBug(error);
     });
   }
 
-  #arrive(client: Socket): void {
+  #accept(client: Socket): void {
     let isSent = false;
     const sent = (): void => void (isSent = true);
     const leave = (): void => this.#logins.leave(login);
     const login: Login = {
-      begin: () => this.#contain(client, this.#greet(client, { sent, accepted: leave })),
+      begin: () => this.#closeOnError(client, this.#sendServerInfo(client, { sent, accepted: leave })),
       // Unlike a refusal, a closed connection lets a client try again. One that has sent its login may only have omitted the usual ping.
       tooSlow: () => {
         if (!isSent) client.destroy();
@@ -151,88 +148,88 @@ export class NatsEntrance {
     this.#logins.enter(login);
   }
 
-  /** In NATS, the broker speaks first and without TLS. Its nonce belongs to one connection, so that must exist already. */
-  async #greet(client: Socket, progress: Omit<Arrival, "broker">): Promise<void> {
+  /** Connects to the broker, and forwards its INFO to the client. In NATS, the broker speaks first and without TLS. Its nonce belongs to one connection, so that connection must exist already. */
+  async #sendServerInfo(client: Socket, progress: Omit<PendingLogin, "broker">): Promise<void> {
     const broker = connect({ ...parseListenUrl(this.options.brokerUrl), noDelay: true });
-    const address = addressOf(client);
+    const address = remoteEndpoint(client);
     client.once("close", () => {
-      this.#waiting.delete(address);
+      this.#pendingLogins.delete(address);
       broker.destroySoon();
     });
     broker
       .on("error", () => broker.destroy())
       .once("close", () => {
-        if (this.#waiting.delete(address)) client.destroy();
+        if (this.#pendingLogins.delete(address)) client.destroy();
       });
-    const greeting = await readLine(broker, LINE_BYTES_MAX);
-    if (greeting === undefined || client.destroyed) return void client.destroy();
-    this.#waiting.set(address, { broker, ...progress });
-    const shown = this.#greeting(greeting);
-    this.#info = fieldsOf(shown, "INFO") ?? {};
+    const brokerInfoLine = await readLine(broker, LINE_BYTES_MAX);
+    if (brokerInfoLine === undefined || client.destroyed) return void client.destroy();
+    this.#pendingLogins.set(address, { broker, ...progress });
+    const clientInfoLine = this.#rewriteServerInfo(brokerInfoLine);
+    this.#info = parseFields(clientInfoLine, "INFO") ?? {};
     this.lameDuck.announced(this.#info["connect_urls"]);
-    client.write(shown, () => {
-      if (this.#termination === undefined) this.#contain(client, this.#join(client));
+    client.write(clientInfoLine, () => {
+      if (this.#termination === undefined) this.#closeOnError(client, this.#forwardLogin(client));
       else this.#termination.take(client);
     });
   }
 
-  async #join(client: Socket): Promise<void> {
-    const arrival = this.#waiting.get(addressOf(client));
-    if (arrival === undefined) return void client.destroy();
-    const { broker, sent, accepted } = arrival;
-    this.#waiting.delete(addressOf(client));
+  async #forwardLogin(client: Socket): Promise<void> {
+    const pendingLogin = this.#pendingLogins.get(remoteEndpoint(client));
+    if (pendingLogin === undefined) return void client.destroy();
+    const { broker, sent, accepted } = pendingLogin;
+    this.#pendingLogins.delete(remoteEndpoint(client));
     client.on("error", () => client.destroy());
     // The broker may have told the client why it closes the connection.
     broker.once("close", () => client.destroySoon());
     broker.pipe(client);
-    const given = await readLine(client, LINE_BYTES_MAX);
-    if (given === undefined) return void client.destroy();
-    const login = withLogin(given, this.password, this.options.onlyKey);
+    const connectLine = await readLine(client, LINE_BYTES_MAX);
+    if (connectLine === undefined) return void client.destroy();
+    const login = withLogin(connectLine, this.password, this.options.onlyKey);
     broker.write(login);
     sent();
     const hasSecret = !login.includes(this.password);
     broker.unpipe(client);
-    const fields = fieldsOf(login, "CONNECT") ?? {};
+    const fields = parseFields(login, "CONNECT") ?? {};
     const inboxPrefix = hasSecret ? this.options.inboxes?.prefixOf(fields) : "";
     // Only the broker confirms each command, takes the headers off a response, or copies it to a shared inbox.
     const { verbose, headers } = fields;
     const needsBroker = verbose !== false || headers !== true || this.options.sharesInboxes;
     const gateway = (): GatewayLink | undefined => (needsBroker ? undefined : this.#gateway);
     const informed = (line: string): void =>
-      this.lameDuck.announced(fieldsOf(line, "INFO")?.["connect_urls"]);
+      this.lameDuck.announced(parseFields(line, "INFO")?.["connect_urls"]);
     const connection = new ApplicationConnection(
       {
         ...this.options,
         hasSecret,
         inboxPrefix,
-        address: addressOf(client),
+        address: remoteEndpoint(client),
         payloadBytesMax: Number(this.#info["max_payload"] ?? 0),
       },
       { ...this.#shared, client, broker, gateway, informed, accepted },
     );
-    if (fields[CHOOSES_BROKER] !== true && !client.destroyed) this.#maySendAway(client, connection);
+    if (fields[CHOOSES_BROKER] !== true && !client.destroyed) this.#registerForLameDuck(client, connection);
   }
 
-  #maySendAway(client: Socket, connection: ApplicationConnection): void {
-    const left = this.lameDuck.add({
+  #registerForLameDuck(client: Socket, connection: ApplicationConnection): void {
+    const unregister = this.lameDuck.add({
       host: withoutMapping(client.remoteAddress ?? ""),
       get usesQuorum() {
         return connection.usesQuorum;
       },
       notify: (fields) => {
-        // Clients replace all that they know of their broker. These fields belong to another connection.
+        // A client replaces all that it knows of its broker with a new INFO. These fields belong to another connection, so they are left out.
         const { nonce: _, client_id: _id, client_ip: _ip, ...info } = this.#info;
         return connection.tell(`INFO ${JSON.stringify({ ...info, ...fields })}\r\n`);
       },
       close: () => client.destroy(),
     });
-    client.once("close", left);
+    client.once("close", unregister);
   }
 
-  /** Some clients send their secret only if the greeting demands one. Others give up if it does and they have none. */
-  #greeting(greeting: string): string {
+  /** Adapts the broker's INFO line for clients. Some clients send their secret only if `auth_required` is set. Others give up if it is set and they have none. */
+  #rewriteServerInfo(infoLine: string): string {
     const { tls, needsSecret = false } = this.options;
-    return changed(greeting, "INFO", ({ auth_required: _, ...info }) => ({
+    return rewriteFields(infoLine, "INFO", ({ auth_required: _, ...info }) => ({
       ...info,
       ...(needsSecret && { auth_required: true }),
       ...(tls && { tls_required: true, tls_verify: tls.clientCertificates }),
@@ -242,22 +239,22 @@ export class NatsEntrance {
 
 /** Adds a user to the login of a client that has no credentials. With `onlyKey`, that user replaces all other credentials. */
 export function withLogin(line: string, password: string, onlyKey?: string): string {
-  return changed(line, "CONNECT", (login) => {
-    const { user, auth_token: token, nkey, jwt, sig: _, ...rest } = login;
+  return rewriteFields(line, "CONNECT", (login) => {
+    const { user, auth_token: token, nkey, jwt, sig: _, ...otherFields } = login;
     const hasSecret = onlyKey === undefined ? [user, token, nkey, jwt].some(Boolean) : nkey === onlyKey;
-    return hasSecret ? login : { ...rest, user: ANONYMOUS_USER, pass: password };
+    return hasSecret ? login : { ...otherFields, user: ANONYMOUS_USER, pass: password };
   });
 }
 
 type Fields = Readonly<Record<string, unknown>>;
 
 /** Changes the JSON of a protocol line. The broker refuses other lines itself. */
-function changed(line: string, verb: string, change: (fields: Fields) => Fields): string {
-  const fields = fieldsOf(line, verb);
+function rewriteFields(line: string, verb: string, change: (fields: Fields) => Fields): string {
+  const fields = parseFields(line, verb);
   return fields === undefined ? line : `${verb} ${JSON.stringify(change(fields))}\r\n`;
 }
 
-function fieldsOf(line: string, verb: string): Fields | undefined {
+function parseFields(line: string, verb: string): Fields | undefined {
   const [, json = ""] = new RegExp(`^${verb}\\s+(\\{.*\\})\\s*$`, "is").exec(line) ?? [];
   try {
     // `JSON.stringify` would overflow the stack on deep nesting, which `parseJson` refuses.
@@ -268,8 +265,8 @@ function fieldsOf(line: string, verb: string): Fields | undefined {
   }
 }
 
-/** The same before and after the handshake, and no two clients have it at the same time. */
-function addressOf({ remoteAddress, remotePort }: Socket): string {
+/** Returns the client's host and port. They are the same before and after the TLS handshake, and identify the connection. */
+function remoteEndpoint({ remoteAddress, remotePort }: Socket): string {
   return `${withoutMapping(remoteAddress)}:${remotePort}`;
 }
 
@@ -282,11 +279,11 @@ function readLine(socket: Socket, bytesMax: number): Promise<string | undefined>
   return new Promise((resolve) => {
     let received = Buffer.alloc(0);
     const finish = (line: string | undefined): void => {
-      socket.off("data", take).off("end", fail).off("close", fail);
+      socket.off("data", onData).off("end", fail).off("close", fail);
       resolve(line);
     };
     const fail = (): void => finish(undefined);
-    const take = (chunk: Buffer): void => {
+    const onData = (chunk: Buffer): void => {
       received = Buffer.concat([received, chunk]);
       const end = received.indexOf("\n") + 1;
       if (end === 0 && received.length <= bytesMax) return;
@@ -295,6 +292,6 @@ function readLine(socket: Socket, bytesMax: number): Promise<string | undefined>
       if (end < received.length) socket.unshift(received.subarray(end));
       finish(received.toString("utf8", 0, end));
     };
-    socket.on("data", take).once("end", fail).once("close", fail);
+    socket.on("data", onData).once("end", fail).once("close", fail);
   });
 }

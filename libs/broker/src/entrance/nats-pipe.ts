@@ -11,22 +11,22 @@ export interface NatsPipeReader {
    * @returns How many bytes follow before the next line. `undefined` ends the connection.
    */
   line(text: string): number | undefined;
-  /** Gets the bytes that follow a line, piece by piece. */
+  /** Called with each chunk of the payload that follows a line. */
   payload(bytes: Buffer, isLast: boolean): void;
-  /** Gets an exception of the two above, which ends the connection. */
+  /** Called with an exception from `line` or `payload`, which ends the connection. */
   metBug(error: unknown): void;
-  /** Called after each write. If it is set, the sender never waits for the receiver. */
+  /** Called after each write. If it is set, the pipe applies no backpressure: the sender never waits for the receiver. */
   readonly wrote?: () => void;
 }
 
-/** Carries one direction of a NATS connection. Its reader sees each line and payload, and decides what passes. */
+/** Carries one direction of a NATS connection. Its reader sees each line and payload, and decides what is forwarded. */
 export class NatsPipe {
   /** The beginning of a line whose end hasn't arrived. */
-  #line = "";
+  #partialLine = "";
   #payloadBytesLeft = 0;
-  /** What has passed of the chunk that is being read. */
-  #passed: Buffer[] = [];
-  #holds = 0;
+  /** The parts of the current input chunk that the reader has forwarded. They are written together. */
+  #forwarded: Buffer[] = [];
+  #pauseCount = 0;
 
   constructor(
     private readonly from: Duplex,
@@ -34,28 +34,28 @@ export class NatsPipe {
     private readonly reader: NatsPipeReader,
   ) {
     from.on("data", (chunk: Buffer) => this.#read(chunk)).resume();
-    to.on("drain", () => this.#flow());
+    to.on("drain", () => this.#pauseOrResume());
   }
 
-  /** Only the reader may call this. */
+  /** Forwards bytes to the receiver. Only the reader may call this, from one of its callbacks. */
   pass(part: Buffer | string): void {
-    this.#passed.push(typeof part === "string" ? Buffer.from(part, "latin1") : part);
+    this.#forwarded.push(typeof part === "string" ? Buffer.from(part, "latin1") : part);
   }
 
-  /** The reader gets nothing more until each hold is released. */
+  /** Pauses reading. The reader gets nothing more until each call is matched by a call of `release`. */
   hold(): void {
-    this.#holds += 1;
+    this.#pauseCount += 1;
   }
 
   release(): void {
-    this.#holds -= 1;
-    this.#flow();
+    this.#pauseCount -= 1;
+    this.#pauseOrResume();
   }
 
   /**
-   * Adds a message between those that pass.
+   * Inserts a message between the forwarded ones.
    *
-   * @returns False if another message has only partly passed, or if more than `unsentBytesMax` would wait for the receiver.
+   * @returns False if another message is only partly forwarded, or if more than `unsentBytesMax` would wait for the receiver.
    */
   insert(parts: readonly Uint8Array[], unsentBytesMax: number): boolean {
     const { to } = this;
@@ -72,44 +72,45 @@ export class NatsPipe {
   }
 
   #read(chunk: Buffer): void {
-    let at = 0;
+    let offset = 0;
     try {
-      while (at < chunk.length && this.#holds === 0 && !this.from.destroyed)
-        at = this.#payloadBytesLeft > 0 ? this.#readPayload(chunk, at) : this.#readLine(chunk, at);
+      while (offset < chunk.length && this.#pauseCount === 0 && !this.from.destroyed)
+        offset = this.#payloadBytesLeft > 0 ? this.#readPayload(chunk, offset) : this.#readLine(chunk, offset);
     } catch (error) {
       this.from.destroy();
       return this.reader.metBug(error);
     }
-    const passed = this.#passed;
-    this.#passed = [];
-    if (passed.length > 0 && this.to.writable) {
-      this.to.write(passed.length === 1 ? passed[0] : Buffer.concat(passed));
+    const forwarded = this.#forwarded;
+    this.#forwarded = [];
+    if (forwarded.length > 0 && this.to.writable) {
+      this.to.write(forwarded.length === 1 ? forwarded[0] : Buffer.concat(forwarded));
       this.reader.wrote?.();
     }
-    this.#flow();
-    if (this.#holds > 0) this.from.unshift(chunk.subarray(at));
+    this.#pauseOrResume();
+    if (this.#pauseCount > 0) this.from.unshift(chunk.subarray(offset));
   }
 
-  #readPayload(chunk: Buffer, at: number): number {
-    const bytes = chunk.subarray(at, at + this.#payloadBytesLeft);
+  #readPayload(chunk: Buffer, offset: number): number {
+    const bytes = chunk.subarray(offset, offset + this.#payloadBytesLeft);
     this.#payloadBytesLeft -= bytes.length;
     this.reader.payload(bytes, this.#payloadBytesLeft === 0);
-    return at + bytes.length;
+    return offset + bytes.length;
   }
 
-  #readLine(chunk: Buffer, at: number): number {
-    const end = chunk.indexOf(NEWLINE, at) + 1 || chunk.length;
-    const line = this.#line + chunk.toString("latin1", at, end);
-    const isWhole = chunk[end - 1] === NEWLINE;
-    this.#line = isWhole ? "" : line;
-    const bytes = line.length > this.reader.lineBytesMax ? undefined : isWhole ? this.reader.line(line) : 0;
+  #readLine(chunk: Buffer, offset: number): number {
+    const end = chunk.indexOf(NEWLINE, offset) + 1 || chunk.length;
+    const line = this.#partialLine + chunk.toString("latin1", offset, end);
+    const isComplete = chunk[end - 1] === NEWLINE;
+    this.#partialLine = isComplete ? "" : line;
+    let bytes: number | undefined;
+    if (line.length <= this.reader.lineBytesMax) bytes = isComplete ? this.reader.line(line) : 0;
     if (bytes === undefined) this.from.destroy();
     else this.#payloadBytesLeft = bytes;
     return end;
   }
 
-  #flow(): void {
-    if (this.#holds > 0 || (this.reader.wrote === undefined && this.to.writableNeedDrain)) this.from.pause();
+  #pauseOrResume(): void {
+    if (this.#pauseCount > 0 || (this.reader.wrote === undefined && this.to.writableNeedDrain)) this.from.pause();
     else this.from.resume();
   }
 }

@@ -1,33 +1,33 @@
 import type { Duplex } from "node:stream";
 import type { Clock, Instant } from "@quorate/base";
 
-/** How long a client may send nothing. */
-const SILENCE_MS = 60_000;
-/** The same while messages wait for the client, because the broker's pings wait behind them. */
-const BACKLOG_SILENCE_MS = 10 * 60_000;
+/** How long a client may send nothing, and still count as alive. */
+const IDLE_TIMEOUT_MS = 60_000;
+/** The idle timeout while messages wait for the client. It is longer, because the broker's pings wait behind those messages. */
+const BACKLOG_IDLE_TIMEOUT_MS = 10 * 60_000;
 
 /**
- * Says when the entrance answers a ping of the broker in place of its client.
+ * Decides whether the NATS proxy answers a ping of the broker on behalf of its client.
  *
- * The broker ends a connection after six seconds without a pong, and has one such setting for all clients. A member needs that speed, so that
- * the gateway of a frozen process gets no more requests. But an application may be busy for longer, or may sit behind a slow link.
+ * The broker closes a connection after six seconds without a pong, and has one such setting for all clients. A member needs that speed, so that the gateway of a frozen process gets no more requests. But an application may be busy for longer, or may sit behind a slow link.
  */
 export class StandInPongs {
-  #heardAt: Instant;
-  #backlogAt = -Infinity;
+  #lastReceivedAt: Instant;
+  #lastBacklogAt = -Infinity;
 
   constructor(
     private readonly client: Pick<Duplex, "on" | "writableLength">,
     private readonly clock: Clock,
   ) {
-    this.#heardAt = clock.now();
-    client.on("data", () => (this.#heardAt = clock.now()));
+    this.#lastReceivedAt = clock.now();
+    client.on("data", () => (this.#lastReceivedAt = clock.now()));
   }
 
-  /** Must be asked at each ping of the broker. */
+  /** True if the client has sent something within the idle timeout. Call it at each ping of the broker, because it also samples the client's backlog. */
   isClientAlive(): boolean {
     const now = this.clock.now();
-    if (this.client.writableLength > 0) this.#backlogAt = now;
-    return now - this.#heardAt < (now - this.#backlogAt < SILENCE_MS ? BACKLOG_SILENCE_MS : SILENCE_MS);
+    if (this.client.writableLength > 0) this.#lastBacklogAt = now;
+    const hasRecentBacklog = now - this.#lastBacklogAt < IDLE_TIMEOUT_MS;
+    return now - this.#lastReceivedAt < (hasRecentBacklog ? BACKLOG_IDLE_TIMEOUT_MS : IDLE_TIMEOUT_MS);
   }
 }

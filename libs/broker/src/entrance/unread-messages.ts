@@ -6,24 +6,21 @@ type Client = Pick<Writable, "writableLength" | "destroyed" | "destroy">;
 
 interface Backlog {
   readonly bytes: number;
-  /** When it began, or was last seen to shrink. */
+  /** When the backlog began, or was last seen to shrink. */
   readonly since: Instant;
 }
 
-/** A smaller backlog is part of what a connection takes anyway. */
-const FREE_BYTES_MAX = 64 * 1024;
+/** A backlog up to this size isn't counted, because a connection takes that much memory anyway. */
+const UNCOUNTED_BYTES_MAX = 64 * 1024;
 
-/**
- * Limits the messages that wait for clients that read slowly. The broker has a limit for each client, but none for all together. So the
- * entrance takes the messages from the broker at once, and they wait here.
- */
+/** Limits the memory of messages that wait for slow consumers. The broker has a limit for each client, but none for all together. So the NATS proxy reads the messages from the broker at once, and buffers them here. */
 export class UnreadMessages {
   /** The backlog of each client when it last grew. */
   readonly #backlogs = new Map<Client, Backlog>();
   readonly #receivers = new WeakMap<Client, (subject: string) => boolean>();
   #bytes = 0;
 
-  /** @param bytesMax For one client, and for all together while memory is short. */
+  /** @param bytesMax The limit for the backlog of one client. While memory is short, it also limits all backlogs together. */
   constructor(
     private readonly bytesMax: number,
     private readonly memory: MemoryPressure,
@@ -43,25 +40,25 @@ export class UnreadMessages {
     return 0;
   }
 
-  /** Must be called after each write to a client. This or other clients may be disconnected. */
+  /** Updates a client's backlog, and enforces the limits. Call it after each write to a client. It may disconnect this client or others. */
   note(client: Client): void {
-    const grown = this.#count(client, client.writableLength);
-    if (grown < 0 && this.#backlogs.has(client))
+    const addedBytes = this.#updateBacklog(client, client.writableLength);
+    if (addedBytes < 0 && this.#backlogs.has(client))
       this.#backlogs.set(client, { bytes: client.writableLength, since: this.clock.now() });
-    if (grown <= 0) return;
-    this.memory.took(grown);
+    if (addedBytes <= 0) return;
+    this.memory.took(addedBytes);
     if (client.writableLength > this.bytesMax) this.#disconnect(client);
     if (this.#bytes <= this.bytesMax || !this.memory.isShort) return;
-    for (const other of this.#backlogs.keys()) this.#count(other, other.writableLength);
+    for (const other of this.#backlogs.keys()) this.#updateBacklog(other, other.writableLength);
     while (this.#bytes > this.bytesMax) this.#disconnect(this.#mostStalled());
   }
 
-  /** The client has read everything, or is gone. */
+  /** Drops the backlog of a client that has read everything, or has disconnected. */
   forget(client: Client): void {
-    this.#count(client, 0);
+    this.#updateBacklog(client, 0);
   }
 
-  /** By size alone, a healthy client that has just got a large response would go before many stalled ones. So the wait counts too. */
+  /** Returns the client with the largest product of backlog and waiting time. By size alone, a healthy client that has just got a large response would be disconnected before many stalled ones. */
   #mostStalled(): Client {
     const now = this.clock.now();
     const weight = ({ bytes, since }: Backlog): number => bytes * (now - since + 1);
@@ -77,13 +74,13 @@ export class UnreadMessages {
   }
 
   /** @returns The bytes by which the backlog has grown. */
-  #count(client: Client, backlog: number): number {
-    const bytes = backlog <= FREE_BYTES_MAX || client.destroyed ? 0 : backlog;
-    const before = this.#backlogs.get(client);
-    const grown = bytes - (before?.bytes ?? 0);
+  #updateBacklog(client: Client, backlog: number): number {
+    const bytes = backlog <= UNCOUNTED_BYTES_MAX || client.destroyed ? 0 : backlog;
+    const previous = this.#backlogs.get(client);
+    const addedBytes = bytes - (previous?.bytes ?? 0);
     if (bytes === 0) this.#backlogs.delete(client);
-    else this.#backlogs.set(client, { bytes, since: before?.since ?? this.clock.now() });
-    this.#bytes += grown;
-    return grown;
+    else this.#backlogs.set(client, { bytes, since: previous?.since ?? this.clock.now() });
+    this.#bytes += addedBytes;
+    return addedBytes;
   }
 }

@@ -3,31 +3,28 @@ import type { IncompleteRequest, IncompleteRequests, LargeRequest, LargeRequests
 import { hostOf, shareOfSender } from "@quorate/protocol";
 import type { NatsPipe } from "./nats-pipe";
 
-/**
- * A wait holds up the whole connection, with its pings. The client library gives up a connection whose pings go unanswered for a second, so
- * its messages of up to 512 KiB must not wait.
- */
-const AT_ONCE_BYTES_MAX = 1024 * 1024;
+/** Messages up to this size are read without waiting for a slot. A wait blocks the whole connection, with its pings. The client library gives up a connection whose pings go unanswered for a second, so its messages of up to 512 KiB must not wait. */
+const UNTHROTTLED_BYTES_MAX = 1024 * 1024;
 
 export interface UploadLimits {
   /** Set if the client shares the limits for incomplete requests. */
   readonly incomplete: IncompleteRequests | undefined;
-  /** Set if large messages must wait for their turn. */
+  /** Limits how many large messages are read at once. Without it, no message waits. */
   readonly turns?: LargeRequests | undefined;
 }
 
 export interface UploadDependencies extends UploadLimits {
   readonly pipe: Pick<NatsPipe, "hold" | "release">;
-  /** Called if a message is given up. Its rest is discarded. */
+  /** Called if a message is rejected. The rest of it is discarded. */
   readonly refused: (why: "too-late" | "too-many") => void;
 }
 
-/** Collects the payloads of one client, one after the other. The broker gets none in part, because it has no limit for all clients together. */
+/** Buffers the payloads that one client uploads, one after the other. The broker gets only complete messages, because it has no memory limit for all clients together. */
 export class Upload implements IncompleteRequest, LargeRequest {
   readonly host: string;
-  /** Only a message that is incomplete has a turn. */
+  /** Always true, because a message occupies a slot for large requests only while it is incomplete. */
   readonly isIncomplete = true;
-  #pieces: Buffer[] = [];
+  #chunks: Buffer[] = [];
   #bytes = 0;
   #isLarge = false;
   #isWaiting = false;
@@ -40,31 +37,35 @@ export class Upload implements IncompleteRequest, LargeRequest {
     this.host = hostOf(address);
   }
 
-  /** True while the client isn't read, because it is not its turn. */
+  /** True while the client's input is paused, because its large message waits for a slot. */
   get isWaiting(): boolean {
     return this.#isWaiting;
   }
 
   begin(bytes: number): void {
-    const { turns, pipe } = this.dependencies;
+    const { turns: largeRequests, pipe } = this.dependencies;
     this.#isRefused = false;
-    if (turns === undefined || bytes <= AT_ONCE_BYTES_MAX) return;
-    this.#isLarge = this.#isWaiting = true;
+    if (largeRequests === undefined || bytes <= UNTHROTTLED_BYTES_MAX) return;
+    this.#isWaiting = true; this.#isLarge = true;
     pipe.hold();
-    turns.enter(this, bytes, shareOfSender({ address: this.address }));
+    largeRequests.enter(this, bytes, shareOfSender({ address: this.address }));
   }
 
-  /** @returns The whole payload after its last piece, unless it was refused. */
-  add(piece: Buffer, isLast: boolean): Buffer | undefined {
+  /**
+   * Adds a chunk of the payload. Returns the complete payload after its last chunk, unless the message was refused.
+   *
+   * @returns The whole payload after its last piece, unless it was refused.
+   */
+  add(chunk: Buffer, isLast: boolean): Buffer | undefined {
     if (this.#isRefused) return undefined;
     if (isLast) {
-      const whole = this.#bytes === 0 ? piece : Buffer.concat([...this.#pieces, piece]);
+      const payload = this.#bytes === 0 ? chunk : Buffer.concat([...this.#chunks, chunk]);
       this.close();
-      return whole;
+      return payload;
     }
-    this.#pieces.push(piece);
-    compactLast(this.#pieces);
-    this.#bytes += piece.length;
+    this.#chunks.push(chunk);
+    compactLast(this.#chunks);
+    this.#bytes += chunk.length;
     this.dependencies.incomplete?.hold(this, this.#bytes);
     return undefined;
   }
@@ -82,11 +83,11 @@ export class Upload implements IncompleteRequest, LargeRequest {
     this.admit();
   }
 
-  /** Frees the memory and the turn of the current message. */
+  /** Frees the memory and the slot of the current message. */
   close(): void {
     if (this.#bytes > 0) {
       this.dependencies.incomplete?.release(this);
-      this.#pieces = [];
+      this.#chunks = [];
       this.#bytes = 0;
     }
     if (!this.#isLarge) return;

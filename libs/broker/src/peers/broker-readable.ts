@@ -1,6 +1,6 @@
 import { certificatesIn, readNow, readTlsFiles, type TlsFiles } from "@quorate/tls";
 
-/** Go skips a block that doesn't begin a line, as after a byte order mark, and knows no trust settings. */
+/** Matches PEM files that Go can't read. Go skips a block that doesn't begin a line, as after a byte order mark, and doesn't know OpenSSL's TRUSTED blocks. */
 const UNREADABLE_PEM = /[^\n]-----BEGIN |-----BEGIN TRUSTED /;
 const KEY_TYPES = new Set(["rsa", "ed25519", "prime256v1", "secp384r1", "secp521r1"]);
 
@@ -11,11 +11,11 @@ const KEY_TYPES = new Set(["rsa", "ed25519", "prime256v1", "secp384r1", "secp521
  */
 export function whyBrokerCannotRead(files: TlsFiles, read = readNow): string | undefined {
   const { cert = "", ca = [] } = readTlsFiles(files, read);
-  const odd = [files.cert, files.key, files.trustedCa].find(
+  const unreadablePath = [files.cert, files.key, files.trustedCa].find(
     (path) => path !== undefined && UNREADABLE_PEM.test(read(path).toString("latin1")),
   );
-  if (odd !== undefined)
-    return `nats-server can't read ${odd}: it has a byte order mark, or is not plain PEM`;
+  if (unreadablePath !== undefined)
+    return `nats-server can't read ${unreadablePath}: it has a byte order mark, or is not plain PEM`;
   const certificates = certificatesIn(Buffer.from([cert, ...ca].join("")));
   const { asymmetricKeyType, asymmetricKeyDetails } = certificates[0]!.publicKey;
   const keyType = asymmetricKeyDetails?.namedCurve ?? String(asymmetricKeyType);

@@ -1,9 +1,9 @@
 import type { Logger } from "@quorate/telemetry";
 import type { RoutesPlan } from "../config/broker-config";
 
-/** How the broker of a member reaches the other members' brokers, and they reach it. */
+/** The routes between this member's broker and the brokers of the other members, in both directions. */
 export interface BrokerRoutes {
-  /** What the broker's configuration says about it. */
+  /** The settings of the routes for the broker's configuration. */
   readonly plan: Omit<RoutesPlan, "cluster">;
   /** Call this once the broker runs. */
   started(broker: RunningBroker): void;
@@ -11,7 +11,7 @@ export interface BrokerRoutes {
   listening?(): void;
   /** Lets the running broker connect to those of these peer URLs that are new to it. */
   connect(peerUrls: readonly string[]): void;
-  /** Lets the running broker dial these peer URLs anew: see `RouteList`. */
+  /** Makes the running broker dial these peer URLs again: see `RouteList`. */
   redial(peerUrls: readonly string[]): void;
   close(): void;
 }
@@ -28,7 +28,7 @@ export interface RoutesOptions {
   readonly advertised: readonly string[];
   /** Peer URLs of the other members. */
   readonly others: readonly string[];
-  /** Further ones, which `connect` may name later. */
+  /** Further peer URLs, which may be passed to `connect` later. */
   readonly later?: readonly string[];
 }
 

@@ -9,19 +9,16 @@ import { peerTlsOf } from "./peer-tls";
 /** A broker's first line has a few hundred bytes. */
 const LINE_BYTES_MAX = 64 * 1024;
 
-/**
- * Listens at a member's peer URLs before its broker does. The other brokers keep calling a member that has lost its data, and their first
- * line names their cluster. They need the same certificates as for any connection between members.
- */
+/** Learns the cluster's name from the brokers that connect to this member, by listening at its peer URLs before its own broker does. The other brokers keep dialing a member that has lost its data, and their CONNECT line names their cluster. They need the same certificates as for any connection between members. */
 export class Callers implements Disposable {
-  /** The name that the last caller gave. */
+  /** The cluster name that the last connecting broker has sent. */
   cluster: string | undefined;
   readonly #servers: Server[] = [];
   readonly #sockets = new Set<Socket>();
 
   /** @throws {ListenError} An address is taken. @throws {TlsFilesError} */
   async listen(options: PeerOptions, logger: Logger): Promise<void> {
-    const opened = (socket: Socket): void => this.#hear(socket);
+    const opened = (socket: Socket): void => this.#readClusterName(socket);
     for (const url of options.listenPeerUrls.map(spokenUrls(options, []))) {
       const tls = isEncryptedUrl(url) ? peerTlsOf(options) : undefined;
       const termination = tls && new TlsTermination(tls, { now: () => performance.now(), opened, logger });
@@ -40,12 +37,12 @@ export class Callers implements Disposable {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  #hear(socket: Socket): void {
+  #readClusterName(socket: Socket): void {
     let text = "";
     socket.setTimeout(HANDSHAKE_MS, () => socket.destroy());
-    socket.on("error", () => undefined); // the broker calls again
-    socket.on("data", (words: Buffer) => {
-      text += words.toString("latin1");
+    socket.on("error", () => undefined); // the broker dials again
+    socket.on("data", (chunk: Buffer) => {
+      text += chunk.toString("latin1");
       if (!text.includes("\n") && text.length < LINE_BYTES_MAX) return;
       this.cluster = /^CONNECT .*"cluster":"([^"]+)"/.exec(text)?.[1] ?? this.cluster;
       socket.destroy();

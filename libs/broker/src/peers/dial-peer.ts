@@ -4,7 +4,7 @@ import { isEncryptedUrl, isLocalUrl, parseListenUrl, socketPathOf } from "@quora
 import type { TlsDialer } from "@quorate/tls";
 import type { PeerOptions } from "./peer-options";
 
-/** The member that connects. */
+/** The TLS settings and peer URLs of the member that opens a connection. */
 export interface PeerCaller {
   readonly tls: TlsDialer | undefined;
   readonly own: Pick<PeerOptions, "listenPeerUrls" | "initialAdvertisePeerUrls">;
@@ -20,7 +20,7 @@ export function dialPeer(peerUrl: string, { tls, own }: PeerCaller, connected: (
   const address = path === undefined ? parseListenUrl(peerUrl) : { path };
   if (!isEncryptedUrl(peerUrl)) return connect(address, connected);
   if (tls === undefined) throw new TypeError("an encrypted peer URL needs a dialer");
-  const localAddress = path === undefined ? sourceFor(peerUrl, own) : undefined;
+  const localAddress = path === undefined ? chooseSourceAddress(peerUrl, own) : undefined;
   return tls.connect({ ...address, ...(localAddress !== undefined && { localAddress }) }, connected);
 }
 
@@ -28,14 +28,14 @@ export function dialPeer(peerUrl: string, { tls, own }: PeerCaller, connected: (
  * Returns the address of this member's peer URL, if a connection to `peerUrl` can come from there. The other member compares the source
  * with the certificate, and on a machine with several addresses the system may choose one that the certificate lacks.
  */
-function sourceFor(peerUrl: string, own: PeerCaller["own"]): string | undefined {
+function chooseSourceAddress(peerUrl: string, own: PeerCaller["own"]): string | undefined {
   const family = isIP(parseListenUrl(peerUrl).host);
   const isLocal = isLocalUrl(peerUrl);
-  const isHere = (host: string): boolean =>
+  const isOwnAddress = (host: string): boolean =>
     (isLocal && process.platform === "linux") ||
-    Object.values(networkInterfaces()).some((some) => some?.some(({ address }) => address === host));
+    Object.values(networkInterfaces()).some((addresses) => addresses?.some(({ address }) => address === host));
   return (own.initialAdvertisePeerUrls ?? own.listenPeerUrls)
     .filter((url) => socketPathOf(url) === undefined && isLocalUrl(url) === isLocal)
     .map((url) => parseListenUrl(url).host)
-    .find((host) => family !== 0 && isIP(host) === family && isHere(host));
+    .find((host) => family !== 0 && isIP(host) === family && isOwnAddress(host));
 }

@@ -9,11 +9,11 @@ import { encryptsPlainUrls, reasonForRelay, type PeerOptions } from "./peer-opti
 import { PEER_FLAGS, refusesClientCertificates } from "./peer-tls";
 import { RouteList } from "./route-list";
 
-const CHECK_MS = 1000;
-/** A broker always accepts them. It demands a list that isn't empty. */
-const SUITES_OF_13 = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"];
+const CERTIFICATE_CHECK_MS = 1000;
+/** The cipher suites of TLS 1.3. A broker always accepts them, but demands a list of suites that isn't empty. */
+const TLS13_SUITES = ["TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256"];
 
-/** The broker itself listens at the peer URL. It reads its certificates again when they have changed. */
+/** Creates routes for which the broker itself listens at the peer URL. The broker reloads its certificates when they have changed. */
 export function directRoutes(
   options: PeerOptions,
   { advertised, others }: RoutesOptions,
@@ -21,14 +21,14 @@ export function directRoutes(
 ): BrokerRoutes {
   const [peerUrl = ""] = options.listenPeerUrls;
   const tls = isEncryptedUrl(peerUrl) || encryptsPlainUrls(options) ? brokerTls(options) : undefined;
-  let running: RunningBroker | undefined;
+  let runningBroker: RunningBroker | undefined;
   const routes = new RouteList();
   for (const url of others) routes.add(url);
   let timer: Timer | undefined;
   return {
     plan: { peerUrl, advertisedPeerUrl: advertised[0] ?? peerUrl, peers: others, tls },
     started: (broker) => {
-      running = broker;
+      runningBroker = broker;
       if (tls === undefined) return;
       const files = { ...tls, flags: PEER_FLAGS };
       const watch = new TlsFileWatch(files);
@@ -45,27 +45,27 @@ export function directRoutes(
         }
       };
       let checking: Promise<void> | undefined;
-      timer = everyBeat(backgroundClock, CHECK_MS, () => {
+      timer = everyBeat(backgroundClock, CERTIFICATE_CHECK_MS, () => {
         checking ??= check().finally(() => (checking = undefined));
       });
     },
     connect: (peerUrls) => {
       const peers = routes.peerUrls;
-      // A URL that needs a relay counts from the next start.
+      // A URL that needs a relay takes effect at the next start.
       const added = peerUrls
         .filter((url) => !peers.includes(url) && !advertised.includes(url))
         .filter((url) => reasonForRelay(options, [...peers, url]) === undefined);
       if (added.length === 0) return;
       for (const url of added) routes.add(url);
-      running?.connectTo(routes.urls);
+      runningBroker?.connectTo(routes.urls);
     },
-    redial: (peerUrls) => routes.redial(peerUrls, running),
+    redial: (peerUrls) => routes.redial(peerUrls, runningBroker),
     close: () => timer?.cancel(),
   };
 }
 
 /**
- * Returns why the files demand a relay, although the options don't.
+ * Returns why the certificate files require a relay, although the options don't.
  *
  * @throws {TlsFilesError} A file can't be used.
  */
@@ -79,7 +79,11 @@ export function reasonInFiles(options: PeerOptions): string | undefined {
   );
 }
 
-/** @throws {TypeError} A file is missing: `reasonForRelay` and the checks of the options prevent that. */
+/**
+ * Returns the TLS settings for the broker's routes.
+ *
+ * @throws {TypeError} A file is missing. `reasonForRelay` and the checks of the options prevent that.
+ */
 export function brokerTls(options: PeerOptions): BrokerTls {
   const { peerCertFile: cert, peerKeyFile: key, peerTrustedCaFile: trustedCa } = options;
   if (cert === undefined || key === undefined || trustedCa === undefined)
@@ -90,14 +94,14 @@ export function brokerTls(options: PeerOptions): BrokerTls {
     key: resolve(key),
     trustedCa: resolve(trustedCa),
     // Without a suite for TLS 1.2, a broker accepts only TLS 1.3.
-    ...(tlsMinVersion === "TLS1.3" && { cipherSuites: SUITES_OF_13 }),
+    ...(tlsMinVersion === "TLS1.3" && { cipherSuites: TLS13_SUITES }),
     ...(tlsMinVersion !== "TLS1.3" &&
-      suites && { cipherSuites: [...SUITES_OF_13, ...suites.flatMap(nameInNats)] }),
+      suites && { cipherSuites: [...TLS13_SUITES, ...suites.flatMap(toNatsSuiteName)] }),
   };
 }
 
-/** nats-server has Go's older names of two suites. It refuses some of the weak ones, which no broker chooses. */
-function nameInNats(suite: string): string[] {
+/** Returns the name of a cipher suite in nats-server, which uses Go's older names for two suites. Weak suites are left out: nats-server refuses some of them, and no broker chooses one. */
+function toNatsSuiteName(suite: string): string[] {
   return /^TLS_ECDHE_.*(?:_GCM_|_CHACHA20_)/.test(suite)
     ? [suite.replace(/(_CHACHA20_POLY1305)_SHA256$/, "$1")]
     : [];

@@ -3,18 +3,15 @@ import { Transform, type TransformCallback } from "node:stream";
 const LINE_FEED = 10;
 /** A broker sends less than this in one line. */
 const LINE_BYTES_MAX = 1024 * 1024;
-/** Operations that a payload follows. The last word of their line is its size. */
+/** Matches the operations that are followed by a payload. The last argument of their line is its size. */
 const WITH_PAYLOAD = /^[RHL]MSG .* (\d+)\r?\n$/s;
 const INFO = /^INFO (\{.*\})\s*$/s;
 
-/**
- * Passes on what another broker sends, except for its news about third brokers (INFO with another `server_id`). On such news a broker
- * connects to the third one directly, again and again. Behind a relay that can't succeed, so the relay gets the news.
- */
+/** Forwards what another broker sends, except for its gossip about third brokers (INFO with another `server_id`). After such gossip, a broker keeps dialing the third one directly. Behind a relay that can't succeed, so the relay gets the address instead. */
 export class GossipFilter extends Transform {
-  #server: unknown;
-  /** The beginning of a line. */
-  #begun: Buffer | undefined;
+  #remoteServerId: unknown;
+  /** The beginning of a line whose end hasn't arrived. */
+  #partialLine: Buffer | undefined;
   #payloadBytesLeft = 0;
 
   /** @param heardOf Gets the address of a third broker: `HOST:PORT`. */
@@ -24,7 +21,7 @@ export class GossipFilter extends Transform {
 
   override _transform(chunk: Buffer, _encoding: BufferEncoding, done: TransformCallback): void {
     try {
-      this.#pass(chunk);
+      this.#forward(chunk);
       done();
     } catch (error) {
       done(error as Error);
@@ -32,34 +29,34 @@ export class GossipFilter extends Transform {
   }
 
   /** @throws {Error} The other side doesn't speak as a NATS broker. */
-  #pass(chunk: Buffer): void {
-    const bytes = this.#begun === undefined ? chunk : Buffer.concat([this.#begun, chunk]);
-    this.#begun = undefined;
-    let sent = 0;
-    let at = 0;
-    while (at < bytes.length) {
+  #forward(chunk: Buffer): void {
+    const bytes = this.#partialLine === undefined ? chunk : Buffer.concat([this.#partialLine, chunk]);
+    this.#partialLine = undefined;
+    let forwardFrom = 0;
+    let offset = 0;
+    while (offset < bytes.length) {
       if (this.#payloadBytesLeft > 0) {
-        const taken = Math.min(this.#payloadBytesLeft, bytes.length - at);
-        this.#payloadBytesLeft -= taken;
-        at += taken;
+        const skippedBytes = Math.min(this.#payloadBytesLeft, bytes.length - offset);
+        this.#payloadBytesLeft -= skippedBytes;
+        offset += skippedBytes;
         continue;
       }
-      const end = bytes.indexOf(LINE_FEED, at) + 1;
+      const end = bytes.indexOf(LINE_FEED, offset) + 1;
       if (end === 0) {
-        this.#begun = bytes.subarray(at);
+        this.#partialLine = bytes.subarray(offset);
         break;
       }
-      const line = bytes.toString("latin1", at, end);
+      const line = bytes.toString("latin1", offset, end);
       const [, size] = WITH_PAYLOAD.exec(line) ?? [];
       if (size !== undefined) this.#payloadBytesLeft = Number(size) + "\r\n".length;
       else if (this.#isGossip(line)) {
-        if (at > sent) this.push(bytes.subarray(sent, at));
-        sent = end;
+        if (offset > forwardFrom) this.push(bytes.subarray(forwardFrom, offset));
+        forwardFrom = end;
       }
-      at = end;
+      offset = end;
     }
-    if (at > sent) this.push(bytes.subarray(sent, at));
-    if ((this.#begun?.length ?? 0) > LINE_BYTES_MAX) throw new Error("the other side is no NATS broker");
+    if (offset > forwardFrom) this.push(bytes.subarray(forwardFrom, offset));
+    if ((this.#partialLine?.length ?? 0) > LINE_BYTES_MAX) throw new Error("the other side is no NATS broker");
   }
 
   #isGossip(line: string): boolean {
@@ -69,8 +66,8 @@ export class GossipFilter extends Transform {
       readonly server_id?: unknown;
       readonly ip?: unknown;
     };
-    this.#server ??= server;
-    if (server === this.#server) return false;
+    this.#remoteServerId ??= server;
+    if (server === this.#remoteServerId) return false;
     const [, address] = /^nats-route:\/\/([^/]+)\/$/.exec(String(ip)) ?? [];
     if (address !== undefined) this.heardOf(address);
     return true;

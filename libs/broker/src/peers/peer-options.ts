@@ -7,12 +7,12 @@ export interface PeerOptions {
   readonly initialAdvertisePeerUrls?: readonly string[] | undefined;
   readonly peerCertFile?: string | undefined;
   readonly peerKeyFile?: string | undefined;
-  /** Without it, a member asks others for no certificate, and trusts the CAs of the system. */
+  /** The CAs of other members. Without it, a member requests no certificate from others, and trusts the CAs of the system. */
   readonly peerTrustedCaFile?: string | undefined;
   /** The CAs of clients. */
   readonly trustedCaFile?: string | undefined;
   readonly peerClientCertAuth?: boolean | undefined;
-  /** Shown to members that this one connects to. Default: `peerCertFile`. */
+  /** The certificate that this member presents when it connects to others. Default: `peerCertFile`. */
   readonly peerClientCertFile?: string | undefined;
   readonly peerClientKeyFile?: string | undefined;
   /** Encrypts without certificate files, and without knowing who the other side is. */
@@ -33,8 +33,7 @@ export function usesGeneratedCertificates({ peerAutoTls, peerCertFile }: PeerOpt
 }
 
 /**
- * Returns whether http:// peer URLs are encrypted all the same. Members of 0.4.0 do that if they have these three files, so the others
- * must too. Beside URLs of another kind, http:// means what it says.
+ * Returns whether http:// peer URLs are encrypted despite their scheme. Members of 0.4.0 encrypt them if they have a certificate, a key and a CA, so the others must too. If any URL has another scheme, http:// means no encryption.
  *
  * @param others Peer URLs of the other members.
  */
@@ -46,7 +45,7 @@ export function encryptsPlainUrls(options: PeerOptions, others: readonly string[
   );
 }
 
-/** Returns a function that gives a peer URL the scheme that is spoken there. */
+/** Returns a function that gives a peer URL the scheme that is really used there: see {@link encryptsPlainUrls}. */
 export function spokenUrls(options: PeerOptions, others: readonly string[]): (url: string) => string {
   return encryptsPlainUrls(options, others) ? (url) => url.replace(/^http:/, "https:") : (url) => url;
 }
@@ -93,8 +92,8 @@ export function reasonForRelay(options: PeerOptions, others: readonly string[]):
   if (options.peerCrlFile !== undefined) return "--peer-crl-file";
   if (options.tlsMaxVersion === "TLS1.2") return "--tls-max-version";
   // The broker would look for one of the names in the certificates of all members that it knows by their IP address.
-  const isAddress = others.map((url) => isIP(parseListenUrl(url).host) > 0);
-  if (new Set(isAddress).size > 1) return "some peer URLs have a host name and some an IP address";
+  const isIpAddress = others.map((url) => isIP(parseListenUrl(url).host) > 0);
+  if (new Set(isIpAddress).size > 1) return "some peer URLs have a host name and some an IP address";
   if (options.peerSkipClientSanVerification !== true)
     return "addresses are compared with certificates, since there is no --peer-skip-client-san-verification";
   return undefined;

@@ -11,11 +11,11 @@ import type { LoopbackTls } from "./loopback-tls";
 
 export interface PeerRelayDependencies extends RoutesDependencies {
   readonly loopback: LoopbackTls;
-  /** Gets the addresses of brokers that another one tells about. */
+  /** Called with the address of each third broker that another broker gossips about. */
   readonly heardOf: (address: string) => void;
 }
 
-/** A broker gives up sooner, and tries again. */
+/** The timeout for connecting to another member. A broker gives up sooner, and tries again. */
 const CONNECT_MS = 5000;
 
 /** Carries the connections between this member's broker and those of the other members, whoever opens them. */
@@ -35,10 +35,9 @@ export class PeerRelay {
     const { loopback, logger, revoked } = this.dependencies;
     const opened = (socket: Socket): void => {
       const broker = loopback.connect(brokerPort);
-      // A caller takes a connection that closes without a byte for a refusal of its certificate. So send some if the broker doesn't listen
-      // yet. A member that exits can't do that, and for this case the caller greets twice: see `hear` in peer-greetings.ts.
+      // A dialing member takes a connection that closes without a byte for a refusal of its certificate. So send some bytes if the broker doesn't listen yet. A member that exits can't do that, so the dialing member tries twice before it believes in a refusal.
       broker.once("error", () => broker.bytesRead === 0 && socket.write("INFO "));
-      this.#join(broker, socket.setNoDelay());
+      this.#pipeBothWays(broker, socket.setNoDelay());
     };
     const termination =
       tls !== undefined && isEncryptedUrl(peerUrl)
@@ -58,13 +57,13 @@ export class PeerRelay {
     await listenOn(server, peerUrl);
   }
 
-  /** Returns an address on this machine from which the broker is connected to another member. */
+  /** Opens a loopback port whose connections are relayed to another member, and returns its URL for the broker to dial. */
   async addressFor(peerUrl: string, caller: PeerCaller): Promise<string> {
     // The broker tries every second, so a problem is logged only when it changes.
     let problem: string | undefined;
     const { server, port } = await this.dependencies.loopback.listen((broker) => {
       const socket = dialPeer(peerUrl, caller, () => {
-        this.#join(broker, socket.setTimeout(0));
+        this.#pipeBothWays(broker, socket.setTimeout(0));
         // A member that refuses this one's certificate closes the connection after the handshake.
         socket.once("data", () => (problem = undefined));
       });
@@ -88,13 +87,13 @@ export class PeerRelay {
   }
 
   /** Passes on everything between this member's broker and another one. When one connection ends, so does the other. */
-  #join(own: Socket, other: Socket): void {
+  #pipeBothWays(localBroker: Socket, remoteBroker: Socket): void {
     const filter = new GossipFilter(this.dependencies.heardOf);
-    own.pipe(other).pipe(filter).pipe(own);
+    localBroker.pipe(remoteBroker).pipe(filter).pipe(localBroker);
     const end = (): void => {
-      own.destroy();
-      other.destroy();
+      localBroker.destroy();
+      remoteBroker.destroy();
     };
-    for (const stream of [own, other, filter]) stream.on("error", end).once("close", end);
+    for (const stream of [localBroker, remoteBroker, filter]) stream.on("error", end).once("close", end);
   }
 }

@@ -30,7 +30,7 @@ export function peerTlsOf(options: PeerOptions): TlsOptions | undefined {
   // Nobody checks a generated certificate. So it is never written to a file, and needs no names.
   if (usesGeneratedCertificates(options))
     return tlsOptionsOf({ ...shared, autoTls: true, clientCertAuth: false });
-  const accepted = tlsOptionsOf({
+  const serverTls = tlsOptionsOf({
     ...shared,
     certFile: options.peerCertFile,
     keyFile: options.peerKeyFile,
@@ -40,9 +40,9 @@ export function peerTlsOf(options: PeerOptions): TlsOptions | undefined {
   });
   const { peerCertAllowedCn: commonNames, peerCertAllowedHostname: hostnames } = options;
   return (
-    accepted && {
-      ...accepted,
-      files: { ...accepted.files, flags: PEER_FLAGS },
+    serverTls && {
+      ...serverTls,
+      files: { ...serverTls.files, flags: PEER_FLAGS },
       allowedNames: { commonNames, hostnames },
       admitsOnlyServers: refusesClientCertificates(options),
       checksAddress: options.peerSkipClientSanVerification !== true,
@@ -50,7 +50,7 @@ export function peerTlsOf(options: PeerOptions): TlsOptions | undefined {
   );
 }
 
-/** Returns whether members are told from clients by the usage of their certificates. nats-server can't do that, so it takes a relay. */
+/** Returns whether members are distinguished from clients by the key usage of their certificates. nats-server can't do that, so it needs a relay. */
 export function refusesClientCertificates(options: PeerOptions): boolean {
   // With a certificate of its own for dialing, a member looks like a client.
   return options.peerClientCertFile === undefined && trustsClients(options);
@@ -60,7 +60,7 @@ export function refusesClientCertificates(options: PeerOptions): boolean {
 export function peerWeaknesses(
   options: PeerOptions,
 ): Readonly<Record<"flag" | "url" | "text" | "remedy", string>>[] {
-  const url = options.listenPeerUrls.find((each) => !peerUrlsWithoutCertificates(options).includes(each));
+  const url = options.listenPeerUrls.find((candidate) => !peerUrlsWithoutCertificates(options).includes(candidate));
   if (url === undefined || !trustsClients(options) || refusesClientCertificates(options)) return [];
   return [
     {
@@ -75,14 +75,14 @@ export function peerWeaknesses(
 /** Returns whether the peers' CAs also vouch for clients, and no list of names keeps those out. */
 function trustsClients(options: PeerOptions): boolean {
   if ((options.peerCertAllowedCn ?? options.peerCertAllowedHostname) !== undefined) return false;
-  const ofPeers = authoritiesIn(options.peerTrustedCaFile);
-  return authoritiesIn(options.trustedCaFile).some((ofClients) =>
-    ofPeers.some((ca) => ca.publicKey.equals(ofClients.publicKey) || ofClients.verify(ca.publicKey)),
+  const peerCas = readCaCertificates(options.peerTrustedCaFile);
+  return readCaCertificates(options.trustedCaFile).some((clientCa) =>
+    peerCas.some((ca) => ca.publicKey.equals(clientCa.publicKey) || clientCa.verify(ca.publicKey)),
   );
 }
 
-/** Whoever needs the file reports what is wrong with it. */
-function authoritiesIn(trustedCa: string | undefined): readonly X509Certificate[] {
+/** Returns the CA certificates in a file, or none if it is unusable. The code that needs the file reports what is wrong with it. */
+function readCaCertificates(trustedCa: string | undefined): readonly X509Certificate[] {
   try {
     return (readTlsFiles({ trustedCa }).ca ?? []).flatMap((pem) => certificatesIn(Buffer.from(pem)));
   } catch (error) {
@@ -92,8 +92,7 @@ function authoritiesIn(trustedCa: string | undefined): readonly X509Certificate[
 }
 
 /**
- * Returns how a member connects to the others. etcd checks names and revocations only of who connects. Here they count for both sides,
- * because brokers trust each other whoever has connected.
+ * Creates the dialer with which a member connects to the others. etcd checks allowed names and revocations only for the side that connects. Here they apply to both sides, because brokers trust each other no matter which one has connected.
  *
  * @throws {TlsFilesError}
  */
@@ -109,15 +108,15 @@ export function peerDialerOf(
     peerCrlFile: crl,
   } = options;
   const { peerCertAllowedCn: commonNames, peerCertAllowedHostname: hostnames } = options;
-  const accepted = peerTlsOf(options);
+  const serverTls = peerTlsOf(options);
   const isGenerated = usesGeneratedCertificates(options);
   const hasClientPair = cert !== undefined && key !== undefined;
   return new TlsDialer(
     {
-      ...accepted,
+      ...serverTls,
       ...(hasClientPair && { pair: undefined }),
       files: {
-        ...accepted?.files,
+        ...serverTls?.files,
         ...(!isGenerated && { trustedCa, crl }),
         ...(hasClientPair ? { cert, key, flags: PEER_CLIENT_FLAGS } : { flags: PEER_FLAGS }),
       },

@@ -10,51 +10,50 @@ import { peerDialerOf, peerTlsOf } from "./peer-tls";
 import { RouteList } from "./route-list";
 
 /** Advertised by a member that has only unix sockets. Nobody can connect there (RFC 2606). */
-const NOWHERE = "http://unix.invalid:1";
-/** More members than any cluster has, also over the years. */
+const UNREACHABLE_URL = "http://unix.invalid:1";
+/** The most peer addresses that are remembered. No cluster has that many members, even over the years. */
 const PEERS_MAX = 100;
 
 /**
- * This process listens at the peer URLs and connects to the other members, since nats-server doesn't know what the options demand. The
- * broker speaks only with this process: both directions pass through the loopback address.
+ * Creates routes through a relay in this process, for options that nats-server doesn't support. The relay listens at the peer URLs and connects to the other members. The broker speaks only with the relay, over the loopback address in both directions.
  *
  * @param folder Directory for the broker's files.
  * @throws {Error} An address is taken, or a certificate can't be used.
  */
 export async function relayedRoutes(
   options: PeerOptions,
-  { advertised, others, later = [], folder }: RoutesOptions & { readonly folder: string },
+  { advertised, others, later: laterPeerUrls = [], folder }: RoutesOptions & { readonly folder: string },
   { logger, revoked }: RoutesDependencies,
 ): Promise<BrokerRoutes> {
   const loopback = new LoopbackTls();
   const ports = new PortReservations();
   const brokerPort = await ports.choose("127.0.0.1", []);
-  const known = new Set([...advertised, ...others, NOWHERE].map(addressOf));
+  const knownAddresses = new Set([...advertised, ...others, UNREACHABLE_URL].map(withoutScheme));
   const routes = new RouteList();
-  const spoken = spokenUrls(options, [...others, ...later]);
-  const addressFor = (url: string): Promise<string> =>
-    relay.addressFor(spoken(url), { tls: dialer, own: options });
+  const toEffectiveUrl = spokenUrls(options, [...others, ...laterPeerUrls]);
+  const openTunnel = (url: string): Promise<string> =>
+    relay.addressFor(toEffectiveUrl(url), { tls: dialer, own: options });
   let broker: RunningBroker | undefined;
   const connect = (peerUrl: string): void => {
-    const address = addressOf(peerUrl);
-    if (broker === undefined || known.has(address) || known.size > PEERS_MAX) return;
-    known.add(address);
-    void addressFor(peerUrl).then((url) => {
+    const address = withoutScheme(peerUrl);
+    if (broker === undefined || knownAddresses.has(address) || knownAddresses.size > PEERS_MAX) return;
+    knownAddresses.add(address);
+    void openTunnel(peerUrl).then((url) => {
       routes.add(peerUrl, url);
       broker?.connectTo(routes.urls);
     });
   };
   const scheme = options.listenPeerUrls.some(isEncryptedUrl) ? "https" : "http";
-  const heardOf = (address: string): void => connect(`${scheme}://${address}`);
-  const relay = new PeerRelay({ loopback, logger, heardOf, revoked });
+  const onGossip = (address: string): void => connect(`${scheme}://${address}`);
+  const relay = new PeerRelay({ loopback, logger, heardOf: onGossip, revoked });
   const tls = peerTlsOf(options);
   // As in etcd, the files don't matter if no URL is encrypted.
-  const isEncrypted = [...options.listenPeerUrls, ...advertised, ...others, ...later]
-    .map(spoken)
+  const isEncrypted = [...options.listenPeerUrls, ...advertised, ...others, ...laterPeerUrls]
+    .map(toEffectiveUrl)
     .some(isEncryptedUrl);
   const dialer = isEncrypted ? peerDialerOf(options, { logger, revoked }) : undefined;
-  for (const url of options.listenPeerUrls) await relay.accept(spoken(url), brokerPort, tls);
-  for (const url of others) routes.add(url, await addressFor(url));
+  for (const url of options.listenPeerUrls) await relay.accept(toEffectiveUrl(url), brokerPort, tls);
+  for (const url of others) routes.add(url, await openTunnel(url));
   const cert = join(folder, "loopback.pem");
   const key = join(folder, "loopback.key");
   await writeFile(cert, loopback.cert, { mode: 0o600 });
@@ -62,8 +61,8 @@ export async function relayedRoutes(
   return {
     plan: {
       peerUrl: `https://127.0.0.1:${brokerPort}`,
-      // Brokers of members without a relay connect to it when they hear of this one.
-      advertisedPeerUrl: advertised.find((url) => socketPathOf(url) === undefined) ?? NOWHERE,
+      // Brokers of members without a relay connect to this URL when they learn of this broker.
+      advertisedPeerUrl: advertised.find((url) => socketPathOf(url) === undefined) ?? UNREACHABLE_URL,
       peers: routes.urls,
       tls: { cert, key, trustedCa: cert },
     },
@@ -80,6 +79,6 @@ export async function relayedRoutes(
   };
 }
 
-function addressOf(url: string): string {
+function withoutScheme(url: string): string {
   return url.slice(url.indexOf("://") + 3);
 }

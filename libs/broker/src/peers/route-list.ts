@@ -25,7 +25,7 @@ export class RouteList {
     this.#routes.set(peerUrl, { url, renewals: 0 });
   }
 
-  /** The broker closes the routes that it has dialled for these peers, and dials them anew. */
+  /** Makes the broker close the routes that it has dialled for these peers, and dial them again. */
   redial(peerUrls: readonly string[], broker: RunningBroker | undefined): void {
     const routes = peerUrls.flatMap((peerUrl) => this.#routes.get(peerUrl) ?? []);
     for (const route of routes) route.renewals += 1;

@@ -12,30 +12,30 @@ export interface BrokerProcessDependencies {
   readonly logger: Logger;
   /** Where the broker listens for services. */
   readonly url: string;
-  /** Called when the broker has ended too often and is not restarted. */
+  /** Called when the broker is crash-looping, and is no longer restarted. */
   readonly failed: (error: Error) => void;
-  /** The broker shares this memory with the process. */
+  /** The memory budget that the broker shares with this process. */
   readonly memory?: { readonly budget: BrokerBudget; brokerPid: number | undefined } | undefined;
 }
 
-/** The broker ended before it listened at its addresses. */
+/** The broker exited before it listened at its addresses. */
 class BrokerStartError extends Error {
   override readonly name = "BrokerStartError";
   readonly code = "broker-start";
 }
 
-const LINE = /^\[\d+\] (\S+ \S+) \[(\w+)\] (.*)$/;
-/** The broker says this once for applications and once for the other brokers. */
+const LOG_LINE = /^\[\d+\] (\S+ \S+) \[(\w+)\] (.*)$/;
 const ABOUT_CLIENT = /^\S+ - cid:\d+ - /;
+/** The broker logs this once for its client port, and once for its route port. */
 const LISTENING = /^Listening for (client|route) connections on /;
 const OWN_ID = /^\s*ID:\s+(\S+)$/;
 const RELOAD_ENDED = /^(?:Reloaded|Failed to reload) server configuration/;
-/** About the password of users without credentials, which protects nothing. */
+/** A warning about the password of anonymous users. It is needless, because that password protects nothing. */
 const NEEDLESS_WARNING = /^Plaintext passwords detected/;
-/** Time for the broker to listen, in milliseconds. It needs a few. */
-const LISTEN_MS = 30_000;
-/** Time for the broker to reload, in milliseconds. It needs a few. */
-const RELOAD_MS = 5000;
+/** How long the broker may take to listen. It usually needs a few milliseconds. */
+const LISTEN_TIMEOUT_MS = 30_000;
+/** How long the broker may take to reload. It usually needs a few milliseconds. */
+const RELOAD_TIMEOUT_MS = 5000;
 /** Time for applications to connect to another broker, in milliseconds. */
 const LAME_DUCK_MS = 500;
 /** Time for the broker to stop after that, in milliseconds. */
@@ -61,26 +61,26 @@ export function brokerEnvironment(budget?: BrokerBudget): NodeJS.ProcessEnv {
 export function brokerLogLine(
   line: string,
 ): { readonly time: number; readonly level: string; readonly message: string } | undefined {
-  const [, time, level = "", message = ""] = LINE.exec(line) ?? [];
+  const [, time, level = "", message = ""] = LOG_LINE.exec(line) ?? [];
   return time === undefined
     ? undefined
     : { time: Date.parse(time.replaceAll("/", "-").replace(" ", "T")), level, message };
 }
 
-/** Runs nats-server for a member, and restarts it if it ends or hangs. It ends with the member, or it would block the ports. */
+/** Runs nats-server for a member, and restarts it if it exits or hangs. It exits with the member, or it would block the ports. */
 export class BrokerProcess {
-  /** The id by which the running broker greets. */
+  /** The `server_id` that the running broker sends in its INFO. */
   id: string | undefined;
   readonly #restarts = new RestartPolicy();
   readonly #listening = Promise.withResolvers<void>();
-  /** What it listens for already. */
+  /** The kinds of connections for which the broker listens already: "client" and "route". */
   readonly #listeners = new Set<string>();
   readonly #process: SupervisedProcess;
   readonly #routeProblems = new RouteProblems();
   #lastError = "";
   #reloadEnded: (() => void) | undefined;
   #watchdog: BrokerWatchdog | undefined;
-  /** The pid of the child is that of its guard. This one is the broker's. */
+  /** The pid of nats-server itself. The direct child of this process is only the guard that runs it. */
   #pid: number | undefined;
 
   /** @param command Path of nats-server, and its arguments. */
@@ -97,7 +97,7 @@ export class BrokerProcess {
         output,
         guard: { signal: "INT" },
       }),
-      exited: ({ how }) => this.#exited(how),
+      exited: ({ how }) => this.#handleExit(how),
       changed: () => this.#reloadEnded?.(),
     });
   }
@@ -107,12 +107,12 @@ export class BrokerProcess {
     return this.#watchdog?.fault;
   }
 
-  /** See {@link RouteProblems.keptOut}. */
+  /** See {@link RouteProblems.refusedClusters}. */
   keptOut(): string[] {
     return this.#routeProblems.keptOut(performance.now());
   }
 
-  /** Notes whether the configuration locks the routes, so that the log can say why a peer is refused. */
+  /** Records whether the configuration locks the routes, so that the log can say why a peer is refused. */
   noteLock(isLocked: boolean): void {
     this.#routeProblems.isLocked = isLocked;
   }
@@ -127,7 +127,7 @@ export class BrokerProcess {
    * @throws {BrokerStartError} It ended before, and is not started again.
    */
   async listening(): Promise<void> {
-    const timer = startTimer(LISTEN_MS, () => {
+    const timer = startTimer(LISTEN_TIMEOUT_MS, () => {
       void this.#process.kill("SIGINT");
       this.#failStart("it does not listen");
     });
@@ -150,14 +150,14 @@ export class BrokerProcess {
   async reload(): Promise<void> {
     if (this.#process.status !== "running") return;
     const { promise, resolve } = Promise.withResolvers<void>();
-    const timer = startTimer(RELOAD_MS, resolve);
+    const timer = startTimer(RELOAD_TIMEOUT_MS, resolve);
     this.#reloadEnded = resolve;
     this.#process.signal("SIGHUP");
     await promise;
     timer.cancel();
   }
 
-  /** With SIGUSR2 the broker announces its end, and ends once no client is connected. It ignores SIGTERM then, but not SIGINT. */
+  /** Stops the broker. SIGUSR2 starts its lame duck mode, and it exits once no client is connected. It ignores SIGTERM in that mode, but not SIGINT. */
   async stop(): Promise<void> {
     this.#watchdog?.[Symbol.dispose]();
     const interrupt = startTimer(LAME_DUCK_MS, () => this.#process.signal("SIGINT"));
@@ -166,7 +166,7 @@ export class BrokerProcess {
   }
 
   /** @returns The milliseconds until the next start, if there is one. */
-  #exited(how: string): number | undefined {
+  #handleExit(how: string): number | undefined {
     if (this.#listeners.size < 2) return void this.#failStart(this.#lastError || how);
     const { logger, failed } = this.dependencies;
     const decision = this.#restarts.exited(performance.now());
@@ -191,13 +191,13 @@ export class BrokerProcess {
     if (RELOAD_ENDED.test(message)) this.#reloadEnded?.();
     const problem = this.#routeProblems.judge(message, performance.now());
     if (problem !== undefined) return logger[problem.level](problem.text);
-    const isRemark = level === "INF" || level === "DBG" || NEEDLESS_WARNING.test(message);
+    const isInformational = level === "INF" || level === "DBG" || NEEDLESS_WARNING.test(message);
     // Any client can cause these lines. With one message for all of them, the log counts them as repeats.
-    if (!isRemark && ABOUT_CLIENT.test(message))
+    if (!isInformational && ABOUT_CLIENT.test(message))
       return logger.warn("the broker complains about a client", { text: message });
     if (level !== "INF" && level !== "DBG" && level !== "WRN") this.#lastError = message;
     if (level === "ERR" || level === "FTL") logger.error(message);
-    else if (isRemark) logger.debug(message);
+    else if (isInformational) logger.debug(message);
     else logger.warn(message);
   }
 }

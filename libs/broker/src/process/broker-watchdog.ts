@@ -2,7 +2,7 @@ import { connect } from "node:net";
 import { systemClock, type Clock, type Timer, everyBeat } from "@quorate/base";
 import { addressOf, processActivity, type ProcessActivity } from "@quorate/programs";
 
-/** "unknown": this process could not ask, for example for lack of file descriptors. */
+/** The result of a probe that connects to the broker and waits for its INFO. "unknown" means that this process could not connect, for example for lack of file descriptors. */
 export type Greeting = "greeted" | "refused" | "unknown";
 
 export interface BrokerWatchdogDependencies {
@@ -14,35 +14,36 @@ export interface BrokerWatchdogDependencies {
   /** Kills the broker, so that it is started again. */
   readonly replace: () => void;
   readonly clock?: Clock;
-  /** Calls `heard` at most once. Returns how to give up. */
-  readonly ask?: (url: string, heard: (greeting: Greeting) => void) => () => void;
+  /** Probes the broker, and calls `onResult` at most once. Returns a function that cancels the probe. */
+  readonly ask?: (url: string, onResult: (result: Greeting) => void) => () => void;
   readonly activity?: (pid: number) => Promise<ProcessActivity | undefined>;
 }
 
 const ROUND_MS = 1000;
-/** A broker tells all other brokers of each new connection. So one that answers pings is asked only once in this many rounds. */
-const CALM_ROUNDS = 10;
-/** A broker hangs if it was silent for this many rounds in which it could have answered. */
+/** A broker that answers pings is probed only once in this many rounds, because it notifies all other brokers of each new connection. */
+const ROUNDS_PER_PROBE_WHILE_HEALTHY = 10;
+/** A broker hangs if it was unresponsive for this many rounds in which it could have responded. */
 const HUNG_ROUNDS = 5;
-/** A broker that waits for a processor gets this many rounds. */
+/** A broker that is starved of CPU time is replaced only after this many rounds. */
 const STARVED_ROUNDS = 60;
-/** A broker that has used this much processor time without a response is not starved: it spins. */
+/** A broker that has used this much CPU time without a response is not starved, but stuck in a loop. */
 const SPIN_MS = 3000;
 /** Rounds after the first kill, in which a new broker must have answered. */
 const REPLACEMENT_ROUNDS = 15;
 
 /**
- * Replaces a broker that hangs. A sound one greets each new connection, before any login.
+ * Replaces a broker that hangs. A healthy broker sends its INFO to each new connection, before any login.
  *
- * It counts rounds, not time. So a pause of this process, or of the whole machine, is one round however long it was.
+ * The watchdog counts rounds, not time. So a pause of this process, or of the whole machine, is one round however long it was.
  */
 export class BrokerWatchdog implements Disposable {
   readonly #timer: Timer;
-  /** Ends the open question. */
-  #giveUp: (() => void) | undefined;
-  #greeting: Greeting | undefined = "unknown";
-  #silence: { rounds: number; idleRounds: number; usedMs?: number } | undefined;
-  /** Rounds since the first kill that no greeting has followed. */
+  /** Cancels the pending probe. */
+  #cancelProbe: (() => void) | undefined;
+  /** The result of the last probe, or `undefined` while it is pending. */
+  #probeResult: Greeting | undefined = "unknown";
+  #outage: { rounds: number; idleRounds: number; usedMs?: number } | undefined;
+  /** The rounds since the broker was first killed, while no new broker has responded. */
   #replacingRounds: number | undefined;
   #rounds = 0;
 
@@ -50,7 +51,7 @@ export class BrokerWatchdog implements Disposable {
     private readonly url: string,
     private readonly dependencies: BrokerWatchdogDependencies,
   ) {
-    this.#timer = everyBeat(dependencies.clock ?? systemClock, ROUND_MS, () => this.#round());
+    this.#timer = everyBeat(dependencies.clock ?? systemClock, ROUND_MS, () => this.#runRound());
   }
 
   /** Why the broker's owner should be restarted, if it should. */
@@ -62,56 +63,58 @@ export class BrokerWatchdog implements Disposable {
 
   [Symbol.dispose](): void {
     this.#timer.cancel();
-    this.#silence = undefined;
-    this.#giveUp?.();
+    this.#outage = undefined;
+    this.#cancelProbe?.();
   }
 
-  #round(): void {
-    if (this.#replacingRounds !== undefined && this.#greeting !== "unknown") this.#replacingRounds += 1;
-    if (!this.dependencies.isExpected()) return this.#forget();
+  #runRound(): void {
+    if (this.#replacingRounds !== undefined && this.#probeResult !== "unknown") this.#replacingRounds += 1;
+    if (!this.dependencies.isExpected()) return this.#reset();
     this.#rounds += 1;
-    const isCalm = this.#greeting === "greeted" && this.dependencies.isAnswering?.() === true;
-    if (isCalm && this.#rounds % CALM_ROUNDS !== 0) return;
-    if (this.#greeting === undefined || this.#greeting === "refused") void this.#judgeSilence();
-    if (this.#greeting !== undefined) this.#ask();
+    const isHealthy = this.#probeResult === "greeted" && this.dependencies.isAnswering?.() === true;
+    if (isHealthy && this.#rounds % ROUNDS_PER_PROBE_WHILE_HEALTHY !== 0) return;
+    if (this.#probeResult === undefined || this.#probeResult === "refused") void this.#replaceIfHung();
+    if (this.#probeResult !== undefined) this.#probe();
   }
 
-  #ask(): void {
-    this.#greeting = undefined;
-    this.#giveUp = (this.dependencies.ask ?? askForGreeting)(this.url, (greeting) => {
-      this.#greeting = greeting;
-      if (greeting === "greeted") this.#silence = this.#replacingRounds = undefined;
+  #probe(): void {
+    this.#probeResult = undefined;
+    this.#cancelProbe = (this.dependencies.ask ?? probeBroker)(this.url, (result) => {
+      this.#probeResult = result;
+      if (result !== "greeted") return;
+      this.#outage = undefined;
+      this.#replacingRounds = undefined;
     });
   }
 
-  async #judgeSilence(): Promise<void> {
+  async #replaceIfHung(): Promise<void> {
     const { pid, replace, activity = processActivity } = this.dependencies;
-    const silence = (this.#silence ??= { rounds: 0, idleRounds: 0 });
+    const outage = (this.#outage ??= { rounds: 0, idleRounds: 0 });
     const id = pid();
     const { wantsToRun = false, usedMs = 0 } = (id === undefined ? undefined : await activity(id)) ?? {};
-    if (silence !== this.#silence) return;
-    silence.usedMs ??= usedMs;
-    silence.rounds += 1;
-    if (!wantsToRun) silence.idleRounds += 1;
-    const spins = silence.rounds >= HUNG_ROUNDS && usedMs - silence.usedMs >= SPIN_MS;
-    if (silence.idleRounds < HUNG_ROUNDS && silence.rounds < STARVED_ROUNDS && !spins) return;
+    if (outage !== this.#outage) return;
+    outage.usedMs ??= usedMs;
+    outage.rounds += 1;
+    if (!wantsToRun) outage.idleRounds += 1;
+    const spins = outage.rounds >= HUNG_ROUNDS && usedMs - outage.usedMs >= SPIN_MS;
+    if (outage.idleRounds < HUNG_ROUNDS && outage.rounds < STARVED_ROUNDS && !spins) return;
     this.#replacingRounds ??= 0;
-    this.#silence = undefined;
+    this.#outage = undefined;
     replace();
   }
 
-  #forget(): void {
-    this.#giveUp?.();
-    this.#greeting = "unknown";
-    this.#silence = undefined;
+  #reset(): void {
+    this.#cancelProbe?.();
+    this.#probeResult = "unknown";
+    this.#outage = undefined;
   }
 }
 
-function askForGreeting(url: string, heard: (greeting: Greeting) => void): () => void {
+function probeBroker(url: string, onResult: (result: Greeting) => void): () => void {
   const socket = connect(addressOf(url));
-  const end = (greeting: Greeting): void => {
+  const end = (result: Greeting): void => {
     socket.destroy();
-    heard(greeting);
+    onResult(result);
   };
   socket
     .once("data", () => end("greeted"))

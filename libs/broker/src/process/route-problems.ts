@@ -1,48 +1,48 @@
-/** What a broker says when the other side of a route speaks HTTP. Open routes have no login, so that is what "authentication" means there. */
+/** Matches what a broker logs when the other side of a route speaks HTTP. Open routes have no login, so "authentication error" means that too. */
 const SPEAKS_HTTP = / - rid:\d+ - (?:authentication error|Router parser ERROR.*(?:TTP\/1|ET \/))/;
-/** What a broker says when the other one has locked its routes. */
+/** Matches what a broker logs when the other one has locked its routes. */
 const LOCKED_OUT = / - rid:\d+ - Route Error '?Authorization Violation/;
 const OTHER_CLUSTER = /cluster name "(.*)" does not match "(.*)"/;
 const ABOUT_CLIENT = / - [cw]id:\d+ - /;
-/** A member of another cluster says something by the name under which it calls. */
-const KNOCK = /cluster name .*"claim~/;
-/** Follows the line that names both clusters. */
+/** Matches a connection that only carries a message: a member of another cluster has put its claim into the cluster name. */
+const CLAIM_ANNOUNCEMENT = /cluster name .*"claim~/;
+/** Matches the line that a broker logs after the one that names both clusters. */
 const CONFLICT = /cluster name from remote server conflicts|Cluster Name Conflict/;
 const FAILED_ROUTE = /^Error trying to connect to route|TLS route handshake error/;
 /** The parts of a line that differ between two attempts. */
-const ATTEMPT = /:\d+ - rid:\d+| \(attempt \d+\)|:\d+(?=->)|(?<=->\S+):\d+/g;
-const REPEAT_MS = 5 * 60_000;
+const ATTEMPT_DETAILS = /:\d+ - rid:\d+| \(attempt \d+\)|:\d+(?=->)|(?<=->\S+):\d+/g;
+const LOG_REPEAT_MS = 5 * 60_000;
 const PROBLEMS_MAX = 100;
-/** A broker that is kept out calls again every second. */
-const CALLING_MS = 4000;
+/** How long a refusal counts as recent. A broker that is refused dials again every second. */
+const RECENT_REFUSAL_MS = 4000;
 
 export interface RouteProblem {
   readonly level: "debug" | "info" | "warn";
   readonly text: string;
 }
 
-/** A broker complains about each attempt to connect to another one, many times a second. This lets each problem through only once in a while. */
+/** Rate-limits the broker's log lines about routes. A broker complains about each attempt to connect to another one, many times a second. Each problem is logged only once in a while. */
 export class RouteProblems {
-  /** The broker refuses all other brokers. */
+  /** True while the broker refuses all other brokers. */
   isLocked = false;
   readonly #loggedAt = new Map<string, number>();
-  readonly #calledAt = new Map<string, number>();
+  readonly #refusedAt = new Map<string, number>();
 
-  /** Returns the names of the clusters whose brokers were refused lately, and that of the broker that refused them. */
+  /** Returns the names of the clusters whose brokers were refused recently, and the cluster name of the broker that refused them. */
   keptOut(now: number): string[] {
-    return [...this.#calledAt].filter(([, at]) => now - at < CALLING_MS).map(([name]) => name);
+    return [...this.#refusedAt].filter(([, at]) => now - at < RECENT_REFUSAL_MS).map(([name]) => name);
   }
 
   /** @returns What to log for a line of the broker, or `undefined` if the line is about something else. */
   judge(line: string, now: number): RouteProblem | undefined {
-    if (this.#calledAt.size >= PROBLEMS_MAX) this.#calledAt.clear();
-    // A client chooses parts of the lines about it, and must not speak for a peer.
+    if (this.#refusedAt.size >= PROBLEMS_MAX) this.#refusedAt.clear();
+    // A client controls parts of the lines about it, and must not be able to fake a line about a peer.
     if (ABOUT_CLIENT.test(line)) return undefined;
-    for (const name of OTHER_CLUSTER.exec(line)?.slice(1) ?? []) this.#calledAt.set(name, now);
-    if (CONFLICT.test(line) || KNOCK.test(line)) return { level: "debug", text: line };
-    const problem = problemIn(line, this.isLocked);
+    for (const name of OTHER_CLUSTER.exec(line)?.slice(1) ?? []) this.#refusedAt.set(name, now);
+    if (CONFLICT.test(line) || CLAIM_ANNOUNCEMENT.test(line)) return { level: "debug", text: line };
+    const problem = describeProblem(line, this.isLocked);
     if (problem === undefined) return undefined;
-    if (now - (this.#loggedAt.get(problem.text) ?? -Infinity) < REPEAT_MS)
+    if (now - (this.#loggedAt.get(problem.text) ?? -Infinity) < LOG_REPEAT_MS)
       return { level: "debug", text: line };
     if (this.#loggedAt.size >= PROBLEMS_MAX) this.#loggedAt.clear();
     this.#loggedAt.set(problem.text, now);
@@ -50,7 +50,7 @@ export class RouteProblems {
   }
 }
 
-function problemIn(line: string, isLocked: boolean): RouteProblem | undefined {
+function describeProblem(line: string, isLocked: boolean): RouteProblem | undefined {
   if (isLocked && SPEAKS_HTTP.test(line))
     return {
       level: "warn",
@@ -69,5 +69,5 @@ function problemIn(line: string, isLocked: boolean): RouteProblem | undefined {
       level: "warn",
       text: `a peer is kept out, because the clusters differ: ${names}. The id after a ~ is that of a recovered, restored or forced cluster`,
     };
-  return FAILED_ROUTE.test(line) ? { level: "warn", text: line.replaceAll(ATTEMPT, "") } : undefined;
+  return FAILED_ROUTE.test(line) ? { level: "warn", text: line.replaceAll(ATTEMPT_DETAILS, "") } : undefined;
 }

@@ -28,7 +28,7 @@ import { Http2Stream, type StreamConnection, type StreamWindows } from "./stream
 export interface Http2ConnectionOptions {
   /** Bytes that a client may send on one stream before they are read. */
   readonly streamWindowBytes: number;
-  /** The same for all streams of the connection together; at least 64 KiB. */
+  /** Bytes that a client may send on all streams together before they are read. It is at least 64 KiB. */
   readonly connectionWindowBytes: number;
   /**
    * Limits frames that cost the server more than the client: resets, settings, pings, empty data. A client above it is
@@ -47,20 +47,20 @@ export interface Http2ConnectionDependencies {
   readonly chunks: ChunkPool;
 }
 
-/** How long new requests are still accepted after `close`, if the client doesn't answer earlier that it knows. */
-const LAST_REQUESTS_MS = 500;
+/** How long new requests are still accepted after `close`, unless the client acknowledges the GOAWAY earlier. */
+const GOAWAY_GRACE_MS = 500;
 /**
  * The time between a response and the reset of a request that isn't complete. Some clients, such as curl 7.88, lose a response that arrives
  * together with the reset.
  */
-const ANSWER_READ_MS = 50;
+const RESET_DELAY_MS = 50;
 /** How long running requests have after `closeSoon`. */
 const CLOSE_SOON_MS = 2000;
 const CONTINUE = { ":status": 100 };
 const EMPTY = Buffer.alloc(0);
 
 /**
- * The server side of one HTTP/2 connection (RFC 9113), without server push and priorities. It needs much less processor time
+ * The server side of one HTTP/2 connection (RFC 9113), without server push and priorities. It needs much less CPU time
  * than Node's `ServerHttp2Session`, see `http2.bench.ts`.
  *
  * Events: "stream" with an {@link Http2Stream} and its headers, "ping" with the payload, "limit" with the {@link Http2Limit} that the
@@ -70,29 +70,29 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   readonly #socket: Duplex;
   readonly #output: Output;
   readonly #decoder = new HeaderDecoder();
-  readonly #limit: RateLimit;
+  readonly #costlyFrameLimit: RateLimit;
   readonly #streams = new Map<number, Http2Stream>();
   /** Streams with data to send that flow control holds back, the longest waiting first. */
   readonly #blocked = new Set<Http2Stream>();
-  readonly #pings: (() => void)[] = [];
+  readonly #pingCallbacks: (() => void)[] = [];
   readonly #reader: FrameReader;
   readonly #endedEarly = new EndedEarly();
-  #lastStream = 0;
+  #lastStreamId = 0;
   #sendWindow = WINDOW_BYTES;
-  /** Those of a new stream. */
-  #windows: StreamWindows;
+  /** The initial flow-control windows of a new stream. */
+  #initialWindows: StreamWindows;
   /** Bytes received but not read yet. */
   #unreadBytes = 0;
   /** Bytes read since the last WINDOW_UPDATE frame. */
   #consumedBytes = 0;
   #hasSentHeaders = false;
-  /** Set once `close` was called: ends the time for the last requests. */
-  #lastRequests: Timer | undefined;
-  #lastMoment: Timer | undefined;
+  /** Set by `close`. When it fires, no more requests are accepted. */
+  #graceTimer: Timer | undefined;
+  #forceCloseTimer: Timer | undefined;
   /** Runs while headers are incomplete. */
-  #lateHeaders: Timer | undefined;
-  /** Frames that had arrived when that time began. */
-  #completedBefore = 0;
+  #headersTimer: Timer | undefined;
+  /** The number of complete frames at the time when `#headersTimer` was started. */
+  #framesAtTimerStart = 0;
   /** True after GOAWAY: later streams are ignored. */
   #isClosing = false;
   #isClosed = false;
@@ -109,23 +109,23 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     const { streamWindowBytes, connectionWindowBytes, resets } = options;
     this.#socket = socket;
     this.#receivedAt = clock.now();
-    this.#limit = new RateLimit(resets);
+    this.#costlyFrameLimit = new RateLimit(resets);
     this.#output = new Output(socket, chunks, () => this.#pumpBlocked());
     // Until the client knows the server's settings, it may send 65,535 bytes.
-    this.#windows = { send: WINDOW_BYTES, receive: Math.max(streamWindowBytes, WINDOW_BYTES) };
-    this.#reader = new FrameReader(this.#handler());
+    this.#initialWindows = { send: WINDOW_BYTES, receive: Math.max(streamWindowBytes, WINDOW_BYTES) };
+    this.#reader = new FrameReader(this.#createFrameHandler());
     const settings = settingsPayload({
       [Setting.MAX_CONCURRENT_STREAMS]: options.streamsMax,
       [Setting.INITIAL_WINDOW_SIZE]: streamWindowBytes,
       [Setting.MAX_HEADER_LIST_SIZE]: LIST_BYTES_MAX,
     });
     this.#output.frame(FrameType.SETTINGS, 0, 0, settings);
-    const more = connectionWindowBytes - WINDOW_BYTES;
-    if (more > 0) this.#output.frame(FrameType.WINDOW_UPDATE, 0, 0, uint32s(more));
+    const windowIncrement = connectionWindowBytes - WINDOW_BYTES;
+    if (windowIncrement > 0) this.#output.frame(FrameType.WINDOW_UPDATE, 0, 0, uint32s(windowIncrement));
     socket.on("error", () => socket.destroy());
-    socket.on("close", () => this.#closed());
+    socket.on("close", () => this.#handleClose());
     socket.on("data", (chunk: Buffer) => this.#read(chunk));
-    this.#awaitHeaders();
+    this.#updateHeadersTimer();
     socket.resume();
   }
 
@@ -133,7 +133,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     return this.#isClosed;
   }
 
-  /** When the client sent something, or the start of the connection. */
+  /** When the client last sent something, or else when the connection was opened. */
   get receivedAt(): Instant {
     return this.#receivedAt;
   }
@@ -160,9 +160,13 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     return this.#answerFrames;
   }
 
-  /** Sends a PING frame. @param answered Called if the client answers. */
-  ping(answered: () => void = () => undefined): void {
-    this.#pings.push(answered);
+  /**
+   * Sends a PING frame.
+   *
+   * @param onAck Called if the client acknowledges it.
+   */
+  ping(onAck: () => void = () => undefined): void {
+    this.#pingCallbacks.push(onAck);
     this.#output.frame(FrameType.PING, 0, 0, Buffer.alloc(8));
   }
 
@@ -171,22 +175,22 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
    * it knew are still served (RFC 9113, section 6.8).
    */
   close(): void {
-    if (this.#isClosing || this.#lastRequests !== undefined) return;
+    if (this.#isClosing || this.#graceTimer !== undefined) return;
     const end = (): void => {
-      this.#lastRequests?.cancel();
+      this.#graceTimer?.cancel();
       if (this.#isClosing || this.#isClosed) return;
       this.goaway(ErrorCode.NO_ERROR);
       this.#endIfIdle();
     };
     this.#sendGoaway(STREAM_MAX, ErrorCode.NO_ERROR, EMPTY);
-    this.#lastRequests = this.dependencies.clock.setTimer(LAST_REQUESTS_MS, end);
+    this.#graceTimer = this.dependencies.clock.setTimer(GOAWAY_GRACE_MS, end);
     this.ping(end);
   }
 
   /** Tells the client that its later streams are ignored. @param code One of RFC 9113, section 7. */
   goaway(code: number, reason: Uint8Array = EMPTY): void {
     this.#isClosing = true;
-    this.#sendGoaway(this.#lastStream, code, reason);
+    this.#sendGoaway(this.#lastStreamId, code, reason);
   }
 
   /** Aborts all streams and closes the connection. Frames already written are still sent if the socket takes them at once. */
@@ -195,7 +199,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.#output.flush();
     this.#socket.end();
     setImmediate(() => this.#socket.destroy());
-    this.#closed();
+    this.#handleClose();
   }
 
   // Called by the streams.
@@ -209,19 +213,19 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     }
     let flags = isEnd ? Flag.END_STREAM : 0;
     let type: number = FrameType.HEADERS;
-    let from = 0;
-    for (; block.length - from > FRAME_BYTES; from += FRAME_BYTES) {
-      this.#output.frame(type, flags, stream.id, block.subarray(from, from + FRAME_BYTES));
+    let offset = 0;
+    for (; block.length - offset > FRAME_BYTES; offset += FRAME_BYTES) {
+      this.#output.frame(type, flags, stream.id, block.subarray(offset, offset + FRAME_BYTES));
       type = FrameType.CONTINUATION;
       flags = 0;
     }
-    this.#output.frame(type, flags | Flag.END_HEADERS, stream.id, from === 0 ? block : block.subarray(from));
+    this.#output.frame(type, flags | Flag.END_HEADERS, stream.id, offset === 0 ? block : block.subarray(offset));
   }
 
   pump(stream: Http2Stream): void {
-    const allowed = (): number =>
+    const allowedBytes = (): number =>
       this.#output.isFull ? 0 : Math.min(stream.sendWindow, this.#sendWindow, FRAME_BYTES);
-    const isEmpty = stream.send(allowed, (part, sent) => {
+    const isEmpty = stream.send(allowedBytes, (part, sent) => {
       stream.sendWindow -= part.length;
       this.#sendWindow -= part.length;
       this.#sentBytes += part.length;
@@ -234,10 +238,10 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
 
   consumed(stream: Http2Stream, bytes: number): void {
     if (this.#isClosed) return;
-    this.#discard(bytes);
+    this.#replenishWindow(bytes);
     stream.consumedBytes += bytes;
-    const isEarly = stream.consumedBytes * 2 < this.options.streamWindowBytes;
-    if (isEarly || stream.holdsWindow || stream.closed || stream.clientHasEnded) return;
+    const isBelowThreshold = stream.consumedBytes * 2 < this.options.streamWindowBytes;
+    if (isBelowThreshold || stream.holdsWindow || stream.closed || stream.clientHasEnded) return;
     this.widen(stream, stream.consumedBytes);
     stream.consumedBytes = 0;
   }
@@ -252,7 +256,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   }
 
   finished(stream: Http2Stream): void {
-    if (!stream.clientHasEnded) this.#stopClient(stream.id);
+    if (!stream.clientHasEnded) this.#resetAfterResponse(stream.id);
     this.#forget(stream);
   }
 
@@ -264,13 +268,13 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
 
   closeSoon(): void {
     this.close();
-    this.#lastMoment ??= this.dependencies.clock.setTimer(CLOSE_SOON_MS, () => this.destroy());
+    this.#forceCloseTimer ??= this.dependencies.clock.setTimer(CLOSE_SOON_MS, () => this.destroy());
   }
 
-  /** The rest of a request isn't needed after the response (RFC 9113, section 8.1). */
-  #stopClient(id: number): void {
+  /** Resets a stream whose response is complete, because the rest of its request isn't needed (RFC 9113, section 8.1). */
+  #resetAfterResponse(id: number): void {
     this.#endedEarly.add(id);
-    this.dependencies.clock.setTimer(ANSWER_READ_MS, () => {
+    this.dependencies.clock.setTimer(RESET_DELAY_MS, () => {
       if (this.#isClosed) return;
       if (this.#endedEarly.has(id))
         this.#output.frame(FrameType.RST_STREAM, 0, id, uint32s(ErrorCode.NO_ERROR));
@@ -304,13 +308,13 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     }
   }
 
-  #closed(): void {
+  #handleClose(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#reader.stop();
-    this.#lastRequests?.cancel();
-    this.#lastMoment?.cancel();
-    this.#lateHeaders?.cancel();
+    this.#graceTimer?.cancel();
+    this.#forceCloseTimer?.cancel();
+    this.#headersTimer?.cancel();
     for (const stream of [...this.#streams.values()]) stream.abort();
     this.#streams.clear();
     this.#blocked.clear();
@@ -321,7 +325,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.#receivedAt = this.dependencies.clock.now();
     try {
       this.#reader.read(chunk);
-      this.#awaitHeaders();
+      this.#updateHeadersTimer();
     } catch (error) {
       if (error instanceof ConnectionError) return this.#fail(error);
       if (!this.emit("bug", error)) throw error;
@@ -335,56 +339,60 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.destroy();
   }
 
-  /** Disconnects a client that begins to send headers, or its first settings, and doesn't end. */
-  #awaitHeaders(): void {
+  /** Starts or stops the timer that disconnects a client which begins to send headers, or its first settings, and doesn't finish. */
+  #updateHeadersTimer(): void {
     const { isAwaitingHeaders, completed } = this.#reader;
-    if (isAwaitingHeaders && this.#lateHeaders !== undefined && completed === this.#completedBefore) return;
-    this.#lateHeaders?.cancel();
-    this.#lateHeaders = undefined;
-    this.#completedBefore = completed;
+    if (isAwaitingHeaders && this.#headersTimer !== undefined && completed === this.#framesAtTimerStart) return;
+    this.#headersTimer?.cancel();
+    this.#headersTimer = undefined;
+    this.#framesAtTimerStart = completed;
     if (!isAwaitingHeaders || this.#isClosed) return;
-    this.#lateHeaders = this.dependencies.clock.setTimer(this.options.headersMs, () =>
+    this.#headersTimer = this.dependencies.clock.setTimer(this.options.headersMs, () =>
       this.#fail(new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "headers took too long", "header-time")),
     );
   }
 
-  #handler(): FrameHandler {
+  #createFrameHandler(): FrameHandler {
     return {
-      data: (id, data, bytes, isEnd) => this.#data(id, data, bytes, isEnd),
-      headers: (id, block, isEnd) => this.#headers(id, block, isEnd),
-      reset: (id) => this.#reset(id),
-      settings: (payload) => this.#settings(payload),
-      ping: (payload, isAnswer) => this.#ping(payload, isAnswer),
-      windowUpdate: (id, increment) => this.#windowUpdate(id, increment),
+      data: (id, data, bytes, isEnd) => this.#handleData(id, data, bytes, isEnd),
+      headers: (id, block, isEnd) => this.#handleHeaders(id, block, isEnd),
+      reset: (id) => this.#handleReset(id),
+      settings: (payload) => this.#handleSettings(payload),
+      ping: (payload, isAck) => this.#handlePing(payload, isAck),
+      windowUpdate: (id, increment) => this.#handleWindowUpdate(id, increment),
     };
   }
 
   /** True if no request has used this stream yet. Only HEADERS may begin one (RFC 9113, section 5.1). */
   #isIdle(id: number): boolean {
-    return id % 2 === 0 || (id > this.#lastStream && !this.#isClosing);
+    return id % 2 === 0 || (id > this.#lastStreamId && !this.#isClosing);
   }
 
-  /** @throws {ConnectionError} The client sends too many of them, or doesn't read the responses. */
+  /**
+   * Counts a frame that costs the server more than the client.
+   *
+   * @throws {ConnectionError} The client sends too many such frames, or doesn't read the responses.
+   */
   #countCostlyFrame(): void {
-    this.#checkReading();
-    if (this.#limit.take("", this.dependencies.clock.now()) > 0)
+    this.#checkClientReads();
+    if (this.#costlyFrameLimit.take("", this.dependencies.clock.now()) > 0)
       throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "too many costly frames", "control-frames");
   }
 
   /** @throws {ConnectionError} The client doesn't read its responses. */
-  #checkReading(): void {
+  #checkClientReads(): void {
     if (this.#output.isStuck)
       throw new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, "answers are not read", "unread-answers");
   }
 
-  #headers(id: number, block: Buffer, isEnd: boolean): void {
+  #handleHeaders(id: number, block: Buffer, isEnd: boolean): void {
     const headers = this.#decoder.decode(block);
     if (headers === "undecodable")
       throw new ConnectionError(ErrorCode.COMPRESSION_ERROR, "invalid header block");
     const stream = this.#streams.get(id);
-    if (stream !== undefined) return this.#trailers(stream, headers, isEnd);
+    if (stream !== undefined) return this.#handleTrailers(stream, headers, isEnd);
     if (id % 2 === 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "even stream identifier");
-    if (id > this.#lastStream) {
+    if (id > this.#lastStreamId) {
       if (!this.#isClosing) this.#open(id, headers, isEnd);
       return;
     }
@@ -394,9 +402,9 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   }
 
   #open(id: number, headers: IncomingHttpHeaders | HeaderFault, isEnd: boolean): void {
-    this.#checkReading();
-    this.#lastStream = id;
-    const stream = new Http2Stream(id, this.#windows, isEnd, this);
+    this.#checkClientReads();
+    this.#lastStreamId = id;
+    const stream = new Http2Stream(id, this.#initialWindows, isEnd, this);
     if (this.#streams.size >= this.options.streamsMax) return this.#refuseStream(stream);
     this.#streams.set(id, stream);
     const { roles } = this.#decoder;
@@ -408,44 +416,44 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     if ((roles & Role.HEAD) !== 0) stream.isHead = true;
     if ((roles & Role.CONTENT_LENGTH) !== 0) {
       stream.contentLeft = Number(headers["content-length"]);
-      if (!hasFullLength(stream, 0, isEnd)) return this.#refuseMalformed(stream);
+      if (!matchesContentLength(stream, 0, isEnd)) return this.#refuseMalformed(stream);
     }
     this.emit("stream", stream, headers);
     if (isEnd) stream.receive(EMPTY, true);
-    else if ((roles & Role.EXPECT) !== 0) this.#continue(stream, headers);
+    else if ((roles & Role.EXPECT) !== 0) this.#sendContinue(stream, headers);
   }
 
-  /** The client may repeat the request, because nobody has seen it (RFC 9113, section 8.7). */
+  /** Refuses a stream above the limit. The client may repeat the request, because the application hasn't seen it (RFC 9113, section 8.7). */
   #refuseStream(stream: Http2Stream): void {
     this.emit("limit", "streams" satisfies Http2Limit);
     this.#failStream(stream, ErrorCode.REFUSED_STREAM);
   }
 
-  /** Tells a client that waits for it to send the body. */
-  #continue(stream: Http2Stream, headers: IncomingHttpHeaders): void {
+  /** Sends `100 Continue` to a client that waits for it before it sends the body. */
+  #sendContinue(stream: Http2Stream, headers: IncomingHttpHeaders): void {
     const isAnswered = stream.headersSent || stream.closed;
     if (!isAnswered && headers.expect?.toLowerCase() === "100-continue")
       this.sendHeaders(stream, CONTINUE, false);
   }
 
   /** Trailers of a request are checked and dropped. */
-  #trailers(stream: Http2Stream, headers: IncomingHttpHeaders | HeaderFault, isEnd: boolean): void {
+  #handleTrailers(stream: Http2Stream, headers: IncomingHttpHeaders | HeaderFault, isEnd: boolean): void {
     if (stream.clientHasEnded) return this.#failStream(stream, ErrorCode.STREAM_CLOSED);
     const isMalformed = typeof headers === "string" || (this.#decoder.roles & PSEUDO) !== 0;
-    if (isMalformed || !isEnd || !hasFullLength(stream, 0, true)) return this.#refuseMalformed(stream);
+    if (isMalformed || !isEnd || !matchesContentLength(stream, 0, true)) return this.#refuseMalformed(stream);
     stream.receive(EMPTY, true);
   }
 
-  #data(id: number, data: Buffer, bytes: number, isEnd: boolean): void {
+  #handleData(id: number, data: Buffer, bytes: number, isEnd: boolean): void {
     if (data.length === 0 && !isEnd) this.#countCostlyFrame();
     this.#unreadBytes += bytes;
     if (this.#unreadBytes > this.options.connectionWindowBytes)
       throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, "flow-control window exceeded");
     const stream = this.#streams.get(id);
-    if (stream === undefined) return this.#dataOfClosed(id, bytes, isEnd);
+    if (stream === undefined) return this.#handleDataOnClosedStream(id, bytes, isEnd);
     stream.receiveWindow -= bytes;
-    if (stream.clientHasEnded || stream.receiveWindow < 0 || !hasFullLength(stream, data.length, isEnd)) {
-      this.#discard(bytes);
+    if (stream.clientHasEnded || stream.receiveWindow < 0 || !matchesContentLength(stream, data.length, isEnd)) {
+      this.#replenishWindow(bytes);
       if (stream.clientHasEnded) return this.#failStream(stream, ErrorCode.STREAM_CLOSED);
       if (stream.receiveWindow < 0) return this.#failStream(stream, ErrorCode.FLOW_CONTROL_ERROR);
       return this.#refuseMalformed(stream);
@@ -454,17 +462,17 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     stream.receive(data, isEnd);
   }
 
-  #dataOfClosed(id: number, bytes: number, isEnd: boolean): void {
+  #handleDataOnClosedStream(id: number, bytes: number, isEnd: boolean): void {
     if (this.#isIdle(id)) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "DATA on an idle stream");
-    this.#discard(bytes);
-    if (id > this.#lastStream) return; // GOAWAY was sent
+    this.#replenishWindow(bytes);
+    if (id > this.#lastStreamId) return; // GOAWAY was sent
     if (!this.#endedEarly.has(id)) {
       this.#countCostlyFrame();
       this.#output.frame(FrameType.RST_STREAM, 0, id, uint32s(ErrorCode.STREAM_CLOSED));
     } else if (isEnd) this.#endedEarly.delete(id);
   }
 
-  /** A stream error (RFC 9113, section 5.4.2). */
+  /** Resets a stream because of a stream error (RFC 9113, section 5.4.2). */
   #failStream(stream: Http2Stream, code: number): void {
     this.#countCostlyFrame();
     stream.reset(code);
@@ -477,7 +485,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
   }
 
   /** Returns bytes to the connection's window. */
-  #discard(bytes: number): void {
+  #replenishWindow(bytes: number): void {
     this.#unreadBytes -= bytes;
     this.#consumedBytes += bytes;
     if (this.#consumedBytes * 2 < this.options.connectionWindowBytes) return;
@@ -485,7 +493,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     this.#consumedBytes = 0;
   }
 
-  #reset(id: number): void {
+  #handleReset(id: number): void {
     this.#countCostlyFrame();
     const stream = this.#streams.get(id);
     if (stream === undefined) {
@@ -497,28 +505,30 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     stream.abort();
   }
 
-  #settings(payload: Buffer): void {
+  #handleSettings(payload: Buffer): void {
     this.#countCostlyFrame();
-    for (let at = 0; at < payload.length; at += 6)
-      this.#set(payload.readUInt16BE(at), payload.readUInt32BE(at + 2));
+    for (let offset = 0; offset < payload.length; offset += 6)
+      this.#applySetting(payload.readUInt16BE(offset), payload.readUInt32BE(offset + 2));
     this.#output.frame(FrameType.SETTINGS, Flag.ACK, 0, EMPTY);
     this.#pumpBlocked();
   }
 
-  #set(setting: number, value: number): void {
+  #applySetting(setting: number, value: number): void {
     switch (setting) {
       case Setting.ENABLE_PUSH: // nothing is pushed
         if (value > 1) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "ENABLE_PUSH is 0 or 1");
         return;
       case Setting.INITIAL_WINDOW_SIZE: {
         // The new size applies to open streams as well (RFC 9113, section 6.9.2).
-        const change = value - this.#windows.send;
+        const change = value - this.#initialWindows.send;
         let largest = value;
-        for (const stream of this.#streams.values())
-          largest = Math.max(largest, (stream.sendWindow += change));
+        for (const stream of this.#streams.values()) {
+          stream.sendWindow += change;
+          largest = Math.max(largest, stream.sendWindow);
+        }
         if (largest > WINDOW_BYTES_MAX)
           throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, "window too large");
-        this.#windows = { ...this.#windows, send: value };
+        this.#initialWindows = { ...this.#initialWindows, send: value };
         return;
       }
       case Setting.MAX_FRAME_SIZE:
@@ -531,14 +541,14 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
     }
   }
 
-  #ping(payload: Buffer, isAnswer: boolean): void {
-    if (isAnswer) return this.#pings.shift()?.();
+  #handlePing(payload: Buffer, isAck: boolean): void {
+    if (isAck) return this.#pingCallbacks.shift()?.();
     this.#countCostlyFrame();
     this.#output.frame(FrameType.PING, Flag.ACK, 0, payload);
     this.emit("ping", payload);
   }
 
-  #windowUpdate(id: number, increment: number): void {
+  #handleWindowUpdate(id: number, increment: number): void {
     if (id === 0) {
       this.#sendWindow += increment;
       if (increment === 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "window increment of 0");
@@ -560,7 +570,7 @@ export class Http2Connection extends EventEmitter implements StreamConnection {
 }
 
 /** Counts received bytes against `content-length`. @returns False if they are too many, or too few at the end. */
-function hasFullLength(stream: Http2Stream, bytes: number, isEnd: boolean): boolean {
+function matchesContentLength(stream: Http2Stream, bytes: number, isEnd: boolean): boolean {
   if (stream.contentLeft === undefined) return true;
   stream.contentLeft -= bytes;
   return isEnd ? stream.contentLeft === 0 : stream.contentLeft >= 0;

@@ -1,4 +1,4 @@
-/** More streams than this are rarely in flight. */
+/** The most stream ids that are remembered. More streams than this are rarely in flight. */
 const REMEMBERED_MAX = 1000;
 
 /**
@@ -8,21 +8,21 @@ const REMEMBERED_MAX = 1000;
 export class EndedEarly {
   readonly #ids = new Set<number>();
   /** All streams up to this one count as ended early, because some of them are forgotten. */
-  #forgotten = 0;
+  #highestForgottenId = 0;
 
   add(id: number): void {
     this.#ids.add(id);
     if (this.#ids.size <= REMEMBERED_MAX) return;
     const [oldest] = this.#ids;
     this.#ids.delete(oldest!);
-    this.#forgotten = Math.max(this.#forgotten, oldest!);
+    this.#highestForgottenId = Math.max(this.#highestForgottenId, oldest!);
   }
 
   has(id: number): boolean {
-    return id <= this.#forgotten || this.#ids.has(id);
+    return id <= this.#highestForgottenId || this.#ids.has(id);
   }
 
-  /** The client has ended its side of the stream, too. */
+  /** Forgets a stream, because the client has ended its side too. */
   delete(id: number): void {
     this.#ids.delete(id);
   }

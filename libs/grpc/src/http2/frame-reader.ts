@@ -9,7 +9,7 @@ export interface FrameHandler {
   headers(stream: number, block: Buffer, isEnd: boolean): void;
   reset(stream: number, code: number): void;
   settings(payload: Buffer): void;
-  ping(payload: Buffer, isAnswer: boolean): void;
+  ping(payload: Buffer, isAck: boolean): void;
   windowUpdate(stream: number, increment: number): void;
 }
 
@@ -20,7 +20,7 @@ interface FrameFormat {
   readonly bytes?: number;
 }
 
-/** By frame type (RFC 9113, sections 6.1 to 6.10). */
+/** The format of each frame type, indexed by the type (RFC 9113, sections 6.1 to 6.10). */
 const FORMATS: readonly FrameFormat[] = [
   { hasStream: true }, // DATA
   { hasStream: true }, // HEADERS
@@ -35,7 +35,7 @@ const FORMATS: readonly FrameFormat[] = [
 ];
 const SETTING_BYTES = 6;
 const PRIORITY_BYTES = 5;
-/** The encoded headers of one request, in all their frames. It is more than a decoder accepts, so that most clients get a response. */
+/** The size limit of the encoded headers of one request, in all their frames. It is more than the decoder accepts, so that most clients get an error response. */
 const BLOCK_BYTES_MAX = 256 * 1024;
 const EMPTY = Buffer.alloc(0);
 
@@ -54,16 +54,16 @@ export class FrameReader {
   #block: FieldBlock | undefined;
   #isStopped = false;
   /** Frames that are complete, with all continuations. */
-  #completed = 0;
+  #completedFrames = 0;
 
   constructor(private readonly handler: FrameHandler) {}
 
   /** The number of frames that have arrived. Headers in several frames count as one. */
   get completed(): number {
-    return this.#completed;
+    return this.#completedFrames;
   }
 
-  /** True while the client owes the rest of its headers, or its first settings. The rest of a body doesn't count. */
+  /** True while the client has yet to send the rest of its headers, or its first settings. The rest of a body doesn't count. */
   get isAwaitingHeaders(): boolean {
     const received = this.#received;
     const isPartial = received.length >= FRAME_HEAD_BYTES && received[3] !== FrameType.DATA;
@@ -83,28 +83,28 @@ export class FrameReader {
   read(chunk: Buffer): void {
     const bytes = this.#received.length === 0 ? chunk : Buffer.concat([this.#received, chunk]);
     this.#received = EMPTY;
-    let at = 0;
+    let offset = 0;
     if (!this.#hasPreface) {
       if (bytes.length < PREFACE.length) return void (this.#received = bytes);
       if (!bytes.subarray(0, PREFACE.length).equals(PREFACE))
         throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "invalid connection preface");
       this.#hasPreface = true;
-      at = PREFACE.length;
+      offset = PREFACE.length;
     }
-    while (!this.#isStopped && bytes.length - at >= FRAME_HEAD_BYTES) {
-      const length = bytes.readUIntBE(at, 3);
+    while (!this.#isStopped && bytes.length - offset >= FRAME_HEAD_BYTES) {
+      const length = bytes.readUIntBE(offset, 3);
       if (length > FRAME_BYTES) throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, "frame too large");
-      const end = at + FRAME_HEAD_BYTES + length;
+      const end = offset + FRAME_HEAD_BYTES + length;
       if (end > bytes.length) break;
-      const stream = bytes.readUInt32BE(at + 5) & STREAM_MAX;
-      this.#frame(bytes[at + 3]!, bytes[at + 4]!, stream, bytes.subarray(at + FRAME_HEAD_BYTES, end));
-      if (this.#block === undefined) this.#completed += 1;
-      at = end;
+      const stream = bytes.readUInt32BE(offset + 5) & STREAM_MAX;
+      this.#dispatchFrame(bytes[offset + 3]!, bytes[offset + 4]!, stream, bytes.subarray(offset + FRAME_HEAD_BYTES, end));
+      if (this.#block === undefined) this.#completedFrames += 1;
+      offset = end;
     }
-    if (at < bytes.length) this.#received = bytes.subarray(at);
+    if (offset < bytes.length) this.#received = bytes.subarray(offset);
   }
 
-  #frame(type: number, flags: number, stream: number, payload: Buffer): void {
+  #dispatchFrame(type: number, flags: number, stream: number, payload: Buffer): void {
     this.#check(type, flags, stream, payload);
     const { handler } = this;
     switch (type) {
@@ -120,7 +120,7 @@ export class FrameReader {
         return;
       }
       case FrameType.CONTINUATION:
-        return this.#continue(this.#block!, flags, payload);
+        return this.#appendContinuation(this.#block!, flags, payload);
       case FrameType.RST_STREAM:
         return handler.reset(stream, payload.readUInt32BE(0));
       case FrameType.SETTINGS:
@@ -142,11 +142,9 @@ export class FrameReader {
       this.#hasSettings = true;
     }
     const block = this.#block;
-    if (
-      block === undefined
-        ? type === FrameType.CONTINUATION
-        : type !== FrameType.CONTINUATION || stream !== block.stream
-    )
+    const isContinuation = type === FrameType.CONTINUATION;
+    const isExpected = block === undefined ? !isContinuation : isContinuation && stream === block.stream;
+    if (!isExpected)
       throw new ConnectionError(
         ErrorCode.PROTOCOL_ERROR,
         "CONTINUATION must follow HEADERS, and nothing else may",
@@ -162,7 +160,7 @@ export class FrameReader {
       throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, "PUSH_PROMISE from a client");
   }
 
-  #continue(block: FieldBlock, flags: number, fragment: Buffer): void {
+  #appendContinuation(block: FieldBlock, flags: number, fragment: Buffer): void {
     block.parts.push(fragment);
     // Empty frames count too, or a block could go on for ever.
     block.bytes += fragment.length + FRAME_HEAD_BYTES;

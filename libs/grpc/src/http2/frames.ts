@@ -53,21 +53,21 @@ export const STREAM_MAX = 2 ** 31 - 1;
 
 export function writeFrameHead(
   target: Buffer,
-  at: number,
+  offset: number,
   length: number,
   type: number,
   flags: number,
   stream: number,
 ): void {
-  target[at] = length >>> 16;
-  target[at + 1] = length >>> 8;
-  target[at + 2] = length;
-  target[at + 3] = type;
-  target[at + 4] = flags;
-  target[at + 5] = stream >>> 24;
-  target[at + 6] = stream >>> 16;
-  target[at + 7] = stream >>> 8;
-  target[at + 8] = stream;
+  target[offset] = length >>> 16;
+  target[offset + 1] = length >>> 8;
+  target[offset + 2] = length;
+  target[offset + 3] = type;
+  target[offset + 4] = flags;
+  target[offset + 5] = stream >>> 24;
+  target[offset + 6] = stream >>> 16;
+  target[offset + 7] = stream >>> 8;
+  target[offset + 8] = stream;
 }
 
 /** Encodes the payload of a SETTINGS frame. */
@@ -80,7 +80,7 @@ export function settingsPayload(settings: Readonly<Record<number, number>>): Buf
 /** Encodes 32-bit numbers, as used for settings, windows and error codes. */
 export function uint32s(...values: readonly number[]): Buffer {
   const bytes = Buffer.allocUnsafe(4 * values.length);
-  values.forEach((value, at) => bytes.writeUInt32BE(value, 4 * at));
+  values.forEach((value, index) => bytes.writeUInt32BE(value, 4 * index));
   return bytes;
 }
 

@@ -24,80 +24,80 @@ export type HeaderFault = "undecodable" | "malformed" | "too-large";
 export class HeaderDecoder {
   readonly #table = new HeaderTable(TABLE_BYTES);
   #block: Uint8Array = new Uint8Array(0);
-  #at = 0;
+  #offset = 0;
   /** The {@link Role}s of all fields in the last block. */
   roles = 0;
 
   /** Joins repeated fields: cookies by semicolons (RFC 9113, section 8.2.3), others by commas. */
   decode(block: Uint8Array): IncomingHttpHeaders | HeaderFault {
     this.#block = block;
-    this.#at = 0;
+    this.#offset = 0;
     const headers = Object.create(null) as Record<string, string>;
     let bytes = 0;
     let roles = 0;
-    while (this.#at < block.length) {
-      const first = block[this.#at]!;
+    while (this.#offset < block.length) {
+      const first = block[this.#offset]!;
       if ((first & 0xe0) === 0x20) {
-        const size = this.#integer(5);
+        const size = this.#readInteger(5);
         // A new size must come first (RFC 7541, section 4.2).
         if (size === undefined || bytes > 0 || !this.#table.resize(size)) return "undecodable";
         continue;
       }
-      const field = (first & 0x80) !== 0 ? this.#indexed() : this.#literal((first & 0x40) !== 0);
+      const field = (first & 0x80) !== 0 ? this.#readIndexedField() : this.#readLiteralField((first & 0x40) !== 0);
       if (field === undefined) return "undecodable";
-      const { name, value, roles: own } = field;
+      const { name, value, roles: fieldRoles } = field;
       bytes += name.length + value.length + FIELD_OVERHEAD_BYTES;
       if (bytes > LIST_BYTES_MAX) continue; // the rest may still change the table
-      const before = headers[name];
-      headers[name] = before === undefined ? value : `${before}${name === "cookie" ? "; " : ", "}${value}`;
+      const previousValue = headers[name];
+      headers[name] = previousValue === undefined ? value : `${previousValue}${name === "cookie" ? "; " : ", "}${value}`;
       // Pseudo-header fields come first, and only once (RFC 9113, section 8.3). So does content-length.
-      const once = own & (PSEUDO | Role.CONTENT_LENGTH);
-      if ((once & roles) !== 0 || ((own & PSEUDO) !== 0 && (roles & Role.REGULAR) !== 0))
+      const uniqueRoles = fieldRoles & (PSEUDO | Role.CONTENT_LENGTH);
+      if ((uniqueRoles & roles) !== 0 || ((fieldRoles & PSEUDO) !== 0 && (roles & Role.REGULAR) !== 0))
         roles |= Role.MALFORMED;
-      roles |= own;
+      roles |= fieldRoles;
     }
     this.roles = roles;
     if (bytes > LIST_BYTES_MAX) return "too-large";
     return (roles & Role.MALFORMED) === 0 ? headers : "malformed";
   }
 
-  #indexed(): HeaderField | undefined {
-    const number = this.#integer(7);
+  #readIndexedField(): HeaderField | undefined {
+    const number = this.#readInteger(7);
     return number === undefined ? undefined : this.#table.get(number);
   }
 
-  #literal(isIndexed: boolean): HeaderField | undefined {
-    const number = this.#integer(isIndexed ? 6 : 4);
+  #readLiteralField(isIndexed: boolean): HeaderField | undefined {
+    const number = this.#readInteger(isIndexed ? 6 : 4);
     if (number === undefined) return undefined;
-    const name = number === 0 ? this.#string() : this.#table.get(number)?.name;
-    const value = name === undefined ? undefined : this.#string();
+    const name = number === 0 ? this.#readString() : this.#table.get(number)?.name;
+    const value = name === undefined ? undefined : this.#readString();
     if (name === undefined || value === undefined) return undefined;
     const field = headerField(name, value);
     if (isIndexed) this.#table.add(field);
     return field;
   }
 
-  #string(): string | undefined {
-    const isHuffman = (this.#block[this.#at]! & 0x80) !== 0;
-    const length = this.#integer(7);
-    if (length === undefined || this.#at + length > this.#block.length) return undefined;
-    const from = this.#at;
-    this.#at += length;
-    if (isHuffman) return decodeHuffman(this.#block, from, this.#at);
+  #readString(): string | undefined {
+    const isHuffman = (this.#block[this.#offset]! & 0x80) !== 0;
+    const length = this.#readInteger(7);
+    if (length === undefined || this.#offset + length > this.#block.length) return undefined;
+    const from = this.#offset;
+    this.#offset += length;
+    if (isHuffman) return decodeHuffman(this.#block, from, this.#offset);
     return Buffer.from(this.#block.buffer, this.#block.byteOffset + from, length).toString("latin1");
   }
 
   /** @param prefix Bits of the first byte that belong to the integer (RFC 7541, section 5.1). */
-  #integer(prefix: number): number | undefined {
-    if (this.#at >= this.#block.length) return undefined;
+  #readInteger(prefix: number): number | undefined {
+    if (this.#offset >= this.#block.length) return undefined;
     const mask = (1 << prefix) - 1;
-    let value = this.#block[this.#at]! & mask;
-    this.#at += 1;
+    let value = this.#block[this.#offset]! & mask;
+    this.#offset += 1;
     if (value < mask) return value;
     for (let read = 0; read < INTEGER_BYTES_MAX; read += 1) {
-      const byte = this.#block[this.#at];
+      const byte = this.#block[this.#offset];
       if (byte === undefined) return undefined;
-      this.#at += 1;
+      this.#offset += 1;
       value += (byte & 0x7f) * 2 ** (7 * read);
       if (byte < 0x80) return value;
     }

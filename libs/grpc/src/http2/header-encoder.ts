@@ -22,10 +22,10 @@ const blocks = new WeakMap<OutgoingHttpHeaders, Buffer>();
  * @param headers Must not be changed afterwards.
  */
 export function encodeHeaders(headers: OutgoingHttpHeaders): Buffer {
-  return blocks.getOrInsertComputed(headers, blockOf);
+  return blocks.getOrInsertComputed(headers, encodeBlock);
 }
 
-function blockOf(headers: OutgoingHttpHeaders): Buffer {
+function encodeBlock(headers: OutgoingHttpHeaders): Buffer {
   const { ":status": status, ...fields } = headers;
   const bytes: number[] = [];
   // Pseudo-header fields must come first (RFC 9113, section 8.3).
@@ -34,13 +34,13 @@ function blockOf(headers: OutgoingHttpHeaders): Buffer {
   for (const [name, value] of Object.entries(fields)) {
     const lower = name.toLowerCase();
     if (value === undefined || CONNECTION_FIELDS.has(lower)) continue;
-    for (const one of Array.isArray(value) ? value : [value]) pushField(bytes, lower, validValue(`${one}`));
+    for (const item of Array.isArray(value) ? value : [value]) pushField(bytes, lower, sanitizeValue(`${item}`));
   }
   return Buffer.from(bytes);
 }
 
-/** Clients refuse answers with line breaks, or with spaces at the ends of a value (RFC 9113, section 8.2.1). */
-function validValue(value: string): string {
+/** Makes a header value valid. Clients refuse responses with line breaks in a value, or with spaces at its ends (RFC 9113, section 8.2.1). */
+function sanitizeValue(value: string): string {
   return value.replace(/[\0\r\n]/g, " ").replace(/^[ \t]+|[ \t]+$/g, "");
 }
 
@@ -59,5 +59,5 @@ function pushString(bytes: number[], text: string): void {
       bytes.push((length & 0x7f) | 0x80);
     bytes.push(length);
   }
-  for (let at = 0; at < text.length; at += 1) bytes.push(text.charCodeAt(at) & 0xff);
+  for (let index = 0; index < text.length; index += 1) bytes.push(text.charCodeAt(index) & 0xff);
 }

@@ -1,4 +1,4 @@
-/** What a field means to the connection. The roles of all fields in a block are combined with "|". */
+/** Bit flags that say what a header field means to the connection. The flags of all fields in a block are combined with "|". */
 export const Role = {
   METHOD: 1,
   SCHEME: 2,
@@ -34,7 +34,7 @@ const PSEUDO_FIELDS: ReadonlyMap<string, readonly [role: number, value: RegExp]>
   [":authority", [Role.AUTHORITY, /^[^@]*$/]], // without a user's name
   [":path", [Role.PATH, /^(?:\/.*|\*)$/s]],
 ]);
-/** HTTP/2 has other means for them (RFC 9113, section 8.2.2). */
+/** The connection-specific fields of HTTP/1.1, which HTTP/2 forbids (RFC 9113, section 8.2.2). */
 export const CONNECTION_FIELDS: ReadonlySet<string> = new Set([
   "connection",
   "keep-alive",
@@ -54,7 +54,8 @@ function rolesOf(name: string, value: string): number {
     const [role, valid] = PSEUDO_FIELDS.get(name) ?? [Role.MALFORMED, VALUE];
     if (!valid.test(value)) return Role.MALFORMED;
     if (role !== Role.METHOD) return role;
-    return value === "HEAD" ? role | Role.HEAD : value === "CONNECT" ? role | Role.CONNECT : role;
+    if (value === "HEAD") return role | Role.HEAD;
+    return value === "CONNECT" ? role | Role.CONNECT : role;
   }
   switch (name) {
     case "te":

@@ -32,11 +32,11 @@ for (let length = 1, code = 0, symbol = 0; length <= LENGTH_MAX; length += 1) {
 
 /** @returns The string with one character for each byte, or `undefined` if the code is invalid. */
 export function decodeHuffman(bytes: Uint8Array, from: number, to: number): string | undefined {
-  const found: number[] = [];
+  const decoded: number[] = [];
   let code = 0;
   let length = 0;
-  for (let at = from; at < to; at += 1) {
-    const byte = bytes[at]!;
+  for (let index = from; index < to; index += 1) {
+    const byte = bytes[index]!;
     for (let bit = 7; bit >= 0; bit -= 1) {
       code = code * 2 + ((byte >> bit) & 1);
       length += 1;
@@ -44,11 +44,11 @@ export function decodeHuffman(bytes: Uint8Array, from: number, to: number): stri
       if (length > LENGTH_MAX) return undefined;
       const offset = code - FIRST_CODES[length]!;
       if (offset >= COUNTS[length]!) continue;
-      found.push(SYMBOLS[FIRST_SYMBOLS[length]! + offset]!);
+      decoded.push(SYMBOLS[FIRST_SYMBOLS[length]! + offset]!);
       code = 0;
       length = 0;
     }
   }
   const isPadding = length <= PADDING_BITS_MAX && code === 2 ** length - 1;
-  return isPadding ? Buffer.from(found).toString("latin1") : undefined;
+  return isPadding ? Buffer.from(decoded).toString("latin1") : undefined;
 }

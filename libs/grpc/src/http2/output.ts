@@ -2,11 +2,12 @@ import type { Duplex } from "node:stream";
 import { CHUNK_BYTES, type ChunkPool } from "@quorate/base";
 import { FRAME_HEAD_BYTES, writeFrameHead } from "./frames";
 
+/** Called when the socket has written some bytes, or has failed to. */
 export type Sent = (error?: Error | null) => void;
 
 /** DATA frames wait while the socket buffers more than this. */
 const BUFFERED_BYTES_MAX = 256 * 1024;
-/** Other frames don't wait. A client that causes this many bytes and doesn't read them is disconnected. */
+/** A client with this many unread bytes is disconnected. Only DATA frames wait for the client, so the other frames could pile up without a limit. */
 const UNREAD_BYTES_MAX = 64 * 1024 * 1024;
 /** Larger payloads get a write of their own, which is cheaper than copying them. */
 const COPIED_BYTES_MAX = 4 * 1024;
@@ -14,7 +15,7 @@ const COPIED_BYTES_MAX = 4 * 1024;
 /** Writes frames to the socket. Frames of one turn of the event loop share a system call. */
 export class Output {
   #chunk: Buffer | undefined;
-  #used = 0;
+  #usedBytes = 0;
   #isFlushDue = false;
   #isCorked = false;
 
@@ -46,17 +47,17 @@ export class Output {
     this.#isFlushDue = true;
     // `sent` releases a whole buffer. The socket may still hold its earlier parts, so `sent` must wait for a real write after them.
     const isCopied = payload.length <= COPIED_BYTES_MAX && sent === undefined;
-    const chunk = this.#room(FRAME_HEAD_BYTES + (isCopied ? payload.length : 0));
-    writeFrameHead(chunk, this.#used, payload.length, type, flags, stream);
-    this.#used += FRAME_HEAD_BYTES;
+    const chunk = this.#chunkWithSpace(FRAME_HEAD_BYTES + (isCopied ? payload.length : 0));
+    writeFrameHead(chunk, this.#usedBytes, payload.length, type, flags, stream);
+    this.#usedBytes += FRAME_HEAD_BYTES;
     if (!isCopied) {
       this.#cork();
       this.#writeChunk();
       this.#write(payload, sent);
       return;
     }
-    chunk.set(payload, this.#used);
-    this.#used += payload.length;
+    chunk.set(payload, this.#usedBytes);
+    this.#usedBytes += payload.length;
   }
 
   flush(): void {
@@ -71,15 +72,15 @@ export class Output {
     this.flush();
   };
 
-  /** Only several writes need this. A single one costs less without it. */
+  /** Corks the socket. Only several writes need this, and a single one costs less without it. */
   #cork(): void {
     if (this.#isCorked) return;
     this.#isCorked = true;
     this.socket.cork();
   }
 
-  #room(bytes: number): Buffer {
-    if (this.#used + bytes > CHUNK_BYTES) {
+  #chunkWithSpace(bytes: number): Buffer {
+    if (this.#usedBytes + bytes > CHUNK_BYTES) {
       this.#cork();
       this.#writeChunk();
     }
@@ -89,9 +90,9 @@ export class Output {
   #writeChunk(): void {
     const chunk = this.#chunk;
     if (chunk === undefined) return;
-    const used = chunk.subarray(0, this.#used);
+    const used = chunk.subarray(0, this.#usedBytes);
     this.#chunk = undefined;
-    this.#used = 0;
+    this.#usedBytes = 0;
     // A small remainder that must wait is copied, so that a slow connection doesn't keep a whole chunk for each.
     if (used.length * 2 < CHUNK_BYTES && this.socket.writableLength > 0) {
       this.#write(Buffer.from(used), undefined);

@@ -10,7 +10,7 @@ export interface StreamConnection {
   pump(stream: Http2Stream): void;
   /** Reports that received bytes were read, so the client may send as many again. */
   consumed(stream: Http2Stream, bytes: number): void;
-  /** Lets the client send so many more bytes. */
+  /** Sends WINDOW_UPDATE, so that the client may send `bytes` more bytes. */
   widen(stream: Http2Stream, bytes: number): void;
   /** Ends the stream without trailers. */
   sendEnd(stream: Http2Stream): void;
@@ -45,9 +45,9 @@ export class Http2Stream extends EventEmitter {
   receiveWindow: number;
   /** Bytes read since the last WINDOW_UPDATE frame. */
   consumedBytes = 0;
-  /** Bytes that are missing of the length that the client has announced. */
+  /** The bytes that are still to come, according to the request's `content-length`. */
   contentLeft: number | undefined = undefined;
-  /** While it is true, the client gets no more window, although its bytes are read. Other streams go on. */
+  /** While it is true, the client gets no WINDOW_UPDATE for this stream, although its bytes are read. Other streams go on. */
   holdsWindow = false;
   /** True for HEAD: the response has no body. */
   isHead = false;
@@ -149,7 +149,7 @@ export class Http2Stream extends EventEmitter {
     return this;
   }
 
-  /** Ends {@link holdsWindow}, and lets the client send so many more bytes at once. */
+  /** Clears {@link isWindowFrozen}, and lets the client send `bytes` more bytes at once. */
   widen(bytes: number): void {
     this.holdsWindow = false;
     if (!this.closed && !this.#clientHasEnded) this.connection.widen(this, bytes);
@@ -187,12 +187,12 @@ export class Http2Stream extends EventEmitter {
    */
   send(allowed: () => number, send: (part: Uint8Array, sent: Sent | undefined) => void): boolean {
     for (let first = this.#queue[0]; first !== undefined; first = this.#queue[0]) {
-      const left = first.bytes.length - this.#sentBytes;
-      const length = Math.min(left, allowed());
-      if (length <= 0 && left > 0) return false;
+      const remainingBytes = first.bytes.length - this.#sentBytes;
+      const length = Math.min(remainingBytes, allowed());
+      if (length <= 0 && remainingBytes > 0) return false;
       const part = first.bytes.subarray(this.#sentBytes, this.#sentBytes + length);
       this.#queuedBytes -= length;
-      if (length < left) {
+      if (length < remainingBytes) {
         this.#sentBytes += length;
         send(part, undefined);
         continue;
@@ -219,7 +219,10 @@ export class Http2Stream extends EventEmitter {
   }
 
   receive(payload: Buffer, isEnd: boolean): void {
-    if (isEnd) this.#clientHasEnded = this.#hasUndeliveredEnd = true;
+    if (isEnd) {
+      this.#clientHasEnded = true;
+      this.#hasUndeliveredEnd = true;
+    }
     if (payload.length > 0) this.#received.push(payload);
     // The empty data of `callAgainOnResume` must stay empty.
     if (this.#isPaused && this.#received.at(-2)?.length !== 0) compactLast(this.#received);

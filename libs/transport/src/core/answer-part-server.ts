@@ -6,13 +6,10 @@ import { WINDOW_PARTS } from "./streamed-parts";
 import { inboxOf } from "../subject";
 import type { Headers, InboundMessage, RequestOptions, RequestResult } from "../transport";
 
-/*
- * A response that is too large to send at once: a broker disconnects a client with more than 64 MiB of unread data. The
- * sender keeps the response and sends only its size. The requester then fetches the parts with ordinary requests.
- */
+/** A *deferred response* is too large to send at once, because a broker disconnects a client with more than 64 MiB of unread data. The sender keeps the response and announces only its size. The requester then fetches the parts with ordinary requests. */
 
-/** The value of the fragment header. It doesn't describe a fragment. */
-const HELD = /^held (\d{1,12})$/;
+/** Matches the value of the fragment header that announces a deferred response: `held <bytes>`. */
+const DEFERRED_ANNOUNCEMENT = /^held (\d{1,12})$/;
 
 const PACE = { windowMax: WINDOW_PARTS, timeoutMsMin: 5000 };
 /** How often a part is requested before the requester gives up. */
@@ -20,9 +17,9 @@ const ATTEMPTS_MAX = 4;
 /** How long the sender keeps the response without a request for a part. */
 const FORGET_AFTER_MS = 30_000;
 
-/** Returns the size of the held answer that `headers` announce, or `undefined` if they don't. */
+/** Returns the size of the deferred response that `headers` announce, or `undefined` if they announce none. */
 export function heldBytesOf(headers: Headers | undefined): number | undefined {
-  const match = HELD.exec(headers?.[FRAGMENT_HEADER] ?? "");
+  const match = DEFERRED_ANNOUNCEMENT.exec(headers?.[FRAGMENT_HEADER] ?? "");
   return match === null ? undefined : Number(match[1]);
 }
 
@@ -30,7 +27,7 @@ export function announceHeld(bytes: number): Headers {
   return { [FRAGMENT_HEADER]: `held ${bytes}` };
 }
 
-/** The parts of a held answer. */
+/** The source of the parts of a deferred response. */
 export interface HeldParts {
   /** @param start The position of the part, as the requester has sent it. */
   ask(start: number, send: (part: Uint8Array) => void): void;
@@ -48,7 +45,7 @@ export function partsOf(payload: ByteSource, partBytes: number): HeldParts {
 
 /** The sender's side: serves the parts of a response. */
 export class AnswerPartServer {
-  #forgetting: Timer | undefined;
+  #expiryTimer: Timer | undefined;
 
   /** @param forget Called once, when no more requests come. */
   constructor(
@@ -61,25 +58,25 @@ export class AnswerPartServer {
     private readonly clock: Clock,
     private readonly forget: () => void,
   ) {
-    this.#forgetLater();
+    this.#restartExpiryTimer();
   }
 
   /** The message contains the position of the requested part. */
   readonly receive = ({ payload: from, reply }: InboundMessage): void => {
     const { parts, inbox } = this.options;
     if (reply === undefined || inboxOf(reply) !== inbox) return;
-    this.#forgetLater();
+    this.#restartExpiryTimer();
     parts.ask(Number(textOf(from)), (part) => this.link.send(reply, part, undefined, undefined));
   };
 
   close(): void {
-    this.#forgetting?.cancel();
+    this.#expiryTimer?.cancel();
     this.options.parts.close?.();
   }
 
-  #forgetLater(): void {
-    this.#forgetting?.cancel();
-    this.#forgetting = this.clock.setTimer(FORGET_AFTER_MS, this.forget);
+  #restartExpiryTimer(): void {
+    this.#expiryTimer?.cancel();
+    this.#expiryTimer = this.clock.setTimer(FORGET_AFTER_MS, this.forget);
   }
 }
 
@@ -97,13 +94,13 @@ type SendRequest = (
  */
 export function fetchHeld(
   { subject, bytes }: { readonly subject: string; readonly bytes: number },
-  ask: SendRequest,
+  sendRequest: SendRequest,
   clock: Clock,
-  settled: (whole: Uint8Array | undefined) => void,
+  settled: (payload: Uint8Array | undefined) => void,
 ): void {
-  const whole = new Uint8Array(bytes);
-  let asked = 0;
-  let arrived = 0;
+  const payload = new Uint8Array(bytes);
+  let requestedBytes = 0;
+  let receivedBytes = 0;
   let partBytes = 0;
   let isOver = false;
   const pace = new PartPace(PACE, clock);
@@ -112,27 +109,30 @@ export function fetchHeld(
     isOver = true;
     settled(result);
   };
-  const next = (): void => {
+  const fillWindow = (): void => {
     // The sender chooses the size of the parts, so it is known only after the first one.
-    const ahead = partBytes === 0 ? 1 : Math.min(bytes, arrived + pace.window * partBytes);
-    for (; asked < ahead; asked += partBytes || bytes) part(asked, 1);
+    const windowEnd = partBytes === 0 ? 1 : Math.min(bytes, receivedBytes + pace.window * partBytes);
+    for (; requestedBytes < windowEnd; requestedBytes += partBytes || bytes) requestPart(requestedBytes, 1);
   };
-  const part = (from: number, attempt: number): void =>
-    ask(
+  const requestPart = (from: number, attempt: number): void =>
+    sendRequest(
       subject,
       utf8(String(from)),
       { timeoutMs: pace.timeoutMs },
       pace.timed((result) => {
         if (isOver) return;
         if (result.kind !== "answer") {
-          return attempt < ATTEMPTS_MAX ? part(from, attempt + 1) : end(undefined);
+          return attempt < ATTEMPTS_MAX ? requestPart(from, attempt + 1) : end(undefined);
         }
-        whole.set(result.payload, from);
-        arrived += result.payload.length;
-        if (partBytes === 0) asked = partBytes = result.payload.length;
-        if (arrived === bytes) end(whole);
-        else next();
+        payload.set(result.payload, from);
+        receivedBytes += result.payload.length;
+        if (partBytes === 0) {
+          partBytes = result.payload.length;
+          requestedBytes = partBytes;
+        }
+        if (receivedBytes === bytes) end(payload);
+        else fillWindow();
       }),
     );
-  next();
+  fillWindow();
 }

@@ -9,10 +9,7 @@ export const IGNORED_HEADERS = { [FRAGMENT_HEADER]: "none" } as const;
 
 export const ECHO_ID = "echo-0";
 
-/**
- * A request with these headers shows whether answers arrive. It offers a message that is too large to be kept. The receiver's transport
- * answers the offer, holds no memory for it, and tells its service nothing.
- */
+/** The headers of an echo request, which tests whether responses arrive. It offers the first part of a message that is too large to be kept. The receiver's transport responds to the offer, reserves no memory for it, and doesn't involve its service. */
 export const ECHO_HEADERS = { [FRAGMENT_HEADER]: `${ECHO_ID} 0 2 999999999999 0 offer` } as const;
 
 export function isEcho(headers: Headers | undefined): boolean {
@@ -62,7 +59,7 @@ export interface FragmenterOptions {
 
 /** Splits payloads that are too large for one message. */
 export class Fragmenter {
-  #split = 0;
+  #messageCount = 0;
 
   constructor(readonly options: FragmenterOptions) {}
 
@@ -78,11 +75,11 @@ export class Fragmenter {
   /** Like `split`, but reads each part only when it is taken. */
   *parts(payload: ByteSource, offered: boolean): Generator<FragmentPart, void> {
     const { idPrefix, fragmentBytes } = this.options;
-    const id = `${idPrefix}-${this.#split.toString(36)}`;
-    this.#split += 1;
+    const id = `${idPrefix}-${this.#messageCount.toString(36)}`;
+    this.#messageCount += 1;
     const bytes = payload.length;
     const total = Math.ceil(bytes / fragmentBytes);
-    const checksum = piecesOf(payload).reduce((sum, piece) => crc32(piece, sum), 0);
+    const checksum = piecesOf(payload).reduce((sum, chunk) => crc32(chunk, sum), 0);
     for (let part = 0; part < total; part += 1)
       yield {
         fragment: { id, part, total, bytes, crc32: checksum, offered: offered && part === 0 },
@@ -91,7 +88,7 @@ export class Fragmenter {
   }
 }
 
-/** Names the client that has sent the part. The id of a message is its client's `idPrefix`, a dash and a number. */
+/** Returns the id of the client that has sent the part. The id of a message is its client's `idPrefix`, a dash and a number. */
 export function fragmenterOf({ id }: Fragment): string {
   return id.slice(0, id.lastIndexOf("-"));
 }

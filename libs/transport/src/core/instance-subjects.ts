@@ -1,12 +1,9 @@
 /**
- * Gives one instance of a service subjects of its own, beside those of its queue group. `InstanceChoice` is the other side.
+ * Gives one instance of a service subjects of its own, beside those of its queue group. `InstanceChoice` is the client's side.
  *
- * The obvious subject, with the id of the instance in it, would need new permissions and imports in the brokers of users. And it would
- * get around a rule that forbids a user one method. So an instance subject lies in the inbox of the instance, where every application may
- * send the parts of a large request. It stands for one subject of the group, and ends with a secret. The instance tells it only in its
- * response to a probe on that subject of the group. So the broker's permissions still decide who may call what. Secrets expire, so that a
- * permission which is withdrawn ends here too. Other users may hear a response, as they do with NATS's usual inbox `_INBOX`. So a probe
- * brings a random mask, which only the service sees, and the response has the secret only under that mask.
+ * The obvious subject, with the id of the instance in it, would need new permissions and imports in the brokers of users. It would also get around a rule that forbids a user one method. So an instance subject lies in the inbox of the instance, where every application may send the parts of a large request. It stands for one subject of the group, and ends with a secret. The instance reveals it only in its response to a probe on that subject of the group. So the broker's permissions still decide who may call what.
+ *
+ * Secrets expire, so that a permission which is revoked ends here too. Other users may be able to read a response, as with NATS's usual inbox `_INBOX`. So a probe brings a random mask, which only the service sees, and the response has the secret only under that mask.
  */
 import { randomBytes } from "node:crypto";
 import { EMPTY_BYTES, type Clock, type Instant } from "@quorate/base";
@@ -25,18 +22,18 @@ const SECRET_BYTES = 12;
 const SECRET = /[0-9a-f]{24}$/;
 /** A probe gets a new subject after this time. A subject works for twice as long. */
 const RENEW_MS = 10_000;
-/** A duplicate follows its original within milliseconds. */
-const REPLIES_KEPT = 4096;
+/** How many reply subjects are remembered to detect duplicates. A duplicate follows its original within milliseconds. */
+const REMEMBERED_REPLIES = 4096;
 /** Stands for the dots of the group's subject, because the permissions allow only one token. */
-const DOT = "~";
+const DOT_SUBSTITUTE = "~";
 const INSTANCE_SUBJECT = /\.s\.([^.]+)~[0-9a-f]+$/;
 
 /** Returns the subject of the queue group that an instance subject stands for, or `undefined` for any other subject. */
 export function groupSubjectOf(subject: string): string | undefined {
-  return INSTANCE_SUBJECT.exec(subject)?.[1]!.replaceAll(DOT, ".");
+  return INSTANCE_SUBJECT.exec(subject)?.[1]!.replaceAll(DOT_SUBSTITUTE, ".");
 }
 
-/** What an instance tells in its response to a probe. */
+/** What an instance reports in its response to a probe. */
 export interface ToldInstance {
   readonly state: InstanceState;
   readonly subject: string;
@@ -64,7 +61,7 @@ export function newProbe(): Probe {
 }
 
 /** Returns the mask of a probe, or `undefined` for any other message. */
-function maskOf({ headers }: LinkMessage): string | undefined {
+function readProbeMask({ headers }: LinkMessage): string | undefined {
   return isEcho(headers) ? SECRET.exec(headers?.[MASK_HEADER] ?? "")?.[0] : undefined;
 }
 
@@ -79,15 +76,17 @@ function toggleMask(subject: string, mask: string): string {
   );
 }
 
-interface Served {
+/** A subscription of a service for which instance subjects are issued. */
+interface Registration {
   readonly options: InstanceOptions;
   readonly receive: LinkReceiver;
   /** The last two tokens of the instance subjects, by the subject of the group. The newest comes first. */
   readonly tokens: Map<string, readonly string[]>;
 }
 
-interface Issued {
-  readonly served: Served;
+/** An instance subject that was given to clients. */
+interface IssuedSubject {
+  readonly served: Registration;
   readonly groupSubject: string;
   readonly at: Instant;
   readonly connection: number;
@@ -95,8 +94,8 @@ interface Issued {
 
 /** The instance subjects of one connection. */
 export class InstanceSubjects {
-  /** By their last two tokens. */
-  readonly #issued = new Map<string, Issued>();
+  /** The valid instance subjects, by their last two tokens. */
+  readonly #issued = new Map<string, IssuedSubject>();
   /** The reply subjects of the latest requests. Each request has its own. */
   #replies = new Set<string>();
   #earlierReplies = new Set<string>();
@@ -116,31 +115,28 @@ export class InstanceSubjects {
     options: InstanceOptions,
     receive: LinkReceiver,
   ): Subscription & { readonly receiveFromGroup: (message: LinkMessage) => boolean } {
-    const served: Served = { options, receive, tokens: new Map() };
+    const registration: Registration = { options, receive, tokens: new Map() };
     return {
       receiveFromGroup: (message) => {
-        const mask = options.subjects.includes(message.subject) ? maskOf(message) : undefined;
+        const mask = options.subjects.includes(message.subject) ? readProbeMask(message) : undefined;
         if (mask === undefined) options.sawRequestOfGroup?.(message);
-        else this.#answerProbe(message, mask, this.#tokenFor(served, message.subject));
+        else this.#answerProbe(message, mask, this.#currentToken(registration, message.subject));
         return mask !== undefined;
       },
       unsubscribe: () => {
-        for (const token of [...served.tokens.values()].flat()) this.#issued.delete(token);
+        for (const token of [...registration.tokens.values()].flat()) this.#issued.delete(token);
       },
     };
   }
 
-  /**
-   * Called when the connection breaks. Requests and answers may be lost with it, and their clients would wait for their timeouts. So the
-   * present subjects count as unready from now on, and clients treat the next ones as those of another instance.
-   */
+  /** Called when the connection breaks. Requests and responses may be lost with it, and their clients would wait for their timeouts. So the present subjects count as unready from now on, and clients treat the next ones as those of another instance. */
   disconnected(): void {
     this.#connection += 1;
   }
 
   /** Handles a message to `<inbox>.<token>` that nothing else takes. */
   receive(token: string, message: LinkMessage): void {
-    // A duplicate must not be called gone either, or its client would send the request again.
+    // A duplicate must not get the response "gone" either, or its client would send the request again.
     if (this.#isDuplicate(message)) return;
     const issued = this.#issued.get(token);
     if (issued === undefined || this.clock.now() - issued.at >= 2 * RENEW_MS) {
@@ -149,41 +145,41 @@ export class InstanceSubjects {
     }
     const { payload, headers, reply, isLasting } = message;
     const request = { subject: issued.groupSubject, payload, headers, reply, isLasting, noResponders: false };
-    const mask = maskOf(message);
+    const mask = readProbeMask(message);
     if (mask !== undefined) return this.#answerProbe(request, mask, token);
     if (reply !== undefined) this.#remember(reply);
     issued.served.receive(request);
   }
 
-  /** A broker gives a message to a queue group once, but may give it to an inbox on several ways. A write must not take effect twice. */
+  /** True if the request was received before. A broker delivers a message to a queue group once, but may deliver it to an inbox on several paths. A write must not take effect twice. */
   #isDuplicate({ reply = "" }: LinkMessage): boolean {
     return this.#replies.has(reply) || this.#earlierReplies.has(reply);
   }
 
   #remember(reply: string): void {
-    if (this.#replies.size === REPLIES_KEPT) {
+    if (this.#replies.size === REMEMBERED_REPLIES) {
       this.#earlierReplies = this.#replies;
       this.#replies = new Set();
     }
     this.#replies.add(reply);
   }
 
-  #tokenFor(served: Served, groupSubject: string): string {
+  #currentToken(registration: Registration, groupSubject: string): string {
     const at = this.clock.now();
-    const [newest, expired] = served.tokens.get(groupSubject) ?? [];
+    const [newest, expired] = registration.tokens.get(groupSubject) ?? [];
     const issued = this.#issued.get(newest ?? "");
     const connection = this.#connection;
     if (issued?.connection === connection && at - issued.at < RENEW_MS) return newest!;
-    const token = `s.${groupSubject.replaceAll(".", DOT)}${DOT}${newSecret()}`;
+    const token = `s.${groupSubject.replaceAll(".", DOT_SUBSTITUTE)}${DOT_SUBSTITUTE}${newSecret()}`;
     if (expired !== undefined) this.#issued.delete(expired);
-    this.#issued.set(token, { served, groupSubject, at, connection });
-    served.tokens.set(groupSubject, newest === undefined ? [token] : [token, newest]);
+    this.#issued.set(token, { served: registration, groupSubject, at, connection });
+    registration.tokens.set(groupSubject, newest === undefined ? [token] : [token, newest]);
     return token;
   }
 
   #answerProbe(probe: LinkMessage, mask: string, token: string): void {
-    const { connection, served } = this.#issued.get(token)!;
-    const state = connection === this.#connection ? served.options.state() : "unready";
+    const { connection, served: registration } = this.#issued.get(token)!;
+    const state = connection === this.#connection ? registration.options.state() : "unready";
     const instance = `${state} ${toggleMask(`${this.link.inbox}.${token}`, mask)} ${connection}`;
     this.#answer(probe, { ...acceptHeaders(ECHO_ID, probe.reply ?? ""), [INSTANCE_HEADER]: instance });
   }

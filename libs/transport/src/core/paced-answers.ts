@@ -1,7 +1,7 @@
 /**
  * Sends large responses only as fast as they leave this process.
  *
- * NATS has no flow control. A response that is published at once waits in the client library, in the broker and at a member's entrance, as a
+ * NATS has no flow control. A response that is published at once waits in the client library, in the broker and at a member's NATS proxy, as a
  * copy in each. Its sender can't tell when these are gone, and would go on to make the next response. So a response is sent here a window at a
  * time. The next window waits until the broker has read the last one, and until the receiver has too, if the link can see that.
  *
@@ -14,24 +14,24 @@ import { inboxOf } from "../subject";
 
 /** The bytes that are sent without a wait, and that a receiver may leave unread. */
 export const WINDOW_BYTES = 1024 * 1024;
-/** Other answers may need the memory. So after this time a response no longer waits for its receiver, only for the broker. */
+/** How long a response may wait for a slow receiver. After that it waits only for the broker, because other responses may need the memory. */
 export const PATIENCE_MS = 2000;
-const LOOK_MS = 2;
+const POLL_INTERVAL_MS = 2;
 
 /** Each step sends one message of a response, and yields its size. */
 export type Sending = Iterator<number, void>;
 
-interface Answer {
+interface PacedResponse {
   readonly subject: string;
   readonly sending: Sending;
   readonly patientUntil: Instant;
   readonly sent: () => void;
 }
 
-/** A receiver has limited memory for incomplete messages, so it gets its responses one after another. */
+/** The responses that are queued for one receiver. It has limited memory for incomplete messages, so it gets them one after another. */
 interface Receiver {
   readonly inbox: string;
-  readonly answers: Deque<Answer>;
+  readonly answers: Deque<PacedResponse>;
   looking: Timer | undefined;
 }
 
@@ -43,11 +43,11 @@ export class PacedAnswers {
     private readonly clock: Clock,
   ) {}
 
-  /** @param sent Called once, when `sending` has ended. */
-  add(subject: string, sending: Sending, sent: () => void): void {
+  /** @param sent Called once, when `steps` has ended. */
+  add(subject: string, steps: Sending, sent: () => void): void {
     const inbox = inboxOf(subject);
     const receiver = this.#receivers.get(inbox) ?? { inbox, answers: new Deque(), looking: undefined };
-    receiver.answers.push({ subject, sending, sent, patientUntil: this.clock.now() + PATIENCE_MS });
+    receiver.answers.push({ subject, sending: steps, sent, patientUntil: this.clock.now() + PATIENCE_MS });
     if (this.#receivers.has(inbox)) return;
     this.#receivers.set(inbox, receiver);
     this.#sendWindow(receiver);
@@ -65,7 +65,7 @@ export class PacedAnswers {
 
   /** Drops all that is left, without callbacks. */
   abandon(): void {
-    for (const { looking } of this.#receivers.values()) looking?.cancel();
+    for (const { looking: pollTimer } of this.#receivers.values()) pollTimer?.cancel();
     this.#receivers.clear();
   }
 
@@ -80,7 +80,7 @@ export class PacedAnswers {
         return void this.#receivers.delete(inbox);
       }
       if (bytes === 0 && this.#waitsForReceiver(answer))
-        return void (receiver.looking = this.clock.setTimer(LOOK_MS, next));
+        return void (receiver.looking = this.clock.setTimer(POLL_INTERVAL_MS, next));
       const step = answer.sending.next();
       if (step.done === true) answers.shift()!.sent();
       else bytes += step.value;
@@ -89,7 +89,7 @@ export class PacedAnswers {
     this.link.flush().then(next, next);
   }
 
-  #waitsForReceiver({ subject, patientUntil }: Answer): boolean {
-    return this.clock.now() < patientUntil && (this.link.unreadBytes?.(subject) ?? 0) > WINDOW_BYTES;
+  #waitsForReceiver({ subject, patientUntil: waitsForReceiverUntil }: PacedResponse): boolean {
+    return this.clock.now() < waitsForReceiverUntil && (this.link.unreadBytes?.(subject) ?? 0) > WINDOW_BYTES;
   }
 }
