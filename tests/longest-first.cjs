@@ -43,18 +43,18 @@ const LONGEST = [
   "libs/state-machine/",
 ];
 
-/** This spec tells within seconds if a planted bug no longer fits its source. */
+/** This spec tells within seconds if a mutant no longer fits its source. */
 const FIRST = "tests/mutants/all-mutants.spec.ts";
 
 /** This spec fails if a large request costs the leader its term. So it comes last, when other clusters no longer take its processors. */
 const LAST = "tests/compatibility/limits/limits.spec.ts";
 
 /** How early `path` comes: lower is earlier. */
-function place(path) {
+function rank(path) {
   if (path.endsWith(FIRST)) return -1;
   if (path.endsWith(LAST)) return LONGEST.length + 1;
-  const at = LONGEST.findIndex((part) => path.includes(`/${part}`));
-  return at === -1 ? LONGEST.length : at;
+  const index = LONGEST.findIndex((part) => path.includes(`/${part}`));
+  return index === -1 ? LONGEST.length : index;
 }
 
 /** Orders the specs, and leaves out those that have passed in an earlier call of `.ci/run --all`. */
@@ -62,6 +62,6 @@ module.exports = class LongestFirst extends Sequencer {
   sort(tests) {
     const passed = passedSpecs();
     const left = tests.filter(({ path }) => !passed.has(nameOf(path)));
-    return [...super.sort(left)].sort((one, other) => place(one.path) - place(other.path));
+    return [...super.sort(left)].sort((a, b) => rank(a.path) - rank(b.path));
   }
 };

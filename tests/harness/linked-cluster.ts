@@ -45,7 +45,7 @@ export interface BrokerLink {
 }
 
 interface ServiceProcess extends Omit<ClusterProcess, "pid" | "command"> {
-  readonly kept: KeptProcess;
+  readonly supervised: KeptProcess;
 }
 
 const NAME = "chaos";
@@ -110,7 +110,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
     const brokers = this.brokers.brokers.map(({ name, url, process }) => {
       return { service: "nats-server", name, url, ...pidAndCommand(process) } as const;
     });
-    return [...brokers, ...this.#services.map(({ kept: supervised, ...description }) => ({ ...description, ...pidAndCommand(supervised) }))];
+    return [...brokers, ...this.#services.map(({ supervised, ...description }) => ({ ...description, ...pidAndCommand(supervised) }))];
   }
 
   get members(): readonly string[] {
@@ -134,7 +134,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   }
 
   kept(name: string): KeptProcess {
-    const service = this.#services.find((entry) => entry.name === name)?.kept;
+    const service = this.#services.find((entry) => entry.name === name)?.supervised;
     const supervised = service ?? this.brokers.brokers.find((broker) => broker.name === name)?.process;
     if (supervised === undefined) throw new Error(`The cluster has no process ${name}`);
     return supervised;
@@ -223,7 +223,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.#services.map(({ kept: supervised }) => supervised.kill()));
+    await Promise.all(this.#services.map(({ supervised }) => supervised.kill()));
     await this.brokers[Symbol.asyncDispose]();
     for (const link of [...this.links.map(({ link }) => link), ...this.directLinks])
       await link[Symbol.asyncDispose]();
@@ -326,7 +326,7 @@ export class LinkedCluster implements RunningCluster, AsyncDisposable {
   ): void {
     const logPath = join(this.dataDir, "logs", `${description.name}.log`);
     const supervised = new KeptProcess({ command, logPath, environment });
-    this.#services.push({ ...description, kept: supervised });
+    this.#services.push({ ...description, supervised });
     supervised.start();
   }
 

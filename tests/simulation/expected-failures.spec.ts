@@ -15,24 +15,6 @@ interface ExpectedFailure {
 
 const LIFECYCLE: readonly ExpectedFailure[] = [
   {
-    seed: 770399902,
-    topology: "witness",
-    cause: "a staging copy gives way to a recovery at a former peer of its original, as a moved member must",
-    message: "m2 gives way with a write of 5000 ms, whose loss nobody has confirmed",
-  },
-  {
-    seed: 812844468,
-    topology: "plain",
-    cause: "a staging copy gives way to a recovery at a voter that --force-new-cluster has left behind",
-    message: "m1 gives way with a write of 1000 ms, whose loss nobody has confirmed",
-  },
-  {
-    seed: 773562072,
-    topology: "plain",
-    cause: "a staging copy gives way to a recovery at a voter that --force-new-cluster has left behind",
-    message: "m2 gives way with a write of 16000 ms, whose loss nobody has confirmed",
-  },
-  {
     seed: 773586077,
     topology: "sites",
     cause: "the operator needs nine commands after a failover, two lost machines and swapped volumes",
@@ -43,13 +25,6 @@ const LIFECYCLE: readonly ExpectedFailure[] = [
     topology: "witness",
     cause: "all disks go back in time, and the old claim is used again before the store allows its renewal",
     message: "m1 leads by a claim, without a write that is older than a note",
-  },
-  {
-    seed: 910017398,
-    topology: "plain",
-    cause:
-      "two swaps and two wipes: an empty founder answers under the id of the one member that knows of the loss",
-    message: "m3 votes again without its data, although m2 knows better",
   },
   {
     seed: 910012026,

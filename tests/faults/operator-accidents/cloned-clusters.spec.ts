@@ -48,7 +48,7 @@ function swap(one: string, other: string): void {
 
 describe("a copy of a whole cluster", () => {
   walk(
-    "keeps away from its original, both report that, and one command separates them",
+    "is refused; if called moved, it keeps away from its original, both report that, and one command separates them",
     { spare: 3 },
     async (cluster) => {
       const { members, operator } = cluster;
@@ -66,7 +66,11 @@ describe("a copy of a whole cluster", () => {
           "staging",
         ]);
       }
-      start(cluster, ...copies);
+      members.start("m4", "--broker-wait-ms=1000");
+      await cluster.untilLogged("m4", "no leader has confirmed the new address");
+      await cluster.kill("m4");
+
+      for (const [at, copy] of copies.entries()) members.start(copy, "--moved-from", members.planOf(THREE[at]!).peerUrl);
       for (const copy of copies) operator.giveUp([await operator.write(copy)]);
       const [command = ""] = commandsIn(members.logOf("m4"), "--force-new-cluster");
       // The copies get the later term and the later starts, as they would in weeks of use.
@@ -99,13 +103,28 @@ describe("a copy of a whole cluster", () => {
 });
 
 describe("a member that has only moved", () => {
-  walk("serves at once, and doctor's advice corrects the list of members", { spare: 1 }, async (cluster) => {
+  walk("is refused until the member list has its new address", { spare: 1 }, async (cluster) => {
+    const { members, operator } = cluster;
+    await cluster.kill("m3");
+    renameSync(cluster.pathOf("m3"), cluster.pathOf("m4"));
+    replan(cluster, "m4", ["--name", "m3"]);
+    await operator.write("m1");
+    members.start("m4");
+    await cluster.untilLogged("m4", "the member list doesn't have the new address");
+    await cluster.kill("m4");
+
+    await follow(operator, "m1", commandsIn(members.logOf("m4"), "etcdctl member update")[0]!);
+    members.start("m4");
+    await operator.write("m4");
+  });
+
+  walk("serves at once with --moved-from, and doctor's advice corrects the list of members", { spare: 1 }, async (cluster) => {
     const { members, operator } = cluster;
     await cluster.kill(...THREE);
     renameSync(cluster.pathOf("m3"), cluster.pathOf("m4"));
     replan(cluster, "m4", ["--name", "m3"]);
     // Nobody calls the new address, so the moved member must find a peer that starts later.
-    members.start("m4");
+    members.start("m4", "--moved-from", members.planOf("m3").peerUrl);
     await cluster.untilLogged("m4", "member is up");
     members.start("m1");
     await operator.write("m4");

@@ -34,6 +34,9 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [212680900, "a raft-node with a damaged state has another cluster's name in its flags"],
     [812852128, "two members run on swapped volumes, and the entry with the address of one is removed"],
     [446800000, "an old member can hear of a recovery only from a member that has joined by a call"],
+    [812844468, "a staging copy could meet a recovery at a voter that --force-new-cluster has left behind"],
+    [773562072, "a staging copy could meet such a recovery after it has served for a while"],
+    [910017398, "an empty initial member responds under the id of the one member that knows of a lost disk"],
   ])("pass the rare seed %i, in which %s", async (seed) => {
     await expect(runLife(seed)).resolves.toBeUndefined();
   });
@@ -74,6 +77,8 @@ describe("members whose operator has accidents, and then follows the advice", ()
     [79714, "the clone of a member that was just recovered lacks the first write"],
     [109130458, "the voters go back to before a removal, and a learner doesn't"],
     [446801410, "a member has a leader, and a peer from before a rollback lists it as removed"],
+    [770399902, "a staging copy could meet a recovery at a former peer of its original"],
+    [1200002070, "a voter writes its last note just after a recovery has begun"],
   ])("pass the rare seed %i with a witness, in which %s", async (seed) => {
     await expect(runLife(seed, undefined, "witness")).resolves.toBeUndefined();
   });

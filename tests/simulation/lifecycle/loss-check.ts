@@ -108,7 +108,11 @@ export function checkOrder(machine: Machine, plan: NewClusterPlan, chosen: Holde
     check(lacking === 0n, () => `${ordered()}, although ${name} has more`);
   }
   const notes = (plan.survey.witnessObjects ?? []).flatMap((object) => world.objects.notesOf(object));
-  const isSeen = ({ writtenAt }: { readonly writtenAt: number }): boolean => writtenAt > startedAt;
+  // A voter writes notes until it notices that its leader is gone. That is harmless if the command has since found it without a leader.
+  const isExplained = ({ member, writtenAt }: (typeof notes)[number]): boolean =>
+    plan.survey.running.includes(member) &&
+    plan.witness.notes.some((known) => known.member === member && known.writtenAt === writtenAt);
+  const isSeen = (note: (typeof notes)[number]): boolean => note.writtenAt > startedAt && !isExplained(note);
   const mayRead = world.objects.faults.get(machine) !== "down";
   check(
     plan.clone !== undefined || !mayRead || !notes.some(isSeen),

@@ -6,7 +6,7 @@ import {
   type Condition,
   type RangeOptions,
 } from "../../../../libs/client/src/index";
-import { bench, client, done, itemsOf } from "./bench";
+import { bench, client, done, itemsOf } from "./fixture";
 
 /** The revisions are 2 to 5. */
 beforeEach(async () => {

@@ -1,5 +1,5 @@
 import { everyKey, QuorateError } from "../../../../libs/client/src/index";
-import { bench, client, done, itemsOf } from "./bench";
+import { bench, client, done, itemsOf } from "./fixture";
 
 describe("a lock", () => {
   it("is free again 10 s after its holder has died, by default", async () => {

@@ -8,7 +8,7 @@ import {
   type QuorateClient,
 } from "../../../../libs/client/src/index";
 import { collectWarnings } from "../../../../libs/client/testing/warnings";
-import { after, bench, client, done, itemsOf, passSeconds, times } from "./bench";
+import { after, bench, client, done, itemsOf, passSeconds, times } from "./fixture";
 
 const warnings = collectWarnings();
 let queue: Queue;

@@ -1,5 +1,5 @@
 import { prefix, type KeyValue, type Transaction } from "../../../../libs/client/src/index";
-import { after, bench, client, done, passSeconds, times } from "./bench";
+import { after, bench, client, done, passSeconds, times } from "./fixture";
 
 async function increment(tx: Transaction): Promise<KeyValue | undefined> {
   const found = await tx.get("n");

@@ -1,6 +1,6 @@
 import { operation, prefix, type WatchEvent } from "../../../../libs/client/src/index";
 import { collectWarnings } from "../../../../libs/client/testing/warnings";
-import { bench, client, done, itemsOf, passSeconds, times } from "./bench";
+import { bench, client, done, itemsOf, passSeconds, times } from "./fixture";
 
 const warnings = collectWarnings();
 const shown = (events: WatchEvent[]): string[] =>
