@@ -174,6 +174,22 @@ export const LIFECYCLE_MUTANTS: readonly Mutant[] = [
     unsimulated: "fewer than one seed in a thousand has a leader that lacks committed entries",
   },
   {
+    name: "copy-starts-unconfirmed",
+    breaks: "data start at a new peer URL only if the member list has it, or the operator says so",
+    file: "libs/lifecycle/src/start/confirm-move.ts",
+    find: "if (!needsConfirmation(facts, identity)) return undefined;",
+    replace: "if (!needsConfirmation(facts, identity) || identity.hasRun) return undefined;",
+    ...LIVES,
+  },
+  {
+    name: "empty-member-hides-a-lost-disk",
+    breaks: "a member that has lost its disk doesn't vote because an empty one responds under another's id",
+    file: "libs/lifecycle/src/join/late-founder.ts",
+    find: "isResponseHidden === true",
+    replace: "isResponseHidden === null",
+    ...LIVES,
+  },
+  {
     name: "copy-calls-its-original",
     breaks: "a copy of a cluster never harms its original",
     file: "libs/lifecycle/src/observations/greetings.ts",

@@ -49,7 +49,8 @@ describe("a member with data at a new address", () => {
 
   it("notes the old one first, and then says that its data may be a clone", () => {
     expect(next({}, withVacated(undefined))).toEqual({ kind: "write", ...withVacated(vacated) });
-    expect(advised({}, withVacated(vacated))).toMatchObject({
+    const alone = { record: { ...withVacated(vacated).record, identity: { ...IDENTITY, peers: [] } } };
+    expect(advised({}, alone)).toMatchObject({
       warnings: [{ kind: "moved", from: ["http://old"] }],
       texts: [expect.stringMatching(/http:..old.*--force-new-cluster/)],
     });

@@ -2,7 +2,7 @@ import { CORRUPTION, greeting, next, RUN } from "../../testing/starting-member";
 
 describe("a member with data at a new address", () => {
   const vacated = [{ memberId: 1n, url: "http://old" }];
-  const moved = { ...RUN, addresses: { own: ["http://old"], vacated } };
+  const moved = { ...RUN, addresses: { own: ["http://m1"], vacated } };
   const at = (url: string) => greeting("x", { url });
 
   it.each([

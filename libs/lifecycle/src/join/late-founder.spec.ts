@@ -34,6 +34,12 @@ describe("an empty initial member", () => {
     });
   });
 
+  it("takes no listed id while an empty initial member responds in place of a running one", () => {
+    const heard = { ...answering(EMPTY_ANSWER, begunWith()), members: list(listed(1n, "m1", false)) };
+    expect(founderStep({ ...heard, notices: [LEADER] })).toMatchObject({ kind: "wait" });
+    expect(founderStep({ ...heard, notices: [{ ...LEADER, sender: 3n, leader: 3n }] })).toMatchObject(joinsAs(1n));
+  });
+
   it.each<[string, string | undefined, object[], object]>([
     ["joins if it has never run", undefined, [listed(1n, "old", false)], joinsAs(1n)],
     ["joins under the id with which it was added again", "lost", [listed(5n, "m1", false)], joinsAs(5n)],

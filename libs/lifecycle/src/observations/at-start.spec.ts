@@ -43,7 +43,7 @@ describe("a starting member with data", () => {
   });
 
   it("doesn't give way to a recovery of its original", () => {
-    const addresses = { own: ["http://old"], vacated: [{ memberId: 1n, url: "http://old" }] };
+    const addresses = { own: ["http://m1"], vacated: [{ memberId: 1n, url: "http://old" }] };
     const greetings = [{ ...successor(5), url: "http://old" }];
     expect(next({}, usedWith({ addresses }), { greetings })).toMatchObject({ kind: "run" });
   });

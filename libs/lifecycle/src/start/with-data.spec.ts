@@ -40,7 +40,8 @@ describe("a start with sound data", () => {
       texts: [advice],
     });
     const addresses = { own: ["http://old"], vacated: [{ memberId: 1n, url: "http://old" }] };
-    expect(advised({ givenCluster: "d" }, usedWith({ addresses }))).toMatchObject({
+    const identity = { ...IDENTITY, peers: [] };
+    expect(advised({ givenCluster: "d" }, usedWith({ addresses, identity }))).toMatchObject({
       warnings: [
         { kind: "moved", from: ["http://old"] },
         { ...ignored, hasMoved: true },
