@@ -3,7 +3,14 @@
  *
  * A cluster name is not enough to tell which backups belong together. Two clusters may share it, a member may have started again on an empty disk, and a cluster may have been rolled back to an old copy of its data and reused revisions. Revisions order backups only within one history, and clocks can't be trusted.
  *
- * So each backup names its cluster (see `Lineage`) and its branch. Every rollback begins a new branch. A history consists of the backups of one branch. It also inherits the backups of its source up to the point where it forked, by a rollback, a recovery or a restore.
+ * So each backup records its cluster and its branch. The terms:
+ *
+ * - lineage: the identity of a cluster, with those of the clusters that it came from (see `@quorate/lineage`).
+ * - branch: the time of a cluster between two rollbacks. Every rollback begins a new branch.
+ * - history: the backups of one branch, after those that it inherits from its source.
+ * - source, fork: the history that another one began from, by a rollback, a recovery or a restore, and the last point that the two share.
+ * - predecessor: a history that another one was started to replace.
+ * - rival: a history that ran at the same time as another one, and was never replaced.
  */
 import { hexId, maxOf } from "@quorate/base";
 import {
@@ -75,7 +82,7 @@ export function historiesOf<B extends BackupRecord>(
       .some((a) => spans.get(second)!.some((b) => a.maker !== b.maker && a.from < b.to && b.from < a.to));
   for (const history of drafts)
     history.rivals = drafts.filter((other) => !other.isReplaced && ranTogether(history, other));
-  const newestFirst = drafts.toSorted((one, other) => lastTimes.get(other)! - lastTimes.get(one)!);
+  const newestFirst = drafts.toSorted((a, b) => lastTimes.get(b)! - lastTimes.get(a)!);
   return rankedBy(newestFirst, isSuccessorOf).reverse();
 }
 
@@ -86,7 +93,7 @@ export function branchesOf<H extends History<BackupRecord>>(
 ): H[] {
   return histories
     .filter(({ lineage }) => isSameCluster(lineage, cluster))
-    .sort((one, other) => one.branch.rollbacks - other.branch.rollbacks);
+    .sort((a, b) => a.branch.rollbacks - b.branch.rollbacks);
 }
 
 /** The time of its last backup; `Infinity` for a running cluster that has none yet. */
@@ -142,8 +149,16 @@ function formatHistoryId(clusterId: bigint, { mark, branch: { rollbacks } }: His
 }
 
 function newHistory<B extends BackupRecord>(id: string, cluster: RunningCluster, ownBackups: readonly B[]): MutableHistory<B> {
-  const unlinked = { source: undefined, predecessors: new Set<History<B>>(), isReplaced: false, rivals: [] };
-  return { id, ...cluster, made: ownBackups, backups: ownBackups, ...unlinked };
+  return {
+    id,
+    ...cluster,
+    made: ownBackups,
+    backups: ownBackups,
+    source: undefined,
+    predecessors: new Set<History<B>>(),
+    isReplaced: false,
+    rivals: [],
+  };
 }
 
 /**
@@ -183,7 +198,7 @@ function* sourcesOf<B extends BackupRecord>(
   }
   for (const ancestor of ancestors) {
     const named = all.filter((candidate) => ancestorIn({ ancestors: [ancestor] }, candidate.lineage) !== undefined);
-    const source = named.toSorted((one, other) => one.branch.rollbacks - other.branch.rollbacks).at(-1);
+    const source = named.toSorted((a, b) => a.branch.rollbacks - b.branch.rollbacks).at(-1);
     if (source === undefined || isSameCluster(source.lineage, lineage)) continue;
     const fork = ancestor.fork ?? guessFork(ancestor, source.made, { since: branch.since, made });
     if (fork !== undefined) yield [source, fork];

@@ -1,19 +1,18 @@
-// An address may have a password, and the one that is shown in an error is often mistyped. So nothing here parses a URL: a generated
-// password has `/`, `@` or `?` in it, at which a parser would end the login and show the rest.
+// Splits credentials off addresses, and redacts them for messages. An address may contain a password, and an address in an error message is often mistyped. So nothing here uses a URL parser: a generated password may contain `/`, `@` or `?`, where a parser would end the login and expose the rest.
 
-/** The scheme, after the `NAME=` of a member in a list of members. */
+/** Matches the scheme of a URL, with the `NAME=` that precedes it in a list of members. */
 const SCHEME = /^\s*(?:[\w.-]+=)?\w[\w+.-]*:\/\//;
 const COMMA_BEFORE_SCHEME = /,(?=\s*(?:[\w.-]+=)?\w[\w+.-]*:\/\/)/;
-/** A colon that no port follows: the `@` after a password may be missing. An IPv6 address has its own colons. */
-const NO_PORT = /(?<=^|,)(?![\da-f]*:[\da-f]*:[\da-f:]*(?:,|$))([^:/[,]+:)(?!\d*(?:[/,\s]|$)).*/is;
-/** A value without a scheme that is an address all the same. */
+/** Matches a colon that no port follows. The text after it may be a password whose `@` is missing. The colons of an IPv6 address don't match. */
+const COLON_WITHOUT_PORT = /(?<=^|,)(?![\da-f]*:[\da-f]*:[\da-f:]*(?:,|$))([^:/[,]+:)(?!\d*(?:[/,\s]|$)).*/is;
+/** Matches `host:port`, which is an address although it has no scheme. */
 const HOST_AND_PORT = /^[a-z]\S*:\d+(?:[/,?]|$)/i;
-/** A path may have an `@`, also the one in a bucket. With `:/` in it, it is a URL that has lost a slash. */
+/** Matches a path in a file system or an S3 bucket, where `@` is no sign of a login. A value with `:/` doesn't match: it is a URL with a missing slash. */
 const PATH = /^(?:[/.]|\w+:\/\/\/|s3:\/\/[^/:@]+\/(?!.*\?))(?!.*:\/)/s;
-/** A value in double quotes, or a word, with a colon and a later `@`. */
+/** Matches what may be `USER:PASSWORD@HOST` inside a sentence: a word or a quoted value with a colon and a later `@`. */
 const LOGIN_IN_SENTENCE = /(?<=")[^"\s:]*:[^"]*@[^"]*(?=")|(?<![^\s"'`=(])[^\s"'`=(:]+:\S*@[^\s"'`]*/g;
 
-/** A name or an IP address, with or without a port. An IPv6 address needs brackets only before a port. */
+/** Matches a host name or an IP address, with or without a port. An IPv6 address needs brackets only before a port. */
 const SERVER =
   /^(?:(?:[\p{L}\p{N}_.-]+|\[[\da-f:.]+(?:%\w+)?\])(?::(\d{1,5}))?|(?=.*::|(?:.*:){7})[\da-f]{0,4}(?::[\da-f]{0,4}){2,7})\/?$/iu;
 
@@ -25,24 +24,24 @@ export interface SplitAddress {
 }
 
 /** Takes the login out of one address of a server. A host has no `@`, so the login ends at the last one. */
-export function splitLogin(given: string): SplitAddress {
-  const scheme = SCHEME.exec(given)?.[0] ?? "";
-  const end = given.lastIndexOf("@");
-  if (end < 0) return { address: given, login: undefined };
-  return { address: scheme + given.slice(end + 1), login: given.slice(scheme.length, end) };
+export function splitLogin(text: string): SplitAddress {
+  const scheme = SCHEME.exec(text)?.[0] ?? "";
+  const end = text.lastIndexOf("@");
+  if (end < 0) return { address: text, login: undefined };
+  return { address: scheme + text.slice(end + 1), login: text.slice(scheme.length, end) };
 }
 
 /**
  * True for `[SCHEME://][LOGIN@]HOST[:PORT]`. Never show an address for which this is false: nobody can tell which part of it is a password.
  */
-export function isServerAddress(given: string): boolean {
-  const found = SERVER.exec(splitLogin(given).address.replace(SCHEME, "").trim());
-  return found !== null && Number(found[1] ?? 0) <= 65_535;
+export function isServerAddress(text: string): boolean {
+  const match = SERVER.exec(splitLogin(text).address.replace(SCHEME, "").trim());
+  return match !== null && Number(match[1] ?? 0) <= 65_535;
 }
 
-/** Returns a value for people to read, without the logins and queries of its addresses. It may be a list, or no address at all. */
+/** Redacts the logins and query strings of the addresses in a value, so that it can be shown. The value may be a list, or no address at all. */
 export function hideCredentials(value: string): string {
-  return value.split(COMMA_BEFORE_SCHEME).map(hideInOne).join(",");
+  return value.split(COMMA_BEFORE_SCHEME).map(redactAddress).join(",");
 }
 
 /** Like {@link hideCredentials}, for a sentence that may quote a value. */
@@ -50,13 +49,13 @@ export function hideQuotedCredentials(sentence: string): string {
   return sentence.replace(LOGIN_IN_SENTENCE, hideCredentials);
 }
 
-function hideInOne(value: string): string {
+function redactAddress(value: string): string {
   if (PATH.test(value)) return value;
   const scheme = SCHEME.exec(value)?.[0] ?? "";
-  const rest = value.slice(scheme.length);
-  const beforeQuery = rest.split(/[?#]/, 1)[0]!;
-  const loginEnd = rest.lastIndexOf("@");
+  const afterScheme = value.slice(scheme.length);
+  const beforeQuery = afterScheme.split(/[?#]/, 1)[0]!;
+  const loginEnd = afterScheme.lastIndexOf("@");
   if (loginEnd >= 0) return `${scheme}…${beforeQuery.slice(loginEnd)}`;
   if (scheme === "" && !HOST_AND_PORT.test(value)) return value;
-  return scheme + beforeQuery.replace(NO_PORT, "$1…");
+  return scheme + beforeQuery.replace(COLON_WITHOUT_PORT, "$1…");
 }

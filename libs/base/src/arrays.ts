@@ -1,5 +1,4 @@
-// `target.push(...items)` and `Math.max(...values)` put each item onto the stack, which overflows at about 120,000
-// items.
+// Array helpers that are safe for any length. `target.push(...items)` and `Math.max(...values)` put each item onto the stack, which overflows at about 120,000 items.
 
 /** Appends all items to `target`, however many there are. */
 export function pushAll<T>(target: T[], items: Iterable<T>): void {
@@ -8,10 +7,10 @@ export function pushAll<T>(target: T[], items: Iterable<T>): void {
 
 /** The largest value, or `-Infinity` if there are none. */
 export function maxOf(values: readonly number[]): number {
-  return values.reduce((most, value) => Math.max(most, value), -Infinity);
+  return values.reduce((max, value) => Math.max(max, value), -Infinity);
 }
 
 /** The smallest value, or `Infinity` if there are none. */
 export function minOf(values: readonly number[]): number {
-  return values.reduce((least, value) => Math.min(least, value), Infinity);
+  return values.reduce((min, value) => Math.min(min, value), Infinity);
 }

@@ -7,12 +7,16 @@ export interface BackOffOptions {
   readonly factor?: number;
 }
 
-/** Returns the delay before the next attempt. @param failures The attempts that have failed in a row, from 1. */
+/**
+ * Returns the delay before the next attempt, with exponential backoff.
+ *
+ * @param failures How many attempts have failed in a row, at least 1.
+ */
 export function backOffMs({ firstMs, maxMs, factor = 2 }: BackOffOptions, failures: number): number {
   return firstMs === 0 ? 0 : Math.min(firstMs * factor ** (failures - 1), Math.max(firstMs, maxMs));
 }
 
-/** Counts the failures for {@link backOffMs}. */
+/** Exponential backoff that counts the consecutive failures itself. See {@link backOffMs}. */
 export class BackOff {
   #failures = 0;
 
@@ -24,7 +28,7 @@ export class BackOff {
     return backOffMs(this.options, this.#failures);
   }
 
-  /** Called after a success. */
+  /** Resets the delay to its first value. Call it after a success. */
   reset(): void {
     this.#failures = 0;
   }

@@ -2,19 +2,15 @@ import { EMPTY_BYTES } from "./bytes";
 
 const CHUNK_BYTES = 32 << 10;
 
-/** Provides zeroed bytes. */
+/** Allocates zeroed byte arrays. */
 export interface Allocator {
   take(length: number): Uint8Array;
 }
 
-/** Allocates separate memory for each call. */
+/** An allocator that gives each array its own `ArrayBuffer`. */
 export const OWN_MEMORY: Allocator = { take: (length) => new Uint8Array(length) };
 
-/**
- * Cuts zeroed bytes from larger chunks, because allocating an array for each small row costs several times the work of
- * filling it. Bytes of one chunk stay in memory together. Posting any of them to another thread copies the whole
- * chunk.
- */
+/** An arena allocator: it cuts zeroed arrays from larger chunks. Allocating an array for each small row would cost several times as much as filling it. One live array keeps its whole chunk in memory, and posting it to another thread copies the whole chunk. */
 export class ByteArena implements Allocator {
   #chunk = EMPTY_BYTES;
   #used = 0;

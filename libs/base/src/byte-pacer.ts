@@ -1,6 +1,6 @@
 import type { Instant } from "./clock";
 
-/** Spaces the steps of a transfer so that it keeps a rate of bytes. Time that a slow step has lost is not made up by a burst. */
+/** Limits the rate of a transfer, in bytes per second, by delaying its steps. A slow step earns no credit, so no burst follows it. */
 export class BytePacer {
   /** When the next step may begin. */
   #dueAt: Instant;
@@ -14,10 +14,10 @@ export class BytePacer {
   }
 
   /**
-   * Counts a step.
+   * Charges a step of the transfer against the rate.
    *
-   * @param bytes Negative if an earlier step was smaller than counted.
-   * @param msMin The step takes at least this long, however few bytes it has.
+   * @param bytes The size of the step. Negative to correct an earlier step that was smaller than charged.
+   * @param msMin The least delay that the step causes, however few bytes it has.
    */
   count(bytes: number, now: Instant, msMin = -Infinity): void {
     this.#dueAt = Math.max(this.#dueAt + Math.max((1000 * bytes) / this.bytesPerSecond, msMin), now);

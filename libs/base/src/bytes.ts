@@ -12,10 +12,7 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
 
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
 
-/**
- * Copies bytes that are used later, when their memory may have other content. `slice` doesn't copy a `Buffer`, and most
- * bytes from the network and from RocksDB are one.
- */
+/** Copies bytes that must outlive their buffer, which may be reused. `slice` won't do: it doesn't copy a `Buffer`, and most bytes from the network and from RocksDB are a `Buffer`. */
 export function copyOf(bytes: Uint8Array): Uint8Array {
   return Buffer.from(bytes);
 }
@@ -77,38 +74,35 @@ export function hexOf(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString("hex");
 }
 
-/** Smaller pieces cost more as objects than as bytes. */
-const SMALL_PIECE_BYTES = 1024;
-/** Joined pieces, whose memory has room behind them. Without that room, each further byte would copy the whole piece again. */
-const GROWING = new WeakSet<Uint8Array>();
+/** Chunks up to this size are merged, because the object of a smaller chunk costs more memory than its bytes. */
+const SMALL_CHUNK_BYTES = 1024;
+/** The merged chunks. Their buffers have spare capacity, without which each further byte would copy the whole chunk again. */
+const GROWABLE_CHUNKS = new WeakSet<Uint8Array>();
 
-/**
- * Makes the last of `pieces` cheap to keep while the rest of a message is awaited. A sender chooses their sizes: a piece may be one
- * byte, and may keep a whole chunk of its socket in memory.
- */
-export function compactLast(pieces: Uint8Array[]): void {
-  const before = pieces.at(-2);
-  const last = pieces.at(-1);
+/** Merges or copies the last of `chunks`, so that it takes little memory while the rest of a message arrives. The sender controls the sizes: a chunk may be one byte, and may still keep a whole read buffer of the socket alive. */
+export function compactLast(chunks: Uint8Array[]): void {
+  const previous = chunks.at(-2);
+  const last = chunks.at(-1);
   if (last === undefined) return;
-  if (before !== undefined && before.length + last.length <= SMALL_PIECE_BYTES) {
-    pieces.splice(-2, 2, joined(before, last));
+  if (previous !== undefined && previous.length + last.length <= SMALL_CHUNK_BYTES) {
+    chunks.splice(-2, 2, mergeChunks(previous, last));
   } else if (last.buffer.byteLength > 8 * last.length) {
     const copy = Buffer.allocUnsafeSlow(last.length);
     copy.set(last);
-    pieces[pieces.length - 1] = copy;
+    chunks[chunks.length - 1] = copy;
   }
 }
 
-function joined(first: Uint8Array, second: Uint8Array): Uint8Array {
+function mergeChunks(first: Uint8Array, second: Uint8Array): Uint8Array {
   const length = first.length + second.length;
-  const hasRoom = GROWING.delete(first) && length <= first.buffer.byteLength;
-  const whole = Buffer.from(
-    hasRoom ? first.buffer : new ArrayBuffer(Math.min(2 * length, SMALL_PIECE_BYTES)),
+  const hasCapacity = GROWABLE_CHUNKS.delete(first) && length <= first.buffer.byteLength;
+  const merged = Buffer.from(
+    hasCapacity ? first.buffer : new ArrayBuffer(Math.min(2 * length, SMALL_CHUNK_BYTES)),
     0,
     length,
   );
-  if (!hasRoom) whole.set(first);
-  whole.set(second, first.length);
-  GROWING.add(whole);
-  return whole;
+  if (!hasCapacity) merged.set(first);
+  merged.set(second, first.length);
+  GROWABLE_CHUNKS.add(merged);
+  return merged;
 }

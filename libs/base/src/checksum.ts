@@ -3,16 +3,13 @@ import { crc32 as nativeCrc32 } from "node:zlib";
 /** CRC-32 (IEEE 802.3). With the checksum of earlier data as `seed`, the result covers both. */
 export function crc32(bytes: Uint8Array, seed = 0): number {
   if (bytes.length > HEAP_ARRAY_BYTES_MAX) return nativeCrc32(bytes, seed);
-  crc32Tables ??= tablesFor(IEEE);
+  crc32Tables ??= buildCrcTables(IEEE_POLYNOMIAL);
   return slicedCrc(crc32Tables, bytes, seed);
 }
 
-/**
- * V8 keeps arrays up to this length in its heap, and Node's function would move them out. That can start a garbage collection in the middle of
- * a fast API call, after which V8 may abort the process.
- */
+/** V8 keeps typed arrays up to this length inside its heap, and Node's `crc32` would move them out. That can start a garbage collection in the middle of a fast API call, after which V8 may abort the process. */
 const HEAP_ARRAY_BYTES_MAX = 64;
-const IEEE = 0xedb88320;
+const IEEE_POLYNOMIAL = 0xedb88320;
 let crc32Tables: Int32Array | undefined;
 
 /**
@@ -20,81 +17,82 @@ let crc32Tables: Int32Array | undefined;
  * JavaScript, because Node has only CRC-32.
  */
 export function crc32c(bytes: Uint8Array, seed = 0): number {
-  crc32cTables ??= tablesFor(CASTAGNOLI);
+  crc32cTables ??= buildCrcTables(CASTAGNOLI_POLYNOMIAL);
   return slicedCrc(crc32cTables, bytes, seed);
 }
 
-const CASTAGNOLI = 0x82f63b78;
+const CASTAGNOLI_POLYNOMIAL = 0x82f63b78;
 let crc32cTables: Int32Array | undefined;
 
-/**
- * The CRC-32C of two pieces after each other, from that of each. A CRC is the remainder of a polynomial, and each further byte multiplies
- * the first piece by x^8.
- */
+/** Returns the CRC-32C of two concatenated chunks, given the CRC of each, like zlib's `crc32_combine`. A CRC is the remainder of a polynomial, and each byte of the second chunk multiplies the first chunk by x^8. */
 export function joinCrc32c(first: number, second: number, secondBytes: number): number {
   let crc = first;
-  for (let bit = 0, rest = secondBytes; rest > 0; bit += 1, rest = Math.floor(rest / 2)) {
-    byteFactors[bit] ??= product(byteFactors[bit - 1]!, byteFactors[bit - 1]!);
-    if (rest % 2 === 1) crc = product(crc, byteFactors[bit]!);
+  for (let bit = 0, remainingBytes = secondBytes; remainingBytes > 0; bit += 1, remainingBytes = Math.floor(remainingBytes / 2)) {
+    byteFactors[bit] ??= multiplyPolynomials(byteFactors[bit - 1]!, byteFactors[bit - 1]!);
+    if (remainingBytes % 2 === 1) crc = multiplyPolynomials(crc, byteFactors[bit]!);
   }
   return (crc ^ second) >>> 0;
 }
 
-/** The factors for 1, 2, 4, 8… bytes. The highest bit stands for x^0. */
+/** The factors that shift a CRC by 1, 2, 4, 8… bytes, computed on demand. The highest bit stands for x^0. */
 const byteFactors = [1 << (31 - 8)];
 
-/** Multiplies two remainders of CRC-32C. */
-function product(one: number, other: number): number {
+/** Multiplies two polynomials modulo the polynomial of CRC-32C. */
+function multiplyPolynomials(left: number, right: number): number {
   let sum = 0;
-  for (let bits = one | 0, term = other | 0; bits !== 0; bits <<= 1) {
+  for (let bits = left | 0, term = right | 0; bits !== 0; bits <<= 1) {
     sum ^= term & (bits >> 31);
-    term = (term >>> 1) ^ (CASTAGNOLI & -(term & 1));
+    term = (term >>> 1) ^ (CASTAGNOLI_POLYNOMIAL & -(term & 1));
   }
   return sum;
 }
 
-/** A `DataView` costs more than it saves for fewer bytes. */
+/** Shorter inputs are processed byte by byte, because a `DataView` would cost more than it saves. */
 const SLICED_BYTES_MIN = 64;
 
-/** Handles sixteen bytes per round, each with its own table. This is six times as fast as one by one. */
+/** Computes a CRC by slicing-by-16: sixteen bytes per round, each with its own lookup table. This is six times as fast as byte by byte. */
 function slicedCrc(tables: Int32Array, bytes: Uint8Array, seed: number): number {
   let crc = ~seed;
-  let at = 0;
+  let offset = 0;
   if (bytes.length >= SLICED_BYTES_MIN) {
     const words = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-    for (const end = bytes.length - 15; at < end; at += 16)
+    for (const end = bytes.length - 15; offset < end; offset += 16)
       // The word that depends on the last round comes last, so that the CPU can work ahead on the others.
       crc =
-        effectOf(tables, 0x800, words.getInt32(at + 4, true)) ^
-        effectOf(tables, 0x400, words.getInt32(at + 8, true)) ^
-        effectOf(tables, 0, words.getInt32(at + 12, true)) ^
-        effectOf(tables, 0xc00, crc ^ words.getInt32(at, true));
+        lookUpWord(tables, 0x800, words.getInt32(offset + 4, true)) ^
+        lookUpWord(tables, 0x400, words.getInt32(offset + 8, true)) ^
+        lookUpWord(tables, 0, words.getInt32(offset + 12, true)) ^
+        lookUpWord(tables, 0xc00, crc ^ words.getInt32(offset, true));
   }
-  for (; at < bytes.length; at += 1) crc = tables[(crc ^ bytes[at]!) & 0xff]! ^ (crc >>> 8);
+  for (; offset < bytes.length; offset += 1) crc = tables[(crc ^ bytes[offset]!) & 0xff]! ^ (crc >>> 8);
   return ~crc >>> 0;
 }
 
-/** @param table Where the table of the word's last byte begins. */
-function effectOf(tables: Int32Array, table: number, word: number): number {
+/**
+ * Returns what a 32-bit word contributes to the CRC of a round.
+ *
+ * @param tableOffset Where the table for the word's last byte begins in `tables`.
+ */
+function lookUpWord(tables: Int32Array, tableOffset: number, word: number): number {
   return (
-    tables[table + 0x300 + (word & 0xff)]! ^
-    tables[table + 0x200 + ((word >>> 8) & 0xff)]! ^
-    tables[table + 0x100 + ((word >>> 16) & 0xff)]! ^
-    tables[table + (word >>> 24)]!
+    tables[tableOffset + 0x300 + (word & 0xff)]! ^
+    tables[tableOffset + 0x200 + ((word >>> 8) & 0xff)]! ^
+    tables[tableOffset + 0x100 + ((word >>> 16) & 0xff)]! ^
+    tables[tableOffset + (word >>> 24)]!
   );
 }
 
 /** Makes sixteen tables in one array. Table n gives the effect of a byte that is followed by n more bytes of the round. */
-function tablesFor(polynomial: number): Int32Array {
+function buildCrcTables(polynomial: number): Int32Array {
   const tables = new Int32Array(16 * 256);
   for (let byte = 0; byte < 256; byte += 1) {
     let crc = byte;
     for (let bit = 0; bit < 8; bit += 1) crc = (crc & 1) === 0 ? crc >>> 1 : (crc >>> 1) ^ polynomial;
     tables[byte] = crc;
   }
-  for (let at = 256; at < tables.length; at += 1) {
-    const before = tables[at - 256]!;
-    tables[at] = tables[before & 0xff]! ^ (before >>> 8);
+  for (let index = 256; index < tables.length; index += 1) {
+    const previous = tables[index - 256]!;
+    tables[index] = tables[previous & 0xff]! ^ (previous >>> 8);
   }
   return tables;
 }

@@ -1,4 +1,4 @@
-/** The value of a `Clock`, in milliseconds. Never wall-clock time. */
+/** A monotonic timestamp from a `Clock`, in milliseconds. It is never wall-clock time. */
 export type Instant = number;
 
 /** Monotonic time and timers, passed to all code that waits. Pure cores don't use it. */
@@ -14,7 +14,7 @@ export interface Timer {
   cancel(): void;
 }
 
-/** Runs tasks later, each in a turn of its own, in the order in which they were posted. */
+/** Runs tasks asynchronously, each as a separate callback, in the order in which they were posted. */
 export interface Scheduler {
   post(task: () => void): void;
 }

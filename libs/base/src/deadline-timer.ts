@@ -6,21 +6,21 @@ import type { Clock, Instant, Timer } from "./clock";
  */
 export class DeadlineTimer {
   #timer: Timer | undefined;
-  #at: Instant = Infinity;
+  #dueAt: Instant = Infinity;
 
   constructor(
     private readonly clock: Clock,
     private readonly expired: () => void,
   ) {}
 
-  /** Calls back at `at`, but not before `spacingMs` from now, so that close deadlines share a callback. */
-  setBy(at: Instant, spacingMs = 0): void {
-    const due = Math.max(at, this.clock.now() + spacingMs);
-    if (due >= this.#at) return;
+  /** Makes the timer fire by `deadline` at the latest, but not sooner than `spacingMs` from now, so that close deadlines share a callback. */
+  setBy(deadline: Instant, spacingMs = 0): void {
+    const due = Math.max(deadline, this.clock.now() + spacingMs);
+    if (due >= this.#dueAt) return;
     this.#timer?.cancel();
-    this.#at = due;
+    this.#dueAt = due;
     this.#timer = this.clock.setTimer(due - this.clock.now(), () => {
-      this.#at = Infinity;
+      this.#dueAt = Infinity;
       this.#timer = undefined;
       this.expired();
     });
@@ -29,6 +29,6 @@ export class DeadlineTimer {
   cancel(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    this.#at = Infinity;
+    this.#dueAt = Infinity;
   }
 }

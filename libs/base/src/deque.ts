@@ -30,13 +30,13 @@ export class Deque<T> {
 
   /** Removes and returns all items, in order. */
   drain(): T[] {
-    const rest = this.#items.slice(this.#head) as T[];
+    const items = this.#items.slice(this.#head) as T[];
     this.#items = [];
     this.#head = 0;
-    return rest;
+    return items;
   }
 
   *[Symbol.iterator](): Iterator<T> {
-    for (let at = this.#head; at < this.#items.length; at += 1) yield this.#items[at] as T;
+    for (let index = this.#head; index < this.#items.length; index += 1) yield this.#items[index] as T;
   }
 }

@@ -1,9 +1,9 @@
 import { hasErrorCode } from "./error-codes";
 
 /** Error codes of the system and of the storage libraries. */
-const CODES: readonly unknown[] = ["ENOSPC", "EDQUOT", "storage-full"];
+const DISK_FULL_CODES: readonly unknown[] = ["ENOSPC", "EDQUOT", "storage-full"];
 
 /** True if the cause of the error is a full disk or a used-up disk quota. */
 export function isDiskFull(error: unknown): boolean {
-  return hasErrorCode(error, CODES);
+  return hasErrorCode(error, DISK_FULL_CODES);
 }

@@ -1,9 +1,9 @@
 import { binaryString } from "./bytes";
 
-/** The bytes at the start of a file that tell its kind. */
+/** How many bytes at the start of a file are needed to detect its type. */
 export const FILE_HEAD_BYTES = 512;
 
-const KINDS: readonly (readonly [offset: number, mark: string, kind: string])[] = [
+const MAGIC_NUMBERS: readonly (readonly [offset: number, magic: string, kind: string])[] = [
   [0, "\x1f\x8b", "a gzip archive"],
   [0, "\x28\xb5\x2f\xfd", "a zstd archive"],
   [0, "\xfd7zXZ\0", "an xz archive"],
@@ -18,20 +18,20 @@ const KINDS: readonly (readonly [offset: number, mark: string, kind: string])[] 
   [16, "\xed\xda\x0c\xed", "a snapshot or database of etcd"],
 ];
 
-/** Names a well-known kind of file, such as "a gzip archive", for somebody who gave the wrong file. */
+/** Detects a well-known file type by its magic number, and returns its name, such as "a gzip archive". Errors use it to tell a user who gave the wrong file. */
 export function fileKindOf(bytes: Uint8Array): string | undefined {
   const head = binaryString(bytes.subarray(0, FILE_HEAD_BYTES));
-  return KINDS.find(([offset, mark]) => head.startsWith(mark, offset))?.[2];
+  return MAGIC_NUMBERS.find(([offset, magic]) => head.startsWith(magic, offset))?.[2];
 }
 
-/** UTF-16 shows by its byte order mark, or by the zero byte of a first character in ASCII. */
+/** Detects the encoding of a text file. UTF-16 is recognized by its byte order mark, or by the zero byte of a leading ASCII character. */
 export function textEncodingOf([first, second]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";
   if ((first === 0xfe && second === 0xff) || (first === 0 && second !== 0)) return "utf-16be";
   return "utf-8";
 }
 
-/** Returns the text of a file as any editor saves it, without a byte order mark and with `\n` as line ends. */
+/** Decodes a text file that any editor may have saved, in UTF-8 or UTF-16. Removes the byte order mark, and normalizes line ends to `\n`. */
 export function editedText(bytes: Uint8Array): string {
   return new TextDecoder(textEncodingOf(bytes)).decode(bytes).replace(/\r\n?/g, "\n");
 }

@@ -18,7 +18,7 @@ export function writeUint64(target: Uint8Array, offset: number, value: number): 
 export function readUint64(source: Uint8Array, offset: number): number {
   const upper = readUint32(source, offset);
   const lower = readUint32(source, offset + 4);
-  // Without the product, V8 keeps a small number as an integer. It would allocate each one that it has computed as a float.
+  // Skipping the multiplication lets V8 keep a small number as an integer. It allocates each number that it has computed as a float.
   return upper === 0 ? lower : upper * TWO_TO_32 + lower;
 }
 

@@ -1,6 +1,6 @@
-/** An item that remembers its place in the heap, so that it can be moved or removed without a search. */
+/** An item that remembers its index in the heap, so that it can be moved or removed without a search. */
 export interface HeapItem {
-  /** -1 while it is not in the heap. */
+  /** The item's index in `Heap.items`, or -1 while it is not in the heap. */
   place: number;
 }
 
@@ -12,35 +12,42 @@ export class Heap<T extends HeapItem> {
   /** @param isBefore Must break ties, so that the order never depends on the history of the heap. */
   constructor(private readonly isBefore: (a: T, b: T) => boolean) {}
 
-  /** Adds the item, or moves it after its order has changed. */
+  /** Adds the item, or repositions it after its priority has changed. */
   set(item: T): void {
-    this.#settle(item, item.place < 0 ? this.items.push(item) - 1 : item.place);
+    this.#sift(item, item.place < 0 ? this.items.push(item) - 1 : item.place);
   }
 
   /** Does nothing if the item is not in the heap. */
   delete(item: T): void {
     if (item.place < 0) return;
     const last = this.items.pop()!;
-    if (last !== item) this.#settle(last, item.place);
+    if (last !== item) this.#sift(last, item.place);
     item.place = -1;
   }
 
-  #settle(item: T, from: number): void {
+  /** Sifts the item up or down from the index `from`, until the heap is in order. */
+  #sift(item: T, from: number): void {
     const { items, isBefore } = this;
-    let place = from;
-    while (place > 0 && isBefore(item, items[(place - 1) >> 1]!)) place = this.#move((place - 1) >> 1, place);
-    for (let child = place * 2 + 1; child < items.length; child = place * 2 + 1) {
+    let index = from;
+    while (index > 0 && isBefore(item, items[(index - 1) >> 1]!)) index = this.#move((index - 1) >> 1, index);
+    for (let child = index * 2 + 1; child < items.length; child = index * 2 + 1) {
       if (child + 1 < items.length && isBefore(items[child + 1]!, items[child]!)) child += 1;
       if (!isBefore(items[child]!, item)) break;
-      place = this.#move(child, place);
+      index = this.#move(child, index);
     }
-    items[place] = item;
-    item.place = place;
+    items[index] = item;
+    item.place = index;
   }
 
-  /** @returns The place that is free now. */
+  /**
+   * Moves an item to another index.
+   *
+   * @returns The index that is free now.
+   */
   #move(from: number, to: number): number {
-    (this.items[to] = this.items[from]!).place = to;
+    const item = this.items[from]!;
+    this.items[to] = item;
+    item.place = to;
     return from;
   }
 }

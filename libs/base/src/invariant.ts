@@ -7,7 +7,7 @@ export class InvariantError extends Error {
     readonly rule: string,
     readonly facts: Readonly<Record<string, unknown>> = {},
   ) {
-    super(`Invariant broken: ${rule}${describe(facts)}`);
+    super(`Invariant broken: ${rule}${formatDetails(facts)}`);
   }
 }
 
@@ -15,14 +15,14 @@ export class InvariantError extends Error {
  * Throws an {@link InvariantError} unless `condition` is true.
  *
  * @param rule The rule, stated positively: "the commit index never moves back".
- * @param facts Values that help to understand the failure. Printed together with the rule.
+ * @param details Values that help to understand the failure. Printed together with the rule.
  */
 export function invariant(
   condition: boolean,
   rule: string,
-  facts?: Readonly<Record<string, unknown>>,
+  details?: Readonly<Record<string, unknown>>,
 ): asserts condition {
-  if (!condition) throw new InvariantError(rule, facts);
+  if (!condition) throw new InvariantError(rule, details);
 }
 
 /** Ends a `switch` over a union. A missing case is a type error, and an invariant error at run time. */
@@ -30,12 +30,12 @@ export function assertNever(value: never): never {
   throw new InvariantError("every case of a union is handled", { value });
 }
 
-function describe(facts: Readonly<Record<string, unknown>>): string {
-  const parts = Object.entries(facts).map(([key, value]) => `${key}=${print(value)}`);
+function formatDetails(details: Readonly<Record<string, unknown>>): string {
+  const parts = Object.entries(details).map(([key, value]) => `${key}=${formatValue(value)}`);
   return parts.length === 0 ? "" : ` (${parts.join(", ")})`;
 }
 
-function print(value: unknown): string {
+function formatValue(value: unknown): string {
   if (typeof value === "bigint") return value.toString(16);
   if (typeof value === "object" && value !== null) {
     return JSON.stringify(value, (_key, inner: unknown) =>

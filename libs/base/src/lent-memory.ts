@@ -1,31 +1,30 @@
-type TakeBack = (memory: ArrayBuffer) => void;
+type Recycle = (memory: ArrayBuffer) => void;
 
-const lenders = new WeakMap<ArrayBufferLike, TakeBack>();
+const recyclers = new WeakMap<ArrayBufferLike, Recycle>();
 
 /**
- * Notes who can use the memory of `bytes` again. New memory for each large response costs more: the system must clear it, and V8 collects
- * garbage more often.
+ * Registers a callback that recycles the buffer of `bytes` when its last user releases it. Allocating a new buffer for each large response costs more: the system must zero it, and V8 collects garbage more often.
  *
- * @param takeBack Called at most once. It is not called if the memory is never returned, which does no harm.
+ * @param recycle Called at most once. It is not called if the buffer is never released, which does no harm.
  */
-export function lendMemory(bytes: Uint8Array, takeBack: TakeBack): void {
-  lenders.set(bytes.buffer, takeBack);
+export function lendMemory(bytes: Uint8Array, recycle: Recycle): void {
+  recyclers.set(bytes.buffer, recycle);
 }
 
-/** Keeps lent memory from being returned, because it gets several users and none of them knows whether it is the last. */
+/** Prevents a buffer from being recycled. Call it when the buffer gets several users, and none of them knows whether it is the last. */
 export function keepMemory({ buffer }: Uint8Array): void {
-  lenders.delete(buffer);
+  recyclers.delete(buffer);
 }
 
-/** Returns lent memory. Only the last user of `bytes` may call this. Ignores all other memory. */
+/** Releases a buffer to the callback of {@link recycleOnRelease}, and ignores all other buffers. Only the last user of the bytes may call this. */
 export function returnMemory({ buffer }: Uint8Array): void {
-  const takeBack = lenders.get(buffer);
-  if (takeBack === undefined) return;
-  lenders.delete(buffer);
-  takeBack(buffer as ArrayBuffer);
+  const recycle = recyclers.get(buffer);
+  if (recycle === undefined) return;
+  recyclers.delete(buffer);
+  recycle(buffer as ArrayBuffer);
 }
 
-/** Returns a callback for a socket's write that returns the lent memory of `bytes`. After an error, the socket may still read that memory. */
+/** Returns a callback for a socket's write that releases the buffer of `bytes`. It doesn't do so after an error, because the socket may still read the buffer then. */
 export function returnWhenSent(bytes: Uint8Array): (error?: Error | null) => void {
   return (error) => void (error == null && returnMemory(bytes));
 }

@@ -1,4 +1,4 @@
-/** A message that is encoded only if it leaves this process. Its receiver must ask {@link ParcelKind.valueIn} before it reads the payload. */
+/** A parcel is a message value that is encoded lazily: only if it leaves this process. A receiver must try {@link ParcelKind.unpack} before it reads the message's bytes. */
 export interface Parcel {
   readonly kind: { encode(value: unknown): Uint8Array };
   readonly value: unknown;
@@ -6,7 +6,7 @@ export interface Parcel {
 
 export type Payload = Uint8Array | Parcel;
 
-/** Packs and unpacks the parcels of one type. */
+/** Packs and unpacks the lazily encoded payloads of one message type. */
 export class ParcelKind<Value> {
   /** @param encode Must return new bytes. */
   constructor(readonly encode: (value: Value) => Uint8Array) {}
@@ -16,7 +16,11 @@ export class ParcelKind<Value> {
     return { kind: this, value };
   }
 
-  /** @returns `undefined` if the message has come as bytes. */
+  /**
+   * Returns the value that a sender in this process has packed, or `undefined` if the message has arrived as bytes.
+   *
+   * @returns `undefined` if the message has come as bytes.
+   */
   valueIn({ parcel }: { readonly parcel?: Parcel | undefined }): Value | undefined {
     return parcel?.kind === this ? (parcel.value as Value) : undefined;
   }

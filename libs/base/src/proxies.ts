@@ -1,6 +1,4 @@
-/**
- * Decides which requests go through a proxy. Node's agents get only the result, because they know no CIDR ranges in `NO_PROXY`.
- */
+/** The proxy settings from the environment. We evaluate `NO_PROXY` ourselves and give Node's agents only the result, because they don't support CIDR ranges. */
 
 export interface Proxies {
   readonly HTTP_PROXY?: string;
@@ -15,32 +13,32 @@ interface IpAddress {
   readonly value: bigint;
 }
 
-/** For a proxy, these are addresses of its own machine. */
+/** Loopback hosts are never proxied, because a proxy would resolve them to its own machine. */
 const LOOPBACK = ["localhost", "127.0.0.1", "::1"];
 
 /**
  * Reads the proxy variables as curl and the AWS tools do; `undefined` if they name no proxy.
  *
- * @param purpose For warnings: `S3`.
+ * @param purpose What the proxies are for, such as `S3`. Warnings name it.
  */
 export function proxiesIn(
   env: Readonly<Record<string, string | undefined>>,
   purpose: string,
   warn: (text: string) => void,
 ): Proxies | undefined {
-  const valueOf = (name: string): string => env[name.toLowerCase()] || env[name] || "";
+  const readVariable = (name: string): string => env[name.toLowerCase()] || env[name] || "";
   const proxies: Record<string, string> = {};
   for (const name of ["HTTP_PROXY", "HTTPS_PROXY"]) {
-    const value = valueOf(name);
+    const value = readVariable(name);
     if (value === "") continue;
-    const address = proxyAddress(value);
+    const address = parseProxyUrl(value);
     if (address !== undefined) proxies[name] = address;
     // The value may hold a password, so it is not shown.
     else warn(`${name} is ignored for ${purpose}, because it is no address such as http://host:port`);
   }
   if (Object.keys(proxies).length === 0) return undefined;
   const exempt =
-    valueOf("NO_PROXY")
+    readVariable("NO_PROXY")
       .toLowerCase()
       .match(/[^\s,]+/g) ?? [];
   return { ...proxies, exempt: [...LOOPBACK, ...exempt] };
@@ -51,7 +49,7 @@ export function proxyFor(url: string, proxies: Proxies | undefined): string | un
   if (proxies === undefined) return undefined;
   const { protocol, hostname, port } = new URL(url);
   const isSecure = protocol === "https:";
-  const address = ipAddressOf(hostname);
+  const address = parseIpAddress(hostname);
   const isExempt = proxies.exempt.some((entry) => {
     const [, host = entry, onlyPort] = /^(\[.*\]|[^:]*):(\d+)$/.exec(entry) ?? [];
     if (onlyPort !== undefined && onlyPort !== (port || (isSecure ? "443" : "80"))) return false;
@@ -74,14 +72,14 @@ function isInDomain(name: string, domain: string): boolean {
 /** @param range `10.0.0.1`, `10.0.0.0/8` or `10.0.0.1-10.0.0.9`, also with IPv6. Any other text contains no address. */
 function isInRange({ bits, value }: IpAddress, range: string): boolean {
   const [, from = "", length = bits, to = from] = /^([^/-]+)(?:\/(\d+)|-(.+))?$/.exec(range) ?? [];
-  const first = ipAddressOf(from);
-  const last = ipAddressOf(to);
+  const first = parseIpAddress(from);
+  const last = parseIpAddress(to);
   if (first?.bits !== bits || last?.bits !== bits || Number(length) > bits) return false;
   const hostBits = BigInt(bits - Number(length));
   return value >> hostBits >= first.value >> hostBits && value >> hostBits <= last.value >> hostBits;
 }
 
-function ipAddressOf(text: string): IpAddress | undefined {
+function parseIpAddress(text: string): IpAddress | undefined {
   const isV4 = /^\d+(?:\.\d+){3}$/.test(text);
   // The parser of URLs checks the address, and leaves only one of its spellings.
   const host = URL.parse(`http://${isV4 || text.startsWith("[") ? text : `[${text}]`}`)?.hostname;
@@ -92,7 +90,7 @@ function ipAddressOf(text: string): IpAddress | undefined {
   return { bits: 128, value: BigInt(`0x${groups.map((group) => group.padStart(4, "0")).join("")}`) };
 }
 
-function proxyAddress(value: string): string | undefined {
+function parseProxyUrl(value: string): string | undefined {
   try {
     const { protocol, href } = new URL(value.includes("://") ? value : `http://${value}`);
     decodeURIComponent(href); // Node's agent would throw for a stray % in the password

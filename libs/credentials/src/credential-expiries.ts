@@ -11,34 +11,34 @@ export interface CredentialOptions {
   readonly hasOwnBroker?: boolean;
 }
 
-/** In milliseconds since 1970. */
+/** The period in which a credential is valid, in Unix milliseconds. */
 interface Validity {
   readonly from: number;
   readonly to: number;
 }
 
-const READ_MS = 2000;
+const READ_INTERVAL_MS = 2000;
 const DAY_MS = 86_400_000;
-/** Tools renew a credential with a third or a fifth of its lifetime left. So one that has less left than this is overdue. */
-const LIFETIME_PART_MIN = 1 / 6;
+/** A credential with less than this fraction of its lifetime left is overdue for renewal. Tools renew with a third or a fifth left. */
+const REMAINING_LIFETIME_FRACTION_MIN = 1 / 6;
 const USER_JWT = /-BEGIN NATS USER JWT-+\s+[\w-]+\.([\w-]+)\.[\w-]+\s/;
 const SEED_OR_PASSWORD = /^(?:SU[A-Z2-7]{56}|[^\s:]+:.+)$/;
 
-let watched: (() => readonly CredentialFacts[]) | undefined;
+let activeSource: (() => readonly CredentialFacts[]) | undefined;
 
-/** Returns the credentials by which this process logs in elsewhere, if they have an expiry. */
+/** Returns the expiry of each credential with which this process logs in to other servers. Credentials that never expire are left out. */
 export function credentialExpiries(): readonly CredentialFacts[] {
-  return watched?.() ?? [];
+  return activeSource?.() ?? [];
 }
 
 /**
  * Keeps {@link credentialExpiries} current while the files are renewed. In a member, the raft-node does this for all services.
  *
- * @param others Returns credentials that are not for the brokers. It is called regularly, and must not block.
+ * @param otherCredentials Returns credentials that are not for the brokers. It is called regularly, and must not block.
  */
 export async function watchCredentials(
   { brokerCredentials, brokerCertFile, hasOwnBroker }: CredentialOptions,
-  others: () => readonly CredentialFacts[] = () => [],
+  otherCredentials: () => readonly CredentialFacts[] = () => [],
   clock: Clock = backgroundClock,
 ): Promise<Disposable> {
   const files = [
@@ -46,20 +46,21 @@ export async function watchCredentials(
     new ExpiringFile("--broker-cert-file", brokerCertFile, chainValidity),
   ];
   await Promise.all(files.map((file) => file.read()));
-  const timer = everyBeat(clock, READ_MS, () => {
+  const timer = everyBeat(clock, READ_INTERVAL_MS, () => {
     for (const file of files) void file.read();
-    others();
+    otherCredentials();
   });
-  const own = (): CredentialFacts[] => [...files.flatMap(({ facts }) => facts ?? []), ...others()];
-  watched = own;
+  const listExpiries = (): CredentialFacts[] => [...files.flatMap(({ facts }) => facts ?? []), ...otherCredentials()];
+  activeSource = listExpiries;
   return {
     [Symbol.dispose]: () => {
       timer.cancel();
-      if (watched === own) watched = undefined;
+      if (activeSource === listExpiries) activeSource = undefined;
     },
   };
 }
 
+/** A credential file, and the expiry of the last valid credential that was read from it. */
 class ExpiringFile {
   facts: CredentialFacts | undefined;
   #content: Buffer | undefined;
@@ -77,7 +78,7 @@ class ExpiringFile {
     if (path === undefined || this.#isReading) return;
     this.#isReading = true; // no second read while the disk hangs
     try {
-      // A pipe can be read only once, and the login needs it.
+      // A pipe can be read only once, and that read belongs to the login.
       if (!(await stat(path)).isFile()) return;
       const content = await readSmallFileAsync(path);
       if (this.#content?.equals(content)) return;
@@ -93,7 +94,7 @@ class ExpiringFile {
 }
 
 function renewalTime({ from, to }: Validity): number {
-  return to - Math.round(Math.min(CERTIFICATE_DAYS_MIN * DAY_MS, LIFETIME_PART_MIN * Math.max(0, to - from)));
+  return to - Math.round(Math.min(CERTIFICATE_DAYS_MIN * DAY_MS, REMAINING_LIFETIME_FRACTION_MIN * Math.max(0, to - from)));
 }
 
 function jwtValidity(content: Buffer): Validity | undefined {
@@ -101,11 +102,11 @@ function jwtValidity(content: Buffer): Validity | undefined {
   if (SEED_OR_PASSWORD.test(text.trim())) return undefined;
   const claims = Buffer.from(USER_JWT.exec(text)?.[1] ?? "", "base64url").toString();
   const { iat = 0, exp = 0 } = JSON.parse(claims) as { readonly iat?: number; readonly exp?: number };
-  // A time beyond the range of dates means never.
+  // An expiry beyond the range of `Date` means that the JWT never expires.
   return new Date(1000 * exp).getTime() > 0 ? { from: 1000 * iat, to: 1000 * exp } : undefined;
 }
 
-/** A chain needs all its certificates, so the first to expire counts. */
+/** Returns the validity of the certificate that expires first, because a chain needs all its certificates. */
 function chainValidity(content: Buffer): Validity | undefined {
   return certificatesIn(content)
     .map(({ validFromDate, validToDate }) => ({ from: validFromDate.getTime(), to: validToDate.getTime() }))

@@ -8,13 +8,13 @@ import { dirname } from "node:path";
  * returns.
  *
  * @param mode By default, only the owner can read the file.
- * @param unfinished The text is written here first. Processes that may write `path` at the same time must each give another name.
+ * @param temporaryPath The temporary file, which is renamed to `path`. Processes that may write `path` at the same time must each give another name.
  */
-export function replaceFile(path: string, text: string, mode = 0o600, unfinished = `${path}.new`): void {
-  // A file that a crash has left would keep its mode.
-  rmSync(unfinished, { force: true });
-  writeFileSync(unfinished, text, { mode, flag: "wx", flush: true });
-  renameSync(unfinished, path);
+export function replaceFile(path: string, text: string, mode = 0o600, temporaryPath = `${path}.new`): void {
+  // A temporary file left by a crash would keep its old permissions.
+  rmSync(temporaryPath, { force: true });
+  writeFileSync(temporaryPath, text, { mode, flag: "wx", flush: true });
+  renameSync(temporaryPath, path);
   syncDirectory(dirname(path));
 }
 
@@ -26,7 +26,7 @@ export async function replaceFileAsync(path: string, text: string): Promise<void
   await syncDirectoryAsync(dirname(path));
 }
 
-/** Makes new and deleted names in a directory durable. */
+/** Syncs a directory, which makes the creation, renaming and deletion of its entries durable. */
 export function syncDirectory(path: string): void {
   const directory = openSync(path, "r");
   try {
@@ -50,7 +50,7 @@ export async function syncRenamedFile(path: string): Promise<void> {
   await file.sync();
 }
 
-/** Makes a directory and those above it. Node says "no such file" for most failures of that, so this asks the system again. */
+/** Creates a directory and its parents. Node reports most failures of a recursive `mkdir` as `ENOENT`, so this repeats the failed step to get the real error. */
 export async function makeDirectory(path: string, mode?: number): Promise<void> {
   try {
     await mkdir(path, { recursive: true, mode });

@@ -1,10 +1,9 @@
-// Reads files and streams that are small if they are the right ones. A wrong path may lead to a disk image or to /dev/zero, which would fill the
-// memory. The bytes are counted as they come, because a pipe or a device has no size.
+// Reads files and streams with a size limit. A wrong path may lead to a disk image or to /dev/zero, which would exhaust the memory. The bytes are counted as they arrive, because a pipe or a device has no size.
 /* eslint-disable quorate/no-blocking-calls -- the rule looks at the callers of these functions */
 import { closeSync, openSync, readSync } from "node:fs";
 import { open } from "node:fs/promises";
 
-/** For settings, certificates and keys. The largest of them are revocation lists. */
+/** The default size limit, for files with settings, certificates and keys. The largest of them are revocation lists. */
 const SETTINGS_BYTES_MAX = 64 * 2 ** 20;
 const CHUNK_BYTES = 16 * 1024;
 const NEWLINE = 0x0a;
@@ -13,14 +12,18 @@ export class FileTooLargeError extends Error {
   override readonly name = "FileTooLargeError";
   readonly code = "EFBIG";
 
-  constructor(bytesMax: number, what = "the file") {
-    super(`${what} has more than ${bytesMax} bytes`);
+  constructor(bytesMax: number, subject = "the file") {
+    super(`${subject} has more than ${bytesMax} bytes`);
   }
 }
 
-/** @throws {FileTooLargeError} Or an error of the file system. */
+/**
+ * Reads a file of at most `bytesMax` bytes.
+ *
+ * @throws {FileTooLargeError} Or an error of the file system.
+ */
 export function readSmallFile(path: string, bytesMax: number = SETTINGS_BYTES_MAX): Buffer {
-  const content = new Content(bytesMax);
+  const content = new BoundedBuffer(bytesMax);
   const chunk = Buffer.alloc(CHUNK_BYTES);
   const file = openSync(path, "r");
   try {
@@ -36,7 +39,7 @@ export async function readSmallFileAsync(
   path: string,
   bytesMax: number = SETTINGS_BYTES_MAX,
 ): Promise<Buffer> {
-  const content = new Content(bytesMax);
+  const content = new BoundedBuffer(bytesMax);
   const chunk = Buffer.alloc(CHUNK_BYTES);
   await using file = await open(path, "r");
   while (content.add(chunk.subarray(0, (await file.read(chunk)).bytesRead)));
@@ -45,7 +48,7 @@ export async function readSmallFileAsync(
 
 /** Reads a stream to its end, such as standard input. @throws {FileTooLargeError} Or the stream's error. */
 export async function readSmallStream(stream: AsyncIterable<Uint8Array>, bytesMax: number): Promise<Buffer> {
-  const content = new Content(bytesMax, "it");
+  const content = new BoundedBuffer(bytesMax, "it");
   for await (const chunk of stream) content.add(chunk);
   return content.take();
 }
@@ -59,19 +62,20 @@ export async function* readSmallLines(
   stream: AsyncIterable<Uint8Array>,
   bytesMax: number,
 ): AsyncGenerator<Buffer> {
-  const line = new Content(bytesMax, "a line");
-  for await (let rest of stream) {
-    for (let end = rest.indexOf(NEWLINE); end >= 0; end = rest.indexOf(NEWLINE)) {
-      line.add(rest.subarray(0, end));
+  const line = new BoundedBuffer(bytesMax, "a line");
+  for await (let unscanned of stream) {
+    for (let end = unscanned.indexOf(NEWLINE); end >= 0; end = unscanned.indexOf(NEWLINE)) {
+      line.add(unscanned.subarray(0, end));
       yield line.take();
-      rest = rest.subarray(end + 1);
+      unscanned = unscanned.subarray(end + 1);
     }
-    line.add(rest);
+    line.add(unscanned);
   }
   yield line.take();
 }
 
-class Content {
+/** Collects chunks, and throws when they exceed a size limit. */
+class BoundedBuffer {
   readonly #parts: Buffer[] = [];
   #bytes = 0;
 
@@ -88,7 +92,7 @@ class Content {
     return part.length > 0;
   }
 
-  /** Returns all parts, and begins anew. */
+  /** Returns all collected bytes, and empties the buffer. */
   take(): Buffer {
     this.#bytes = 0;
     return Buffer.concat(this.#parts.splice(0));

@@ -1,10 +1,8 @@
 /**
- * Keeps the web pages of other sites out. A browser lets any page send a POST to any address, also to `localhost` and with the user's client
- * certificate. It only hides the response. There are two defences:
+ * Protects an HTTP port against cross-site requests. A browser lets any web page send a POST to any address, also to `localhost` and with the user's client certificate. It only hides the response. There are two defences:
  *
  * - The browser names the page in `Origin`. That must be this server, or an origin of `--cors`.
- * - With DNS rebinding, a page gives its own host name the address of this server, and so has the same origin. Then `Host` has that name.
- *   With TLS the browser notices this itself, because the certificate is for another name.
+ * - With DNS rebinding, a page points its own host name at this server, and so has the same origin. But then the `Host` header has a name that this server doesn't know. With TLS the browser notices this itself, because the certificate is for another name.
  *
  * Other programs send no `Origin`, and may use any name for this server.
  */
@@ -12,7 +10,11 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
 import { answerText, type HttpRequest, type HttpResponse } from "./http-exchange";
 
-/** Answers a request. @param isEncrypted Whether its connection uses TLS. */
+/**
+ * Handles a request.
+ *
+ * @param isEncrypted Whether the request's connection uses TLS.
+ */
 export type ConnectionHandler = (request: HttpRequest, response: HttpResponse, isEncrypted: boolean) => void;
 
 export interface AccessOptions {
@@ -22,11 +24,11 @@ export interface AccessOptions {
   readonly hostWhitelist?: readonly string[] | undefined;
   /** The URLs that this server listens at or advertises. Without a whitelist, browsers may use their host names. */
   readonly ownUrls: readonly string[];
-  /** The server has neither `--cors` nor advertised names, so a refusal doesn't advise them. */
+  /** True if the server has no `--cors` flag and no advertised names, so that a refusal must not suggest them. */
   readonly isFixed?: boolean;
 }
 
-/** These pages tell nothing about keys. Uptime monitors and PowerShell ask for them under any name, and look like browsers. */
+/** Matches the health probes, which are exempt from the host check because they reveal no keys. Uptime monitors and PowerShell request them under any host name, and look like browsers. */
 const PROBE_PATH = /^\/(?:health|(?:livez|readyz)(?:\/[\w-]+)?)(?:\?|$)/;
 
 const CORS_HEADERS: OutgoingHttpHeaders = {
@@ -39,18 +41,18 @@ export class HttpAccess {
   readonly #origins: ReadonlySet<string>;
   readonly #whitelist: ReadonlySet<string> | undefined;
   readonly #knownNames: ReadonlySet<string>;
-  readonly #isFixed: boolean;
+  readonly #lacksAccessFlags: boolean;
 
-  constructor({ corsOrigins = [], hostWhitelist, ownUrls, isFixed = false }: AccessOptions) {
-    this.#isFixed = isFixed;
+  constructor({ corsOrigins = [], hostWhitelist, ownUrls, isFixed: lacksAccessFlags = false }: AccessOptions) {
+    this.#lacksAccessFlags = lacksAccessFlags;
     this.#origins = new Set(corsOrigins.map((origin) => origin.toLowerCase().replace(/\/$/, "")));
     this.#whitelist = hostWhitelist && new Set(hostWhitelist.map((host) => host.toLowerCase()));
     // A proxy may pass on the name under which it serves the web UI. The pages of `--cors` are trusted anyway.
     const authorities = [...ownUrls, ...corsOrigins].map((url) => url.split("/")[2] ?? "");
-    this.#knownNames = new Set(authorities.map(hostIn));
+    this.#knownNames = new Set(authorities.map(withoutPort));
   }
 
-  /** Returns a handler that refuses what this port doesn't serve, and lets the pages of `--cors` read the other responses. */
+  /** Wraps a handler: refuses the requests that this port doesn't serve, and adds CORS headers to the other responses. */
   guard(handler: ConnectionHandler): ConnectionHandler {
     return (request, response, isEncrypted) => {
       const refusal = this.refusalOf(request, isEncrypted);
@@ -64,7 +66,7 @@ export class HttpAccess {
     };
   }
 
-  /** Returns `undefined` if the request may be served. */
+  /** Returns the status and text with which to refuse a request, or `undefined` if it may be served. */
   refusalOf(
     request: Pick<HttpRequest, "method" | "url" | "headers">,
     isEncrypted: boolean,
@@ -73,12 +75,12 @@ export class HttpAccess {
     if (!this.#allowsOrigin(headers, isEncrypted))
       return {
         status: 403,
-        text: `Web pages of this origin may not send requests.${this.#isFixed ? "" : " Add it to --cors."}`,
+        text: `Web pages of this origin may not send requests.${this.#lacksAccessFlags ? "" : " Add it to --cors."}`,
       };
     const needsKnownHost =
       this.#whitelist !== undefined || (isFromBrowser(request) && !PROBE_PATH.test(request.url ?? ""));
     if (isEncrypted || !needsKnownHost) return undefined;
-    const host = hostIn(authorityOf(headers));
+    const host = withoutPort(authorityOf(headers));
     if (this.#allowsHost(host)) return undefined;
     return {
       status: 421,
@@ -88,14 +90,14 @@ export class HttpAccess {
 
   #hostRemedy(): string {
     if (this.#whitelist !== undefined) return "Use https, or add it to --host-whitelist";
-    if (this.#isFixed) return "Use https or an IP address";
+    if (this.#lacksAccessFlags) return "Use https or an IP address";
     return "Use https, an IP address or an advertised name, or add this origin to --cors";
   }
 
   #allowsOrigin(headers: IncomingHttpHeaders, isEncrypted: boolean): boolean {
     const { origin, "sec-fetch-site": site } = headers;
     if (origin === undefined || this.#origins.has("*") || this.#origins.has(origin)) return true;
-    // The browser's own verdict also holds behind a proxy that changes the scheme or the host.
+    // The browser's `Sec-Fetch-Site` header is right even behind a proxy that changes the scheme or the host.
     if (site !== undefined) return site === "same-origin";
     return origin === `${isEncrypted ? "https" : "http"}://${authorityOf(headers).toLowerCase()}`;
   }
@@ -109,7 +111,7 @@ export class HttpAccess {
 }
 
 /**
- * A browser names the origin in every request but a GET or HEAD of the same origin, and sends `Sec-Fetch-*` only with TLS or to `localhost`.
+ * Guesses from the headers whether a browser has sent the request. A browser names the origin in every request but a GET or HEAD of the same origin, and sends `Sec-Fetch-*` only with TLS or to `localhost`.
  * Some let a page replace `User-Agent`, but none lets it remove `Accept-Language`. Node's `fetch` sends that too, with `Sec-Fetch-Mode`.
  */
 function isFromBrowser({ method, headers }: Pick<HttpRequest, "method" | "headers">): boolean {
@@ -121,13 +123,13 @@ function isFromBrowser({ method, headers }: Pick<HttpRequest, "method" | "header
   );
 }
 
-function addHeaders(response: HttpResponse, more: OutgoingHttpHeaders): void {
+function addHeaders(response: HttpResponse, extraHeaders: OutgoingHttpHeaders): void {
   const writeHead = response.writeHead.bind(response);
-  response.writeHead = (status, headers) => writeHead(status, { ...more, ...headers });
+  response.writeHead = (status, headers) => writeHead(status, { ...extraHeaders, ...headers });
 }
 
 /** Returns the host without its port. */
-function hostIn(authority: string): string {
+function withoutPort(authority: string): string {
   return authority
     .toLowerCase()
     .replace(/:\d*$/, "")

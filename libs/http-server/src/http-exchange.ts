@@ -3,10 +3,7 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import { utf8 } from "@quorate/base";
 
-/**
- * A request as handlers see it, whatever the version of HTTP. Node's `IncomingMessage` is one as it is, so HTTP/1 costs nothing more.
- * Listeners must be added before the handler returns.
- */
+/** A request as handlers see it, over HTTP/1 or HTTP/2. Node's `IncomingMessage` satisfies this interface, so HTTP/1 needs no wrapper. Listeners must be added before the handler returns. */
 export interface HttpRequest {
   readonly method?: string | undefined;
   /** The path with the query. Some clients send a whole URL: see `pathOf`. */
@@ -18,7 +15,7 @@ export interface HttpRequest {
   on(event: "end" | "close", listener: () => void): this;
   pause(): this;
   resume(): this;
-  /** Refuses the rest of the body, and the response with it. */
+  /** Aborts the request: the rest of the body is not read, and no response is sent. */
   destroy(): unknown;
   /** Emits "end" when the client closes its side of an HTTP/1 connection. It may still read the response. */
   readonly socket?: Pick<EventEmitter, "once" | "off"> &
@@ -27,7 +24,7 @@ export interface HttpRequest {
   readonly clientAddress?: string;
 }
 
-/** The response to an {@link HttpRequest}. Node's `ServerResponse` is one. */
+/** The response to an {@link HttpRequest}. Node's `ServerResponse` satisfies this interface. */
 export interface HttpResponse {
   readonly headersSent: boolean;
   /** True once `end` was called. */
@@ -40,7 +37,7 @@ export interface HttpResponse {
   /** "close": the response is sent, or the client is gone. */
   on(event: "close" | "drain", listener: () => void): this;
   once(event: "close" | "drain", listener: () => void): this;
-  /** Breaks off a response that can't be completed, so that the client notices. */
+  /** Aborts a response that can't be completed, so that the client notices. */
   destroy(): unknown;
 }
 
@@ -54,8 +51,8 @@ export function answer(
   body: Uint8Array,
   headers: OutgoingHttpHeaders = {},
 ): void {
-  const own = { "Content-Type": contentType, "Content-Length": body.length };
-  response.writeHead(status, { ...own, ...headers });
+  const contentHeaders = { "Content-Type": contentType, "Content-Length": body.length };
+  response.writeHead(status, { ...contentHeaders, ...headers });
   response.end(body);
 }
 

@@ -3,18 +3,18 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 export interface Http1Options {
   /** How long the headers of a request may take, in milliseconds. */
   readonly headersMs: number;
-  /** The same for the whole request. 0: no limit. */
+  /** How long the whole request may take, in milliseconds. 0 means no limit. */
   readonly requestMs: number;
-  /** How long a connection without a request is kept, in milliseconds. */
+  /** How long an idle connection stays open, in milliseconds. */
   readonly keepAliveMs: number;
 }
 
 /** The largest headers of a request, as over HTTP/2. Node's default of 16 KiB is too small for some tokens. */
 const HEADER_BYTES_MAX = 64 * 1024;
-/** The longest interval between two checks for late requests. */
-const LATE_CHECK_MS = 1000;
+/** The longest interval between two checks for requests that have timed out. */
+const TIMEOUT_CHECK_INTERVAL_MS = 1000;
 
-/** Makes a server for HTTP/1 that answers also clients which have closed their side of the connection after the request. */
+/** Creates an HTTP/1 server that also responds to clients that have half-closed the connection after their request. */
 export function createHttp1Server(
   options: Http1Options,
   handler: (request: IncomingMessage, response: ServerResponse) => void,
@@ -26,7 +26,7 @@ export function createHttp1Server(
       headersTimeout: headersMs,
       requestTimeout: requestMs,
       keepAliveTimeout: keepAliveMs,
-      connectionsCheckingInterval: Math.min(LATE_CHECK_MS, headersMs),
+      connectionsCheckingInterval: Math.min(TIMEOUT_CHECK_INTERVAL_MS, headersMs),
     },
     handler,
   );

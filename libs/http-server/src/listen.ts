@@ -4,22 +4,22 @@ import { lstat, unlink } from "node:fs/promises";
 import { connect, createServer, isIP, type AddressInfo, type ListenOptions, type Server } from "node:net";
 import { parseListenUrl, socketPathOf, withPort } from "@quorate/options";
 
-/** The system cuts off longer paths without a word (unix(7): 108 bytes with the final zero; macOS has 4 less). */
+/** The longest path of a Unix socket. The system silently truncates longer paths (unix(7): 108 bytes with the final zero; macOS has 4 less). */
 const SOCKET_PATH_BYTES_MAX = process.platform === "darwin" ? 103 : 107;
 
-/** The ports at which this process listens on another host than `0.0.0.0`. Its listeners belong to parts that don't know each other. */
-const portsOfOtherHosts = new Set<number>();
+/** The ports on which this process listens at a specific host, that is, not at `0.0.0.0`. The set is global, because the listeners belong to components that don't know each other. */
+const portsOfSpecificHosts = new Set<number>();
 
-/** Notes where this process will listen, so that `0.0.0.0:P` leaves IPv6 to an address such as `[::1]:P`, whichever comes first. */
+/** Registers the URLs on which this process will listen. A listener on `0.0.0.0:P` normally binds IPv6 too. It doesn't if an address such as `[::1]:P` is registered, whichever of the two starts first. */
 export function planListeners(urls: readonly string[]): void {
   for (const url of urls) {
     const port = /^(?!unix)\w+:\/\/(?!0\.0\.0\.0:).*:([1-9]\d*)$/.exec(url)?.[1];
-    if (port !== undefined) portsOfOtherHosts.add(Number(port));
+    if (port !== undefined) portsOfSpecificHosts.add(Number(port));
   }
 }
 
 /**
- * Makes `server` listen on a URL as `listenUrl` allows. The socket file of a process that is gone is replaced.
+ * Makes `server` listen on a URL of the `listenUrl` schema. A stale socket file, whose process has exited, is replaced.
  *
  * @returns The URL with the real port, because port 0 lets the system choose one.
  * @throws {ListenError} The address can't be used, usually because another process uses it.
@@ -32,7 +32,7 @@ export async function listenOn(server: Server, url: string): Promise<string> {
   } catch (cause) {
     throw new ListenError(path ?? url.replace(/^https?:\/\//, ""), { cause: cause as Error });
   }
-  // A connection that can't be accepted, for lack of descriptors or memory, is lost. The server goes on.
+  // If `accept` fails for lack of descriptors or memory, only that connection is lost. The server keeps running.
   server.on("error", (error: NodeJS.ErrnoException) => {
     if (error.syscall !== "accept") throw error;
   });
@@ -40,8 +40,7 @@ export async function listenOn(server: Server, url: string): Promise<string> {
 }
 
 /**
- * Checks that each address is free now, so that a process can refuse to start before it has done anything. It includes
- * {@link planListeners}.
+ * Checks that each address can be bound now, so that a process can refuse to start before it has done anything. It also calls {@link registerListenUrls}.
  *
  * @throws {ListenError} The first address that can't be used.
  */
@@ -54,16 +53,16 @@ export async function ensureFree(urls: readonly string[]): Promise<void> {
   }
 }
 
-/** As in every Go program, `0.0.0.0` stands for all addresses, those of IPv6 too. */
+/** Listens on a TCP address. As in every Go program, `0.0.0.0` stands for all addresses, those of IPv6 too. */
 async function listenOnTcp(server: Server, url: string): Promise<void> {
-  const address = await tcpAddressOf(url);
-  if (address.host !== "0.0.0.0" || portsOfOtherHosts.has(address.port)) return listening(server, address);
-  // The machine may have no IPv6, or another program may have this port there.
-  await listening(server, { ...address, host: "::" }).catch(() => listening(server, address));
+  const address = await resolveListenAddress(url);
+  if (address.host !== "0.0.0.0" || portsOfSpecificHosts.has(address.port)) return startListening(server, address);
+  // Falls back to IPv4, because the machine may have no IPv6, or another program may use this port on IPv6.
+  await startListening(server, { ...address, host: "::" }).catch(() => startListening(server, address));
 }
 
-/** Prefers IPv4, as Go does for a server: `localhost` must be the 127.0.0.1 that most clients connect to. */
-async function tcpAddressOf(url: string): Promise<{ host: string; port: number }> {
+/** Resolves the host of a listen URL. Prefers IPv4, as Go does for a server: `localhost` must be the 127.0.0.1 that most clients connect to. */
+async function resolveListenAddress(url: string): Promise<{ host: string; port: number }> {
   const { host, port } = parseListenUrl(url);
   if (isIP(host) !== 0) return { host, port };
   const addresses = await lookup(host, { all: true });
@@ -74,19 +73,23 @@ async function listenOnSocket(server: Server, path: string): Promise<void> {
   if (Buffer.byteLength(path) > SOCKET_PATH_BYTES_MAX)
     throw new Error(`the path of a unix socket has at most ${SOCKET_PATH_BYTES_MAX} bytes`);
   try {
-    await listening(server, { path });
+    await startListening(server, { path });
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE" || !(await isStale(path))) throw error;
     await unlink(path);
-    await listening(server, { path });
+    await startListening(server, { path });
   }
 }
 
-async function listening(server: Server, options: ListenOptions): Promise<void> {
+async function startListening(server: Server, options: ListenOptions): Promise<void> {
   await once(server.listen(options), "listening");
 }
 
-/** True for a socket file on which nobody listens. @throws {Error} It is another file, which is never deleted. */
+/**
+ * True for a socket file on which no process listens.
+ *
+ * @throws {Error} The file is no socket. Such a file is never deleted.
+ */
 async function isStale(path: string): Promise<boolean> {
   if (!(await lstat(path)).isSocket()) throw new Error("this file exists, and is no socket");
   return new Promise((resolve) => {
@@ -110,10 +113,10 @@ export class ListenError extends Error {
     options: { readonly cause: Error },
   ) {
     const inUse = (options.cause as NodeJS.ErrnoException).code === "EADDRINUSE";
-    const why = inUse
+    const reason = inUse
       ? "another process does (EADDRINUSE). Stop it, or give each process its own --listen-* addresses, also in the environment."
       : options.cause.message;
-    super(`Cannot listen on ${address}: ${why}`, options);
+    super(`Cannot listen on ${address}: ${reason}`, options);
     this.isInUse = inUse;
   }
 }

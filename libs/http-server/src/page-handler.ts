@@ -1,14 +1,14 @@
 import { answerText, type HttpHandler } from "./http-exchange";
 
-/** Serves pages by path, for `GET` and `HEAD`. `OPTIONS` is answered for every path, as in etcd, because browsers ask before they send. */
-export function pageHandler(pages: ReadonlyMap<string, HttpHandler>): HttpHandler {
+/** Returns a handler that routes `GET` and `HEAD` requests by their path. As in etcd, `OPTIONS` succeeds for every path, for the CORS preflight requests of browsers. */
+export function pageHandler(routes: ReadonlyMap<string, HttpHandler>): HttpHandler {
   return (request, response) => {
     const { method } = request;
     if (method === "OPTIONS") return answerText(response, 200, "");
-    const page = pages.get(pathOf(request));
-    if (page === undefined) return answerText(response, 404, "404 page not found\n");
-    if (method === "GET" || method === "HEAD") return page(request, response);
-    answerText(response, 405, "Method Not Allowed\n", { Allow: "GET" }); // etcd names only this one
+    const handler = routes.get(pathOf(request));
+    if (handler === undefined) return answerText(response, 404, "404 page not found\n");
+    if (method === "GET" || method === "HEAD") return handler(request, response);
+    answerText(response, 405, "Method Not Allowed\n", { Allow: "GET" }); // etcd's `Allow` header names only GET
   };
 }
 
@@ -17,13 +17,13 @@ export function pageHandler(pages: ReadonlyMap<string, HttpHandler>): HttpHandle
  * are resolved, since clients that join URLs make `//health`.
  */
 export function pathOf({ url = "" }: { readonly url?: string | undefined }): string {
-  const query = url.indexOf("?");
-  const target = query < 0 ? url : url.slice(0, query);
+  const queryStart = url.indexOf("?");
+  const target = queryStart < 0 ? url : url.slice(0, queryStart);
   const path = target.startsWith("/") ? target : target.replace(/^[a-z]+:\/\/[^/]*/i, "");
   if (!path.includes("%") && !path.includes("//")) return path;
   try {
     return decodeURIComponent(path).replace(/\/{2,}/g, "/");
   } catch {
-    return path; // a broken escape: no page has this path
+    return path; // an invalid escape, so no route will match
   }
 }

@@ -1,4 +1,4 @@
-// The tables that the page and `quorate top` share.
+// Builds the tables of recent activity that the web UI and `quorate top` both show.
 import {
   RANKED_SECONDS,
   ROWS_MAX,
@@ -37,27 +37,27 @@ export function loadText({ total }: Activity): string {
   return `${requests} requests a second, ${writes} of them successful writes, in the last ${RANKED_SECONDS} seconds.`;
 }
 
-/** Returns the first rows of a ranking. If it has more, a last row adds them up. */
+/** Returns the table of a ranking, with at most `rowsMax` rows. One further row sums up the remaining entries. */
 export function rankingTable(
   { rankings, total }: Activity,
   ranking: Ranking,
   rowsMax: number,
-  order: LoadOrder = "requests",
+  sortBy: LoadOrder = "requests",
 ): TextTable {
   const hasKeys = ranking === "connections";
-  const sorted = sortedLoads(rankings[ranking], order);
-  const rest = sorted.slice(rowsMax);
-  // A full ranking has dropped the quietest names.
-  const restName = `(${sorted.length >= ROWS_MAX ? "at least " : ""}${rest.length} more)`;
-  const shown: NamedLoad[] = [
+  const sorted = sortedLoads(rankings[ranking], sortBy);
+  const omitted = sorted.slice(rowsMax);
+  // A ranking that is at its size limit may have dropped its least busy entries already, so the count is a lower bound.
+  const omittedLabel = `(${sorted.length >= ROWS_MAX ? "at least " : ""}${omitted.length} more)`;
+  const shownLoads: NamedLoad[] = [
     ...sorted.slice(0, rowsMax),
-    ...(rest.length === 0 ? [] : [{ name: restName, ...totalOf(rest) }]),
+    ...(omitted.length === 0 ? [] : [{ name: omittedLabel, ...totalOf(omitted) }]),
   ];
   return {
     head: [TITLES[ranking], "Share", "Requests/s", "Writes/s", "Bytes/s", ...(hasKeys ? ["Recent key"] : [])],
-    rows: shown.map((load) => [
+    rows: shownLoads.map((load) => [
       ranking === "prefixes" ? keyLabel(load.name) : shortened(load.name),
-      shareText(load[order], total[order]),
+      shareText(load[sortBy], total[sortBy]),
       numberText(load.requests / RANKED_SECONDS),
       numberText((load.writes - load.failedWrites) / RANKED_SECONDS),
       sizeText(load.bytes / RANKED_SECONDS),
@@ -66,7 +66,7 @@ export function rankingTable(
   };
 }
 
-/** NATS clients watch at fan-outs, and are listed by name. All other clients are listed by their gateway. */
+/** Returns the table of watcher counts. NATS clients watch directly at fan-outs, and are listed by name. All other clients are listed by their gateway. */
 export function watcherTable({
   natsWatchers,
   gateways,

@@ -1,10 +1,10 @@
 import { totalLatencies, type Latencies } from "./latencies";
 
-/** Rankings count the requests of this many seconds. */
+/** The window of the rankings, in seconds. */
 export const RANKED_SECONDS = 10;
-/** Charts and slow requests reach back this many seconds. */
+/** How many seconds of history the charts and the list of slow requests cover. */
 export const KEPT_SECONDS = 300;
-/** Rows of a ranking in each of its orders, and of the list of slow requests. */
+/** How many rows a ranking keeps for each sort order. It also limits the list of slow requests. */
 export const ROWS_MAX = 20;
 
 export const RANKINGS = ["connections", "services", "hosts", "users", "prefixes", "operations"] as const;
@@ -14,25 +14,25 @@ export type Ranking = (typeof RANKINGS)[number];
 export const LOAD_ORDERS = ["requests", "writes", "bytes"] as const;
 export type LoadOrder = (typeof LOAD_ORDERS)[number];
 
-/** The requests of the last ten seconds. */
+/** The request counts of the last ten seconds. */
 export interface Load {
   readonly requests: number;
   /** The requests that tried to write, whatever their outcome. */
   readonly writes: number;
   /** The part of `writes` that failed. */
   readonly failedWrites: number;
-  /** Bytes of requests and answers. */
+  /** The total size of the requests and their responses, in bytes. */
   readonly bytes: number;
 }
 
 /** The load of one client, service, user, prefix or operation. */
 export interface NamedLoad extends Load {
   readonly name: string;
-  /** For a connection: the beginning of a key that it has just used. */
+  /** Only for a connection: the beginning of a key that it has recently used. */
   readonly key?: string | undefined;
 }
 
-/** The requests that ended within one second. */
+/** The statistics of the requests that ended within one second. */
 export interface Second {
   readonly secondsAgo: number;
   readonly requests: number;
@@ -41,13 +41,13 @@ export interface Second {
   readonly failed: number;
   /** The part of `writes` that failed. */
   readonly failedWrites: number;
-  /** The sum of their latencies. */
+  /** The sum of the requests' latencies. */
   readonly totalMs: number;
   readonly longestMs: number;
   readonly latencies?: Latencies | undefined;
 }
 
-/** The steps in which a request can wait, and what it waits for there. */
+/** The stages in which a request can wait, each with a description of what it waits for. */
 export const WAITS = {
   queue: "a leader, or earlier requests",
   network: "the member's answer",
@@ -58,14 +58,14 @@ export const WAITS = {
 } as const;
 export type Wait = keyof typeof WAITS;
 
-/** Milliseconds by step. */
+/** How long a request has waited in each stage, in milliseconds. */
 export type Waits = { readonly [step in Wait]?: number };
 
 /** A request that took 100 ms or longer. */
 export interface SlowRequest {
   readonly secondsAgo: number;
   readonly operation: string;
-  /** The beginning of its first key. */
+  /** The beginning of the request's first key. */
   readonly key: string;
   readonly client: string;
   readonly user: string;
@@ -76,104 +76,105 @@ export interface SlowRequest {
 /** A request that waits this long in a gateway's queue counts as delayed. */
 export const DELAYED_MS = 20;
 
-/** How often requests were delayed or refused. */
+/** Throttling counters: how many requests were delayed or refused. */
 export interface Setbacks {
   readonly delayed: number;
   /** The sum of the times that the delayed requests waited. */
   readonly waitedMs: number;
-  /** Refused with "too many requests". */
+  /** The requests that were refused with "too many requests". */
   readonly overloaded: number;
   readonly overQuota: number;
 }
 
-/** The setbacks of one client, user or prefix in the last ten seconds. */
+/** The throttling of one client, user or prefix in the last ten seconds. */
 export interface Slowed extends Setbacks {
   readonly kind: "client" | "user" | "prefix";
   readonly name: string;
 }
 
-/** The recent requests for keys and leases. */
+/** Statistics of the recent requests for keys and leases. */
 export interface Activity {
   readonly total: Load;
-  /** The 20 with the most requests, writes and bytes, sorted by requests. `services` are the NATS clients with a name. */
+  /** Each ranking has the top 20 by requests, by writes and by bytes, sorted by requests. `services` are the NATS clients with a name. */
   readonly rankings: Readonly<Record<Ranking, readonly NamedLoad[]>>;
-  /** Newest first. Seconds without requests are left out. */
+  /** The statistics per second, newest first. Seconds without requests are left out. */
   readonly seconds: readonly Second[];
-  /** The slowest request of a second, newest first. */
+  /** The slowest request of each second that had a slow one, newest first. */
   readonly slow: readonly SlowRequest[];
-  /** The most refused come first, then the longest delayed. */
+  /** The throttled clients, users and prefixes, sorted by refusals and then by total delay. */
   readonly slowed: readonly Slowed[];
 }
 
-/** A busy gateway reports every second, so older rankings are those of a gateway that has ended. */
-const CURRENT_SECONDS = 3;
+/** The age up to which a gateway's rankings count. A busy gateway reports every second, so an older report is from a gateway that has exited. */
+const REPORT_AGE_SECONDS_MAX = 3;
 
 /** Adds up the activity of several gateways. */
 export function mergeActivity(
   reports: readonly { readonly activity: Activity; readonly ageSeconds: number }[],
 ): Activity {
-  const current = reports.filter(({ ageSeconds }) => ageSeconds <= CURRENT_SECONDS);
-  const aged = <T extends Second | SlowRequest>(of: (activity: Activity) => readonly T[]): T[] =>
+  const freshReports = reports.filter(({ ageSeconds }) => ageSeconds <= REPORT_AGE_SECONDS_MAX);
+  const mergeByAge = <T extends Second | SlowRequest>(select: (activity: Activity) => readonly T[]): T[] =>
     reports
       .flatMap(({ activity, ageSeconds }) =>
-        of(activity).map((each) => ({ ...each, secondsAgo: each.secondsAgo + ageSeconds })),
+        select(activity).map((entry) => ({ ...entry, secondsAgo: entry.secondsAgo + ageSeconds })),
       )
       .filter(({ secondsAgo }) => secondsAgo <= KEPT_SECONDS)
       .sort((a, b) => a.secondsAgo - b.secondsAgo);
   return {
-    total: totalOf(current.map(({ activity }) => activity.total)),
-    rankings: byRanking((ranking) => busiest(current.flatMap(({ activity }) => activity.rankings[ranking]))),
-    seconds: mergeSeconds(aged(({ seconds }) => seconds)),
-    slow: aged(({ slow }) => slow).slice(0, ROWS_MAX),
-    slowed: mostSlowed(current.flatMap(({ activity }) => activity.slowed)),
+    total: totalOf(freshReports.map(({ activity }) => activity.total)),
+    rankings: byRanking((ranking) => busiest(freshReports.flatMap(({ activity }) => activity.rankings[ranking]))),
+    seconds: mergeSeconds(mergeByAge(({ seconds }) => seconds)),
+    slow: mergeByAge(({ slow }) => slow).slice(0, ROWS_MAX),
+    slowed: mostSlowed(freshReports.flatMap(({ activity }) => activity.slowed)),
   };
 }
 
-export function byRanking<T>(make: (ranking: Ranking) => T): Record<Ranking, T> {
-  return Object.fromEntries(RANKINGS.map((ranking) => [ranking, make(ranking)])) as Record<Ranking, T>;
+export function byRanking<T>(create: (ranking: Ranking) => T): Record<Ranking, T> {
+  return Object.fromEntries(RANKINGS.map((ranking) => [ranking, create(ranking)])) as Record<Ranking, T>;
 }
 
-/** Adds up loads with the same name, and returns the {@link heaviest}. Each keeps its first key. */
+/** Sums the loads with the same name, and returns the {@link topLoads}. Each sum keeps the `key` of its first load. */
 export function busiest(loads: readonly NamedLoad[]): NamedLoad[] {
-  const sums = [...Map.groupBy(loads, ({ name }) => name)].map(([name, same]) => ({
-    ...same[0],
+  const sums = [...Map.groupBy(loads, ({ name }) => name)].map(([name, group]) => ({
+    ...group[0],
     name,
-    ...totalOf(same),
+    ...totalOf(group),
   }));
   return heaviest(sums, ROWS_MAX);
 }
 
-/** Returns the first `countMax` loads in each order, sorted by requests. So many fast readers can't hide a slow writer. */
+/** Returns the top `countMax` loads of each sort order, sorted by requests. Taking all orders keeps many fast readers from hiding a slow writer. */
 export function heaviest(loads: readonly NamedLoad[], countMax: number): NamedLoad[] {
   const byRequests = sortedLoads(loads, "requests");
   if (loads.length <= countMax) return byRequests;
-  const kept = new Set(LOAD_ORDERS.flatMap((order) => sortedLoads(byRequests, order).slice(0, countMax)));
-  return byRequests.filter((load) => kept.has(load));
+  const selected = new Set(LOAD_ORDERS.flatMap((order) => sortedLoads(byRequests, order).slice(0, countMax)));
+  return byRequests.filter((load) => selected.has(load));
 }
 
-/** The greatest come first. Equal ones keep their order. */
-export function sortedLoads(loads: readonly NamedLoad[], order: LoadOrder): NamedLoad[] {
-  return loads.toSorted((a, b) => b[order] - a[order]);
+/** Sorts loads by one figure, in descending order. The sort is stable. */
+export function sortedLoads(loads: readonly NamedLoad[], sortBy: LoadOrder): NamedLoad[] {
+  return loads.toSorted((a, b) => b[sortBy] - a[sortBy]);
 }
 
-/** Adds up the setbacks with the same kind and name, and returns the worst. */
-export function mostSlowed(all: readonly Slowed[]): Slowed[] {
-  return [...Map.groupBy(all, ({ kind, name }) => `${kind} ${name}`).values()]
-    .map((same) => ({ ...same[0]!, ...totalSetbacks(same) }))
+/** Sums the throttling counters with the same kind and name, and returns the most throttled entries. */
+export function mostSlowed(entries: readonly Slowed[]): Slowed[] {
+  return [...Map.groupBy(entries, ({ kind, name }) => `${kind} ${name}`).values()]
+    .map((group) => ({ ...group[0]!, ...totalSetbacks(group) }))
     .sort(bySetbacks)
     .slice(0, ROWS_MAX);
 }
 
+/** A comparator that puts the most refusals first, and then the longest total delay. */
 export function bySetbacks(a: Setbacks, b: Setbacks): number {
   return b.overloaded + b.overQuota - (a.overloaded + a.overQuota) || b.waitedMs - a.waitedMs;
 }
 
-export function totalSetbacks(all: readonly Setbacks[]): Setbacks {
+export function totalSetbacks(counters: readonly Setbacks[]): Setbacks {
   return {
-    delayed: sum(all, "delayed"),
-    waitedMs: sum(all, "waitedMs"),
-    overloaded: sum(all, "overloaded"),
-    overQuota: sum(all, "overQuota"),
+    delayed: sum(counters, "delayed"),
+    waitedMs: sum(counters, "waitedMs"),
+    overloaded: sum(counters, "overloaded"),
+    overQuota: sum(counters, "overQuota"),
   };
 }
 
@@ -198,15 +199,15 @@ export function outcomesOf({
 }
 
 function mergeSeconds(seconds: readonly Second[]): Second[] {
-  return [...Map.groupBy(seconds, ({ secondsAgo }) => secondsAgo)].map(([secondsAgo, same]) => ({
+  return [...Map.groupBy(seconds, ({ secondsAgo }) => secondsAgo)].map(([secondsAgo, group]) => ({
     secondsAgo,
-    requests: sum(same, "requests"),
-    writes: sum(same, "writes"),
-    failed: sum(same, "failed"),
-    failedWrites: sum(same, "failedWrites"),
-    totalMs: sum(same, "totalMs"),
-    longestMs: same.reduce((longest, { longestMs }) => Math.max(longest, longestMs), 0),
-    latencies: totalLatencies(same.map(({ latencies }) => latencies)),
+    requests: sum(group, "requests"),
+    writes: sum(group, "writes"),
+    failed: sum(group, "failed"),
+    failedWrites: sum(group, "failedWrites"),
+    totalMs: sum(group, "totalMs"),
+    longestMs: group.reduce((longest, { longestMs }) => Math.max(longest, longestMs), 0),
+    latencies: totalLatencies(group.map(({ latencies }) => latencies)),
   }));
 }
 

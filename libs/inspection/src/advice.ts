@@ -1,4 +1,4 @@
-// The single rules behind `problemsOf`. A rule returns `undefined` if all is well.
+// The diagnostic rules that `findProblems` applies to an overview. A rule returns `undefined` if it finds nothing wrong.
 import {
   keptRevisionsText,
   otherClusterText,
@@ -14,34 +14,38 @@ import { durationText, sizeText } from "./amounts";
 import type { BackupFacts, MemberOverview, SpaceFacts } from "./overview";
 import { isShownAsVoter } from "./shown-role";
 
-/** Something that an operator should know, and the next step. */
+/** A diagnosed problem of a cluster, with the remedy for the operator. */
 export interface Problem {
   readonly subject: string;
   readonly state: "warning" | "error";
   readonly text: string;
   readonly remedy: string;
-  /** The step of `remedy` for a program, if it is one of a member's life. */
+  /** The remedy in machine-readable form. It is set only for remedies that the member lifecycle defines. */
   readonly action?: Remedy | undefined;
 }
 
-/** Returns the advice of a problem. @param more Sentences that follow it. */
+/**
+ * Returns the `action` and `remedy` fields of a problem.
+ *
+ * @param extraSentences They are appended to the remedy's text, except those that are `false`.
+ */
 export function advised(
   action: Remedy,
-  ...more: readonly (string | false)[]
+  ...extraSentences: readonly (string | false)[]
 ): Pick<Problem, "remedy" | "action"> {
-  return { action, remedy: [remedyText(action), ...more].filter(Boolean).join(" ") };
+  return { action, remedy: [remedyText(action), ...extraSentences].filter(Boolean).join(" ") };
 }
 
-/** Entries that a member may still have to apply under load. */
+/** The apply lag, in entries, that is normal under load. A greater lag gets a warning. */
 const LAG_ENTRIES_MAX = 1000;
-const QUOTA_PART_MAX = 0.8;
+const QUOTA_USAGE_RATIO_MAX = 0.8;
 const DAY_SECONDS = 86_400;
 const GENERAL_REMEDY =
   "Compact, delete, or raise --quota-backend-bytes on all members before writes are refused.";
 const SCHEDULED_REMEDY =
   "Automatic compaction is on. Lower --auto-compaction-retention, use --auto-compaction-mode space, delete keys, or raise --quota-backend-bytes.";
 
-/** By mode of compaction: a store that will be full within a day gets a warning once `part` of its quota is used. */
+/** The warning for each compaction mode. A store that will be full within a day gets it once the fraction `usageRatio` of its quota is used. */
 const SPACE_ADVICE: Readonly<Record<SpaceFacts["compaction"], { part: number; remedy: string }>> = {
   off: {
     part: 0.1,
@@ -62,30 +66,34 @@ const SPACE_ADVICE: Readonly<Record<SpaceFacts["compaction"], { part: number; re
   },
 };
 
-/** What decides which advice can work now. */
+/** The state of the cluster that decides which remedies can work now. */
 export interface Situation {
-  /** Only a leader can change the members. */
+  /** Whether the cluster has a leader. Membership changes need one. */
   readonly hasLeader: boolean;
-  /** `undefined`: no member tells, as in etcd. */
+  /** Whether `--auto-heal` is on. `undefined` if no member reports it, as with etcd. */
   readonly heals: boolean | undefined;
-  /** Set if a restore has made the cluster. */
+  /** The revision to which the cluster was restored. Missing if it doesn't come from a restore. */
   readonly restoredRevision?: number | undefined;
-  /** The ids of its members that have not taken part yet. */
+  /** The ids of the restored cluster's members that have not joined it yet. */
   readonly awaitedMembers?: readonly string[] | undefined;
 }
 
-const WITHOUT_PERSON = "With --auto-heal, a member that has lost its data replaces itself.";
+const AUTO_HEAL_HINT = "With --auto-heal, a member that has lost its data replaces itself.";
 
-/** @param memberId In hexadecimal. */
+/**
+ * Describes a NOSPACE or CORRUPT alarm.
+ *
+ * @param memberId In hexadecimal.
+ */
 export function alarmProblem(
   type: string,
   memberId: string,
-  { hasLeader, heals }: Situation = { hasLeader: true, heals: undefined },
+  { hasLeader, heals: hasAutoHeal }: Situation = { hasLeader: true, heals: undefined },
 ): Problem {
-  const mending =
-    heals === true
+  const repairAdvice =
+    hasAutoHeal === true
       ? "It heals itself when it starts again, once the others are a healthy majority."
-      : `Run \`quorate member recover\` on its machine.${heals === false ? ` ${WITHOUT_PERSON}` : ""}`;
+      : `Run \`quorate member recover\` on its machine.${hasAutoHeal === false ? ` ${AUTO_HEAL_HINT}` : ""}`;
   return type === "NOSPACE"
     ? {
         subject: "space",
@@ -98,28 +106,32 @@ export function alarmProblem(
         state: "error",
         text: `the data of member ${memberId} are corrupt`,
         remedy: hasLeader
-          ? mending
-          : `It needs a leader to fetch intact data from, so start the other members first. ${mending}`,
+          ? repairAdvice
+          : `It needs a leader to fetch intact data from, so start the other members first. ${repairAdvice}`,
       };
 }
 
-/** A restart of a machine can take minutes, and a removed member can't come back with its data. So removal is advised only after this time. */
+/** How long a member must be down before its removal is advised. A machine can take minutes to restart, and a removed member can't rejoin with its data. */
 const REMOVAL_AFTER_SECONDS = 600;
 
-/** For a member that the cluster itself doesn't hear. @param time The time of the overview. */
+/**
+ * Describes a member that doesn't respond to the cluster.
+ *
+ * @param time The time of the overview.
+ */
 export function silenceProblem(
   { name, id, isUnstarted = false, role, silentSince }: MemberOverview,
-  { hasLeader, heals, restoredRevision, awaitedMembers }: Situation,
+  { hasLeader, heals: hasAutoHeal, restoredRevision, awaitedMembers }: Situation,
   time: number,
 ): Problem {
-  const silence = `it doesn't answer ${hasLeader ? "the other members" : "here"}`;
-  const problem = (...more: readonly (string | false)[]): Problem => ({
+  const unresponsiveText = `it doesn't answer ${hasLeader ? "the other members" : "here"}`;
+  const problem = (...extraSentences: readonly (string | false)[]): Problem => ({
     subject: name,
     state: "warning",
-    text: isUnstarted ? "it was added, and has never started" : silence,
-    ...advised({ kind: "start", members: [name] }, ...more),
+    text: isUnstarted ? "it was added, and has never started" : unresponsiveText,
+    ...advised({ kind: "start", members: [name] }, ...extraSentences),
   });
-  // Until a member takes part, nobody knows what its disk has.
+  // Until a member has joined the restored cluster, nobody knows which data are on its disk.
   if (restoredRevision !== undefined && awaitedMembers?.includes(id) === true && !isUnstarted)
     return problem(
       `This cluster was restored to revision ${restoredRevision}. Leave the data directory of ${name} as it is: if that has another restore point, the start shows it.`,
@@ -127,25 +139,25 @@ export function silenceProblem(
   if (!hasLeader)
     return problem(
       "Start it with its data: only a majority can replace a member.",
-      heals === true && "Healing waits for a majority.",
+      hasAutoHeal === true && "Healing waits for a majority.",
     );
   // A member that has never started has no data to lose.
   const mayRemove = isUnstarted || time - (silentSince ?? time) >= 1000 * REMOVAL_AFTER_SECONDS;
-  const removal = (condition: string): string =>
+  const removalAdvice = (condition: string): string =>
     mayRemove
       ? `${condition}, remove it: quorate member remove ${id}.`
       : `If ${name} is only restarting, wait: it catches up by itself.`;
   if (!isShownAsVoter({ role }))
-    return problem("It has no vote, so the majority doesn't need it.", removal("If it won't come"));
-  if (heals !== true || isUnstarted)
-    return problem(removal("If it won't come"), heals === false && !isUnstarted && WITHOUT_PERSON);
+    return problem("It has no vote, so the majority doesn't need it.", removalAdvice("If it won't come"));
+  if (hasAutoHeal !== true || isUnstarted)
+    return problem(removalAdvice("If it won't come"), hasAutoHeal === false && !isUnstarted && AUTO_HEAL_HINT);
   return problem(
     "The cluster heals itself if this member starts with an empty disk, or if a --spare or a new machine with --join takes its place.",
-    removal("If none will come"),
+    removalAdvice("If none will come"),
   );
 }
 
-/** For a member that answers, while the leader gets no acknowledgements from it. */
+/** Describes a member that responds to status requests, but acknowledges no writes to the leader. */
 export function absenceProblem({ name, id, peerUrls, absence }: MemberOverview): Problem | undefined {
   if (absence === undefined) return undefined;
   const problem = { subject: name, state: "warning" } as const;
@@ -155,38 +167,42 @@ export function absenceProblem({ name, id, peerUrls, absence }: MemberOverview):
       text: "it acknowledges no writes until it has fetched a snapshot",
       remedy: "If this lasts, see the log of this member.",
     };
-  const [why, suspect] =
-    absence === "stalled" ? ["its log doesn't grow", "disk"] : ["the leader doesn't hear it", "network"];
+  const isStalled = absence === "stalled";
+  const reason = isStalled ? "its log doesn't grow" : "the leader doesn't hear it";
+  const suspect = isStalled ? "disk" : "network";
   const { action, remedy } = advised({ kind: "replace-member", name, id, peerUrls });
   return {
     ...problem,
-    text: `it runs, but acknowledges no writes: ${why}`,
+    text: `it runs, but acknowledges no writes: ${reason}`,
     remedy: `Look at its ${suspect} and its log. If the member still acknowledges no writes after ${durationText(REMOVAL_AFTER_SECONDS)}, stop it, and move its data directory away. ${remedy}`,
     action,
   };
 }
 
-/** Whoever asks may be the one that is cut off, so this never says that the cluster has no leader. */
-/** @param members As far as they are known. They decide which command applies. */
+/**
+ * Describes a member without a leader. That member may itself be partitioned, so the text never says that the whole cluster has no leader.
+ *
+ * @param members The members as far as they are known. They decide which command the remedy names.
+ */
 export function noLeaderProblem(members: readonly MemberOverview[] = []): Problem {
-  const answering = members.filter(({ state }) => state !== undefined);
-  const held = answering.find(({ state }) => {
+  const responding = members.filter(({ state }) => state !== undefined);
+  const conflicted = responding.find(({ state }) => {
     const other = state!.machine?.otherCluster;
     return other?.split === "held" || other?.restorePoints !== undefined;
   });
-  if (held !== undefined) return twoClustersProblem(held);
-  const endOf = ({ state }: MemberOverview): LogEnd => state!.machine?.lastEntry ?? { term: 0, index: 0 };
-  const [newest] = answering.toSorted(
-    (a, b) => endOf(b).term - endOf(a).term || endOf(b).index - endOf(a).index,
+  if (conflicted !== undefined) return twoClustersProblem(conflicted);
+  const logEndOf = ({ state }: MemberOverview): LogEnd => state!.machine?.lastEntry ?? { term: 0, index: 0 };
+  const [newest] = responding.toSorted(
+    (a, b) => logEndOf(b).term - logEndOf(a).term || logEndOf(b).index - logEndOf(a).index,
   );
   const advice = {
     kind: "restore-majority",
-    silent: members.flatMap((one) => (one.state === undefined && isShownAsVoter(one) ? one.name : [])),
+    silent: members.flatMap((member) => (member.state === undefined && isShownAsVoter(member) ? member.name : [])),
     at: newest && { name: newest.name, dataDir: newest.state!.machine?.dataDir },
-    standbySite: answering.find(isStandby)?.site,
+    standbySite: responding.find(isStandby)?.site,
   } as const;
   const { restoredRevision, awaitedMembers } = newest?.state!.machine ?? {};
-  // A restored member takes part only under its first leader.
+  // A restored member counts as awaited until it has had its first leader.
   if (awaitedMembers?.includes(newest!.id) === true)
     return {
       subject: "leader",
@@ -219,46 +235,63 @@ export function missingVotersProblem(members: readonly MemberOverview[]): Proble
   };
 }
 
-/** @param witnesses Members that have a leader, each with the address at which it says so. */
-export function cutOffProblem(witnesses: readonly Pick<MemberOverview, "name" | "clientUrls">[]): Problem {
-  const names = witnesses.map(({ name }) => name).join(", ");
-  const urls = witnesses.flatMap(({ clientUrls }) => clientUrls).join();
+/**
+ * Describes a member that is partitioned from the leader.
+ *
+ * @param membersWithLeader The members that do have a leader, each with its client URLs.
+ */
+export function cutOffProblem(membersWithLeader: readonly Pick<MemberOverview, "name" | "clientUrls">[]): Problem {
+  const names = membersWithLeader.map(({ name }) => name).join(", ");
+  const urls = membersWithLeader.flatMap(({ clientUrls }) => clientUrls).join();
   return {
     subject: "leader",
     state: "error",
-    text: `this member sees no leader, but ${names} ${witnesses.length === 1 ? "has" : "have"} one`,
+    text: `this member sees no leader, but ${names} ${membersWithLeader.length === 1 ? "has" : "have"} one`,
     remedy: `Repair the network between this member and the others, or see its log.${urls && ` Until then, use --endpoints ${urls}.`}`,
   };
 }
 
-export function keptWritesProblem(name: string, kept: KeptWrites): Problem {
+/** Describes quarantined data with writes that the cluster may lack. */
+export function keptWritesProblem(name: string, quarantined: KeptWrites): Problem {
   return {
     subject: "kept writes",
-    state: kept.isUnconfirmed === true ? "error" : "warning",
-    text: `${name} has quarantined ${keptRevisionsText(kept)} in ${kept.path}, which the cluster may lack`,
+    state: quarantined.isUnconfirmed === true ? "error" : "warning",
+    text: `${name} has quarantined ${keptRevisionsText(quarantined)} in ${quarantined.path}, which the cluster may lack`,
     ...advised(
-      { kind: "read-kept-writes", path: kept.path },
-      `Remove ${kept.path} when you no longer need it.`,
+      { kind: "read-kept-writes", path: quarantined.path },
+      `Remove ${quarantined.path} when you no longer need it.`,
     ),
   };
 }
 
-/** @param text What the leader's healing does or waits for. */
+/**
+ * Reports that auto-healing is in progress.
+ *
+ * @param text What the leader's healing does or waits for.
+ */
 export function healingProblem(text: string): Problem {
   const remedy = "The cluster heals itself. If this lasts, see docs/troubleshooting/members.md.";
   return { subject: "healing", state: "warning", text: text.replace(/\.$/, ""), remedy };
 }
 
-/** @param text What the gateway's probe of watches has found. */
+/**
+ * Reports that watches get no events.
+ *
+ * @param text What the gateway's probe of watches has found.
+ */
 export function watchProblem(text: string): Problem {
   const remedy =
     "Start or restart a watch-fanout, or the member that it is part of, and see its log. Until then watches get no events, and locks are not handed over.";
   return { subject: "watches", state: "error", text, remedy };
 }
 
-/** @param member It meets another cluster. */
-export function twoClustersProblem({ name, state: seen }: MemberOverview): Problem {
-  const { otherCluster, dataDir } = seen!.machine!;
+/**
+ * Describes a second cluster with the same name, which may be a split brain.
+ *
+ * @param member The member that has detected the other cluster.
+ */
+export function twoClustersProblem({ name, state: memberState }: MemberOverview): Problem {
+  const { otherCluster, dataDir } = memberState!.machine!;
   const other = otherCluster!;
   const isHarmless =
     other.mayBeIdle === true && other.split !== "serving" && other.restorePoints === undefined;
@@ -271,14 +304,11 @@ export function twoClustersProblem({ name, state: seen }: MemberOverview): Probl
   };
 }
 
-/**
- * Returns the advice for a member without a leader whose data have run at another address. `quorate recover` would declare the original of a
- * copy lost, so this advice must come before that for a lost majority.
- */
+/** Describes a leaderless member whose data last ran at another address, and so may be a clone of a live cluster. `quorate recover` on a clone would declare the original lost, so this advice must come before the advice for a quorum loss. */
 export function leaderlessCopyProblem(members: readonly MemberOverview[]): Problem | undefined {
-  const moved = members.find(({ peerUrls: listed, state }) => {
+  const moved = members.find(({ peerUrls: listedUrls, state }) => {
     const { peerUrls = [], vacated = [] } = state?.machine ?? {};
-    return vacated.some((url) => listed.includes(url)) && !peerUrls.some((url) => listed.includes(url));
+    return vacated.some((url) => listedUrls.includes(url)) && !peerUrls.some((url) => listedUrls.includes(url));
   });
   if (moved === undefined) return undefined;
   return {
@@ -289,22 +319,22 @@ export function leaderlessCopyProblem(members: readonly MemberOverview[]): Probl
   };
 }
 
-/** Returns what is wrong if a member doesn't run at the address that the list of members has for it. */
+/** Returns a problem if a member runs at another peer URL than the member list has for it. */
 export function addressProblem(
   member: MemberOverview,
   members: readonly MemberOverview[],
 ): Problem | undefined {
-  const { id, name, peerUrls: listed, state } = member;
+  const { id, name, peerUrls: listedUrls, state } = member;
   const { peerUrls = [], vacated = [] } = state?.machine ?? {};
-  if (peerUrls.some((url) => listed.includes(url))) return undefined;
-  const text = `it runs at ${peerUrls.join()}, but its data are those of the member at ${listed.join()}`;
+  if (peerUrls.some((url) => listedUrls.includes(url))) return undefined;
+  const text = `it runs at ${peerUrls.join()}, but its data are those of the member at ${listedUrls.join()}`;
   const problem = { subject: name, state: "warning", text } as const;
   if (members.some((other) => other.peerUrls.some((url) => peerUrls.includes(url))))
     return {
       ...problem,
       remedy: "Members have got each other's data directories. Stop them, and give each its own.",
     };
-  if (!vacated.some((url) => listed.includes(url))) return undefined;
+  if (!vacated.some((url) => listedUrls.includes(url))) return undefined;
   const update = `If it has moved, run \`etcdctl member update ${id} --peer-urls=${peerUrls.join()}\`.`;
   return { ...problem, remedy: `${update} ${remedyText({ kind: "separate-copy" })}` };
 }
@@ -317,16 +347,16 @@ export interface VoterFacts {
   readonly answers: boolean;
 }
 
-/** A new voter counts at once. If it costs the majority and never comes, it can't be removed either: that needs a majority. */
+/** Returns a problem if a voter that was added but never started costs the quorum. A new voter counts at once, and removing it needs a quorum too. */
 export function unstartedVoterProblem(voters: readonly VoterFacts[]): Problem | undefined {
-  const silent = voters.filter(({ answers }) => !answers);
-  const unstarted = silent.filter(({ isUnstarted }) => isUnstarted);
-  if (unstarted.length === 0 || includesMajority(voters, ({ answers }) => answers)) return undefined;
+  const unresponsive = voters.filter(({ answers: isResponding }) => !isResponding);
+  const unstarted = unresponsive.filter(({ isUnstarted }) => isUnstarted);
+  if (unstarted.length === 0 || includesMajority(voters, ({ answers: isResponding }) => isResponding)) return undefined;
   const ids = unstarted.map(({ id }) => id);
-  const started = voters.length - unstarted.length;
-  const canRemove = isMajority(started, voters.length);
-  const survivor =
-    started === 1
+  const startedCount = voters.length - unstarted.length;
+  const canRemove = isMajority(startedCount, voters.length);
+  const survivorAdvice =
+    startedCount === 1
       ? "stop the member that runs, and start it"
       : "stop all members, and start the one with the greatest raft index";
   return {
@@ -338,7 +368,7 @@ export function unstartedVoterProblem(voters: readonly VoterFacts[]): Problem | 
       (canRemove
         ? `Or start the voters that are down, and then remove it: quorate member remove ${ids[0]}. If none of them can come, `
         : "It can't be removed without a majority. If it will never come, ") +
-      `${survivor} once with --force-new-cluster (a raft-node also needs a new ` +
+      `${survivorAdvice} once with --force-new-cluster (a raft-node also needs a new ` +
       "--cluster-id). It keeps its data, and is then the only member. Add later members with --learner, which doesn't change the quorum.",
     action: { kind: "start", members: ids.map((id) => `member ${id}`) },
   };
@@ -354,16 +384,20 @@ export function lagProblem(name: string, lagEntries: number): Problem | undefine
   };
 }
 
-/** @param growingPrefix The prefix or key that gets most of the written bytes. */
+/**
+ * Warns if the store is near its quota, or will reach it within a day.
+ *
+ * @param growingPrefix The prefix or key that gets most of the written bytes.
+ */
 export function spaceProblem(
-  facts: Partial<SpaceFacts> & { readonly usedBytes: number; readonly quotaBytes: number },
+  space: Partial<SpaceFacts> & { readonly usedBytes: number; readonly quotaBytes: number },
   growingPrefix: string | undefined,
 ): Problem | undefined {
-  const { usedBytes, quotaBytes, keptBytes = 0, secondsLeft, compaction } = facts;
-  // etcd tells no mode, and a newer build may tell an unknown mode.
-  const { part, remedy } = (compaction && SPACE_ADVICE[compaction]) ?? { part: 0.5, remedy: GENERAL_REMEDY };
-  const isSoon = keptBytes > part * quotaBytes && (secondsLeft ?? Infinity) < DAY_SECONDS;
-  if (quotaBytes === 0 || (!isSoon && usedBytes <= QUOTA_PART_MAX * quotaBytes)) return undefined;
+  const { usedBytes, quotaBytes, keptBytes = 0, secondsLeft, compaction } = space;
+  // etcd reports no compaction mode, and a newer build may report one that this build doesn't know.
+  const { part: usageRatio, remedy } = (compaction && SPACE_ADVICE[compaction]) ?? { part: 0.5, remedy: GENERAL_REMEDY };
+  const isFullSoon = keptBytes > usageRatio * quotaBytes && (secondsLeft ?? Infinity) < DAY_SECONDS;
+  if (quotaBytes === 0 || (!isFullSoon && usedBytes <= QUOTA_USAGE_RATIO_MAX * quotaBytes)) return undefined;
   const text = [
     `${sizeText(usedBytes)} of the quota of ${sizeText(quotaBytes)} are used`,
     secondsLeft !== undefined &&
@@ -376,22 +410,22 @@ export function spaceProblem(
 export function versionProblem(
   members: readonly Pick<MemberOverview, "name" | "state">[],
 ): Problem | undefined {
-  const names = new Map<string, string[]>();
+  const namesByVersion = new Map<string, string[]>();
   for (const { name, state } of members)
-    if (state !== undefined) names.set(state.version, [...(names.get(state.version) ?? []), name]);
-  if (names.size <= 1) return undefined;
-  const versions = [...names.keys()]
+    if (state !== undefined) namesByVersion.set(state.version, [...(namesByVersion.get(state.version) ?? []), name]);
+  if (namesByVersion.size <= 1) return undefined;
+  const versions = [...namesByVersion.keys()]
     .sort()
-    .map((version) => `${version} (${names.get(version)!.join(", ")})`);
+    .map((version) => `${version} (${namesByVersion.get(version)!.join(", ")})`);
   const text = `members run different versions: ${versions.join(", ")}`;
   return { subject: "versions", state: "warning", text, remedy: "Complete the upgrade." };
 }
 
-/** A continuous backup is behind if it lacks a write for so many milliseconds. The alert has the same limit. */
+/** The lag above which a continuous backup counts as behind, in milliseconds. The Prometheus alert has the same threshold. */
 const BACKUP_LAG_MS_MAX = 60_000;
 const BACKUP_STATUS_REMEDY = "See quorate backup status.";
 
-/** Says which writes a restore would lack now; `undefined` if the agent doesn't tell, or doesn't know. */
+/** Describes which writes a restore would lose now. Returns `undefined` if the backup agent doesn't report that. */
 export function backupLagText({ lagMs, unconfirmed }: BackupFacts): string | undefined {
   if (lagMs === undefined) return undefined;
   if (lagMs === 0) return unconfirmed === undefined ? "every write is backed up" : undefined;
@@ -401,19 +435,19 @@ export function backupLagText({ lagMs, unconfirmed }: BackupFacts): string | und
     : `the writes of the last ${age} may not be backed up`;
 }
 
-/** Says why the agent has no evidence for its backups, without a full stop; `undefined` if it has evidence. */
+/** Returns the reason why the agent can't confirm that its backups are restorable, without a full stop. `undefined` if they are confirmed. */
 export function unconfirmedText({ unconfirmed }: BackupFacts): string | undefined {
   return unconfirmed?.replace(/\.$/, "");
 }
 
 /** Returns all problems of backups. Those that put a restore in doubt come first. */
-export function backupProblems(facts: BackupFacts): Problem[] {
-  if (facts.loss !== undefined)
+export function backupProblems(backups: BackupFacts): Problem[] {
+  if (backups.loss !== undefined)
     return [
       {
         subject: "backups",
         state: "error",
-        text: `${facts.target} has lost its backups, so the agent makes none`,
+        text: `${backups.target} has lost its backups, so the agent makes none`,
         remedy:
           "If the target is on a share, mount that. If the backups are lost for good, run `quorate backup now --begin-anew`.",
       },
@@ -424,30 +458,30 @@ export function backupProblems(facts: BackupFacts): Problem[] {
     verificationProblem,
     foreignBackupsProblem,
     unusableBackupsProblem,
-  ].flatMap((rule) => rule(facts) ?? []);
+  ].flatMap((rule) => rule(backups) ?? []);
 }
 
 function backupWarning(text: string, remedy: string): Problem {
   return { subject: "backups", state: "warning", text, remedy };
 }
 
-function unconfirmedProblem(facts: BackupFacts): Problem | undefined {
-  const why = unconfirmedText(facts);
-  if (why === undefined) return undefined;
-  return backupWarning(`they are unconfirmed: ${why}`, `A restore may lose writes. ${BACKUP_STATUS_REMEDY}`);
+function unconfirmedProblem(backups: BackupFacts): Problem | undefined {
+  const reason = unconfirmedText(backups);
+  if (reason === undefined) return undefined;
+  return backupWarning(`they are unconfirmed: ${reason}`, `A restore may lose writes. ${BACKUP_STATUS_REMEDY}`);
 }
 
-/** Judges only whether backups are missing, late or behind. {@link backupProblems} has all rules. */
-export function backupProblem(facts: BackupFacts): Problem | undefined {
-  const { late, last, lastFailure, continuous, lagMs = 0, unconfirmed } = facts;
+/** Checks only whether backups are missing, overdue or lagging. {@link backupProblems} applies all rules. */
+export function backupProblem(backups: BackupFacts): Problem | undefined {
+  const { late, last, lastFailure, continuous, lagMs = 0, unconfirmed } = backups;
   const isBehind = continuous === true && lagMs > BACKUP_LAG_MS_MAX;
   if (!late && !isBehind && last !== undefined) return undefined;
-  // The last failure may be long over, whereas `unconfirmed` is the present cause and has a warning of its own.
-  const why = lastFailure === undefined || unconfirmed !== undefined ? "" : `: ${lastFailure.reason}`;
-  const what = isBehind
-    ? backupLagText(facts)
+  // The last failure may be long past. If `unconfirmed` is set, that is the current cause, and it has its own warning.
+  const reasonSuffix = lastFailure === undefined || unconfirmed !== undefined ? "" : `: ${lastFailure.reason}`;
+  const symptom = isBehind
+    ? backupLagText(backups)
     : `the last one is ${last === undefined ? "missing" : "too old"}`;
-  return backupWarning(`${what}${why}`, BACKUP_STATUS_REMEDY);
+  return backupWarning(`${symptom}${reasonSuffix}`, BACKUP_STATUS_REMEDY);
 }
 
 function verificationProblem({ lastVerification }: BackupFacts): Problem | undefined {
@@ -461,8 +495,8 @@ function verificationProblem({ lastVerification }: BackupFacts): Problem | undef
 function foreignBackupsProblem({ target, histories }: BackupFacts): Problem | undefined {
   if (histories === undefined || histories.foreign.length === 0) return undefined;
   const { own, foreign } = histories;
-  const [others, noun] =
-    foreign.length === 1 ? ["another cluster", "history"] : ["other clusters", "histories"];
+  const others = foreign.length === 1 ? "another cluster" : "other clusters";
+  const noun = foreign.length === 1 ? "history" : "histories";
   return backupWarning(
     `${target} also has backups of ${others} with the same name (${noun} ${foreign.join(", ")}). This cluster's history is ${own}`,
     "Compare them in `quorate backup list`: if this cluster has begun on an emptied disk, restore the other one. Otherwise give each cluster its own target or prefix, or remove backups that nobody needs with `quorate backup prune --remove-history ID`.",

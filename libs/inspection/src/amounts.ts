@@ -10,27 +10,31 @@ export function sizeText(bytes: number): string {
   return unit === 0 ? `${Math.round(bytes)} B` : `${(bytes / 1024 ** unit).toFixed(1)} ${SIZE_UNITS[unit]!}`;
 }
 
-/** Rounds to the largest unit that fits twice. */
+/** Formats a duration, rounded to the largest unit that fits into it twice. */
 export function durationText(seconds: number): string {
-  const [unit, length] = TIME_UNITS.find(([, each]) => seconds >= 2 * each) ?? ["s", 1];
+  const [unit, length] = TIME_UNITS.find(([, unitSeconds]) => seconds >= 2 * unitSeconds) ?? ["s", 1];
   return `${Math.round(seconds / length)} ${unit}`;
 }
 
-/** Numbers below 10 keep one decimal. */
+/** Formats a number for a table: rounded, with thousands separators. Numbers below 10 keep one decimal. */
 export function numberText(value: number): string {
   return (value < 10 ? Math.round(value * 10) / 10 : Math.round(value)).toLocaleString("en-US");
 }
 
-export function shareText(part: number, whole: number): string {
-  return `${whole === 0 ? 0 : Math.round((100 * part) / whole)} %`;
+export function shareText(part: number, total: number): string {
+  return `${total === 0 ? 0 : Math.round((100 * part) / total)} %`;
 }
 
-/** Cuts a text that would not fit into a table. */
+/** Truncates a text that would not fit into a table, and appends an ellipsis. */
 export function shortened(text: string, lengthMax = 120): string {
   return text.length <= lengthMax ? text : `${text.slice(0, lengthMax)}…`;
 }
 
-/** @param time In milliseconds since 1970. */
+/**
+ * Formats a time in UTC, to the minute.
+ *
+ * @param time In milliseconds since 1970.
+ */
 export function minuteText(time: number): string {
   return `${new Date(time).toISOString().slice(0, 16).replace("T", " ")} UTC`;
 }

@@ -1,31 +1,33 @@
 import type { ClusterEvent, EventKind, RevisionTime } from "./timeline";
 
-/** An event as members keep and exchange it. Records with the same id can be merged in any order, with the same result. */
+/** A timeline event as members store and exchange it. Records with the same id merge like a CRDT: in any order, with the same result. */
 export interface EventRecord extends Pick<
   ClusterEvent,
   "id" | "time" | "kind" | "text" | "memberId" | "until"
 > {
-  /** Only in a sum: what each process has counted. Only that process raises its count. */
+  /** Only in an aggregated event: how often each process has seen it. A process raises only its own count. */
   readonly counts?: Readonly<Record<string, number>> | undefined;
 }
 
 /** The revisions from `first` to `last` were written between two times. `earliest` is 0 if it isn't known. */
 export type RevisionSpan = readonly [first: number, last: number, earliest: number, latest: number];
 
-/** What a process tells a member, and asks it, about the timeline. */
+/** A message to a member about the timeline. It can both deliver events and request them. */
 export interface TimelineQuery {
-  /** In hexadecimal. A member of another cluster ignores the query. */
+  /** The sender's cluster id, in hexadecimal. A member of another cluster ignores the query. */
   readonly clusterId?: string | undefined;
   readonly spans?: readonly RevisionSpan[] | undefined;
+  /** The events that the sender delivers to the member. */
   readonly told?: readonly EventRecord[] | undefined;
   /** Asks for the events that lasted until this time or later. */
   readonly since?: number | undefined;
   /** Asks for the times of these revisions. */
   readonly revisions?: readonly number[] | undefined;
-  /** Another member asks for all that is new since the response with this cursor. */
+  /** Set by another member, to request all that has changed since the response that had this cursor. */
   readonly after?: TimelineCursor | undefined;
 }
 
+/** How far one member has replicated another member's timeline. */
 export interface TimelineCursor {
   readonly incarnation: number;
   readonly change: number;
@@ -39,13 +41,13 @@ export interface TimelineAnswer {
   readonly cursor?: TimelineCursor | undefined;
 }
 
-/** The newest events of each kind are kept. So no kind can push out another. */
+/** How many events of each kind are retained, the newest ones. The limit is per kind, so that a frequent kind can't evict a rare one. */
 export const EVENTS_PER_KIND_MAX = 100;
-/** What happens often is summed up over periods of this length. */
+/** Frequent events are aggregated into one record for each period of this length. */
 export const SUM_MS = 10 * 60_000;
 export const EVENT_TEXT_MAX = 300;
 
-const WARNINGS: ReadonlySet<EventKind> = new Set([
+const WARNING_KINDS: ReadonlySet<EventKind> = new Set([
   "leader-lost",
   "member-down",
   "recovered",
@@ -55,8 +57,8 @@ const WARNINGS: ReadonlySet<EventKind> = new Set([
   "backup-verification-failed",
   "quota-refusals",
 ] as const);
-/** These name keys, users and the places of backups, like the details of an overview. */
-const ONLY_FOR_ROOT: ReadonlySet<EventKind> = new Set([
+/** The kinds of events that only root may see. Like the details of an overview, they name keys, users and backup targets. */
+const ROOT_ONLY_KINDS: ReadonlySet<EventKind> = new Set([
   "backup",
   "backup-failed",
   "backup-verified",
@@ -64,33 +66,37 @@ const ONLY_FOR_ROOT: ReadonlySet<EventKind> = new Set([
   "quota-refusals",
 ] as const);
 
-/** Returns the id of the sum to which something at `time` belongs. */
+/** Returns the id of the aggregated event for the period that contains `time`. */
 export function sumId(name: string, time: number): string {
   return `${name}/${Math.floor(time / SUM_MS)}`;
 }
 
-/** The first witness tells an event. A sum has the text of its latest part. */
+/** Merges two records of one event. The earliest record supplies the text, but in an aggregated event the latest occurrence does. */
 export function mergedRecord(a: EventRecord, b: EventRecord): EventRecord {
   const order = (b.until ?? 0) - (a.until ?? 0) || a.time - b.time || (a.text <= b.text ? -1 : 1);
-  const best = order < 0 ? a : b;
-  if (best.counts === undefined) return best;
+  const preferred = order < 0 ? a : b;
+  if (preferred.counts === undefined) return preferred;
   const counts = { ...a.counts };
   for (const [counter, count] of Object.entries(b.counts ?? {}))
     counts[counter] = Math.max(count, counts[counter] ?? 0);
-  return { ...best, time: Math.min(a.time, b.time), counts };
+  return { ...preferred, time: Math.min(a.time, b.time), counts };
 }
 
-/** Merges the records of several members, and drops the oldest beyond the limit. Oldest first. */
+/** Merges the records of several members, and drops the oldest of each kind beyond the limit. The result is sorted oldest first. */
 export function mergedRecords(records: Iterable<EventRecord>): EventRecord[] {
   const byId = new Map<string, EventRecord>();
   for (const record of records) {
-    const known = byId.get(record.id);
-    byId.set(record.id, known === undefined ? record : mergedRecord(known, record));
+    const existing = byId.get(record.id);
+    byId.set(record.id, existing === undefined ? record : mergedRecord(existing, record));
   }
   const sorted = [...byId.values()].sort((a, b) => a.time - b.time || (a.id < b.id ? -1 : 1));
-  const left = new Map<string, number>();
-  for (const { kind } of sorted) left.set(kind, (left.get(kind) ?? 0) + 1);
-  return sorted.filter(({ kind }) => left.set(kind, left.get(kind)! - 1).get(kind)! < EVENTS_PER_KIND_MAX);
+  const remainingByKind = new Map<string, number>();
+  for (const { kind } of sorted) remainingByKind.set(kind, (remainingByKind.get(kind) ?? 0) + 1);
+  return sorted.filter(({ kind }) => {
+    const newerCount = remainingByKind.get(kind)! - 1;
+    remainingByKind.set(kind, newerCount);
+    return newerCount < EVENTS_PER_KIND_MAX;
+  });
 }
 
 /** Returns the events that a caller may see. */
@@ -99,14 +105,14 @@ export function eventsOf(
   caller: { readonly isRoot: boolean },
 ): ClusterEvent[] {
   return records
-    .filter(({ kind }) => caller.isRoot || !ONLY_FOR_ROOT.has(kind))
+    .filter(({ kind }) => caller.isRoot || !ROOT_ONLY_KINDS.has(kind))
     .map(({ id, time, kind, text, memberId, until, counts }) => {
       const count = counts && Object.values(counts).reduce((sum, each) => sum + each, 0);
       return {
         id,
         time,
         kind,
-        level: WARNINGS.has(kind) ? "warning" : "info",
+        level: WARNING_KINDS.has(kind) ? "warning" : "info",
         text: count !== undefined && count > 1 ? `${text} (${count} times)` : text,
         ...(memberId !== undefined && { memberId }),
         ...(count !== undefined && { count, until }),

@@ -1,41 +1,40 @@
-// Clients need a quorum of voters, and also a gateway, a fan-out and a broker. So the cluster survives as many failures as the weakest of
-// these four parts does. The web UI, `quorate top` and `quorate doctor` all take their response from here.
+// Computes a cluster's fault tolerance. Clients need a quorum of voters, and also a gateway, a fan-out and a broker. So the cluster survives as many failures as the weakest of these four components does. The web UI, `quorate top` and `quorate doctor` all show this result.
 import type { Problem } from "./advice";
 import type { BasicOverview, Overview } from "./overview";
 import type { ServiceCounts } from "./processes";
 import { reserveOf } from "./reserve";
 
-/** The subject of the findings about it. */
+/** The `subject` of the findings about fault tolerance. */
 export const FAULT_TOLERANCE = "fault tolerance";
 
 export interface FaultTolerance {
   /** How many more processes may fail, whichever they are. */
   readonly failures: number;
   readonly state: "ok" | Problem["state"];
-  /** Names the weakest parts. */
+  /** A sentence that names the components which limit the fault tolerance. */
   readonly text: string;
 }
 
-interface ServicePart {
+interface ServiceCount {
   readonly kind: "gateway" | "fan-out" | "broker";
   readonly running: number;
 }
 
-/** Judges a cluster that has a quorum. */
+/** Computes the fault tolerance of a cluster that has a quorum. */
 export function faultToleranceOf({
   members,
   serviceCounts,
 }: Pick<Overview, "members" | "serviceCounts">): FaultTolerance {
   const { spare, state } = reserveOf(members);
   if (spare <= 0) return { failures: 0, state, text: "one more failure stops the cluster" };
-  const parts = partsOf(serviceCounts);
+  const services = listServiceCounts(serviceCounts);
   const { isDevelopment } = serviceCounts;
   const failures = Math.max(
     0,
-    parts.reduce((least, { running }) => Math.min(least, running - 1), spare),
+    services.reduce((least, { running }) => Math.min(least, running - 1), spare),
   );
-  const weakest = parts.filter(({ running }) => running - 1 <= failures);
-  // Unseen brokers matter only if more of them would change the response, or remove a warning.
+  const weakest = services.filter(({ running }) => running - 1 <= failures);
+  // Brokers that no service uses can't be seen. That matters only if more brokers would change the result, or remove a warning.
   const dependsOnBrokers = failures < spare && weakest.some(({ kind }) => kind === "broker");
   const caveat = dependsOnBrokers && !isDevelopment ? ". A broker that no service uses can't be seen" : "";
   const counts = weakest.map(({ kind, running }) => `${running} ${kind}${running === 1 ? "" : "s"}`);
@@ -58,21 +57,21 @@ export function faultToleranceOf({
 export function singleServiceProblem({ members, serviceCounts }: BasicOverview): Problem | undefined {
   if (serviceCounts === undefined || serviceCounts.isDevelopment || reserveOf(members).spare <= 0)
     return undefined;
-  const single = partsOf(serviceCounts).filter(({ running }) => running <= 1);
+  const single = listServiceCounts(serviceCounts).filter(({ running }) => running <= 1);
   if (single.length === 0) return undefined;
-  const run = `Run ${listText(single.map(({ kind }) => `two ${kind}s`))}, on different machines.`;
-  const spread = single.some(({ kind }) => kind === "broker")
+  const runAdvice = `Run ${listText(single.map(({ kind }) => `two ${kind}s`))}, on different machines.`;
+  const brokerAdvice = single.some(({ kind }) => kind === "broker")
     ? " Give each service all brokers in --nats-url. It picks any one."
     : "";
   return {
     subject: FAULT_TOLERANCE,
     state: "warning",
     text: faultToleranceOf({ members, serviceCounts }).text,
-    remedy: run + spread,
+    remedy: runAdvice + brokerAdvice,
   };
 }
 
-function partsOf({ gateways, fanouts, brokers }: ServiceCounts): ServicePart[] {
+function listServiceCounts({ gateways, fanouts, brokers }: ServiceCounts): ServiceCount[] {
   return [
     { kind: "gateway", running: gateways },
     { kind: "fan-out", running: fanouts },

@@ -1,4 +1,4 @@
-// A member spells keys of a megabyte while other work waits. So these functions make no object for a single byte.
+// Converts keys to readable text and back. A member may escape a key of a megabyte on its event loop, so these functions allocate no object per byte.
 
 const ENCODER = new TextEncoder();
 const DECODER = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -9,42 +9,36 @@ const DIGITS = "0123456789abcdef";
 const DIGIT_VALUES = Int8Array.from({ length: 256 }, (_, byte) =>
   DIGITS.indexOf(String.fromCharCode(byte).toLowerCase()),
 );
-const PLAIN = /^[ -$&-~]*$/;
+const NEEDS_NO_ESCAPE = /^[ -$&-~]*$/;
 const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S}]$/u;
-/** UTF-8 forbids a longer form than a code point needs. This is the least code point for each length. */
+/** The smallest valid code point for each length of a UTF-8 sequence. Overlong encodings are invalid. */
 const CODE_POINT_MIN = { 2: 0x80, 3: 0x800, 4: 0x10000 };
 const CODE_POINT_MAX = 0x10ffff;
 
-/**
- * Spells any bytes as readable text: letters, digits, signs and spaces stay, and all other bytes and `%` become `%` and two
- * hexadecimal digits. Two keys never have the same text.
- */
+/** Percent-encodes a key for display. Letters, digits, symbols and spaces stay, and all other bytes and `%` become `%` and two hexadecimal digits. Two different keys never have the same text. */
 export function keyText(key: Uint8Array): string {
   const text = DECODER.decode(key);
-  if (PLAIN.test(text)) return text;
-  const spelled = new Uint8Array(3 * key.length);
+  if (NEEDS_NO_ESCAPE.test(text)) return text;
+  const escaped = new Uint8Array(3 * key.length);
   let length = 0;
-  for (let at = 0, printableEnd = 0; at < key.length; at += 1) {
-    const byte = key[at]!;
-    if (at >= printableEnd) printableEnd = at + printableBytesAt(key, at);
-    if (at < printableEnd) {
-      spelled[length++] = byte;
+  for (let offset = 0, printableEnd = 0; offset < key.length; offset += 1) {
+    const byte = key[offset]!;
+    if (offset >= printableEnd) printableEnd = offset + printableCharLength(key, offset);
+    if (offset < printableEnd) {
+      escaped[length++] = byte;
     } else {
-      spelled[length++] = PERCENT;
-      spelled[length++] = DIGITS.charCodeAt(byte >> 4);
-      spelled[length++] = DIGITS.charCodeAt(byte & 0x0f);
+      escaped[length++] = PERCENT;
+      escaped[length++] = DIGITS.charCodeAt(byte >> 4);
+      escaped[length++] = DIGITS.charCodeAt(byte & 0x0f);
     }
   }
-  return DECODER.decode(spelled.subarray(0, length));
+  return DECODER.decode(escaped.subarray(0, length));
 }
 
 /** Spaces that a reader would overlook: at an end, beside a slash, or beside another space. */
 const HIDDEN_SPACE = /(?<=^|[ /]) | (?=$|[ /])/g;
 
-/**
- * Prepares a {@link keyText} for a list. Spaces that can't be seen become `%20`, which still spells the same key. A long key loses its
- * middle, because the keys of a list mostly differ at their ends.
- */
+/** Prepares a {@link keyText} for a list. Spaces that are easy to overlook become `%20`, which still denotes the same key. A long key loses its middle, because the keys of a list mostly differ at their ends. */
 export function keyLabel(text: string, lengthMax = 120): string {
   const label = text.replace(HIDDEN_SPACE, "%20");
   if (label.length <= lengthMax) return label;
@@ -52,27 +46,27 @@ export function keyLabel(text: string, lengthMax = 120): string {
   return `${label.slice(0, half)}…${label.slice(-half)}`;
 }
 
-/** Reads what {@link keyText} has written. A `%` without two hexadecimal digits stands for itself. */
+/** Decodes a {@link keyText}. A `%` without two hexadecimal digits stands for itself. */
 export function keyOfText(text: string): Uint8Array {
   const bytes = ENCODER.encode(text);
   if (!text.includes("%")) return bytes;
-  const digitAt = (at: number): number => DIGIT_VALUES[bytes[at] ?? 0]!;
+  const digitAt = (offset: number): number => DIGIT_VALUES[bytes[offset] ?? 0]!;
   let length = 0;
-  for (let at = 0; at < bytes.length;) {
-    const isEscape = bytes[at] === PERCENT && digitAt(at + 1) >= 0 && digitAt(at + 2) >= 0;
-    bytes[length++] = isEscape ? 16 * digitAt(at + 1) + digitAt(at + 2) : bytes[at]!;
-    at += isEscape ? 3 : 1;
+  for (let offset = 0; offset < bytes.length;) {
+    const isEscape = bytes[offset] === PERCENT && digitAt(offset + 1) >= 0 && digitAt(offset + 2) >= 0;
+    bytes[length++] = isEscape ? 16 * digitAt(offset + 1) + digitAt(offset + 2) : bytes[offset]!;
+    offset += isEscape ? 3 : 1;
   }
   return bytes.subarray(0, length);
 }
 
-/** Returns the length of the character of UTF-8 that begins here, or 0 if it is invalid or doesn't stay as it is. */
-function printableBytesAt(key: Uint8Array, at: number): number {
-  const first = key[at]!;
+/** Returns the byte length of the UTF-8 character at `offset`, or 0 if it is invalid or must be escaped. */
+function printableCharLength(key: Uint8Array, offset: number): number {
+  const first = key[offset]!;
   if (first < 0xc0 || first >= 0xf8) return first >= 0x20 && first < 0x7f && first !== PERCENT ? 1 : 0;
   const length = first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
   let codePoint = first & (0x7f >> length);
-  for (let next = at + 1; next < at + length; next += 1) {
+  for (let next = offset + 1; next < offset + length; next += 1) {
     const byte = key[next] ?? 0;
     if (byte >> 6 !== 0b10) return 0;
     codePoint = (codePoint << 6) | (byte & 0x3f);

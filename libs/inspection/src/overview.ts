@@ -14,7 +14,7 @@ import type { QuotaGauge } from "./quotas";
 import type { ShownRole } from "./shown-role";
 import type { NamedWatchers } from "./watchers";
 
-/** The state of a whole cluster, as one gateway finds it. It needs no majority. Times are milliseconds since 1970. */
+/** The state of a whole cluster, as one gateway sees it. It is available without a quorum. Times are milliseconds since 1970. */
 export interface Overview {
   readonly time: number;
   /** The name of the cluster. */
@@ -22,28 +22,28 @@ export interface Overview {
   /** Empty if no member has answered yet. */
   readonly members: readonly MemberOverview[];
   readonly alarms: readonly { readonly type: string; readonly memberId: string }[];
-  /** What healing does or waits for, as the leader says. Missing if there is nothing to heal. */
+  /** What auto-healing is doing or waiting for, as the leader reports it. Missing if there is nothing to heal. */
   readonly healing?: string | undefined;
   /** Why watches get no events through this gateway. Missing while they work. */
   readonly watchFault?: string | undefined;
-  /** Set while this gateway has no connection to a broker. Members that don't answer it may then well be running. */
+  /** Set while this gateway has no connection to a broker. Members that seem unresponsive may then well be running. */
   readonly isWithoutBroker?: boolean | undefined;
   readonly serviceCounts: ServiceCounts;
-  /** Missing until the gateway has heard a leader. */
+  /** The cluster's origin. Missing until the gateway has received a message from a leader. */
   readonly lineage?: LineageFacts | undefined;
-  /** Missing for users without the role root, because it names keys, users and clients. */
+  /** The details for administrators. Missing for users without the role root, because they name keys, users and clients. */
   readonly details?: OverviewDetails;
 }
 
-/** What the statuses of the members tell. `quorate doctor` has no more at etcd. */
+/** The part of an overview that can be built from the members' statuses alone. It is all that `quorate doctor` has for an etcd cluster. */
 export type BasicOverview = Omit<Overview, "cluster" | "serviceCounts"> &
   Partial<Pick<Overview, "serviceCounts">>;
 
-/** Where a cluster's data come from, as far as its cluster id doesn't tell. */
+/** The origin of a cluster's data, beyond what its cluster id says. */
 export interface LineageFacts {
-  /** Tells it from others with the same cluster id. */
+  /** A nonce that distinguishes this cluster from others with the same cluster id. */
   readonly mark?: number | undefined;
-  /** The cluster from which a restore or a recovery has made it, with its id in hexadecimal, and the last revision that they share. */
+  /** The cluster from which this one was restored or recovered, with its id in hexadecimal, and the last revision that the two share. */
   readonly source?:
     | {
         readonly clusterId: string;
@@ -52,7 +52,7 @@ export interface LineageFacts {
         readonly revision: number;
       }
     | undefined;
-  /** It was made from another cluster, but its data don't say how. */
+  /** Set if the cluster was made from another cluster, but its data don't record how. */
   readonly hasUnknownSource?: boolean;
 }
 
@@ -72,11 +72,11 @@ export interface OverviewDetails {
   readonly growingPrefix?: string | undefined;
   /** Missing if no backup agent runs. */
   readonly backups?: BackupFacts | undefined;
-  /** The newest backup and verification that agents have reported, also agents that have ended within the last day. */
+  /** The newest backup and verification that any agent has reported, including agents that have exited within the last day. */
   readonly reportedBackups?: BackupRecency | undefined;
   /** Only with `isWithoutBroker`: the broker of the gateway's last connection. */
   readonly lostBroker?: BrokerFacts | undefined;
-  /** The limits of prefixes and users that are used most, fullest first. */
+  /** The most used quotas of prefixes and users, sorted by the used fraction of their limit. */
   readonly quotas: readonly QuotaGauge[];
   /** The work queues, by name. Missing if there are none. */
   readonly queues?: readonly QueueFacts[] | undefined;
@@ -84,28 +84,28 @@ export interface OverviewDetails {
 
 /** A member in an overview. */
 export interface MemberOverview {
-  /** In hexadecimal. */
+  /** The member id, in hexadecimal. */
   readonly id: string;
   readonly name: string;
   readonly clientUrls: readonly string[];
   /** Empty for a raft-node that runs alone. */
   readonly peerUrls: readonly string[];
   readonly role: ShownRole;
-  /** From `--site`. Missing if the member has none, or if no member that answers has heard it. */
+  /** The member's `--site`. Missing if it has none, or if no responding member knows it. */
   readonly site?: string | undefined;
-  /** Set for a learner that waits to take the place of a silent voter. */
+  /** Set for a spare: a learner that waits to replace an unresponsive voter. */
   readonly isSpare?: boolean | undefined;
-  /** Set for a learner that waits for a switch or a failover. */
+  /** Set for a standby: a learner that waits for a site switch or a failover. */
   readonly isStandby?: boolean | undefined;
-  /** Only for a standby, if the leader knows how much of the log it has. */
+  /** The replication lag. Only for a standby, and only if the leader knows how much of the log it has. */
   readonly lag?: Lag | undefined;
   /** Set if the member was added, and has not published its name yet. */
   readonly isUnstarted?: boolean | undefined;
-  /** Set if the leader says that this member would acknowledge no write now. */
+  /** Why the member would acknowledge no write now, as the leader reports it. Missing if it would. */
   readonly absence?: Absence | undefined;
-  /** Missing if the member doesn't answer. */
+  /** The member's own status. Missing if the member doesn't respond. */
   readonly state?: MemberState | undefined;
-  /** Only without `state`: since when the leader, or else this gateway, has not heard the member. It may be down for longer. */
+  /** Only without `state`: since when the member has been unresponsive to the leader, or else to this gateway. It may have been down for longer. */
   readonly silentSince?: number | undefined;
 }
 
@@ -124,80 +124,80 @@ export interface Lag {
  */
 export type Absence = "unheard" | "stalled" | "snapshot";
 
-/** What a member has answered. */
+/** The status that a member reports about itself. */
 export interface MemberState {
-  /** With the commit: `0.4.0+1a2b3c4d`. */
+  /** The member's version, with the commit: `0.4.0+1a2b3c4d`. */
   readonly version: string;
   readonly clusterVersion: number;
   readonly revision: number;
   /** Committed entries that the member has not applied yet. */
   readonly lagEntries: number;
-  /** Keys, values and history: what the quota limits. */
+  /** The size of keys, values and history, which the quota limits. */
   readonly usedBytes: number;
-  /** 0: no limit. */
+  /** The storage quota. 0 means no limit. */
   readonly quotaBytes: number;
   /** Why the member can't serve although it answers. */
   readonly fault?: string | undefined;
-  /** Missing if the member couldn't collect them. */
+  /** The status of the member's process and machine. Missing if the member couldn't collect it. */
   readonly machine?: MachineFacts | undefined;
 }
 
 /** The memory of a member and its broker. */
 export interface MemoryFacts {
   readonly limitBytes: number;
-  /** Set if the container or the machine has less than the least limit. */
+  /** The memory of the container or the machine. Only set if that is below the smallest supported limit. */
   readonly availableBytes?: number | undefined;
-  /** Resident bytes by their use. */
+  /** The resident bytes, broken down by what uses them. */
   readonly uses: Readonly<Record<string, number>>;
-  /** True if it was near its limit in the last minute. */
+  /** True if the member was near its memory limit in the last minute. */
   readonly wasShort: boolean;
 }
 
 /** What a member knows about its process and its machine. */
 export interface MachineFacts {
   readonly process: ProcessFacts;
-  /** The time of its response, by its own clock. */
+  /** When the member responded, by its own clock. */
   readonly time: number;
   readonly memoryBytes: number;
   /** Missing if the process has no memory limit. */
   readonly memory?: MemoryFacts | undefined;
   readonly disk?: { readonly freeBytes: number; readonly sizeBytes: number } | undefined;
-  /** The median time of the last syncs of the log. Missing until there were enough of them. */
+  /** The median latency of the log's recent fsyncs. Missing until there were enough of them. */
   readonly syncMs?: number | undefined;
   readonly space: SpaceFacts;
   /** The settings that should be equal on all members. */
   readonly settings: Readonly<Record<string, string>>;
-  /** Set while this member meets another cluster of the same name. */
+  /** Set while this member detects another cluster with the same name. */
   readonly otherCluster?: OtherCluster | undefined;
-  /** Its `--data-dir`. */
+  /** The member's `--data-dir`. */
   readonly dataDir: string;
-  /** The peer URLs that it advertises. */
+  /** The peer URLs that the member advertises. */
   readonly peerUrls: readonly string[];
-  /** The members that don't answer it, by their ids in hexadecimal. */
+  /** The ids of the members that don't respond to this member, in hexadecimal. */
   readonly unreached: readonly string[];
-  /** The round trips to the members that answer it, by their ids in hexadecimal. */
+  /** The round-trip time to each responding member, by its id in hexadecimal. */
   readonly roundTripsMs: Readonly<Record<string, number>>;
-  /** The peer URLs that it or other members have left. */
+  /** The former peer URLs that this member or others have moved away from. */
   readonly vacated?: readonly string[] | undefined;
-  /** The last entry of its log, by which `quorate recover` ranks its copy. */
+  /** The last entry of the member's log. `quorate recover` picks the most up-to-date replica by it. */
   readonly lastEntry: LogEnd;
-  /** The identity of its cluster and of those that it replaces, with the cluster ids in hexadecimal. */
+  /** The lineage: the identity of the member's cluster, and of the clusters that it has replaced. The cluster ids are in hexadecimal. */
   readonly histories: readonly (Omit<Ancestor, "clusterId"> & { readonly clusterId: string })[];
-  /** The revision of the backup or the copy from which a restore or `--force-new-cluster` has made its cluster. */
+  /** If the cluster comes from a restore or from `--force-new-cluster`: the revision of the backup or replica that it started from. */
   readonly restoredRevision?: number | undefined;
-  /** The members of such a cluster that have not taken part yet, by their ids in hexadecimal. */
+  /** The members of such a cluster that have not joined it yet, by their ids in hexadecimal. */
   readonly awaitedMembers?: readonly string[] | undefined;
   /** Data that this member has quarantined, with writes that the cluster lacks. */
   readonly keptWrites?: readonly KeptWrites[] | undefined;
-  /** At a recovered member: the former number of voters, while the cluster has fewer. */
+  /** After a recovery: the former number of voters. Only set while the cluster has fewer. */
   readonly expectedVoters?: number | undefined;
-  /** Only at a voter of a cluster with a witness. */
+  /** The state of the witness. Only a voter of a cluster with a witness reports it. */
   readonly witness?: WitnessFacts | undefined;
 }
 
 /** What one voter knows about the witness. */
 export interface WitnessFacts {
-  /** That of the store. */
+  /** The address of the store that holds the witness's object. */
   readonly address: string;
   /**
    * - "open": either half of the voters could claim the object.
@@ -214,28 +214,28 @@ export interface WitnessFacts {
   readonly half?: readonly string[] | undefined;
   /** Why this voter can't use the store. */
   readonly failure?: string | undefined;
-  /** It has no leader, and lacks an entry that the witness calls committed. So it doesn't claim. */
+  /** Set if this voter has no leader, and lacks an entry that the witness records as committed. It then doesn't claim the witness. */
   readonly isBehind?: true | undefined;
 }
 
-/** How the store of a member fills. */
+/** How fast the store of a member fills, and how it is compacted. */
 export interface SpaceFacts {
   /** The mode of automatic compaction. Without one: "clients" if a client has compacted in the last hour, else "off". */
   readonly compaction: "off" | "clients" | "periodic" | "revision" | "space";
-  /** The size without the history that the mode "space" may compact. */
+  /** The size of the store without the history that the compaction mode "space" may remove. */
   readonly keptBytes: number;
   /** The time until the store is full if it goes on growing as it did. Missing if it doesn't grow. */
   readonly secondsLeft?: number | undefined;
 }
 
-/** One of the `settings` of a member, and its value if it is off. */
+/** The key in a member's `settings` for automatic compaction. Its value is `NO_COMPACTION` if that is off. */
 export const COMPACTION_SETTING = "automatic compaction";
 export const NO_COMPACTION = "none";
 
-/** One of the `settings` of a member: "on" or "off". */
+/** The key in a member's `settings` for auto-healing. Its value is "on" or "off". */
 export const HEALING_SETTING = "option --auto-heal";
 
-/** What a gateway knows about itself. */
+/** The status that a gateway reports about itself. */
 export interface GatewayFacts {
   readonly name: string;
   readonly watchers: number;
@@ -249,28 +249,28 @@ export interface GatewayFacts {
   readonly security: GatewaySecurity;
   /** The addresses at which applications reach the broker that this gateway's member runs. Missing if it runs none. */
   readonly ownBrokerUrls?: readonly string[] | undefined;
-  /** Some of the applications whose client library can't choose a gateway. */
+  /** A sample of the applications that reach a gateway through the NATS queue group, because their client library can't choose one. */
   readonly queueGroupClients: readonly string[];
 }
 
-/** How the process of a gateway is protected. */
+/** The security-relevant settings of a gateway's process. */
 export interface GatewaySecurity {
   readonly openAddresses: readonly OpenAddressFacts[];
-  /** Settings that make an address weaker than the others, also with users. */
+  /** The settings that make one address less secure than the others, even with authentication enabled. */
   readonly weaknesses: readonly { readonly url: string; readonly text: string; readonly remedy: string }[];
   readonly hasAuditLog: boolean;
   readonly nodeVersion: string;
-  /** Of the broker that it is connected to. */
+  /** The version of the broker that the gateway is connected to. */
   readonly brokerVersion?: string | undefined;
 }
 
-/** An address that demands neither a certificate nor a secret. */
+/** A listen address that requires neither a client certificate nor a secret. */
 export interface OpenAddressFacts {
   readonly url: string;
   readonly isFor: "clients" | "members" | "metrics";
 }
 
-/** What the active backup agent knows. */
+/** The status of the backups, as the active backup agent reports it. */
 export interface BackupFacts {
   readonly target: string;
   readonly late: boolean;
@@ -287,9 +287,9 @@ export interface BackupFacts {
       }
     | undefined;
   readonly lastFailure?: { readonly reason: string } | undefined;
-  /** Why the agent has no evidence that a restore would give the cluster's writes. */
+  /** Why the agent can't confirm that a restore would contain the cluster's writes. Missing if it can. */
   readonly unconfirmed?: string | undefined;
-  /** Says that the target has lost its backups. The agent then makes none. */
+  /** Set if the target has lost its backups, with an explanation. The agent then makes no new ones. */
   readonly loss?: string | undefined;
   /** The last verification since the agent's start, with its time in milliseconds since 1970. */
   readonly lastVerification?: { readonly at: number; readonly hasPassed: boolean } | undefined;
@@ -305,35 +305,35 @@ export interface BackupRecency {
   readonly lastVerification?: BackupFacts["lastVerification"];
 }
 
-/** What processes tell each other for overviews, by the kind of the note. A change that isn't an addition needs a new kind. */
+/** The status reports that processes exchange for overviews, by kind. Members of different releases read them, so any change but an added field needs a new kind. */
 export interface NoteContents {
   readonly machine: MachineFacts &
     Pick<OverviewDetails, "growingPrefix"> & {
       readonly credentials: readonly CredentialFacts[];
       /** The ids of the spares, in hexadecimal. */
       readonly spares: readonly string[];
-      /** By their ids, in hexadecimal. Only a leader tells them. */
+      /** The lag of each standby, by its id in hexadecimal. Only a leader reports it. */
       readonly standbys: Readonly<Record<string, Pick<MemberOverview, "lag">>>;
-      /** By the members' ids, in hexadecimal. Only a leader knows them. */
+      /** Why members acknowledge no writes, by their ids in hexadecimal. Only a leader reports it. */
       readonly absences: Readonly<Record<string, Absence>>;
-      /** The sites that it knows, with its own, by id in hexadecimal. */
+      /** The site of each member as far as this member knows it, including its own, by id in hexadecimal. */
       readonly sites: Readonly<Record<string, string>>;
-      /** How long each silent member has not been heard, by id in hexadecimal. */
+      /** How long each unresponsive member has been so, by id in hexadecimal. */
       readonly silentMs: Readonly<Record<string, number>>;
     };
   readonly gateway: GatewayFacts &
-    Described & {
+    WithProcess & {
       readonly activity: Activity;
       readonly clientUrls: readonly string[];
     };
-  readonly fanout: Described & {
+  readonly fanout: WithProcess & {
     readonly name: string;
     readonly streams: number;
     readonly natsWatchers: readonly NamedWatchers[];
     /** Only gateways of 0.4.0 read it. Without it, their overview would call this fan-out outdated. */
     readonly canBeChosen: true;
   };
-  /** Each separate service leaves this small note with all members, which keep it long after the service has ended. */
+  /** A small heartbeat that each separate service sends to all members. They retain it long after the service has exited. */
   readonly presence: {
     readonly kind: Exclude<ServiceOverview["kind"], "broker">;
     readonly name: string;
@@ -341,20 +341,20 @@ export interface NoteContents {
     readonly process: ProcessFacts;
     readonly credentials: readonly CredentialFacts[];
     readonly uptimeMs: number;
-    /** True in the last note of an orderly stop. */
+    /** True in the last report of a graceful shutdown. */
     readonly hasStopped: boolean;
-    /** Only of a backup agent. */
+    /** Only a backup agent sets this. */
     readonly backups?: BackupRecency | undefined;
   };
   readonly backups: BackupFacts &
-    Described & { readonly active?: AgentFacts; readonly standby?: readonly AgentFacts[] };
+    WithProcess & { readonly active?: AgentStatus; readonly standby?: readonly AgentStatus[] };
 }
 
-interface Described {
+interface WithProcess {
   readonly process: ProcessFacts;
 }
 
-interface AgentFacts {
+interface AgentStatus {
   readonly name: string;
   readonly startedAt: number;
 }

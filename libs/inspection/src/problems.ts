@@ -37,16 +37,16 @@ import { isShownAsVoter } from "./shown-role";
 import { standbySiteProblems } from "./sites";
 import { witnessOf, witnessProblem } from "./witness";
 
-/** A good disk syncs within 10 ms nearly always. */
+/** The median fsync latency above which a disk counts as slow. A good disk nearly always syncs within 10 ms. */
 const SYNC_MS_MAX = 25;
-const FREE_PART_MIN = 0.1;
-/** More free space is enough on a disk of any size. */
+const FREE_DISK_RATIO_MIN = 0.1;
+/** A disk with this much free space gets no warning, however large it is. */
 const FREE_BYTES_ENOUGH = 16 * 2 ** 30;
 /** A certificate that expires within this many days gets a warning. */
 export const CERTIFICATE_DAYS_MIN = 30;
 const WATCH_LAG_MAX = 10_000;
-/** The members' responses for one overview may be two seconds apart. */
-const CLOCKS_APART_MS_MAX = 5000;
+/** The clock skew above which members get a warning. It leaves a margin, because the responses for one overview may be two seconds apart. */
+const CLOCK_SKEW_MS_MAX = 5000;
 
 export interface Verdict {
   readonly state: "ok" | Problem["state"];
@@ -56,71 +56,71 @@ export interface Verdict {
 /** Says whether the cluster works, and how many more failures it survives. */
 export function verdictOf(overview: Overview): Verdict {
   const { members, alarms, watchFault } = overview;
-  const { voters, up, spare } = reserveOf(members);
-  const count = `${up} of ${voters} voting members ${up === 1 ? "is" : "are"} up.`;
+  const { voters, up, spare: margin } = reserveOf(members);
+  const countText = `${up} of ${voters} voting members ${up === 1 ? "is" : "are"} up.`;
   if (overview.isWithoutBroker === true && !situationOf(overview).hasLeader)
     return { state: "error", text: "This gateway has no broker, so it can't reach the members." };
   if (voters === 0) return { state: "error", text: "No member answers." };
-  if (spare < 0 && isMajority(up, voters))
-    return { state: "error", text: `${count} No majority of them can reach each other, so writes wait.` };
-  if (spare < 0)
+  if (margin < 0 && isMajority(up, voters))
+    return { state: "error", text: `${countText} No majority of them can reach each other, so writes wait.` };
+  if (margin < 0)
     return {
       state: "error",
-      text: `As this gateway sees it, ${count} Writes need a majority: start ${-spare} more.`,
+      text: `As this gateway sees it, ${countText} Writes need a majority: start ${-margin} more.`,
     };
-  if (twoClustersProblems(members)[0]?.state === "error")
-    return { state: "error", text: `${count} Another cluster runs beside this one.` };
+  if (otherClusterProblems(members)[0]?.state === "error")
+    return { state: "error", text: `${countText} Another cluster runs beside this one.` };
   if (members.every(({ role }) => role !== "leader"))
-    return { state: "error", text: `${count} This gateway sees no leader, so its writes wait.` };
+    return { state: "error", text: `${countText} This gateway sees no leader, so its writes wait.` };
   if (alarms.some(({ type }) => type === "NOSPACE"))
-    return { state: "error", text: `${count} The quota is used up, so puts are refused.` };
-  if (watchFault !== undefined) return { state: "error", text: `${count} Watches get no events.` };
+    return { state: "error", text: `${countText} The quota is used up, so puts are refused.` };
+  if (watchFault !== undefined) return { state: "error", text: `${countText} Watches get no events.` };
   if (missingVotersProblem(members) !== undefined)
-    return { state: "error", text: `${count} It had more before its recovery.` };
+    return { state: "error", text: `${countText} It had more before its recovery.` };
   const { state, text } = faultToleranceOf(overview);
-  return { state, text: `${count} ${text.charAt(0).toUpperCase()}${text.slice(1)}.` };
+  return { state, text: `${countText} ${text.charAt(0).toUpperCase()}${text.slice(1)}.` };
 }
 
 /**
- * Returns everything that is wrong, errors first. The page, `quorate top` and `quorate doctor` all show this list.
+ * Returns everything that is wrong, errors first. The web UI, `quorate top` and `quorate doctor` all show this list.
  *
- * @param situation Needed if the overview lists only some of the members.
+ * @param context The state of the whole cluster. Needed if the overview lists only some of the members.
  */
-export function problemsOf(overview: BasicOverview, situation = situationOf(overview)): Problem[] {
+export function problemsOf(overview: BasicOverview, context = situationOf(overview)): Problem[] {
   const { members, alarms, healing, details } = overview;
-  const broker = overview.isWithoutBroker
-    ? lostBrokerProblem(details?.lostBroker, situation.hasLeader)
+  const brokerProblem = overview.isWithoutBroker
+    ? lostBrokerProblem(details?.lostBroker, context.hasLeader)
     : undefined;
-  // The missing broker explains all silence, and the advice to start members or to recover would be wrong.
-  if (broker?.state === "error") return [broker, ...machineProblems({ ...overview, watchFault: undefined })];
-  const blocked = situation.hasLeader ? undefined : majorityProblem(overview);
+  // Without a broker all members seem unresponsive, so the advice to start them or to recover would be wrong.
+  if (brokerProblem?.state === "error") return [brokerProblem, ...machineProblems({ ...overview, watchFault: undefined })];
+  const blockingVoterProblem = context.hasLeader ? undefined : majorityProblem(overview);
   // If no member answers, the gateway knows nothing about their leader.
-  const isLeaderless = !situation.hasLeader && members.some(({ state }) => state !== undefined);
+  const isLeaderless = !context.hasLeader && members.some(({ state }) => state !== undefined);
   const witness = witnessProblem(members);
-  // A claim of the other half is the cause of the missing leader, so its advice comes first.
-  const claim = witness?.state === "error" ? witness : undefined;
-  // These members have their advice in the problem of the two clusters.
-  const restoredApart = members
+  // If the other half of the voters has claimed the witness, that is why there is no leader. So this problem comes first.
+  const witnessError = witness?.state === "error" ? witness : undefined;
+  // These members were restored to another point. The problem about the other cluster already has the advice for them.
+  const restoredElsewhere = members
     .flatMap(({ state }) => state?.machine?.otherCluster?.restorePoints?.slice(1) ?? [])
     .flatMap((side) => side.members);
   return [
-    broker,
-    claim,
-    blocked ??
-      (isLeaderless && !isSplitBrain(twoClustersProblems(members)[0]) ? noLeaderProblem(members) : undefined),
-    situation.hasLeader ? missingVotersProblem(members) : undefined,
+    brokerProblem,
+    witnessError,
+    blockingVoterProblem ??
+      (isLeaderless && !isSplitBrain(otherClusterProblems(members)[0]) ? noLeaderProblem(members) : undefined),
+    context.hasLeader ? missingVotersProblem(members) : undefined,
     healing === undefined ? undefined : healingProblem(healing),
-    ...alarms.map(({ type, memberId }) => alarmProblem(type, memberId, situation)),
+    ...alarms.map(({ type, memberId }) => alarmProblem(type, memberId, context)),
     ...members
-      .filter(({ isUnstarted }) => !(blocked && isUnstarted))
-      .filter(({ name, state }) => state !== undefined || !restoredApart.includes(name))
-      .map((member) => memberProblem(member, situation, overview.time)),
+      .filter(({ isUnstarted }) => !(blockingVoterProblem && isUnstarted))
+      .filter(({ name, state }) => state !== undefined || !restoredElsewhere.includes(name))
+      .map((member) => memberProblem(member, context, overview.time)),
     // Without a leader, this gateway may be the one that is cut off.
-    ...(situation.hasLeader ? standbySiteProblems(members) : []),
+    ...(context.hasLeader ? standbySiteProblems(members) : []),
     ...serviceProblems(details?.services ?? [], overview.time),
-    situation.hasLeader ? singleServiceProblem(overview) : undefined,
+    context.hasLeader ? singleServiceProblem(overview) : undefined,
     linkProblem(members),
-    claim ? undefined : witness,
+    witnessError ? undefined : witness,
     ...machineProblems(overview),
     versionProblem(members),
     ...fullQuotaProblems(details?.quotas ?? []),
@@ -131,7 +131,7 @@ export function problemsOf(overview: BasicOverview, situation = situationOf(over
     .sort((a, b) => Number(isSplitBrain(b)) - Number(isSplitBrain(a)) || errorsFirst(a, b));
 }
 
-/** It explains the members that are missing, and the advice to remove them would be wrong. */
+/** Whether a problem reports a split brain. That explains why members are missing, and the advice to remove them would be wrong. */
 function isSplitBrain(problem: Problem | undefined): boolean {
   return problem?.action?.kind === "keep-side" || problem?.action?.kind === "choose-restore";
 }
@@ -140,7 +140,7 @@ function errorsFirst(a: Problem, b: Problem): number {
   return Number(b.state === "error") - Number(a.state === "error");
 }
 
-/** A leader that has lost its majority takes a moment to notice, and can change nothing meanwhile. */
+/** Derives the context for remedies from an overview. A leader without a quorum doesn't count: it takes a moment to step down, and can change nothing meanwhile. */
 export function situationOf({ members }: BasicOverview): Situation {
   const settings = members.flatMap(({ state }) => state?.machine?.settings[HEALING_SETTING] ?? []);
   return {
@@ -152,7 +152,7 @@ export function situationOf({ members }: BasicOverview): Situation {
   };
 }
 
-/** A member that answers keeps the leader in office, also while it acknowledges no writes. */
+/** Whether a quorum of the voters responds. A member that responds keeps the leader from stepping down, even while it acknowledges no writes. */
 function hasMajority(members: readonly MemberOverview[]): boolean {
   return (
     reserveOf(
@@ -162,7 +162,7 @@ function hasMajority(members: readonly MemberOverview[]): boolean {
   );
 }
 
-/** Returns the way out if a voter that has never started costs the majority. */
+/** Returns a problem if a voter that has never started costs the quorum. */
 export function majorityProblem({ members }: BasicOverview): Problem | undefined {
   return unstartedVoterProblem(
     members
@@ -174,10 +174,10 @@ export function majorityProblem({ members }: BasicOverview): Problem | undefined
 /** Returns the problems that don't depend on which members are up: space, disks, certificates, watch clients, settings and clocks. */
 export function machineProblems({ members, details, time, watchFault }: BasicOverview): Problem[] {
   return [
-    ...twoClustersProblems(members),
+    ...otherClusterProblems(members),
     ...members.flatMap((member) => addressProblem(member, members) ?? []),
     ...members.flatMap(({ name, state }) =>
-      (state?.machine?.keptWrites ?? []).map((kept) => keptWritesProblem(name, kept)),
+      (state?.machine?.keptWrites ?? []).map((quarantined) => keptWritesProblem(name, quarantined)),
     ),
     ...(watchFault === undefined ? [] : [watchProblem(watchFault)]),
     ...spaceProblems(members, details?.growingPrefix),
@@ -192,16 +192,16 @@ export function machineProblems({ members, details, time, watchFault }: BasicOve
   ];
 }
 
-function memberProblem(member: MemberOverview, situation: Situation, time: number): Problem | undefined {
+function memberProblem(member: MemberOverview, context: Situation, time: number): Problem | undefined {
   const { name, state } = member;
-  if (state === undefined) return silenceProblem(member, situation, time);
-  // Like a member that is down, a faulty member stops no writes by itself. `reserveOf` judges the majority.
+  if (state === undefined) return silenceProblem(member, context, time);
+  // This is only a warning: one faulty member stops no writes by itself. `assessQuorum` judges the quorum.
   if (state.fault !== undefined)
     return { subject: name, state: "warning", text: state.fault, remedy: "See the log of this member." };
   return absenceProblem(member) ?? lagProblem(name, state.lagEntries);
 }
 
-function twoClustersProblems(members: readonly MemberOverview[]): Problem[] {
+function otherClusterProblems(members: readonly MemberOverview[]): Problem[] {
   return members
     .filter(({ state }) => state?.machine?.otherCluster !== undefined)
     .map(twoClustersProblem)
@@ -209,7 +209,7 @@ function twoClustersProblems(members: readonly MemberOverview[]): Problem[] {
     .slice(0, 1);
 }
 
-/** All members have the same keys, so one warning is enough. A member with a forecast tells most, and of those the leader. */
+/** Returns at most one warning about space, because all members have the same keys. It prefers a member that reports a forecast, and among those the leader. */
 function spaceProblems(members: readonly MemberOverview[], growingPrefix: string | undefined): Problem[] {
   const rank = ({ role, state }: MemberOverview): number =>
     (state?.machine ? 2 : 0) + Number(role === "leader");
@@ -231,7 +231,7 @@ function diskProblems({ name, state }: MemberOverview): Problem[] {
       text: `its disk is slow: an fsync takes ${numberText(syncMs)} ms`,
       remedy: "Stop other programs that use this disk, or move the member to a faster one.",
     });
-  if (disk !== undefined && disk.freeBytes < Math.min(FREE_PART_MIN * disk.sizeBytes, FREE_BYTES_ENOUGH))
+  if (disk !== undefined && disk.freeBytes < Math.min(FREE_DISK_RATIO_MIN * disk.sizeBytes, FREE_BYTES_ENOUGH))
     problems.push({
       subject: name,
       state: "warning",
@@ -244,7 +244,7 @@ function diskProblems({ name, state }: MemberOverview): Problem[] {
 function memoryProblems({ name, state }: MemberOverview): Problem[] {
   const memory = state?.machine?.memory;
   if (memory === undefined) return [];
-  const { limitBytes, availableBytes, wasShort } = memory;
+  const { limitBytes, availableBytes, wasShort: wasNearLimit } = memory;
   const warning = (text: string, remedy: string): Problem[] => [
     { subject: name, state: "warning", text, remedy },
   ];
@@ -253,7 +253,7 @@ function memoryProblems({ name, state }: MemberOverview): Problem[] {
       `it has only ${sizeText(availableBytes)} of memory, so a high load may get it killed`,
       `Give its container or machine at least ${sizeText(limitBytes)}.`,
     );
-  if (!wasShort) return [];
+  if (!wasNearLimit) return [];
   return warning(
     `it was short of memory in the last minute, and takes ${memoryText(memory)}`,
     "It delays or refuses large requests then. Raise --memory-limit, or the limit of its container.",
@@ -275,7 +275,7 @@ function gatewayProblems(
 ): Problem[] {
   const problems: Problem[] = [];
   for (const { flag, path, expiresAt } of certificates) {
-    // `credentialProblem` judges this one by its lifetime.
+    // If the certificate is also a tracked credential, `credentialProblem` judges it, relative to its lifetime.
     if (credentials.some(({ source, owner }) => source === flag && [name, `gateway ${name}`].includes(owner)))
       continue;
     const seconds = (expiresAt - time) / 1000;
@@ -298,13 +298,13 @@ function gatewayProblems(
 }
 
 function settingProblems(members: readonly MemberOverview[]): Problem[] {
-  const known = members.flatMap(({ name, state }) => (state?.machine ? [{ name, ...state.machine }] : []));
-  return Object.keys(known[0]?.settings ?? {})
-    .filter((setting) => new Set(known.flatMap(({ settings }) => settings[setting] ?? [])).size > 1)
+  const machines = members.flatMap(({ name, state }) => (state?.machine ? [{ name, ...state.machine }] : []));
+  return Object.keys(machines[0]?.settings ?? {})
+    .filter((setting) => new Set(machines.flatMap(({ settings }) => settings[setting] ?? [])).size > 1)
     .map((setting) => ({
       subject: "settings",
       state: "warning",
-      text: `the ${setting} differs: ${known.map(({ name, settings }) => `${name} has ${settings[setting]}`).join(", ")}`,
+      text: `the ${setting} differs: ${machines.map(({ name, settings }) => `${name} has ${settings[setting]}`).join(", ")}`,
       remedy: "Give all members the same value, or the cluster behaves differently under each leader.",
     }));
 }
@@ -317,7 +317,7 @@ function clockProblems(members: readonly MemberOverview[]): Problem[] {
     .sort((a, b) => a.time - b.time);
   const slow = clocks[0];
   const fast = clocks.at(-1);
-  if (slow === undefined || fast === undefined || fast.time - slow.time <= CLOCKS_APART_MS_MAX) return [];
+  if (slow === undefined || fast === undefined || fast.time - slow.time <= CLOCK_SKEW_MS_MAX) return [];
   return [
     {
       subject: "clocks",

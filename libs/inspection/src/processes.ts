@@ -1,10 +1,10 @@
-/** What every process tells about itself. Times are milliseconds since 1970, by its own clock. */
+/** The status that every process reports about itself. Times are milliseconds since 1970, by its own clock. */
 export interface ProcessFacts {
   readonly host: string;
   readonly pid: number;
   readonly version: string;
   readonly startedAt: number;
-  /** Missing while it is connected to none. */
+  /** The broker that the process is connected to. Missing while it has no connection. */
   readonly broker?: BrokerFacts | undefined;
 }
 
@@ -16,19 +16,19 @@ export interface BrokerFacts {
   readonly address: string;
 }
 
-/** A part of the cluster that holds no data. */
+/** A stateless service in an overview. */
 export interface ServiceOverview {
   readonly kind: "gateway" | "fan-out" | "broker" | "backup agent";
   readonly name: string;
-  /** For clients of a gateway or broker; else the name of the host. */
+  /** The client address of a gateway or broker. For other services, the host name. */
   readonly address?: string | undefined;
   readonly version?: string | undefined;
   readonly startedAt?: number | undefined;
-  /** What it does now, for people. */
+  /** A human-readable summary of what the service is doing. */
   readonly work: string;
-  /** Set if its reports have ended. It may be down or cut off. Without `isSeparate`, it may also have been stopped on purpose. */
+  /** Since when the service has sent no status report. It may be down or partitioned. Without `isSeparate`, it may also have been stopped on purpose. */
   readonly silentSince?: number | undefined;
-  /** Set for a process of its own that tells the members when it stops on purpose. */
+  /** Set if the service runs as its own process, and notifies the members of a graceful shutdown. */
   readonly isSeparate?: boolean | undefined;
 }
 
@@ -45,7 +45,7 @@ export interface ServiceCounts {
 /** The name of the only broker of `quorate dev`. */
 export const DEVELOPMENT_BROKER = "broker1";
 
-/** A separate service tells the members this often that it runs. */
+/** How often a separate service sends its heartbeat to the members. */
 export const PRESENCE_MS = 2000;
 
 /** A credential with an expiry, by which a process logs in to the brokers or to S3. Times are milliseconds since 1970. */
@@ -54,7 +54,7 @@ export interface CredentialFacts {
   readonly source: string;
   readonly path?: string | undefined;
   readonly expiresAt: number;
-  /** Its renewal is overdue from then on. The shorter a credential lives, the closer this is to its expiry. */
+  /** The time from which the credential's renewal is overdue. The shorter its lifetime, the closer this is to its expiry. */
   readonly renewBy: number;
 }
 

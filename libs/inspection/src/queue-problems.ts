@@ -9,7 +9,7 @@ export function queueProblems(queues: readonly QueueFacts[]): Problem[] {
   const worstFirst = queues.toSorted(
     (a, b) => b.dead - a.dead || (b.oldestSeconds ?? 0) - (a.oldestSeconds ?? 0),
   );
-  const found = worstFirst.flatMap(({ name, dead, isPaused, oldestSeconds = 0 }) => [
+  const candidates = worstFirst.flatMap(({ name, dead, isPaused, oldestSeconds = 0 }) => [
     dead > 0 && {
       text: `${shortened(name)} has ${numberText(dead)} dead ${dead === 1 ? "job" : "jobs"}`,
       remedy:
@@ -23,13 +23,13 @@ export function queueProblems(queues: readonly QueueFacts[]): Problem[] {
           : "Start the workers of this queue, or more of them.",
     },
   ]);
-  const problems = found.filter((problem) => problem !== false);
-  const more = problems.length - PROBLEMS_MAX;
-  const rest = {
-    text: `queues have ${more} more ${more === 1 ? "problem" : "problems"} like these`,
+  const problems = candidates.filter((problem) => problem !== false);
+  const omittedCount = problems.length - PROBLEMS_MAX;
+  const omittedSummary = {
+    text: `queues have ${omittedCount} more ${omittedCount === 1 ? "problem" : "problems"} like these`,
     remedy: "See `quorate queue list`.",
   };
-  return [...problems.slice(0, PROBLEMS_MAX), ...(more > 0 ? [rest] : [])].map((problem) => ({
+  return [...problems.slice(0, PROBLEMS_MAX), ...(omittedCount > 0 ? [omittedSummary] : [])].map((problem) => ({
     subject: "queue",
     state: "warning",
     ...problem,

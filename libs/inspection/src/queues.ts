@@ -1,21 +1,21 @@
-// The work queues of the client library, as the page, `doctor` and the metrics show them.
+// The work queues of the client library, as the web UI, `quorate doctor` and the metrics show them.
 import type { TextTable } from "./activity-rows";
 import { durationText, numberText, shortened } from "./amounts";
 
-/** A member reports so many queues, and as many further ones that have dead jobs. */
+/** How many queues a member reports. It may add as many again that have dead jobs. */
 export const QUEUES_MAX = 100;
 
 export const JOB_STATES = ["waiting", "delayed", "running", "dead"] as const;
 
 /** The jobs of a queue by their state. `waiting` doesn't include the delayed ones. */
 interface QueueJobs extends Readonly<Record<(typeof JOB_STATES)[number], number>> {
-  /** Spelled like the prefix of a quota. */
+  /** The queue's name, percent-encoded like the prefix of a quota. */
   readonly name: string;
-  /** Missing unless the queue is paused. A member of 0.4.0 never tells it. */
+  /** Set only while the queue is paused. A member of 0.4.0 never reports it. */
   readonly isPaused?: boolean | undefined;
 }
 
-/** What a member tells about a queue. */
+/** A queue as a member reports it. */
 export interface CountedQueue extends QueueJobs {
   /** The revision since which the oldest job is ready. */
   readonly readyRevision?: number | undefined;
@@ -25,7 +25,7 @@ export interface CountedQueue extends QueueJobs {
 
 /** A work queue in an overview. */
 export interface QueueFacts extends QueueJobs {
-  /** For how long a worker could have taken the oldest job. 0 if there is none, and missing if its age is unknown. */
+  /** How long the oldest ready job has waited for a worker. 0 if there is none, and missing if its age is unknown. */
   readonly oldestSeconds?: number | undefined;
 }
 

@@ -2,10 +2,10 @@ import type { Problem } from "./advice";
 import { shareText, shortened } from "./amounts";
 import { quotaAmountText, type QuotaGauge, type QuotaLimitName } from "./quotas";
 
-const NEARLY_USED_PART = 0.8;
+const WARNING_USAGE_RATIO = 0.8;
 const PROBLEMS_MAX = 5;
 
-/** What helps when a limit is reached. Rates are left out: a client may well use all of its rate. */
+/** The remedy for each quota that is nearly used up. Rate limits get no warning, because a client may well use all of its rate. */
 const REMEDIES: Partial<Record<QuotaLimitName, string>> = {
   bytes: "Delete keys",
   keys: "Delete keys",
@@ -14,10 +14,14 @@ const REMEDIES: Partial<Record<QuotaLimitName, string>> = {
   watchers: "Close watches",
 };
 
-/** Names the first few quotas that are nearly used up. @param gauges The fullest come first. */
+/**
+ * Returns warnings for the first few quotas that are nearly used up.
+ *
+ * @param gauges Sorted by utilization, highest first.
+ */
 export function fullQuotaProblems(gauges: readonly QuotaGauge[]): Problem[] {
   return gauges
-    .filter(({ resource, limit, used }) => resource in REMEDIES && used > limit * NEARLY_USED_PART)
+    .filter(({ resource, limit, used }) => resource in REMEDIES && used > limit * WARNING_USAGE_RATIO)
     .slice(0, PROBLEMS_MAX)
     .map(({ kind, name, resource, limit, used }) => ({
       subject: "quota",

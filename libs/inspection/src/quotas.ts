@@ -1,8 +1,8 @@
-// Use against limit, as commands, the page and the metrics show it.
+// The utilization of quotas, as commands, the web UI and the metrics show it.
 import type { TextTable } from "./activity-rows";
 import { numberText, shareText, shortened, sizeText } from "./amounts";
 
-/** The limits of a quota, by their names in flags and metrics, with their fields in the API. */
+/** Maps the name of each quota limit, as flags and metrics spell it, to its field in the API. */
 export const QUOTA_LIMITS = {
   bytes: "bytes",
   keys: "keys",
@@ -31,12 +31,12 @@ export interface QuotaGauge {
 export function gaugesOf(
   { kind, name }: Pick<QuotaGauge, "kind" | "name">,
   limits: Amounts,
-  use: Amounts,
+  usage: Amounts,
 ): QuotaGauge[] {
   const gauges: QuotaGauge[] = [];
   for (const resource of QUOTA_LIMIT_NAMES) {
     const limit = limits[QUOTA_LIMITS[resource]];
-    const used = use[QUOTA_LIMITS[resource]];
+    const used = usage[QUOTA_LIMITS[resource]];
     if (limit !== undefined && used !== undefined) gauges.push({ kind, name, resource, limit, used });
   }
   return gauges;

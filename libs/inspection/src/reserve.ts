@@ -4,7 +4,7 @@ import type { MachineFacts, MemberOverview, MemberState } from "./overview";
 import { isShownAsVoter } from "./shown-role";
 import { witnessOf } from "./witness";
 
-/** The facts about a member that decide whether it counts for a majority. */
+/** The fields of a member that decide whether it counts towards a quorum. */
 export type Participant = Pick<MemberOverview, "role" | "absence"> & {
   readonly id?: string;
   readonly state?:
@@ -14,11 +14,12 @@ export type Participant = Pick<MemberOverview, "role" | "absence"> & {
     | undefined;
 };
 
+/** How many voters are up, and how far the cluster is from losing its quorum. */
 export interface Reserve {
   readonly voters: number;
   /** The voters that would acknowledge a write now. */
   readonly up: number;
-  /** How many more voters may fail. A negative number tells how many voters the majority lacks. */
+  /** How many more voters may fail. If negative, that many voters are missing for a quorum. */
   readonly spare: number;
   readonly state: "ok" | Problem["state"];
 }
@@ -28,38 +29,38 @@ export function isUp({ state, absence }: Participant): boolean {
   return state !== undefined && (state.fault ?? absence) === undefined;
 }
 
-/** A broken link fails the requests of both members. If only one complains, the other has just started. */
-export function canTalk(one: Participant, other: Participant): boolean {
-  const misses = ({ state }: Participant, { id = "" }: Participant): boolean =>
+/** Whether the link between two members works. It counts as broken only if both report the other as unreachable. If only one does, the other has just started. */
+export function canTalk(a: Participant, b: Participant): boolean {
+  const reportsUnreachable = ({ state }: Participant, { id = "" }: Participant): boolean =>
     state?.machine?.unreached.includes(id) === true;
-  return !misses(one, other) || !misses(other, one);
+  return !reportsUnreachable(a, b) || !reportsUnreachable(b, a);
 }
 
 /**
- * Counts the voters that are up and can talk to each other. `faultToleranceOf` adds the other services that clients need.
+ * Counts the voters that are up and can reach each other, and computes the quorum's margin. `assessFaultTolerance` adds the other services that clients need.
  *
- * @param witness Needed if `members` leaves out what some of them have answered.
+ * @param witness The state of the witness. Needed if `members` omits the members' reports about it.
  */
 export function reserveOf(members: readonly Participant[], witness = witnessOf(members)): Reserve {
   const voters = members.filter(isShownAsVoter);
   const up = voters.filter(isUp);
-  const spare = spareVotersOverLinks(up, voters.length, canTalk, {
+  const margin = spareVotersOverLinks(up, voters.length, canTalk, {
     isOpen: witness?.state === "open",
     isHalfUp: witness?.half?.every((id) => up.some((voter) => voter.id === id)) === true,
   });
   // A single voter is the operator's choice, and a warning that never ends would hide other warnings.
-  const isAtRisk = up.length < voters.length || (spare === 0 && voters.length > 1);
-  const state = spare < 0 ? "error" : isAtRisk ? "warning" : "ok";
-  return { voters: voters.length, up: up.length, spare, state };
+  const isAtRisk = up.length < voters.length || (margin === 0 && voters.length > 1);
+  const state = margin < 0 ? "error" : isAtRisk ? "warning" : "ok";
+  return { voters: voters.length, up: up.length, spare: margin, state };
 }
 
 /** Returns one warning for all pairs of members that run, but can't reach each other. */
 export function linkProblem(members: readonly MemberOverview[]): Problem | undefined {
-  const pairs = members.flatMap((one, at) =>
+  const pairs = members.flatMap((member, index) =>
     members
-      .slice(at + 1)
-      .filter((other) => !canTalk(one, other))
-      .map((other) => `${one.name} and ${other.name}`),
+      .slice(index + 1)
+      .filter((other) => !canTalk(member, other))
+      .map((other) => `${member.name} and ${other.name}`),
   );
   if (pairs.length === 0) return undefined;
   return {

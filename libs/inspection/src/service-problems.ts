@@ -2,7 +2,7 @@ import type { Problem } from "./advice";
 import { durationText, minuteText } from "./amounts";
 import type { BrokerFacts, OwnedCredential, ServiceOverview } from "./processes";
 
-/** Returns a warning for each separate service that has ended without an orderly stop. A member that is down has its own problem. */
+/** Returns a warning for each separate service that has vanished without a graceful shutdown. A member that is down is reported elsewhere. */
 export function serviceProblems(services: readonly ServiceOverview[], time: number): Problem[] {
   return services.flatMap(({ kind, name, address, silentSince, isSeparate }) => {
     if (silentSince === undefined || isSeparate !== true) return [];
@@ -17,7 +17,11 @@ export function serviceProblems(services: readonly ServiceOverview[], time: numb
   });
 }
 
-/** Returns the problem of a gateway without a broker. @param broker Missing for users who may not see the brokers. */
+/**
+ * Describes a gateway that has lost its broker.
+ *
+ * @param broker Missing for users who may not see the brokers.
+ */
 export function lostBrokerProblem(broker: BrokerFacts | undefined, hasLeader: boolean): Problem {
   return {
     subject: "broker",
@@ -29,10 +33,10 @@ export function lostBrokerProblem(broker: BrokerFacts | undefined, hasLeader: bo
 
 /** Says when a credential expires. */
 export function expiryText({ source, expiresAt }: OwnedCredential, time: number): string {
-  const what =
+  const credentialKind =
     { "--broker-credentials": "user JWT", "--broker-cert-file": "certificate" }[source] ?? "access key";
   const when = expiresAt <= time ? "has expired" : `expires in ${durationText((expiresAt - time) / 1000)}`;
-  return `the ${what} of ${source} ${when}`;
+  return `the ${credentialKind} of ${source} ${when}`;
 }
 
 export function credentialProblem(credential: OwnedCredential, time: number): Problem | undefined {

@@ -1,6 +1,6 @@
 import { hasVote, type MemberRole } from "@quorate/quorum";
 
-/** A member's role in a report, where a voter is shown by what it does now. */
+/** A member's role as reports show it: a voter appears as leader or follower. */
 export type ShownRole = "leader" | "follower" | Exclude<MemberRole, "voter">;
 
 export function shownRole(role: MemberRole, isLeader: boolean): ShownRole {
@@ -8,7 +8,7 @@ export function shownRole(role: MemberRole, isLeader: boolean): ShownRole {
   return isLeader ? "leader" : "follower";
 }
 
-/** Whether a member of a report counts for the majority. */
+/** Whether a member with this displayed role is a voter. */
 export function isShownAsVoter({ role }: { readonly role: ShownRole }): boolean {
   return role === "leader" || role === "follower" || hasVote({ role });
 }

@@ -6,16 +6,16 @@ import { isUp, reserveOf } from "./reserve";
 import { isShownAsVoter } from "./shown-role";
 import { witnessOf } from "./witness";
 
-/** The members that `--site` puts in one place. */
+/** The members with the same `--site`, such as one data center. */
 export interface SiteOverview {
   readonly name: string;
-  /** Their names. */
+  /** The names of the site's members. */
   readonly members: readonly string[];
-  /** The names of those that don't answer, or can't serve. */
+  /** The names of the site's members that don't respond, or can't serve. */
   readonly down: readonly string[];
-  /** Whether the members that are up now would go on without this site. */
+  /** Whether the members that are up now would keep a quorum without this site. */
   readonly isLossSurvived: boolean;
-  /** Set if it has standbys and no voter. `lag` is that of the fullest one that is up, with which a failover would go on. */
+  /** Set if the site has standbys and no voter. `lag` is that of its most up-to-date running standby, from which a failover would continue. */
   readonly standby?: Pick<MemberOverview, "lag"> | undefined;
   /** The longest round trip from a member here to a member of each other site, as far as it is measured. */
   readonly roundTrips: readonly { readonly site: string; readonly ms: number }[];
@@ -24,28 +24,28 @@ export interface SiteOverview {
 /** Groups the members by their sites, which are sorted by name. A member without a site belongs to none. */
 export function sitesOf(members: readonly MemberOverview[]): SiteOverview[] {
   const names = [...new Set(members.flatMap(({ site }) => site ?? []))].sort();
-  const at = (name: string): MemberOverview[] => members.filter(({ site }) => site === name);
+  const membersAt = (name: string): MemberOverview[] => members.filter(({ site }) => site === name);
   return names.map((name) => {
-    const left = members.map((member) => (member.site === name ? { ...member, state: undefined } : member));
-    const [fullest] = at(name)
+    const withoutSite = members.map((member) => (member.site === name ? { ...member, state: undefined } : member));
+    const [mostUpToDate] = membersAt(name)
       .filter(isStandby)
       .filter(isUp)
       .sort(
-        (one, other) => (one.lag?.seconds ?? Number.MAX_VALUE) - (other.lag?.seconds ?? Number.MAX_VALUE),
+        (a, b) => (a.lag?.seconds ?? Number.MAX_VALUE) - (b.lag?.seconds ?? Number.MAX_VALUE),
       );
     return {
       name,
-      members: at(name).map((member) => member.name),
-      down: at(name).flatMap((member) => (isUp(member) ? [] : member.name)),
-      isLossSurvived: reserveOf(left, witnessOf(members)).spare >= 0,
-      ...(standbySitesOf(members, isShownAsVoter).includes(name) && { standby: { lag: fullest?.lag } }),
+      members: membersAt(name).map((member) => member.name),
+      down: membersAt(name).flatMap((member) => (isUp(member) ? [] : member.name)),
+      isLossSurvived: reserveOf(withoutSite, witnessOf(members)).spare >= 0,
+      ...(standbySitesOf(members, isShownAsVoter).includes(name) && { standby: { lag: mostUpToDate?.lag } }),
       roundTrips: names.flatMap((site) => {
-        const times = at(name).flatMap(({ state }) =>
-          at(site).flatMap(({ id }) => state?.machine?.roundTripsMs[id] ?? []),
+        const times = membersAt(name).flatMap(({ state }) =>
+          membersAt(site).flatMap(({ id }) => state?.machine?.roundTripsMs[id] ?? []),
         );
         return site === name || times.length === 0
           ? []
-          : { site, ms: times.reduce((one, other) => Math.max(one, other)) };
+          : { site, ms: times.reduce((a, b) => Math.max(a, b)) };
       }),
     };
   });
@@ -69,12 +69,12 @@ export function standbySiteProblems(members: readonly MemberOverview[]): Problem
   });
 }
 
-/** Such as "40 ms to west, 2 ms to north". */
+/** Formats a site's round-trip times, such as "40 ms to west, 2 ms to north". */
 export function roundTripsText({ roundTrips }: SiteOverview): string {
   return roundTrips.map(({ site, ms }) => `${numberText(ms)} ms to ${site}`).join(", ");
 }
 
-/** Such as "m3, m4 (down); standby, 0 s and 0 revisions behind". */
+/** Formats a site's members, such as "m3, m4 (down); standby, 0 s and 0 revisions behind". */
 export function siteMembersText({ members, down, standby }: SiteOverview): string {
   const names = members.map((name) => (down.includes(name) ? `${name} (down)` : name)).join(", ");
   return standby === undefined ? names : `${names}; ${standbyText(standby)}`;
@@ -86,7 +86,7 @@ function standbyText({ lag }: Pick<MemberOverview, "lag">): string {
     : `standby, ${numberText(lag.seconds)} s and ${numberText(lag.revisions)} revisions behind`;
 }
 
-/** Says in one line what a site holds, and what its loss would mean. */
+/** Describes a site in one line: its members, whether the cluster survives its loss, and its round-trip times. */
 export function siteText(site: SiteOverview): string {
   const survives = `survives the loss of site ${site.name}: ${site.isLossSurvived ? "yes" : "no"}`;
   return [siteMembersText(site), survives, roundTripsText(site)].filter((part) => part !== "").join("; ");

@@ -1,11 +1,11 @@
-/** What has happened to a cluster. It needs no majority. Times are milliseconds since 1970. */
+/** The recent events of a cluster. It is available without a quorum. Times are milliseconds since 1970. */
 export interface Timeline {
   readonly time: number;
-  /** Oldest first. */
+  /** The events, oldest first. */
   readonly events: readonly ClusterEvent[];
 }
 
-/** Later builds may add kinds. */
+/** The kind of a timeline event. Later releases may add kinds. */
 export type EventKind =
   | "leader-elected"
   | "leader-lost"
@@ -29,28 +29,28 @@ export type EventKind =
 
 /** An entry of the timeline. */
 export interface ClusterEvent {
-  /** The same on all members. A sum keeps its id while it grows. */
+  /** The event's id, which is the same on all members. An aggregated event keeps its id while its count grows. */
   readonly id: string;
   readonly time: number;
   readonly kind: EventKind;
   readonly level: "info" | "warning";
-  /** A whole statement for people, with names and the count. */
+  /** A human-readable sentence, including names and the count. */
   readonly text: string;
-  /** The member that it is about, in hexadecimal. */
+  /** The id of the member that the event is about, in hexadecimal. */
   readonly memberId?: string | undefined;
-  /** Only in a sum: how often it happened between `time` and `until`. */
+  /** Only in an aggregated event: how often it happened between `time` and `until`. */
   readonly count?: number | undefined;
   readonly until?: number | undefined;
 }
 
-/** A revision was written between two times, by the leader's clock. */
+/** The interval in which a revision was written, by the leader's clock. */
 export interface RevisionTime {
   readonly revision: number;
   readonly earliest: number;
   readonly latest: number;
 }
 
-/** The response to a question about revisions. Those without a known time are missing. */
+/** The response to a query for the times of revisions. Revisions without a known time are left out. */
 export interface RevisionTimes {
   readonly times: readonly RevisionTime[];
 }
@@ -66,12 +66,12 @@ export function downSince(events: readonly ClusterEvent[], memberId: string): nu
   return last?.kind === "member-down" ? last.time : undefined;
 }
 
-/** In UTC, to the second. */
+/** Formats a time in ISO 8601, in UTC and to the second. */
 export function clockText(time: number): string {
   return new Date(time).toISOString().replace(/\.\d+Z$/, "Z");
 }
 
-/** Returns the middle of the time, and how far off it may be: "2026-01-31T12:00:00Z ±1 s". */
+/** Formats the midpoint of a revision's time interval, with its uncertainty: "2026-01-31T12:00:00Z ±1 s". */
 export function revisionTimeText({ earliest, latest }: Pick<RevisionTime, "earliest" | "latest">): string {
   const middle = Math.round((earliest + latest) / 2000) * 1000;
   const seconds = Math.max(1, Math.max(middle - earliest, latest - middle) / 1000);

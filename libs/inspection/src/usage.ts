@@ -13,7 +13,7 @@ export interface UsageEntry {
   readonly growth?: { readonly keys: number; readonly bytes: number; readonly seconds: number } | undefined;
 }
 
-/** A prefix, divided at the next slash. */
+/** The storage usage of a prefix, broken down at the next slash like a directory listing. */
 export interface Usage {
   readonly revision: number;
   readonly total: UsageEntry;
@@ -23,14 +23,14 @@ export interface Usage {
   readonly next?: string | undefined;
 }
 
-/** A line of a tree of sizes. The whole prefix has depth 0. */
+/** A row of the usage tree. The root prefix has depth 0. */
 export interface UsageRow extends UsageEntry {
   readonly depth: number;
 }
 
 export interface UsageTreeOptions {
   readonly depthMax: number;
-  /** Entries that are shown of each prefix. */
+  /** How many entries of each prefix are shown. */
   readonly entriesMax: number;
   readonly order: keyof typeof USAGE_ORDERS;
 }
@@ -41,31 +41,31 @@ export const USAGE_ORDERS = {
   growth: ({ growth }: UsageEntry): number => growth?.bytes ?? 0,
 } as const;
 
-/** Only prefixes with this part of the whole are divided further. So a level takes about ten requests at most. */
-const OPENED_PART = 0.1;
-/** Below the first level, smaller keys are left out: one of a million equal keys says nothing. */
-const SHOWN_KEY_PART = 0.05;
+/** Only a prefix with at least this fraction of the total is expanded. So a level of the tree takes about ten requests at most. */
+const EXPANDED_FRACTION_MIN = 0.1;
+/** Below the first level, a single key is shown only with at least this fraction of the total. One of a million equal keys would say nothing. */
+const SHOWN_KEY_FRACTION_MIN = 0.05;
 
-/** Returns the largest parts of `prefix`. Each row is followed by its own parts. */
+/** Returns the largest entries under `prefix` as a tree, like `du`. Each row is followed by its children. */
 export async function usageTree(
   prefix: string,
   { depthMax, entriesMax, order }: UsageTreeOptions,
-  ask: (prefix: string) => Promise<Usage>,
+  fetchUsage: (prefix: string) => Promise<Usage>,
 ): Promise<UsageRow[]> {
   const weightOf = USAGE_ORDERS[order];
-  const root = await ask(prefix);
-  const has = (entry: UsageEntry, part: number): boolean =>
-    weightOf(entry) > 0 && weightOf(entry) >= part * Math.abs(weightOf(root.total));
+  const root = await fetchUsage(prefix);
+  const hasFraction = (entry: UsageEntry, fraction: number): boolean =>
+    weightOf(entry) > 0 && weightOf(entry) >= fraction * Math.abs(weightOf(root.total));
   const rows: UsageRow[] = [{ ...root.total, depth: 0 }];
-  const add = async ({ entries }: Usage, depth: number): Promise<void> => {
-    const shown = entries.filter((entry) => depth === 1 || entry.isPrefix || has(entry, SHOWN_KEY_PART));
+  const addRows = async ({ entries }: Usage, depth: number): Promise<void> => {
+    const shown = entries.filter((entry) => depth === 1 || entry.isPrefix || hasFraction(entry, SHOWN_KEY_FRACTION_MIN));
     for (const entry of shown.sort((a, b) => weightOf(b) - weightOf(a)).slice(0, entriesMax)) {
       rows.push({ ...entry, depth });
-      if (entry.isPrefix && depth < depthMax && has(entry, OPENED_PART))
-        await add(await ask(entry.name), depth + 1);
+      if (entry.isPrefix && depth < depthMax && hasFraction(entry, EXPANDED_FRACTION_MIN))
+        await addRows(await fetchUsage(entry.name), depth + 1);
     }
   };
-  await add(root, 1);
+  await addRows(root, 1);
   return rows;
 }
 

@@ -2,50 +2,53 @@ import type { Problem } from "./advice";
 import type { MemberOverview, WitnessFacts } from "./overview";
 import { isShownAsVoter } from "./shown-role";
 
-/** The witness, as all voters that answer see it together. */
+/** The state of the witness, combined from the reports of all responding voters. */
 export interface WitnessOverview extends Pick<WitnessFacts, "address" | "state" | "half"> {
-  /** Why voters can't use it, one text for each. */
+  /** One text for each voter that can't use the witness, with the reason. */
   readonly faults: readonly string[];
 }
 
-/** The facts about a member that tell of the witness. */
+/** The fields of a member that carry its report about the witness. */
 export interface WitnessReporter extends Pick<MemberOverview, "role"> {
   readonly name?: string;
   readonly state?:
     { readonly machine?: { readonly witness?: WitnessFacts | undefined } | undefined } | undefined;
 }
 
-/** The witness is "open" only if every voter that answers has found the same open object. `undefined`: the cluster has none. */
+/** Combines the voters' reports about the witness. It is "open" only if every responding voter has found the same open object. Returns `undefined` if the cluster has no witness. */
 export function witnessOf(members: readonly WitnessReporter[]): WitnessOverview | undefined {
   const reports = members
     .filter(isShownAsVoter)
     .flatMap(({ name, role, state }) =>
       state?.machine?.witness ? { name, role, ...state.machine.witness } : [],
     );
-  const main = reports.find(({ role }) => role === "leader") ?? reports[0];
-  if (main === undefined) return undefined;
-  const same = reports.filter(({ object }) => object === main.object);
-  const faults = same.flatMap(({ name, state, failure }) => {
-    const why = failure ?? (state === "missing" ? "its object is missing" : undefined);
-    return why === undefined ? [] : `${name}: ${why}`;
+  const reference = reports.find(({ role }) => role === "leader") ?? reports[0];
+  if (reference === undefined) return undefined;
+  const agreeing = reports.filter(({ object }) => object === reference.object);
+  const faults = agreeing.flatMap(({ name, state, failure }) => {
+    const reason = failure ?? (state === "missing" ? "its object is missing" : undefined);
+    return reason === undefined ? [] : `${name}: ${reason}`;
   });
   const { state, half } =
-    same.find((one) => one.state === "claimed") ?? same.find((one) => one.state !== "open") ?? main;
+    agreeing.find((report) => report.state === "claimed") ??
+    agreeing.find((report) => report.state !== "open") ??
+    reference;
   return {
-    address: main.address,
-    state: state === "open" && same.length < reports.length ? "changing" : state,
+    address: reference.address,
+    state: state === "open" && agreeing.length < reports.length ? "changing" : state,
     half,
     faults,
   };
 }
 
-/** Says in one line what the witness is good for now. */
+/** Describes in one line what protection the witness gives now. */
 export function witnessText(
   { state, half = [], faults }: WitnessOverview,
   members: readonly MemberOverview[],
 ): string {
   const names = members.flatMap(({ id, name }) => (half.includes(id) ? name : [])).join(" and ");
-  const [serves, disks] = half.length === 1 ? ["serves", "one disk"] : ["serve", "their disks only"];
+  const serves = half.length === 1 ? "serves" : "serve";
+  const disks = half.length === 1 ? "one disk" : "their disks only";
   if (state === "claimed") return `degraded mode: ${names} ${serves} alone, so new writes may be on ${disks}`;
   if (state === "idle") return "it is idle, because the number of voters is odd";
   if (state === "open") return "either half of the voters may be lost";
@@ -70,39 +73,39 @@ export function witnessProblem(members: readonly MemberOverview[]): Problem | un
   if (witness === undefined || witness.state === "open" || witness.state === "idle") return undefined;
   const { half, faults } = witness;
   const problem = { subject: "witness", state: "warning", text: witnessText(witness, members) } as const;
-  const silent = members.filter((member) => isShownAsVoter(member) && member.state === undefined);
+  const unresponsive = members.filter((member) => isShownAsVoter(member) && member.state === undefined);
   const hasLeader = members.some(({ role }) => role === "leader");
-  const next = nextStep(witness, { hasLeader, isSilent: silent.length > 0 });
-  if (half === undefined) return { ...problem, remedy: next };
-  const lost = silent.filter(({ id }) => half.includes(id)).map(({ name }) => name);
-  // The others may be a majority, which needs no claim.
-  if (lost.length > 0 && !hasLeader)
+  const remedy = witnessRemedy(witness, { hasLeader, hasUnresponsiveVoter: unresponsive.length > 0 });
+  if (half === undefined) return { ...problem, remedy };
+  const lostClaimants = unresponsive.filter(({ id }) => half.includes(id)).map(({ name }) => name);
+  // If there is a leader, the remaining voters are a majority, and need no claim on the witness.
+  if (lostClaimants.length > 0 && !hasLeader)
     return {
       subject: "witness",
       state: "error",
-      text: `${lost.join(" and ")} ${lost.length === 1 ? "has" : "have"} claimed it, and may have writes that no running member has, so the others don't take over`,
+      text: `${lostClaimants.join(" and ")} ${lostClaimants.length === 1 ? "has" : "have"} claimed it, and may have writes that no running member has, so the others don't take over`,
       remedy:
-        `Start ${lost.join(" and ")}, or repair the network. A member with corrupt data runs but doesn't answer, and its log says so. ` +
+        `Start ${lostClaimants.join(" and ")}, or repair the network. A member with corrupt data runs but doesn't answer, and its log says so. ` +
         "If the data are lost or corrupt, stop that half, and `quorate recover` says what a recovery costs.",
     };
   const text = [problem.text, ...faults].join("; ");
-  return { ...problem, text, remedy: `If this half fails too, the other one does not take over. ${next}` };
+  return { ...problem, text, remedy: `If this half fails too, the other one does not take over. ${remedy}` };
 }
 
-function nextStep(
+function witnessRemedy(
   { address, half, faults }: WitnessOverview,
-  { hasLeader, isSilent }: Record<"hasLeader" | "isSilent", boolean>,
+  { hasLeader, hasUnresponsiveVoter }: Record<"hasLeader" | "hasUnresponsiveVoter", boolean>,
 ): string {
   const check = `Check that each voter can read and write at ${address}`;
   // Only a leader can move the witness.
   if (faults.length > 0 && !hasLeader)
     return `${check}, or start the other voters. If they and the object are lost, run \`quorate recover\`, but only once: a recovery deletes the object.`;
-  const split =
+  const splitBrainHint =
     half === undefined
       ? ""
       : " If `quorate recover` has deleted the object, both halves serve: stop one of them.";
-  if (faults.length > 0) return `${check}, or move the witness with \`quorate witness set\`.${split}`;
-  if (isSilent) return "Bring the other voters back, or replace them.";
+  if (faults.length > 0) return `${check}, or move the witness with \`quorate witness set\`.${splitBrainHint}`;
+  if (hasUnresponsiveVoter) return "Bring the other voters back, or replace them.";
   return half === undefined
     ? "Wait a few seconds."
     : "Degraded mode ends within a minute, once the others have caught up.";

@@ -2,8 +2,8 @@ import type { MemberState, NoteContents } from "../src/overview";
 
 type Machine = NoteContents["machine"];
 
-/** Returns the note of a member about its machine, with nothing wrong. */
-export function sampleMachine(facts: Partial<Machine> = {}): Machine {
+/** Returns the machine status report of a healthy member. */
+export function sampleMachine(overrides: Partial<Machine> = {}): Machine {
   return {
     process: { host: "north", pid: 1, version: "1", startedAt: 0 },
     time: 0,
@@ -22,12 +22,12 @@ export function sampleMachine(facts: Partial<Machine> = {}): Machine {
     absences: {},
     sites: {},
     silentMs: {},
-    ...facts,
+    ...overrides,
   };
 }
 
-/** Returns the response of a member that is well, apart from these facts about its machine. */
-export function sampleState(facts: Partial<Machine> = {}): MemberState {
+/** Returns the status of a healthy member, with these changes to its machine status. */
+export function sampleState(overrides: Partial<Machine> = {}): MemberState {
   const store = { clusterVersion: 12, revision: 1, lagEntries: 0, usedBytes: 0, quotaBytes: 0 };
-  return { version: "1", ...store, machine: sampleMachine(facts) };
+  return { version: "1", ...store, machine: sampleMachine(overrides) };
 }

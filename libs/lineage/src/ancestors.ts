@@ -9,13 +9,13 @@ import {
   type Lineage,
 } from "./lineage";
 
-/** `quorate recover --keep` also gives up what the other side writes until it hears of that. Later writes are a new split brain. */
+/** The grace period of `quorate recover --keep`. The command also discards what the other side of the split brain writes in this period, before it learns of the decision. Later writes are a new split brain. */
 export const KEEP_GRACE_MS = 60_000;
 
 /**
  * Returns the clusters that a recovered cluster replaces, the newest first.
  *
- * @param source The cluster of the chosen copy, which ends at `fork`.
+ * @param source The cluster of the copy from which the recovery starts. That copy ends at `fork`.
  * @param others The clusters of the other copies, and of the directory.
  * @param replacedAt The time of this recovery.
  */
@@ -25,32 +25,32 @@ export function ancestorsOf(
   others: readonly Lineage[],
   replacedAt: number,
 ): Ancestor[] {
-  const earlier = ancestorsUpTo(source, fork);
-  const named = ({ clusterId, mark }: Lineage): Ancestor =>
-    earlier.find((one) => standsFor(one, { clusterId, mark })) ?? { clusterId, mark, replacedAt };
-  const all = [
+  const inherited = ancestorsUpTo(source, fork);
+  const toAncestor = ({ clusterId, mark }: Lineage): Ancestor =>
+    inherited.find((ancestor) => covers(ancestor, { clusterId, mark })) ?? { clusterId, mark, replacedAt };
+  const direct = [
     { clusterId: source.clusterId, mark: source.mark, fork, replacedAt },
-    ...others.map(named),
-    ...earlier,
+    ...others.map(toAncestor),
+    ...inherited,
   ];
-  // A backup of an earlier cluster lacks what that cluster's successors have added, so their forks don't count.
+  // The ancestors of the other copies lose their forks. A backup of an earlier cluster lacks what that cluster's successors have added, so those forks don't apply.
   const forkless = others.flatMap(({ ancestors }) =>
     ancestors.map(({ clusterId, mark }) => ({ clusterId, mark, replacedAt })),
   );
-  return withinLimit(
-    [...all, ...forkless].filter(
-      (ancestor, at, list) => list.findIndex((one) => standsFor(one, ancestor)) === at,
-    ),
+  const candidates = [...direct, ...forkless];
+  const distinct = candidates.filter(
+    (ancestor, index) => candidates.findIndex((other) => covers(other, ancestor)) === index,
   );
+  return limitAncestors(distinct);
 }
 
-/** Returns the ancestors of a forced cluster. Their members can't follow it with their logs, because its log may end before their fork. */
+/** Returns the ancestors of a cluster after `--force-new-cluster`. The ancestors' members can't join it with their logs, because its log may end before their fork. */
 export function ancestorsAfterForce({ ancestors }: Lineage): Ancestor[] {
-  return ancestors.map((one) => ({
-    clusterId: one.clusterId,
-    mark: one.mark,
-    replacedAt: one.replacedAt,
-    fork: continuesLog(one) ? undefined : one.fork,
+  return ancestors.map((ancestor) => ({
+    clusterId: ancestor.clusterId,
+    mark: ancestor.mark,
+    replacedAt: ancestor.replacedAt,
+    fork: continuesLog(ancestor) ? undefined : ancestor.fork,
   }));
 }
 
@@ -61,10 +61,10 @@ export function withLossConfirmed(lineage: Lineage, otherSide: Ancestor, now: nu
   const isOtherSide = ({ clusterId }: Ancestor): boolean => clusterId === otherSide.clusterId;
   const confirmed = { ...(lineage.ancestors.find(isOtherSide) ?? otherSide), replacedAt };
   const first = isOtherSide(source!) ? [confirmed] : [source!, confirmed];
-  return { ...lineage, ancestors: withinLimit([...first, ...others.filter((one) => !isOtherSide(one))]) };
+  return { ...lineage, ancestors: limitAncestors([...first, ...others.filter((ancestor) => !isOtherSide(ancestor))]) };
 }
 
-/** Whether a successor began with the data of this ancestor. A repeated failover may pass through a cluster that has added no entry. */
+/** Whether a successor began with the data of this ancestor. After repeated failovers, that also holds through an intermediate cluster that has added no entry. */
 export function isSourceOf({ ancestors: [source] }: Lineage, { clusterId, fork }: Ancestor): boolean {
   if (clusterId === source!.clusterId) return true;
   return (
@@ -75,13 +75,14 @@ export function isSourceOf({ ancestors: [source] }: Lineage, { clusterId, fork }
   );
 }
 
-/** Drops ancestors beyond the limit. The oldest one with a fork stays, because the flags of raft-nodes name that cluster. */
-function withinLimit(ancestors: readonly Ancestor[]): Ancestor[] {
-  const first = ancestors.findLastIndex(({ fork }) => fork !== undefined);
-  return ancestors.filter((_, at) => at < ANCESTORS_MAX - 1 || at === Math.max(first, ANCESTORS_MAX - 1));
+/** Drops the ancestors beyond `ANCESTORS_MAX`. The oldest one with a fork stays, because the flags of raft-nodes name that cluster. */
+function limitAncestors(ancestors: readonly Ancestor[]): Ancestor[] {
+  const oldestWithFork = ancestors.findLastIndex(({ fork }) => fork !== undefined);
+  const lastKept = Math.max(oldestWithFork, ANCESTORS_MAX - 1);
+  return ancestors.filter((_, index) => index < ANCESTORS_MAX - 1 || index === lastKept);
 }
 
-/** Whether a lineage that names `one` need not name `other`, because that is the same cluster, or only its id is known. */
-function standsFor(one: Ancestor, other: Ancestor): boolean {
-  return one.clusterId === other.clusterId && [one.mark, ANY_MARK].includes(other.mark);
+/** Whether listing `ancestor` makes `other` redundant: it is the same cluster, or it has the same id and an unknown mark. */
+function covers(ancestor: Ancestor, other: Ancestor): boolean {
+  return ancestor.clusterId === other.clusterId && [ancestor.mark, ANY_MARK].includes(other.mark);
 }

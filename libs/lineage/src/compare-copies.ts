@@ -9,18 +9,18 @@ import {
 } from "./lineage";
 import { endOf, partingOf, type RecentChanges } from "./recent-changes";
 
-/** The data of a member, or a backup. */
+/** A copy of a cluster's data: a member's replica, or a backup. */
 export interface Copy {
   readonly lineage: Lineage;
-  /** The last entry of its log. */
+  /** The last entry of the copy's log. */
   readonly last: LogEnd;
-  /** An entry that it knows to be committed. */
+  /** An entry that the copy knows to be committed. */
   readonly committed?: (Pick<LogEnd, "index"> & Partial<LogEnd & { readonly revision: number }>) | undefined;
-  /** Only a stopped member's data can be read for them. */
+  /** The hashes of the copy's recent revisions. They can be read only from the data of a stopped member. */
   readonly changes?: RecentChanges | undefined;
-  /** Its member has met a leader that lacks entries which it knows to be committed. */
+  /** Set if the copy's member has met a leader that lacks entries which the member knows to be committed. */
   readonly hasOwnWrites?: boolean | undefined;
-  /** Whether its log certainly lacks an entry. Only an open log can tell; the others are judged by their ends. */
+  /** Whether the copy's log certainly lacks an entry. Only an open log provides this. Other copies are judged by their last entries. */
   readonly lacks?: (entry: LogEnd) => boolean;
 }
 
@@ -32,14 +32,14 @@ export interface Copy {
  */
 export type Relation = "ahead" | "behind" | "equal" | "diverged" | "unrelated";
 
-/** Returns how `one` relates to `other`. */
-export function compareCopies(one: Copy, other: Copy): Relation {
-  if (isSameCluster(one.lineage, other.lineage)) return compareLogs(one, other);
-  const replaced = ancestorOfCopy(other, one.lineage);
-  if (replaced !== undefined) return passesFork(one, replaced) ? "diverged" : "behind";
-  const replacing = ancestorOfCopy(one, other.lineage);
-  if (replacing !== undefined) return passesFork(other, replacing) ? "diverged" : "ahead";
-  const areSiblings = one.lineage.ancestors.some((ancestor) => ancestorIn(other.lineage, ancestor));
+/** Returns how `copy` relates to `other`. */
+export function compareCopies(copy: Copy, other: Copy): Relation {
+  if (isSameCluster(copy.lineage, other.lineage)) return compareLogs(copy, other);
+  const copyAsAncestor = ancestorOfCopy(other, copy.lineage);
+  if (copyAsAncestor !== undefined) return passesFork(copy, copyAsAncestor) ? "diverged" : "behind";
+  const otherAsAncestor = ancestorOfCopy(copy, other.lineage);
+  if (otherAsAncestor !== undefined) return passesFork(other, otherAsAncestor) ? "diverged" : "ahead";
+  const areSiblings = copy.lineage.ancestors.some((ancestor) => ancestorIn(other.lineage, ancestor));
   return areSiblings ? "diverged" : "unrelated";
 }
 
@@ -48,7 +48,7 @@ export function compareWithCluster(copy: Copy, lineage: Lineage): Relation {
   return compareCopies(copy, { lineage, last: { term: Infinity, index: Infinity } });
 }
 
-/** Like `ancestorIn`, with the fork as far as this copy has it. */
+/** Like `findAncestor`, but the fork is capped at the end of this copy's log. */
 export function ancestorOfCopy({ lineage, last, committed }: Copy, other: Lineage): Ancestor | undefined {
   return ancestorIn(
     { ancestors: ancestorsUpTo(lineage, { ...last, revision: committed?.revision ?? 0 }) },
@@ -56,41 +56,43 @@ export function ancestorOfCopy({ lineage, last, committed }: Copy, other: Lineag
   );
 }
 
-/** A member follows a recovery before it has the whole log of the source. Until then, its own `end` is where it leaves the former cluster. */
+/** Returns the ancestors with their forks capped at `end`. A member can follow a recovery before it has the source's whole log. Until then, the end of its own log is where it leaves the former cluster. */
 export function ancestorsUpTo({ ancestors }: Lineage, end: Fork): readonly Ancestor[] {
-  // The terms count on through recoveries in place, but begin anew where a copy is restored.
-  const isInLog = (at: number): boolean => ancestors.slice(0, at + 1).every(continuesLog);
-  return ancestors.map((one, at) =>
-    isInLog(at) && one.fork && compareLogEnds(end, one.fork) < 0 ? { ...one, fork: end } : one,
-  );
+  // Terms keep rising through in-place recoveries, but restart with a restore. So only the forks since the last restore are comparable.
+  const isInLog = (index: number): boolean => ancestors.slice(0, index + 1).every(continuesLog);
+  return ancestors.map((ancestor, index) => {
+    const isBeyondEnd = isInLog(index) && ancestor.fork && compareLogEnds(end, ancestor.fork) < 0;
+    return isBeyondEnd ? { ...ancestor, fork: end } : ancestor;
+  });
 }
 
-/** Orders logs as Raft's elections do. The term comes first, because a deposed leader may have many entries that never counted. */
-export function compareLogEnds(one: LogEnd, other: LogEnd): number {
-  return one.term - other.term || one.index - other.index;
+/** Compares two logs by Raft's up-to-date rule. The term comes first, because a deposed leader may have many entries that were never committed. */
+export function compareLogEnds(a: LogEnd, b: LogEnd): number {
+  return a.term - b.term || a.index - b.index;
 }
 
-function compareLogs(one: Copy, other: Copy): Relation {
-  const order = compareLogEnds(one.last, other.last);
-  const parting = partingOf(one.changes, other.changes);
-  if (order === 0) return parting?.isConflict === true ? "diverged" : "equal";
-  const [newer, older] = order > 0 ? [one, other] : [other, one];
-  // Raft rules all of this out. It happens if a disk went back in time, and its member helped to elect a leader.
-  const hasOwnWrites = one.hasOwnWrites === true || other.hasOwnWrites === true;
+function compareLogs(copy: Copy, other: Copy): Relation {
+  const order = compareLogEnds(copy.last, other.last);
+  const divergence = partingOf(copy.changes, other.changes);
+  if (order === 0) return divergence?.isConflict === true ? "diverged" : "equal";
+  const [newer, older] = order > 0 ? [copy, other] : [other, copy];
+  // In correct Raft, the newer log contains every committed entry of the older one. That can fail if a disk was rolled back, and its member then helped to elect a leader.
+  const hasOwnWrites = copy.hasOwnWrites === true || other.hasOwnWrites === true;
   const isContradicted =
-    parting === undefined
+    divergence === undefined
       ? hasOwnWrites
-      : parting.revision < endOf(older.changes!) &&
-        (hasOwnWrites || parting.revision <= (older.committed?.revision ?? 0));
+      : divergence.revision < endOf(older.changes!) &&
+        (hasOwnWrites || divergence.revision <= (older.committed?.revision ?? 0));
   if (isContradicted || lacksCommitted(newer, older)) return "diverged";
   return order > 0 ? "ahead" : "behind";
 }
 
-function lacksCommitted({ last, lacks, changes }: Copy, { committed }: Copy): boolean {
+/** Whether the first copy lacks something that the second one knows to be committed. */
+function lacksCommitted({ last, lacks: lacksEntry, changes }: Copy, { committed }: Copy): boolean {
   const { term, index = 0, revision = 0 } = committed ?? {};
-  // A log may be as long as the other one by entries that change no key.
+  // Revisions are compared too, because entries that change no key can make a log long enough although it lacks the write.
   if (changes !== undefined && revision >= endOf(changes)) return true;
-  return last.index < index || (index > 0 && term !== undefined && lacks?.({ term, index }) === true);
+  return last.index < index || (index > 0 && term !== undefined && lacksEntry?.({ term, index }) === true);
 }
 
 /**

@@ -12,7 +12,7 @@ it("a mark depends on the directories, and not on their order", () => {
 
 it("a recovery ends the leases up to the fork, unless it has noted no revision", () => {
   const ancestors = [{ ...REPLACED, isInPlace: true, nextRevision: 1000 }];
-  expect(lossIndexOf({ clusterId: 0x19n, ancestors })).toBe(10);
+  expect(lossIndexOf({ ...AFTER_FAILOVER, ancestors })).toBe(10);
   expect(lossIndexOf(AFTER_FAILOVER)).toBe(0);
   expect(lossIndexOf({ ...AFTER_FAILOVER, restoredIndex: 40 })).toBe(40);
 });

@@ -1,17 +1,20 @@
-/**
- * Tells a cluster from all others, also from those with the same name and data. Founding, takeover, restore, `--force-new-cluster` and
- * `quorate recover` each make a new identity.
- */
+// Identifies a cluster, and records which clusters it has replaced. The terms:
+//
+// - identity: a cluster id, plus a nonce called its mark if the id alone may not be unique.
+// - successor, ancestor: a cluster that `quorate recover` or a failover has created, and a cluster that it replaces.
+// - source: the ancestor whose data the successor began with.
+// - fork: the last log entry that the successor has from that ancestor.
+// - origin: the state that a restore or `--force-new-cluster` began with. That replaces nothing, because the original may still run.
+// - lineage: a cluster's identity, with its ancestors and its origin.
+
+/** Terms of this library: ¶ The identity of a cluster, which distinguishes it from all others, even from those with the same name and data. Bootstrap, takeover, restore, `--force-new-cluster` and `quorate recover` each create a new identity. */
 export interface ClusterIdentity {
   readonly clusterId: bigint;
-  /**
-   * Tells apart two clusters with the same cluster id, which flags and etcd's restore can repeat. It has 32 bits, and is never 0.
-   * `undefined`: the cluster has none, as when its cluster id is random. Then the cluster id alone counts.
-   */
+  /** A nonce that distinguishes two clusters with the same cluster id, which flags and etcd's restore can repeat. It has 32 bits, and is never 0. `undefined`: the cluster has none, as when its cluster id is random. Then the cluster id alone counts. */
   readonly mark?: number | undefined;
 }
 
-/** A position in a Raft log. Terms count only within one cluster, because a restore begins them anew. */
+/** A position in a Raft log. Terms are comparable only within one cluster, because a restore restarts them. */
 export interface LogEnd {
   readonly term: number;
   readonly index: number;
@@ -25,26 +28,23 @@ export interface Fork extends LogEnd {
 
 /** A cluster that `quorate recover` or a failover has replaced. */
 export interface Ancestor extends ClusterIdentity {
-  /** `undefined`: it was not noted, or the new cluster was made from another ancestor. */
+  /** Where the successor branches off. `undefined` if that was not recorded, or if the successor was made from another ancestor. */
   readonly fork?: Fork | undefined;
-  /**
-   * The operator has confirmed the loss of its writes up to this time, in milliseconds since 1970. That is the time of the recovery, unless
-   * `quorate recover --keep` has set a later one. `undefined`: it was not noted.
-   */
+  /** The time up to which the operator has accepted the loss of this cluster's writes, in milliseconds since 1970. That is the time of the recovery, unless `quorate recover --keep` has set a later one. `undefined` if it was not recorded. */
   readonly replacedAt?: number | undefined;
-  /** `quorate site failover` has replaced it, so its voters at other sites return as standbys. */
+  /** Set if `quorate site failover` has replaced this cluster. Its voters at other sites then return as standbys. */
   readonly isFailover?: boolean | undefined;
-  /** The successor continues its Raft log. A failover does that even without this flag: ask {@link continuesLog}. */
+  /** Set if the successor continues this cluster's Raft log. A failover does that even without this flag, so use {@link continuesLog}. */
   readonly isInPlace?: boolean | undefined;
-  /** The revision at which the successor has begun. Only set for the source of its data. */
+  /** The revision at which the successor began. Only set on the ancestor that the successor's data came from. */
   readonly nextRevision?: number | undefined;
 }
 
-/** Names one order of the operator. A later `quorate recover --keep` is another order for the same cluster. */
+/** Identifies one recovery intent that the operator has confirmed. A later `quorate recover --keep` is another intent for the same cluster. */
 export interface RecoveryId {
   /** The cluster that the recovery has made. */
   readonly clusterId: bigint;
-  /** See {@link orderedAt}. */
+  /** When the operator confirmed the intent. See {@link lastRecoveryTime}. */
   readonly orderedAt: number;
 }
 
@@ -54,63 +54,62 @@ export interface Origin extends ClusterIdentity {
   readonly revision: number;
   /** The branch of the backup: see `Branch` in libs/backup. `undefined`: the cluster's last one. */
   readonly rollbacks?: number | undefined;
-  /** The new cluster's revision has jumped by the clock, so it has used none of the later revisions of this one. */
+  /** Set if the new cluster's revision was bumped by the wall clock, so that it has reused none of the origin's later revisions. */
   readonly hasJumped?: boolean | undefined;
 }
 
-/** A cluster with those that it replaces. */
+/** A cluster's identity, with the clusters that it has replaced. */
 export interface Lineage extends ClusterIdentity {
-  /** The first one is the cluster of its source, the copy from which it was made. */
+  /** The replaced clusters. The first one is the source: the cluster whose data this one began with. */
   readonly ancestors: readonly Ancestor[];
-  /** The recoveries that this cluster has outlived: it took writes after they were ordered, so they don't replace it. */
+  /** The recoveries that this cluster has outlived: it accepted writes after they were confirmed, so they don't replace it. */
   readonly outlived?: readonly RecoveryId[] | undefined;
-  /** Set if a restore or `--force-new-cluster` has made it from a copy that may lack writes: the last log index of that copy. */
+  /** The last log index of the copy that this cluster began with. Only set after a restore or `--force-new-cluster` from a copy that may lack writes. */
   readonly restoredIndex?: number | undefined;
-  /** Only backups need it, to tell the cluster's past from the backups of strangers. */
+  /** The state that this cluster was restored from. Only backups use it, to distinguish this cluster's past from the backups of unrelated clusters. */
   readonly origin?: Origin | undefined;
 }
 
-/** The mark of an ancestor of which only the id was known, as from a backup without a lineage. It matches every mark. */
+/** A wildcard that matches every mark. It is used for an ancestor of which only the id is known, as from a backup without a lineage. */
 export const ANY_MARK = 0xffff_ffff;
 
-/** A lineage names no more ancestors than this. Members of older ones are reported as another cluster. */
+/** How many ancestors a lineage lists. Members of older ancestors are reported as another cluster. */
 export const ANCESTORS_MAX = 4;
 
-export function isSameCluster(one: ClusterIdentity, other: ClusterIdentity): boolean {
+export function isSameCluster(a: ClusterIdentity, b: ClusterIdentity): boolean {
   return (
-    one.clusterId === other.clusterId &&
-    (one.mark === undefined || other.mark === undefined || one.mark === other.mark)
+    a.clusterId === b.clusterId &&
+    (a.mark === undefined || b.mark === undefined || a.mark === b.mark)
   );
 }
 
 /**
- * Returns the entry by which `successor` replaces `clusterIdentity`, if it does.
+ * Finds a cluster among the ancestors of `successor`. Returns `undefined` if `successor` hasn't replaced it.
  *
- * A cluster with a mark needs an ancestor with that mark. An ancestor without one may be an older cluster with the same id, and a member
- * that gave way to its successor would drop data that were restored on purpose.
+ * A cluster with a mark matches only an ancestor with that mark. An ancestor without one may be an older cluster with the same id, and a member that yielded to its successor would drop data that were restored on purpose.
  */
 export function ancestorIn(
   successor: Pick<Lineage, "ancestors">,
   clusterIdentity: ClusterIdentity,
 ): Ancestor | undefined {
-  const found = successor.ancestors.find(
+  const ancestor = successor.ancestors.find(
     ({ clusterId, mark }) =>
       clusterId === clusterIdentity.clusterId &&
       (clusterIdentity.mark === undefined || mark === clusterIdentity.mark || mark === ANY_MARK),
   );
-  // The backup may be of another cluster with this id, so its end says nothing about this one.
-  return found?.mark === ANY_MARK && clusterIdentity.mark !== undefined
-    ? { ...found, fork: undefined }
-    : found;
+  // A wildcard ancestor comes from a backup, which may be of another cluster with this id. So its fork says nothing about this cluster.
+  return ancestor?.mark === ANY_MARK && clusterIdentity.mark !== undefined
+    ? { ...ancestor, fork: undefined }
+    : ancestor;
 }
 
-/** Whether the successor has kept the Raft log of this ancestor. Otherwise it was restored, and its terms began anew. */
+/** Whether the successor has kept the Raft log of this ancestor. Otherwise it was restored, and its terms restarted. */
 export function continuesLog({ isInPlace, isFailover }: Ancestor): boolean {
   return isInPlace === true || isFailover === true;
 }
 
 /**
- * A member that follows a recovery must not take part before it has the log entry of that recovery.
+ * Returns the log position of the recovery entry, if a member still lacks it. A member that follows a recovery must not take part in Raft before it has that entry.
  *
  * @returns The position that its log must reach. `undefined`: a log that ends at `last` has that entry, or needs none.
  */
@@ -123,7 +122,7 @@ export function awaitedRecovery(
   return fork === undefined || last.term > fork.term ? undefined : { term: fork.term + 1, index: 0 };
 }
 
-/** Returns the time of the operator's last order for a cluster, in milliseconds since 1970. It ranks the successors of one cluster. */
+/** Returns when the operator last confirmed a recovery for this cluster, in milliseconds since 1970. Of several successors of one cluster, the latest wins. */
 export function orderedAt({ ancestors }: Pick<Lineage, "ancestors">): number {
   return ancestors.reduce((latest, { replacedAt = 0 }) => Math.max(latest, replacedAt), 0);
 }
@@ -132,7 +131,11 @@ export function recoveryIdOf(lineage: Lineage): RecoveryId {
   return { clusterId: lineage.clusterId, orderedAt: orderedAt(lineage) };
 }
 
-/** Whether a member has yet to apply the log entry of the recovery that has made its cluster. @param applied The cluster that its state names. */
+/**
+ * Whether a member has yet to apply the log entry of the recovery that created its cluster.
+ *
+ * @param applied The cluster id in the member's applied state.
+ */
 export function precedesRecovery(
   { clusterId, ancestors: [source] }: Lineage,
   applied: Pick<Lineage, "clusterId">,
@@ -140,10 +143,7 @@ export function precedesRecovery(
   return source !== undefined && continuesLog(source) && applied.clusterId !== clusterId;
 }
 
-/**
- * Returns the log index after which writes may have been lost, or 0. An unlock may be among them, so a lease that was granted up to this
- * index can't be renewed. If a recovery has noted no revision, the leases go on, because their holders have relied on them since.
- */
+/** Returns the log index after which a restore or recovery may have lost writes, or 0. An unlock may be among them, so a lease that was granted up to this index can't be renewed. If a recovery has recorded no revision, the leases stay valid, because their holders have relied on them since. */
 export function lossIndexOf({ restoredIndex, ancestors: [source] }: Omit<Lineage, "clusterId">): number {
   return restoredIndex ?? (source?.nextRevision === undefined ? 0 : (source.fork?.index ?? 0));
 }

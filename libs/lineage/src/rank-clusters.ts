@@ -1,54 +1,49 @@
 import { ancestorIn, isSameCluster, orderedAt, type Ancestor, type Lineage } from "./lineage";
 
-/**
- * Whether `one` is the cluster that counts, and `other` one that it has replaced or outlived. This is the ranking of clusters for members,
- * gateways, `quorate recover` and backups. It compares two clusters, and is no order: unrelated clusters supersede each other in neither
- * direction, and three clusters can supersede each other in a cycle if a recovery was cancelled. `quorate recover` refuses to choose then.
- */
-export function supersedes(one: Lineage, other: Lineage): boolean {
-  if (hasOutlived(other, one)) return false;
-  return hasOutlived(one, other) || replacementOf(one, other) !== undefined;
+/** Whether `lineage` has replaced or outlived `other`, and so is the cluster to keep. Members, gateways, `quorate recover` and backups all rank clusters by this relation. It is not a partial order: unrelated clusters supersede each other in neither direction, and after a cancelled recovery three clusters can form a cycle. `quorate recover` refuses to choose then. */
+export function supersedes(lineage: Lineage, other: Lineage): boolean {
+  if (hasOutlived(other, lineage)) return false;
+  return hasOutlived(lineage, other) || replacementOf(lineage, other) !== undefined;
 }
 
 /**
- * Returns the entry by which the operator's orders put `successor` in the place of `own`, if they do.
+ * Returns the ancestor entry by which `successor` replaces `own`, or `undefined` if it doesn't.
  *
- * Two recoveries of one cluster may know nothing of each other, or may each name the other. Then the later order counts. If it doesn't name
- * the earlier cluster, nobody has confirmed the loss of any write there.
+ * Two recoveries of one cluster may know nothing of each other, or may each list the other as an ancestor. Then the later recovery wins. If it doesn't list the earlier one, the operator has not accepted the loss of any write there.
  */
 export function replacementOf(successor: Lineage, own: Lineage): Ancestor | undefined {
-  const named = ancestorIn(successor, own);
-  const reverse = ancestorIn(own, successor);
+  const ownAsAncestor = ancestorIn(successor, own);
+  const successorAsAncestor = ancestorIn(own, successor);
   if (isSameCluster(successor, own)) return undefined;
-  if ((named === undefined) !== (reverse === undefined)) return named;
-  const order = orderedAt(successor) - orderedAt(own) || Number(successor.clusterId - own.clusterId);
-  if (order < 0) return undefined;
-  if (named !== undefined) return named;
+  if ((ownAsAncestor === undefined) !== (successorAsAncestor === undefined)) return ownAsAncestor;
+  const recency = orderedAt(successor) - orderedAt(own) || Number(successor.clusterId - own.clusterId);
+  if (recency < 0) return undefined;
+  if (ownAsAncestor !== undefined) return ownAsAncestor;
   return areSiblings(successor, own)
     ? { clusterId: own.clusterId, mark: own.mark, replacedAt: 0 }
     : undefined;
 }
 
 /** Whether both clusters are recoveries of a common ancestor. A forced cluster only inherits its ancestors, so it has no siblings. */
-function areSiblings(one: Lineage, other: Lineage): boolean {
+function areSiblings(a: Lineage, b: Lineage): boolean {
   return (
-    [one, other].every(({ ancestors }) => ancestors[0]?.nextRevision !== undefined) &&
-    one.ancestors.some((ancestor) => ancestorIn(other, ancestor) !== undefined)
+    [a, b].every(({ ancestors }) => ancestors[0]?.nextRevision !== undefined) &&
+    a.ancestors.some((ancestor) => ancestorIn(b, ancestor) !== undefined)
   );
 }
 
-/** Whether a cluster has taken writes since the last order that `successor` knows of. */
+/** Whether a cluster has accepted writes after the latest recovery intent that `successor` knows of. */
 export function hasOutlived({ outlived = [] }: Pick<Lineage, "outlived">, successor: Lineage): boolean {
   return outlived.some(
-    (one) => one.clusterId === successor.clusterId && one.orderedAt >= orderedAt(successor),
+    (recovery) => recovery.clusterId === successor.clusterId && recovery.orderedAt >= orderedAt(successor),
   );
 }
 
-/** Sorts by a relation such as {@link supersedes}, which `sort` can't use. Where it gives no order or has a cycle, the order of `items` stays. */
-export function rankedBy<T>(items: readonly T[], precedes: (one: T, other: T) => boolean): T[] {
-  const left = [...items];
+/** Sorts topologically by a relation such as {@link supersedes}, which is no comparator for `sort`. Where the relation gives no order or has a cycle, the order of `items` stays. */
+export function rankedBy<T>(items: readonly T[], precedes: (item: T, other: T) => boolean): T[] {
+  const remaining = [...items];
   return items.map(() => {
-    const best = left.findIndex((item) => !left.some((other) => precedes(other, item)));
-    return left.splice(Math.max(0, best), 1)[0]!;
+    const nextIndex = remaining.findIndex((item) => !remaining.some((other) => precedes(other, item)));
+    return remaining.splice(Math.max(0, nextIndex), 1)[0]!;
   });
 }

@@ -1,7 +1,4 @@
-/**
- * The newest revisions of a copy, as one hash for the changes of each. They show where two copies of a cluster part. Terms and indexes
- * can't, because after disks have gone back in time, two leaders may have written different entries under the same term and index.
- */
+/** One hash for the changes of each of a copy's newest revisions. They show where two copies of a cluster diverge. Terms and indexes can't: after disks were rolled back, two leaders may have written different entries under the same term and index. */
 export interface RecentChanges {
   /** The revision of the first hash. The last hash is that of the copy's last revision. */
   readonly fromRevision: number;
@@ -11,26 +8,30 @@ export interface RecentChanges {
 /** The first revision that two copies don't share. */
 export interface Parting {
   readonly revision: number;
-  /** False: they differ in the oldest revision that both still know, so they may part even earlier. */
+  /** Whether this is certainly the first such revision. False if they differ in the oldest revision that both have a hash for, so they may diverge earlier. */
   readonly isFirst: boolean;
-  /** Both have this revision, with different changes. Otherwise one of them just ends before it. */
+  /** True if both copies have this revision, with different changes. Otherwise one of them just ends before it. */
   readonly isConflict: boolean;
 }
 
-/** A new store is at revision 1, without any change. */
+/** The revision of the first change. A new store is at revision 1, without any change. */
 export const FIRST_CHANGE = 2;
 
-/** @returns `undefined` if the two know no revision in common. */
+/**
+ * Finds the first revision that two copies don't share. Returns `undefined` if their hashes cover no common revision.
+ *
+ * @returns `undefined` if the two know no revision in common.
+ */
 export function partingOf(
-  one: RecentChanges | undefined,
-  other: RecentChanges | undefined,
+  a: RecentChanges | undefined,
+  b: RecentChanges | undefined,
 ): Parting | undefined {
-  if (one === undefined || other === undefined) return undefined;
-  const from = Math.max(one.fromRevision, other.fromRevision);
-  const end = Math.min(endOf(one), endOf(other));
+  if (a === undefined || b === undefined) return undefined;
+  const from = Math.max(a.fromRevision, b.fromRevision);
+  const end = Math.min(endOf(a), endOf(b));
   if (from >= end && end > FIRST_CHANGE) return undefined;
   for (let revision = from; revision < end; revision += 1)
-    if (hashAt(one, revision) !== hashAt(other, revision))
+    if (hashAt(a, revision) !== hashAt(b, revision))
       return { revision, isFirst: revision > from || revision === FIRST_CHANGE, isConflict: true };
   return { revision: end, isFirst: true, isConflict: false };
 }

@@ -1,36 +1,33 @@
 import type * as koffi from "koffi";
 import type { MemoryBudget } from "./memory-budget";
 
-/** The settings of `mallopt`. */
+/** The parameter numbers of glibc's `mallopt`. */
 const M_TRIM_THRESHOLD = -1;
 const M_MMAP_THRESHOLD = -3;
 const M_ARENA_MAX = -8;
 
-/** The allocator of buffers and of RocksDB. */
+/** The native allocator, `malloc`, which serves buffers and RocksDB. */
 export interface Allocator {
-  /** Returns its free pages to the system. Takes some milliseconds. */
+  /** Returns the allocator's free pages to the system. Blocks for some milliseconds. */
   trim(): void;
-  /** The same on a thread of Node's pool. */
+  /** Like `trim`, but runs on libuv's thread pool. */
   trimInBackground(): void;
 }
 
-/**
- * Makes glibc's allocator return freed memory. By itself it keeps up to 64 MiB for each thread, and every gap between the blocks in use.
- * Calls do what the `MALLOC_*` variables would, however the process was started. With another allocator nothing happens.
- */
+/** Tunes glibc's allocator to return freed memory. By default it keeps up to 64 MiB for each thread, and every gap between the blocks in use. The `mallopt` calls do what the `MALLOC_*` variables would, however the process was started. With another allocator nothing happens. */
 export function tuneAllocator({
-  returnedBlockBytes,
+  returnedBlockBytes: mmapThresholdBytes,
   arenas,
 }: Pick<MemoryBudget, "returnedBlockBytes" | "arenas">): Allocator {
   try {
     // eslint-disable-next-line @typescript-eslint/no-require-imports -- the threads must not start before, and `import()` is asynchronous
-    const c = (require("koffi") as typeof koffi).load(null);
-    const trim = c.func("int malloc_trim(size_t)");
-    const set = c.func("int mallopt(int, int)");
-    set(M_MMAP_THRESHOLD, returnedBlockBytes);
-    set(M_TRIM_THRESHOLD, 2 * returnedBlockBytes);
-    if (arenas !== undefined) set(M_ARENA_MAX, arenas);
-    // A disk that hangs can block the pool, and koffi throws once 256 calls wait.
+    const libc = (require("koffi") as typeof koffi).load(null);
+    const trim = libc.func("int malloc_trim(size_t)");
+    const mallopt = libc.func("int mallopt(int, int)");
+    mallopt(M_MMAP_THRESHOLD, mmapThresholdBytes);
+    mallopt(M_TRIM_THRESHOLD, 2 * mmapThresholdBytes);
+    if (arenas !== undefined) mallopt(M_ARENA_MAX, arenas);
+    // Only one trim is queued at a time: a hanging disk can block the thread pool, and koffi throws once 256 calls wait.
     let isTrimming = false;
     const trimInBackground = (): void => {
       if (isTrimming) return;

@@ -1,16 +1,16 @@
 import { mebibytes } from "@quorate/options";
 import type { Logger } from "@quorate/telemetry";
 
-/** A client and its connection. */
+/** The names of a client and of its connection, to which memory is charged. */
 type Owner = readonly [string, string];
 
-/** The last part of the memory is kept for connections that hold less than `ownPartMax` of it, so that a flood can't lock them out. */
+/** The last `fraction` of the memory is reserved for connections that use at most `ownFractionMax` of it, so that a flood can't lock them out. */
 const RESERVE = { part: 1 / 8, ownPartMax: 1 / 64 };
 
 export interface ClientMemoryOptions {
-  /** What fits into the memory limit. More is allowed with a warning, because the process survives it. */
+  /** The soft limit, which follows from `--memory-limit`. More is allowed with a warning, because the process survives it. */
   readonly advisedBytes: number;
-  /** What fits into the container or machine. */
+  /** The hard limit, which follows from the memory of the container or machine. */
   readonly bytesMax: number;
 }
 
@@ -18,9 +18,9 @@ export interface ClientMemoryOptions {
 export class ClientMemory {
   readonly #bytesByOwner = new Map<string, number>();
   #bytes = 0;
-  #expectedBytes = 0;
+  #pendingBytes = 0;
   #hasWarned = false;
-  #last: { readonly owner: Owner; readonly name: string } | undefined;
+  #lastOwner: { readonly owner: Owner; readonly name: string } | undefined;
 
   constructor(
     private readonly options: ClientMemoryOptions = { advisedBytes: Infinity, bytesMax: Infinity },
@@ -31,19 +31,23 @@ export class ClientMemory {
     return this.#bytes;
   }
 
-  /** Returns the text for the client if it may not take `bytes` more. */
+  /** Returns the error message for the client if it may not use `bytes` more, and otherwise `undefined`. */
   refusalOf(owner: Owner, bytes: number): string | undefined {
     const { bytesMax } = this.options;
-    const ownBytes = (this.#bytesByOwner.get(this.#nameOf(owner)) ?? 0) + bytes;
+    const ownBytes = (this.#bytesByOwner.get(this.#keyOf(owner)) ?? 0) + bytes;
     const reservedBytes =
-      ownBytes > RESERVE.ownPartMax * bytesMax ? RESERVE.part * bytesMax + this.#expectedBytes : 0;
+      ownBytes > RESERVE.ownPartMax * bytesMax ? RESERVE.part * bytesMax + this.#pendingBytes : 0;
     if (this.#bytes + bytes <= bytesMax - reservedBytes) return undefined;
     return `quorate: too many watchers and streams: they may take ${mebibytes(bytesMax)} of this server's memory. Close some, or give the server more memory`;
   }
 
-  /** @param bytes Negative if they were freed. */
+  /**
+   * Charges memory to an owner.
+   *
+   * @param bytes Negative if the memory was freed.
+   */
   count(owner: Owner, bytes: number): void {
-    const name = this.#nameOf(owner);
+    const name = this.#keyOf(owner);
     const ownBytes = (this.#bytesByOwner.get(name) ?? 0) + bytes;
     if (ownBytes === 0) this.#bytesByOwner.delete(name);
     else this.#bytesByOwner.set(name, ownBytes);
@@ -52,18 +56,18 @@ export class ClientMemory {
   }
 
   /**
-   * Keeps room for watchers that the gateway has admitted and the fan-out has not yet counted. Without it, a burst would take the reserve.
+   * Reserves memory for watchers that the gateway has admitted and the fan-out has not yet counted. Without it, a burst would take the reserve.
    *
    * @param bytes Negative when the watchers were created, or will not be.
    */
   expect(bytes: number): void {
-    this.#expectedBytes += bytes;
+    this.#pendingBytes += bytes;
   }
 
-  /** The watchers of one owner come in bursts. */
-  #nameOf(owner: Owner): string {
-    if (this.#last?.owner !== owner) this.#last = { owner, name: owner.join(" ") };
-    return this.#last.name;
+  /** Returns the map key of an owner. The last one is cached, because the watchers of one owner come in bursts. */
+  #keyOf(owner: Owner): string {
+    if (this.#lastOwner?.owner !== owner) this.#lastOwner = { owner, name: owner.join(" ") };
+    return this.#lastOwner.name;
   }
 
   #warnIfNearlyFull(): void {

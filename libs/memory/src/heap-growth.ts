@@ -20,8 +20,8 @@ export function adaptHeapGrowth({ clock, quietMs, setGrowthPercent }: HeapGrowth
   let percent = GROWTH_PERCENT.busy;
   setGrowthPercent(percent);
   everyBeat(clock, BEAT_MS, () => {
-    const wanted = GROWTH_PERCENT[quietMs() < QUIET_AFTER_MS ? "busy" : "quiet"];
-    if (wanted !== percent) setGrowthPercent(wanted);
-    percent = wanted;
+    const targetPercent = GROWTH_PERCENT[quietMs() < QUIET_AFTER_MS ? "busy" : "quiet"];
+    if (targetPercent !== percent) setGrowthPercent(targetPercent);
+    percent = targetPercent;
   });
 }

@@ -1,36 +1,37 @@
 import type { Clock, Instant, Timer } from "@quorate/base";
 import type { MemoryPressure } from "./memory-pressure";
 
-/** How long the headers of a request may take. */
+/** How long a client may take to send the headers of a request. */
 export const HEADERS_MS = 10_000;
 
 export interface IncompleteRequestsOptions {
-  /** The most bytes of all incomplete requests together. */
+  /** The limit on the total size of all incomplete requests. */
   readonly bytesMax: number;
   /** How long a request may take for each {@link PROGRESS_BYTES}, in milliseconds. */
   readonly timeoutMs: number;
-  /** Is told of the bytes that arrive. */
+  /** Is notified of the bytes that arrive. */
   readonly memory?: MemoryPressure;
 }
 
 /** A request whose client has sent only a part. */
 export interface IncompleteRequest {
-  /** The host of its client. Must not change. */
+  /** The client's host. It must not change. */
   readonly host?: string | undefined;
-  /** Refuses the request. It must not be held again afterwards. */
-  giveUp(why: "too-late" | "too-many"): void;
+  /** Refuses the request. It must not be tracked again afterwards. */
+  giveUp(reason: "too-late" | "too-many"): void;
 }
 
-/** A large request over a slow network may take longer than the timeout, as long as so many bytes arrive within it. */
+/** The least progress per timeout. A large request over a slow network may take longer than the timeout, as long as this many bytes arrive within each. */
 export const PROGRESS_BYTES = 64 * 1024;
 
-/** A request is well ahead if it has so many times the average size. */
-const AHEAD = 1.25;
+/** A request with this multiple of the average size counts as well ahead of the others. */
+const AHEAD_FACTOR = 1.25;
+/** A request counts as still growing if it has made progress within this time. */
 const GROWING_MS = 1000;
 
-interface Held {
+interface Progress {
   readonly bytes: number;
-  /** The last time that it had {@link PROGRESS_BYTES} more than before. */
+  /** When the request last grew by {@link PROGRESS_BYTES}. */
   readonly since: Instant;
   readonly bytesThen: number;
 }
@@ -41,20 +42,17 @@ export const INCOMPLETE_REQUESTS: IncompleteRequestsOptions = {
 };
 
 /** The incomplete requests of one host. */
-interface Host {
-  /** Those that have waited longest for more bytes come first. */
-  readonly held: Map<IncompleteRequest, Held>;
+interface HostRequests {
+  /** The requests, ordered by the time of their last progress, oldest first. */
+  readonly held: Map<IncompleteRequest, Progress>;
   bytes: number;
 }
 
-/**
- * Limits the memory for requests that have arrived only in part, over any protocol. When there are too many, the host that holds the most
- * loses its oldest one: real clients send the rest at once.
- */
+/** Limits the memory for requests that have arrived only in part, over any protocol. This defends against slow-request attacks. Above the limit, the oldest request of the host with the most buffered bytes is refused, because real clients send the rest at once. */
 export class IncompleteRequests {
-  readonly #hosts = new Map<string | undefined, Host>();
-  /** The requests of all hosts, in the same order. */
-  readonly #held = new Map<IncompleteRequest, Held>();
+  readonly #hosts = new Map<string | undefined, HostRequests>();
+  /** The requests of all hosts, ordered by the time of their last progress. */
+  readonly #requests = new Map<IncompleteRequest, Progress>();
   #bytes = 0;
   #bytesMax: number;
   #timer: Timer | undefined;
@@ -67,65 +65,69 @@ export class IncompleteRequests {
     this.#bytesMax = options.bytesMax;
   }
 
-  /** Raises the limit, if it has no room for a few requests of this size. */
+  /** Raises the limit if a few requests of this size wouldn't fit. */
   allow(requestBytes: number): void {
     this.#bytesMax = Math.max(this.#bytesMax, 4 * requestBytes);
   }
 
-  /** @param bytes The size of the part that has arrived. */
+  /**
+   * Records how much of a request has arrived, and refuses requests while the limit is exceeded.
+   *
+   * @param bytes The total size that has arrived so far.
+   */
   hold(request: IncompleteRequest, bytes: number): void {
     const host = this.#hosts.getOrInsertComputed(request.host, () => ({ held: new Map(), bytes: 0 }));
-    const before = this.#held.get(request);
-    const more = bytes - (before?.bytes ?? 0);
-    this.#bytes += more;
-    host.bytes += more;
-    const isBehind = before !== undefined && bytes - before.bytesThen < PROGRESS_BYTES;
-    const held = isBehind ? { ...before, bytes } : { bytes, since: this.clock.now(), bytesThen: bytes };
-    for (const requests of [this.#held, host.held]) {
-      if (!isBehind) requests.delete(request);
-      requests.set(request, held);
+    const previous = this.#requests.get(request);
+    const addedBytes = bytes - (previous?.bytes ?? 0);
+    this.#bytes += addedBytes;
+    host.bytes += addedBytes;
+    const lacksProgress = previous !== undefined && bytes - previous.bytesThen < PROGRESS_BYTES;
+    const progress = lacksProgress ? { ...previous, bytes } : { bytes, since: this.clock.now(), bytesThen: bytes };
+    for (const requests of [this.#requests, host.held]) {
+      if (!lacksProgress) requests.delete(request);
+      requests.set(request, progress);
     }
-    this.options.memory?.took(more);
-    while (this.#bytes > this.#bytesMax) this.#giveUp(this.#leastPromising(), "too-many");
+    this.options.memory?.took(addedBytes);
+    while (this.#bytes > this.#bytesMax) this.#giveUp(this.#pickVictim(), "too-many");
     this.#timer ??= this.#startTimer();
   }
 
-  /** The rest has arrived, or the client is gone. Idempotent. */
+  /** Stops tracking a request, because it is complete or its client has disconnected. Idempotent. */
   release(request: IncompleteRequest): void {
-    const held = this.#held.get(request);
-    if (held === undefined) return;
+    const progress = this.#requests.get(request);
+    if (progress === undefined) return;
     const host = this.#hosts.get(request.host)!;
-    this.#held.delete(request);
+    this.#requests.delete(request);
     host.held.delete(request);
-    this.#bytes -= held.bytes;
-    host.bytes -= held.bytes;
+    this.#bytes -= progress.bytes;
+    host.bytes -= progress.bytes;
     if (host.held.size === 0) this.#hosts.delete(request.host);
-    if (this.#held.size > 0) return;
+    if (this.#requests.size > 0) return;
     this.#timer?.cancel();
     this.#timer = undefined;
   }
 
-  /** Passes over requests that are well ahead and still grow. Otherwise a flood would let none finish. */
-  #leastPromising(): IncompleteRequest {
-    const host = [...this.#hosts.values()].reduce((most, other) => (other.bytes > most.bytes ? other : most));
-    const aheadBytes = Math.max(PROGRESS_BYTES, (AHEAD * host.bytes) / host.held.size);
+  /** Picks the request to refuse. It skips requests that are well ahead and still growing. Otherwise a flood would let none finish. */
+  #pickVictim(): IncompleteRequest {
+    const host = [...this.#hosts.values()].reduce((largest, other) => (other.bytes > largest.bytes ? other : largest));
+    const aheadBytes = Math.max(PROGRESS_BYTES, (AHEAD_FACTOR * host.bytes) / host.held.size);
     const now = this.clock.now();
     for (const [request, { bytes, since }] of host.held)
       if (bytes <= aheadBytes || now - since > GROWING_MS) return request;
     throw new RangeError("Not all requests can be above their average");
   }
 
-  #giveUp(request: IncompleteRequest, why: "too-late" | "too-many"): void {
+  #giveUp(request: IncompleteRequest, reason: "too-late" | "too-many"): void {
     this.release(request);
-    this.limitReached?.(why === "too-late" ? "body-time" : "incomplete-requests");
-    request.giveUp(why);
+    this.limitReached?.(reason === "too-late" ? "body-time" : "incomplete-requests");
+    request.giveUp(reason);
   }
 
   #startTimer(): Timer | undefined {
-    const [oldest] = this.#held.values();
+    const [oldest] = this.#requests.values();
     if (oldest === undefined) return undefined;
     return this.clock.setTimer(Math.max(0, oldest.since + this.options.timeoutMs - this.clock.now()), () => {
-      const [next] = this.#held;
+      const [next] = this.#requests;
       if (next !== undefined && this.clock.now() - next[1].since >= this.options.timeoutMs)
         this.#giveUp(next[0], "too-late");
       this.#timer = this.#startTimer();

@@ -1,25 +1,25 @@
-/** The threads that keep their heap within the budget. */
+/** The threads that keep their heaps within the memory budget. */
 export const THREADS = ["main", "applier", "log-writer", "reader"] as const;
 
 export type ThreadName = (typeof THREADS)[number];
 
-const ROOM = 2 * THREADS.length;
+const HEADROOM_INDEX = 2 * THREADS.length;
 
-/** What the threads of a process tell each other about memory. Each number has one thread that writes it. */
+/** Memory statistics that the threads of a process share through a `SharedArrayBuffer`. Only one thread writes each number. */
 export class MemoryCells {
   readonly #cells: Float64Array;
 
-  constructor(readonly memory = new SharedArrayBuffer((ROOM + 1) * Float64Array.BYTES_PER_ELEMENT)) {
+  constructor(readonly memory = new SharedArrayBuffer((HEADROOM_INDEX + 1) * Float64Array.BYTES_PER_ELEMENT)) {
     this.#cells = new Float64Array(memory);
   }
 
-  /** What the process may still take before it is short of memory. */
+  /** How much more the process may allocate before it is under memory pressure. */
   get roomBytes(): number {
-    return this.#cells[ROOM]!;
+    return this.#cells[HEADROOM_INDEX]!;
   }
 
   set roomBytes(bytes: number) {
-    this.#cells[ROOM] = bytes;
+    this.#cells[HEADROOM_INDEX] = bytes;
   }
 
   heapBytes(thread: ThreadName): number {
@@ -31,8 +31,8 @@ export class MemoryCells {
   }
 
   measured(thread: ThreadName, heapBytes: number, bufferBytes: number): void {
-    const at = 2 * THREADS.indexOf(thread);
-    this.#cells[at] = heapBytes;
-    this.#cells[at + 1] = bufferBytes;
+    const index = 2 * THREADS.indexOf(thread);
+    this.#cells[index] = heapBytes;
+    this.#cells[index + 1] = bufferBytes;
   }
 }

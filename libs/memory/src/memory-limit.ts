@@ -7,8 +7,8 @@ const MIB = 1024 * 1024;
 
 /** The least memory in which a member and its broker work under any load. */
 export const MEMORY_LIMIT_MIN = 320 * MIB;
-/** The part of a machine that a process takes at most, unless it is given a limit. */
-const MACHINE_SHARE = 0.5;
+/** The fraction of a machine's memory that a process uses at most, unless it is given a limit. */
+const MACHINE_FRACTION = 0.5;
 
 /** The memory that a process and its broker may take together. */
 export interface MemoryLimit {
@@ -25,27 +25,26 @@ export interface AvailableMemory {
 }
 
 /**
- * Returns the limit that holds. A container that is too small is no error: its member may have run for years, and must start after an
- * upgrade.
+ * Returns the effective memory limit. A container that is too small is no error: its member may have run for years, and must start after an upgrade.
  *
- * @param given The value of `--memory-limit`.
+ * @param configuredLimit The value of `--memory-limit`.
  */
 export function memoryLimitOf(
-  given: number | undefined,
+  configuredLimit: number | undefined,
   { machineBytes, containerBytes }: AvailableMemory = availableMemory(),
 ): MemoryLimit {
   const availableBytes = Math.min(machineBytes, containerBytes);
-  if (given !== undefined && given <= availableBytes) return { bytes: given, source: "option" };
+  if (configuredLimit !== undefined && configuredLimit <= availableBytes) return { bytes: configuredLimit, source: "option" };
   const source = containerBytes < machineBytes ? "container" : "machine";
   if (availableBytes < MEMORY_LIMIT_MIN) return { bytes: MEMORY_LIMIT_MIN, source, availableBytes };
-  if (source === "container" || given !== undefined) return { bytes: availableBytes, source };
+  if (source === "container" || configuredLimit !== undefined) return { bytes: availableBytes, source };
   return {
-    bytes: Math.max(MEMORY_LIMIT_MIN, Math.floor((machineBytes * MACHINE_SHARE) / MIB) * MIB),
+    bytes: Math.max(MEMORY_LIMIT_MIN, Math.floor((machineBytes * MACHINE_FRACTION) / MIB) * MIB),
     source,
   };
 }
 
-/** The memory at which the system kills or stalls this process. */
+/** Returns the memory usage at which the system kills or throttles this process. */
 export function fatalMemory(): number {
   return Math.min(totalmem(), containerMemory());
 }
@@ -55,25 +54,25 @@ function availableMemory(): AvailableMemory {
 }
 
 /**
- * Returns the lowest limit of this process's control group and of those above it, in version 1 or 2. Node's `constrainedMemory` misses the
+ * Returns the lowest limit of this process's cgroup and its parents, in cgroup v1 or v2. Node's `constrainedMemory` misses the
  * limit of a pod or a slice, and takes a reservation for a limit.
  *
  * @param root The directory with `proc` and `sys`.
  */
 export function containerMemory(root = "/"): number {
   const groups = textOf(join(root, "proc/self/cgroup"));
-  const first = /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(\/.*)$/m.exec(groups)?.[1];
-  const mount = join(root, "sys/fs/cgroup", first === undefined ? "" : "memory");
-  const files = first === undefined ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"];
+  const v1Group = /^\d+:(?:[^:]*,)?memory(?:,[^:]*)?:(\/.*)$/m.exec(groups)?.[1];
+  const mount = join(root, "sys/fs/cgroup", v1Group === undefined ? "" : "memory");
+  const files = v1Group === undefined ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"];
   let lowest = Infinity;
-  // A container may see its own group at the top, under a path of the host that doesn't exist inside.
-  for (let group = first ?? /^0::(\/.*)$/m.exec(groups)?.[1] ?? "/"; ; group = dirname(group)) {
+  // A container may see its own cgroup at the root, while the listed path is the host's and doesn't exist inside.
+  for (let group = v1Group ?? /^0::(\/.*)$/m.exec(groups)?.[1] ?? "/"; ; group = dirname(group)) {
     for (const file of files) lowest = Math.min(lowest, Number(textOf(join(mount, group, file))) || Infinity);
     if (group === "/") return lowest;
   }
 }
 
-/** Returns "" if the system has no such file. */
+/** Reads a file of /proc or /sys. Returns "" if the system has no such file. */
 export function textOf(path: string): string {
   try {
     return readFileSync(path, "latin1");

@@ -1,11 +1,11 @@
 import type { Clock } from "@quorate/base";
 import type { MemoryBudget } from "./memory-budget";
 
-/** How near a process is to its limit. See `MemoryBudget`. */
+/** How near a process is to its memory limit. `MemoryBudget` has the two thresholds. */
 export interface MemoryPressure {
   readonly isShort: boolean;
   readonly isFull: boolean;
-  /** Reports bytes that have arrived. Many of them cause a new measurement, because a burst can be over before a timer fires. */
+  /** Reports newly allocated bytes. After many of them the memory is measured again, because a burst can be over before a timer fires. */
   took(bytes: number): void;
 }
 
@@ -13,22 +13,22 @@ export const NO_PRESSURE: MemoryPressure = { isShort: false, isFull: false, took
 
 export interface PressureGaugeDependencies {
   readonly clock: Pick<Clock, "now">;
-  /** Of the process and its broker. */
+  /** Returns the RSS of the process and its broker. */
   readonly residentBytes: () => number;
   /** Returns the allocator's free pages to the system. */
   readonly trim: () => void;
 }
 
 /** How often free pages are returned near the limit: while the process grows, and otherwise. */
-const TRIM_MS = { growing: 30, steady: 1000 };
+const TRIM_INTERVAL_MS = { growing: 30, steady: 1000 };
 
-/** Compares the resident memory with the budget. Free pages never count as pressure: it returns them first. */
+/** Compares the RSS with the budget. The allocator's free pages never count as pressure, because the gauge trims them first. */
 export class PressureGauge {
-  /** What the process may still take before it is short of memory. */
+  /** How much more the process may allocate before it is under memory pressure. */
   roomBytes = 0;
   isFull = false;
   #trimmedAt = -Infinity;
-  #trimmedBytes = 0;
+  #bytesAfterTrim = 0;
 
   constructor(
     private readonly budget: Pick<MemoryBudget, "shortBytes" | "fullBytes" | "garbageBytes">,
@@ -36,21 +36,23 @@ export class PressureGauge {
   ) {}
 
   measure(): void {
-    const { shortBytes, fullBytes, garbageBytes } = this.budget;
+    const { shortBytes: pressureBytes, fullBytes: criticalBytes, garbageBytes } = this.budget;
     let bytes = this.dependencies.residentBytes();
-    const sinceMs = this.dependencies.clock.now() - this.#trimmedAt;
+    const sinceTrimMs = this.dependencies.clock.now() - this.#trimmedAt;
     // Without growth there is little to return, and a process may stay near its limit for days.
-    const hasGrown = bytes > this.#trimmedBytes + garbageBytes / 4;
-    if (bytes > shortBytes && sinceMs >= (hasGrown ? TRIM_MS.growing : TRIM_MS.steady)) bytes = this.#trim();
-    this.#trimmedBytes = Math.min(this.#trimmedBytes, bytes);
-    this.roomBytes = shortBytes - bytes;
-    this.isFull = bytes > fullBytes;
+    const hasGrown = bytes > this.#bytesAfterTrim + garbageBytes / 4;
+    const trimIntervalMs = hasGrown ? TRIM_INTERVAL_MS.growing : TRIM_INTERVAL_MS.steady;
+    if (bytes > pressureBytes && sinceTrimMs >= trimIntervalMs) bytes = this.#trim();
+    this.#bytesAfterTrim = Math.min(this.#bytesAfterTrim, bytes);
+    this.roomBytes = pressureBytes - bytes;
+    this.isFull = bytes > criticalBytes;
   }
 
   /** @returns The resident bytes afterwards. */
   #trim(): number {
     this.dependencies.trim();
     this.#trimmedAt = this.dependencies.clock.now();
-    return (this.#trimmedBytes = this.dependencies.residentBytes());
+    this.#bytesAfterTrim = this.dependencies.residentBytes();
+    return this.#bytesAfterTrim;
   }
 }

@@ -15,11 +15,11 @@ import { textOf } from "./memory-limit";
 import { PressureGauge, type MemoryPressure } from "./memory-pressure";
 import { keepHeap, shareBudget } from "./thread-heap";
 
-/** Resident bytes by their use. */
+/** The RSS of a process and its broker in bytes, broken down by what uses it. */
 export interface MemoryUses {
   /** JavaScript objects of all threads. */
   readonly heaps: number;
-  /** Requests, answers, entries, events and cached rows. */
+  /** The buffers of requests, responses, entries, events and cached rows. */
   readonly buffers: number;
   /** RocksDB's memtables and block cache, and what else native code holds. */
   readonly databases: number;
@@ -28,28 +28,28 @@ export interface MemoryUses {
   readonly broker: number;
 }
 
-/** A measurement follows after so many bytes of requests and answers. */
-const TAKEN_BYTES_MAX = 1024 * 1024;
-const BROKER_MS = 100;
+/** The memory is measured again after this many bytes of requests and responses. */
+const UNMEASURED_BYTES_MAX = 1024 * 1024;
+const BROKER_POLL_MS = 100;
 
 /** Keeps a process and its broker within their budget. */
 export class ProcessMemory implements MemoryPressure {
-  /** The broker that this process has started. */
+  /** The pid of the broker that this process has started, if any. */
   brokerPid: number | undefined;
   readonly clients: ClientMemory;
-  /** Shared by all ports of this process. */
+  /** The limit on partly received requests, which all ports of this process share. */
   readonly incomplete: IncompleteRequests;
-  /** Called when a client reaches a limit of this memory. The gateway of this process counts that. */
+  /** Called when a client reaches one of the memory limits. The gateway of this process counts that in a metric. */
   limitReached: (limit: "body-time" | "incomplete-requests" | "unread-answers") => void = () => undefined;
   becameShort: () => void = () => undefined;
-  readonly #cells = new MemoryCells();
+  readonly #sharedStats = new MemoryCells();
   readonly #gauge: PressureGauge;
-  readonly #keeper: HeapKeeper | undefined;
-  #takenBytes = 0;
+  readonly #gcScheduler: HeapKeeper | undefined;
+  #unmeasuredBytes = 0;
   #brokerBytes = 0;
   #brokerMeasuredAt = -Infinity;
-  #shortages = 0;
-  #shortAt = -Infinity;
+  #pressureCount = 0;
+  #lastPressureAt = -Infinity;
 
   constructor(
     readonly budget: MemoryBudget,
@@ -67,15 +67,15 @@ export class ProcessMemory implements MemoryPressure {
     const allocator = tuneAllocator(budget);
     this.#gauge = new PressureGauge(budget, {
       clock: systemClock,
-      residentBytes: () => residentBytes() + this.#broker(),
+      residentBytes: () => residentBytes() + this.#brokerRss(),
       trim: () => allocator.trim(),
     });
-    // Otherwise V8 frees buffers some time after a collection, and counts them until the next one. A large budget can wait.
+    // By default V8 frees buffers some time after a collection, and counts them until the next one. Only a large budget can afford that.
     if (budget.limit.bytes < AMPLE_BYTES) setFlagsFromString("--no-concurrent-array-buffer-sweeping");
     returnFreePages(backgroundClock, quietTimeOfProcess(), () => allocator.trimInBackground());
-    this.#looked();
-    shareBudget(budget, this.#cells);
-    this.#keeper = keepHeap("main", () => this.#looked());
+    this.#measure();
+    shareBudget(budget, this.#sharedStats);
+    this.#gcScheduler = keepHeap("main", () => this.#measure());
   }
 
   get isShort(): boolean {
@@ -86,72 +86,73 @@ export class ProcessMemory implements MemoryPressure {
     return this.#gauge.isFull;
   }
 
-  /** True if it was short in the last minute. */
+  /** True if the process was under memory pressure in the last minute. */
   get wasShort(): boolean {
-    return systemClock.now() - this.#shortAt < 60_000;
+    return systemClock.now() - this.#lastPressureAt < 60_000;
   }
 
   /** How often the process has come near its limit. */
   get shortages(): number {
-    return this.#shortages;
+    return this.#pressureCount;
   }
 
   took(bytes: number): void {
-    this.#takenBytes += bytes;
-    if (this.#takenBytes > TAKEN_BYTES_MAX) this.#keeper?.look();
+    this.#unmeasuredBytes += bytes;
+    if (this.#unmeasuredBytes > UNMEASURED_BYTES_MAX) this.#gcScheduler?.look();
   }
 
   uses(): MemoryUses {
     const resident = residentBytes();
     const code = statusBytes("self", "RssFile");
-    const heaps = THREADS.reduce((bytes, thread) => bytes + this.#cells.heapBytes(thread), 0);
-    const allocated = THREADS.reduce((bytes, thread) => bytes + this.#cells.bufferBytes(thread), 0);
+    const heaps = THREADS.reduce((bytes, thread) => bytes + this.#sharedStats.heapBytes(thread), 0);
+    const allocated = THREADS.reduce((bytes, thread) => bytes + this.#sharedStats.bufferBytes(thread), 0);
     // A buffer is resident only as far as it was written.
     const native = Math.max(0, resident - code - heaps);
     const buffers = Math.min(allocated, native);
-    return { heaps, buffers, databases: native - buffers, code, broker: this.#broker() };
+    return { heaps, buffers, databases: native - buffers, code, broker: this.#brokerRss() };
   }
 
-  #looked(): void {
-    this.#takenBytes = 0;
+  #measure(): void {
+    this.#unmeasuredBytes = 0;
     this.#gauge.measure();
-    if (this.isShort) this.#shortAt = systemClock.now();
-    const isNewShortage = this.isShort && this.#cells.roomBytes >= 0;
-    this.#cells.roomBytes = this.#gauge.roomBytes;
-    if (!isNewShortage) return;
-    this.#shortages += 1;
+    if (this.isShort) this.#lastPressureAt = systemClock.now();
+    const hasPressureBegun = this.isShort && this.#sharedStats.roomBytes >= 0;
+    this.#sharedStats.roomBytes = this.#gauge.roomBytes;
+    if (!hasPressureBegun) return;
+    this.#pressureCount += 1;
     this.becameShort();
   }
 
-  #broker(): number {
+  #brokerRss(): number {
     const now = systemClock.now();
-    if (this.brokerPid === undefined || now - this.#brokerMeasuredAt < BROKER_MS) return this.#brokerBytes;
+    if (this.brokerPid === undefined || now - this.#brokerMeasuredAt < BROKER_POLL_MS) return this.#brokerBytes;
     this.#brokerMeasuredAt = now;
-    return (this.#brokerBytes = statusBytes(this.brokerPid, "VmRSS"));
+    this.#brokerBytes = statusBytes(this.brokerPid, "VmRSS");
+    return this.#brokerBytes;
   }
 }
 
-let governed: ProcessMemory | undefined;
+let instance: ProcessMemory | undefined;
 
-/** `undefined` until {@link keepMemoryLimit} was called. */
+/** Returns the memory manager of this process, or `undefined` until {@link enforceMemoryLimit} was called. */
 export function processMemory(): ProcessMemory | undefined {
-  return governed;
+  return instance;
 }
 
 /** Returns the incomplete requests of this process, or new ones if it has no memory limit. */
 export function incompleteRequests(): IncompleteRequests {
-  return governed?.incomplete ?? new IncompleteRequests(INCOMPLETE_REQUESTS, systemClock);
+  return instance?.incomplete ?? new IncompleteRequests(INCOMPLETE_REQUESTS, systemClock);
 }
 
 /**
- * Keeps this process within its memory limit from now on. Call it before threads start. Only the first call counts.
+ * Keeps this process within its memory limit from now on. Call it before threads start. Only the first call has an effect.
  *
- * @param given The value of `--memory-limit`.
+ * @param configuredLimit The value of `--memory-limit`.
  */
-export function keepMemoryLimit(given: number | undefined, logger?: Logger): ProcessMemory {
-  if (governed !== undefined) return governed;
-  governed = new ProcessMemory(memoryBudget(given), logger);
-  const { bytes, source, availableBytes } = governed.budget.limit;
+export function keepMemoryLimit(configuredLimit: number | undefined, logger?: Logger): ProcessMemory {
+  if (instance !== undefined) return instance;
+  instance = new ProcessMemory(memoryBudget(configuredLimit), logger);
+  const { bytes, source, availableBytes } = instance.budget.limit;
   if (availableBytes !== undefined)
     logger?.warn(
       `the ${source} has only ${mebibytes(availableBytes)} of memory: a high load may get this process killed`,
@@ -159,14 +160,14 @@ export function keepMemoryLimit(given: number | undefined, logger?: Logger): Pro
         remedy: `give it at least ${mebibytes(bytes)}`,
       },
     );
-  else if (given !== undefined && source !== "option")
+  else if (configuredLimit !== undefined && source !== "option")
     logger?.warn(`--memory-limit is more than the ${source} has, so the limit is ${mebibytes(bytes)}`);
-  return governed;
+  return instance;
 }
 
-/** Returns 0 on systems without /proc. */
+/** Reads a size from `/proc/PID/status`, in bytes. Returns 0 on systems without /proc. */
 function statusBytes(pid: number | "self", field: "RssFile" | "VmRSS"): number {
   const status = textOf(`/proc/${pid}/status`);
-  const at = status.indexOf(`${field}:`);
-  return at < 0 ? 0 : 1024 * Number.parseInt(status.slice(at + field.length + 1), 10);
+  const offset = status.indexOf(`${field}:`);
+  return offset < 0 ? 0 : 1024 * Number.parseInt(status.slice(offset + field.length + 1), 10);
 }

@@ -1,33 +1,33 @@
 import { backgroundClock, everyBeat, type Clock } from "@quorate/base";
 
 export const BEAT_MS = 1000;
-/** A process is busy if it has used this share of a core within one beat. */
-const BUSY_SHARE = 0.25;
+/** A process is busy if its CPU usage within one sample reaches this fraction of a core. */
+const BUSY_CPU_USAGE = 0.25;
 
-/** Tells for how many milliseconds the process has not been busy. Saving memory costs speed, so it waits for a quiet time. */
+/** Returns for how many milliseconds the process has not been busy. Measures that save memory cost speed, so they wait for a quiet period. */
 export type QuietMs = () => number;
 
 /**
- * Measures until the process ends. The start counts as busy.
+ * Samples the CPU usage until the process exits. The start counts as busy.
  *
- * @param processorMs The processor time of all threads so far.
+ * @param cpuTimeMs Returns the CPU time that all threads have used so far.
  */
-export function measureQuietTime(clock: Clock, processorMs: () => number): QuietMs {
-  let usedMs = processorMs();
+export function measureQuietTime(clock: Clock, cpuTimeMs: () => number): QuietMs {
+  let usedMs = cpuTimeMs();
   let busyAt = clock.now();
   everyBeat(clock, BEAT_MS, () => {
     const usedBeforeMs = usedMs;
-    usedMs = processorMs();
-    if (usedMs - usedBeforeMs >= BUSY_SHARE * BEAT_MS) busyAt = clock.now();
+    usedMs = cpuTimeMs();
+    if (usedMs - usedBeforeMs >= BUSY_CPU_USAGE * BEAT_MS) busyAt = clock.now();
   });
   return () => clock.now() - busyAt;
 }
 
-let ofProcess: QuietMs | undefined;
+let processQuietMs: QuietMs | undefined;
 
-/** The first call begins the measurement. */
+/** Returns the {@link QuietMs} of this process. The first call starts the sampling. */
 export function quietTimeOfProcess(): QuietMs {
-  return (ofProcess ??= measureQuietTime(backgroundClock, () => {
+  return (processQuietMs ??= measureQuietTime(backgroundClock, () => {
     const { user, system } = process.cpuUsage();
     return (user + system) / 1000;
   }));

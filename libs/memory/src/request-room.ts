@@ -3,16 +3,16 @@ import type { IncompleteRequests } from "./incomplete-requests";
 import type { MemoryPressure } from "./memory-pressure";
 
 /**
- * Lets the requests that come in parts over NATS share the limit for the incomplete requests of all doors, while memory is short.
+ * Counts the requests that arrive in fragments over NATS against the limit for incomplete requests, but only under memory pressure.
  *
  * With enough memory they don't count. The client library sends the first part of each of its requests before any second part, so a
  * harmless burst of requests would exceed the limit for a moment, and be refused.
  */
 export function requestRoom(incomplete: IncompleteRequests, memory: MemoryPressure): RequestRoom {
   return {
-    hold(request, bytes, more) {
+    hold(request, bytes, addedBytes) {
       if (memory.isShort) incomplete.hold(request, bytes);
-      else memory.took(more);
+      else memory.took(addedBytes);
     },
     release: (request) => incomplete.release(request),
   };

@@ -1,10 +1,10 @@
-let last = 0;
+let lastRss = 0;
 
-/** Returns the resident memory of this process. Node opens a file for it, so the last value stands in while descriptors are used up. */
+/** Returns the RSS of this process. Node opens a file to read it, so the last value is returned while no file descriptor is free. */
 export function residentBytes(): number {
   try {
-    return (last = process.memoryUsage.rss());
+    return (lastRss = process.memoryUsage.rss());
   } catch {
-    return last;
+    return lastRss;
   }
 }

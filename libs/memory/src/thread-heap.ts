@@ -5,46 +5,46 @@ import { backgroundClock } from "@quorate/base";
 import { HeapKeeper, type Collection, type HeapKeeperOptions } from "./heap-keeper";
 import { MemoryCells, type ThreadName } from "./memory-cells";
 
-/** Node hands this to every thread that starts later. */
+/** The budget of a process, which Node passes as environment data to every thread that starts later. */
 interface SharedBudget extends HeapKeeperOptions {
   readonly cells: SharedArrayBuffer;
 }
 
 const SHARED_BUDGET = "quorate memory budget";
 
-const COLLECTIONS = {
+const GC_OPTIONS = {
   young: { type: "minor" },
   all: undefined,
   shrink: { type: "major", flavor: "last-resort" },
 } as const;
 
-export function shareBudget({ garbageBytes, shrinkAfterMs }: HeapKeeperOptions, cells: MemoryCells): void {
+export function shareBudget({ garbageBytes, shrinkAfterMs }: HeapKeeperOptions, stats: MemoryCells): void {
   setEnvironmentData(SHARED_BUDGET, {
     garbageBytes,
     shrinkAfterMs,
-    cells: cells.memory,
+    cells: stats.memory,
   } satisfies SharedBudget);
 }
 
 /** Keeps the heap of this thread within the budget of its process, if that has one. */
-export function keepHeap(thread: ThreadName, looked?: () => void): HeapKeeper | undefined {
+export function keepHeap(thread: ThreadName, onChecked?: () => void): HeapKeeper | undefined {
   const budget = getEnvironmentData(SHARED_BUDGET) as SharedBudget | undefined;
   if (budget === undefined) return undefined;
-  const cells = new MemoryCells(budget.cells);
-  const keeper = new HeapKeeper(budget, {
+  const stats = new MemoryCells(budget.cells);
+  const scheduler = new HeapKeeper(budget, {
     clock: backgroundClock,
     measure: () => {
       const heap = getHeapStatistics();
-      cells.measured(thread, heap.total_physical_size, heap.external_memory);
+      stats.measured(thread, heap.total_physical_size, heap.external_memory);
       return { objectBytes: heap.used_heap_size, bufferBytes: heap.external_memory };
     },
     collect,
     hasCollectedAll: fullCollectionProbe(),
-    roomBytes: () => cells.roomBytes,
-    ...(looked !== undefined && { looked }),
+    roomBytes: () => stats.roomBytes,
+    ...(onChecked !== undefined && { looked: onChecked }),
   });
-  keeper.start();
-  return keeper;
+  scheduler.start();
+  return scheduler;
 }
 
 /**
@@ -60,18 +60,18 @@ export function fullCollectionProbe(): () => boolean {
   };
 }
 
-type Collector = (options?: (typeof COLLECTIONS)[Collection]) => void;
+type Collector = (options?: (typeof GC_OPTIONS)[Collection]) => void;
 
 let collector = (globalThis as { gc?: Collector }).gc;
 
 function collect(collection: Collection): void {
   if (collector === undefined) {
-    // While a flag is changed, V8 refuses precompiled modules. If another thread resets it first, the next call gets the function.
+    // The flag is reset at once, because V8 refuses precompiled modules while a flag is changed. If another thread resets it too early, the next call tries again.
     setFlagsFromString("--expose-gc");
     collector = runInNewContext("globalThis.gc") as Collector | undefined;
     setFlagsFromString("--no-expose-gc");
   }
-  const options = COLLECTIONS[collection];
+  const options = GC_OPTIONS[collection];
   if (options === undefined) collector?.();
   else collector?.(options);
 }

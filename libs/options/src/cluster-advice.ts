@@ -2,21 +2,25 @@ import { majorityOf, spareVoters } from "@quorate/quorum";
 
 /** A hint for an operator about a setting that works but has a disadvantage. */
 export interface Advice {
-  /** The fact, and why it matters. One sentence. */
+  /** One sentence that says what is unfavourable, and why it matters. */
   readonly text: string;
-  /** The solution. One sentence. */
+  /** One sentence that says what to do. */
   readonly remedy: string;
 }
 
 /** More voters make every write slower, with little gain in safety. etcd gives the same advice. */
 const VOTERS_MAX = 7;
 
-/** @param voters Number of members without learners. */
+/**
+ * Warns of an even or a very large number of voters.
+ *
+ * @param voters The number of members, without learners.
+ */
 export function voterCountAdvice(voters: number, hasWitness = false): Advice | undefined {
-  const mayBeLost = spareVoters(voters, voters);
+  const faultTolerance = spareVoters(voters, voters);
   if (voters > 1 && voters % 2 === 0 && !hasWitness)
     return {
-      text: `${voters} voters survive the loss of ${mayBeLost}, as ${voters - 1} do: a majority is ${majorityOf(voters)}, and the extra voter is one more that may break`,
+      text: `${voters} voters survive the loss of ${faultTolerance}, as ${voters - 1} do: a majority is ${majorityOf(voters)}, and the extra voter is one more that may break`,
       remedy: `Run ${voters - 1} or ${voters + 1}.`,
     };
   if (voters > VOTERS_MAX)
@@ -27,7 +31,11 @@ export function voterCountAdvice(voters: number, hasWitness = false): Advice | u
   return undefined;
 }
 
-/** @param brokers Number of brokers that work independently of each other. */
+/**
+ * Warns if several voters depend on a single broker.
+ *
+ * @param brokers The number of brokers that work independently of each other.
+ */
 export function brokerCountAdvice(voters: number, brokers: number): Advice | undefined {
   if (voters < 2 || brokers > 1) return undefined;
   return {

@@ -8,11 +8,11 @@ export interface ConfigurationProblem {
   readonly given: string | undefined;
   /** The allowed values, or the rule that is broken. */
   readonly allowed: string;
-  /** The value may be right, but what it names isn't there yet: a file on a late mount, or a record in DNS. */
+  /** Set if the problem may be transient: the value may be right, but what it names isn't there yet, such as a file on a late mount or a DNS record. */
   readonly mayPass?: boolean;
 }
 
-/** The sentence for a broken rule between options, alone or with `mayPass`. */
+/** A violated rule between options: its message, alone or together with `isTransient`. */
 export type BrokenRule = string | Pick<ConfigurationProblem, "allowed" | "mayPass">;
 
 /** A process was started with invalid options. The message lists all problems, one per line. */
@@ -22,13 +22,13 @@ export class ConfigurationError extends Error {
 
   constructor(readonly problems: readonly ConfigurationProblem[]) {
     super(
-      `Cannot start with these options:\n${problems.map((problem) => `  ${describe(problem)}`).join("\n")}`,
+      `Cannot start with these options:\n${problems.map((problem) => `  ${formatProblem(problem)}`).join("\n")}`,
     );
   }
 
-  /** The systemd units restart a process after 64, but not after 2. */
+  /** 64 if all problems are transient, and otherwise 2. The systemd units restart a process after 64, but not after 2. */
   get exitCode(): 2 | 64 {
-    return this.problems.every(({ mayPass }) => mayPass === true) ? 64 : 2;
+    return this.problems.every(({ mayPass: isTransient }) => isTransient === true) ? 64 : 2;
   }
 }
 
@@ -42,7 +42,7 @@ export interface OptionSummary {
   /** The option needs no value: `--flag` and `--no-flag`. */
   readonly isSwitch: boolean;
   readonly description: string;
-  /** Completes "needs …". */
+  /** The allowed values, as a phrase that completes "needs …". */
   readonly allowed: string | undefined;
   readonly unit: string | undefined;
   /** `undefined` if there is no default, or if the option is a secret. */
@@ -50,7 +50,7 @@ export interface OptionSummary {
   readonly isRequired: boolean;
 }
 
-/** The user asked for the help text or the version. This is not a failure. */
+/** Thrown when the user has given `--help` or `--version`. It carries the text to print, and is no failure. */
 export class InformationRequest extends Error {
   override readonly name = "InformationRequest";
   readonly code = "information";
@@ -67,8 +67,8 @@ export class InformationRequest extends Error {
   }
 }
 
-function describe({ source, given, allowed }: ConfigurationProblem): string {
+function formatProblem({ source, given, allowed }: ConfigurationProblem): string {
   const rule = hideQuotedCredentials(allowed);
-  const what = given === undefined ? rule : `given ${JSON.stringify(hideCredentials(given))}, ${rule}`;
-  return source === "" ? what : `${source}: ${what}`;
+  const message = given === undefined ? rule : `given ${JSON.stringify(hideCredentials(given))}, ${rule}`;
+  return source === "" ? message : `${source}: ${message}`;
 }

@@ -17,13 +17,13 @@ export interface OptionDefinition<Schema extends z.ZodType = z.ZodType> {
   readonly description: string;
   /** Unit of a number: `ms`, `bytes`. */
   readonly unit?: string;
-  /** An option without a default is required, unless its schema is optional. The schema checks and converts the default too. */
+  /** The default value. An option without one is required, unless its schema is optional. The schema checks and converts the default too. */
   readonly default?: z.output<Schema>;
   /** Name of the flag without the dashes. Default: the option's name in kebab-case. */
   readonly flag?: string;
   /** Name of the variable. Default: `QUORATE_` and the flag's name in upper snake case. */
   readonly env?: string;
-  /** A second name, with its own `QUORATE_*` variable. Of two flags or two variables, the option's own wins. */
+  /** A second name, with its own `QUORATE_*` variable. If both flags or both variables are set, the main name wins. */
   readonly alias?: Alias<z.output<Schema>>;
   /** Makes the flag's value optional: the flag alone stands for this text. */
   readonly preset?: string;
@@ -33,7 +33,7 @@ export interface OptionDefinition<Schema extends z.ZodType = z.ZodType> {
   readonly mayHoldPassword?: boolean;
 }
 
-/** Another name of an option, which takes other values. */
+/** Another name of an option, with its own syntax for values. */
 interface Alias<Value = unknown> {
   readonly flag: string;
   /** Used in place of the option's schema. It converts to the option's values. */
@@ -47,7 +47,7 @@ export type OptionsOf<D extends OptionDefinitions> = {
   readonly [Name in keyof D]: z.output<D[Name]["schema"]>;
 };
 
-/** Returns those of `options` that `definitions` defines. */
+/** Picks from `options` the values that `definitions` defines. */
 export function valuesOf<D extends OptionDefinitions>(definitions: D, options: OptionsOf<D>): OptionsOf<D> {
   return Object.fromEntries(Object.keys(definitions).map((name) => [name, options[name]])) as OptionsOf<D>;
 }
@@ -88,23 +88,23 @@ export type OptionsParser<D extends OptionDefinitions> = Parser<Readonly<Options
 export function defineOptions<const D extends OptionDefinitions>(
   program: ProgramDefinition<D>,
 ): OptionsParser<D> {
-  const settings = Object.entries(program.options).map(([name, option]) => settingOf(name, option));
+  const settings = Object.entries(program.options).map(([name, option]) => toSetting(name, option));
   const parse = (argv: readonly string[], env: Environment): OptionsOf<D> => {
     const flags = readFlags(program, settings, argv);
     const problems: ConfigurationProblem[] = [];
     const values: Record<string, unknown> = {};
     for (const setting of settings) {
-      const given = givenFor(setting, flags, env);
-      const parsed = given.schema.safeParse(switchValue(setting, given.value));
+      const input = findRawValue(setting, flags, env);
+      const parsed = input.schema.safeParse(switchValue(setting, input.value));
       if (parsed.success) values[setting.name] = parsed.data;
-      else problems.push(problemOf(setting, given, parsed.error));
+      else problems.push(toProblem(setting, input, parsed.error));
     }
     if (problems.length > 0) throw new ConfigurationError(problems);
     const options = Object.freeze(values) as OptionsOf<D>;
-    const broken = program.check?.(options) ?? [];
-    if (broken.length > 0) {
+    const brokenRules = program.check?.(options) ?? [];
+    if (brokenRules.length > 0) {
       throw new ConfigurationError(
-        broken.map((rule) => ({
+        brokenRules.map((rule) => ({
           source: "",
           given: undefined,
           ...(typeof rule === "string" ? { allowed: rule } : rule),
@@ -117,10 +117,7 @@ export function defineOptions<const D extends OptionDefinitions>(
   return Object.assign(parse, { variables });
 }
 
-/**
- * Returns the options of this process, or ends it. Help and version go to standard output, with exit code 0. Errors go to
- * standard error, with their exit code.
- */
+/** Parses the options of this process, or exits. Help and version go to standard output, with exit code 0. Errors go to standard error, with their exit code. */
 export function optionsOfProcess<Options>(
   parse: (argv: readonly string[], env: Environment) => Options,
 ): Options {
@@ -139,19 +136,20 @@ export function optionsOfProcess<Options>(
   }
 }
 
-/** One name of an option. */
-interface Spelling extends Alias {
+/** One name of an option, as a flag and as an environment variable. */
+interface OptionName extends Alias {
   readonly env: string;
 }
 
-interface Setting extends Spelling {
+interface Setting extends OptionName {
   readonly name: string;
-  readonly aliases: readonly Spelling[];
+  readonly aliases: readonly OptionName[];
   readonly isSwitch: boolean;
   readonly option: OptionDefinition;
 }
 
-interface Given {
+/** The unparsed value of an option, and the flag or variable that it came from. */
+interface RawValue {
   readonly source: string;
   /** `undefined` if neither a value nor a default exists. */
   readonly value: unknown;
@@ -163,18 +161,18 @@ export function flagName(name: string): string {
   return name.replace(/([a-z0-9])([A-Z])/g, "$1-$2").toLowerCase();
 }
 
-function variableOf(flag: string): string {
+function envVariableName(flag: string): string {
   return `QUORATE_${flag.replaceAll("-", "_").toUpperCase()}`;
 }
 
-function settingOf(name: string, option: OptionDefinition): Setting {
-  const { schema, flag = flagName(name), env = variableOf(flag), alias } = option;
+function toSetting(name: string, option: OptionDefinition): Setting {
+  const { schema, flag = flagName(name), env = envVariableName(flag), alias } = option;
   return {
     name,
     flag,
     env,
     schema,
-    aliases: alias === undefined ? [] : [{ ...alias, env: variableOf(alias.flag) }],
+    aliases: alias === undefined ? [] : [{ ...alias, env: envVariableName(alias.flag) }],
     isSwitch: option.schema instanceof z.ZodBoolean,
     option,
   };
@@ -206,7 +204,7 @@ function readFlags(
     command.parse(argv, { from: "user" });
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
-    if (error.exitCode === 0) throw new InformationRequest(output, settings.map(summaryOf));
+    if (error.exitCode === 0) throw new InformationRequest(output, settings.map(summarizeSetting));
     throw new ConfigurationError([
       { source: "", given: undefined, allowed: error.message.replace(/^error: /, "") },
     ]);
@@ -216,21 +214,21 @@ function readFlags(
 
 function commanderOptions(setting: Setting, flag: string): CommanderOption[] {
   const value = setting.option.preset === undefined ? " <value>" : " [value]";
-  const declared = new CommanderOption(`--${flag}${setting.isSwitch ? "" : value}`, helpOf(setting));
+  const declared = new CommanderOption(`--${flag}${setting.isSwitch ? "" : value}`, formatHelp(setting));
   declared.hideHelp(flag !== setting.flag);
   if (!setting.isSwitch) return [declared];
   declared.optional = true; // for --switch=false, which the help needn't show
   return [declared, new CommanderOption(`--no-${flag}`).hideHelp()]; // also overrides the variable
 }
 
-function summaryOf({ flag, env, aliases, isSwitch, option }: Setting): OptionSummary {
+function summarizeSetting({ flag, env, aliases, isSwitch, option }: Setting): OptionSummary {
   return {
     flag,
     env,
     aliases,
     isSwitch,
     description: option.description,
-    allowed: allowedBy(option.schema),
+    allowed: describeAllowedValues(option.schema),
     unit: option.unit,
     default: option.secret === true ? undefined : option.default,
     isRequired: option.default === undefined && !option.schema.safeParse(undefined).success,
@@ -238,68 +236,68 @@ function summaryOf({ flag, env, aliases, isSwitch, option }: Setting): OptionSum
 }
 
 /** Returns the description of the allowed values. An optional or transformed schema has it in the schema that it wraps. */
-function allowedBy(schema: z.ZodType): string | undefined {
+function describeAllowedValues(schema: z.ZodType): string | undefined {
   if (schema.description !== undefined) return schema.description;
-  if (schema instanceof z.ZodPipe) return allowedBy(schema.in as z.ZodType);
-  return schema instanceof z.ZodOptional ? allowedBy(schema.unwrap() as z.ZodType) : undefined;
+  if (schema instanceof z.ZodPipe) return describeAllowedValues(schema.in as z.ZodType);
+  return schema instanceof z.ZodOptional ? describeAllowedValues(schema.unwrap() as z.ZodType) : undefined;
 }
 
-function helpOf(setting: Setting): string {
-  const { description, env, isSwitch, allowed, unit, default: byDefault, isRequired } = summaryOf(setting);
-  const facts = [`env ${env}`];
+function formatHelp(setting: Setting): string {
+  const { description, env, isSwitch, allowed, unit, default: defaultValue, isRequired } = summarizeSetting(setting);
+  const details = [`env ${env}`];
   if (!isSwitch && allowed !== undefined)
-    facts.unshift(unit === undefined ? allowed : `${allowed}, in ${unit}`);
-  if (byDefault !== undefined) facts.push(`default ${printed(byDefault)}`);
-  if (isRequired) facts.push("required");
-  for (const { flag } of setting.aliases) facts.push(`also --${flag}`);
-  return `${description} (${facts.join("; ")})`;
+    details.unshift(unit === undefined ? allowed : `${allowed}, in ${unit}`);
+  if (defaultValue !== undefined) details.push(`default ${formatValue(defaultValue)}`);
+  if (isRequired) details.push("required");
+  for (const { flag } of setting.aliases) details.push(`also --${flag}`);
+  return `${description} (${details.join("; ")})`;
 }
 
-function givenFor(setting: Setting, flags: ReadonlyMap<string, unknown>, env: Environment): Given {
+function findRawValue(setting: Setting, flags: ReadonlyMap<string, unknown>, env: Environment): RawValue {
   const { aliases, option } = setting;
   for (const { flag, schema } of [setting, ...aliases])
     if (flags.has(flag)) return { source: `--${flag}`, value: flags.get(flag), schema };
   for (const { env: source, schema } of [setting, ...aliases]) {
     const value = env[source];
-    // Compose files and manifests leave an option out by an empty variable.
+    // An empty variable counts as unset, because Compose files and manifests leave an option out that way.
     if (value !== undefined && value !== "") return { source, value, schema };
   }
   return { source: `--${setting.flag} or ${setting.env}`, value: option.default, schema: option.schema };
 }
 
-/** The words that etcd takes for a switch, and "on" and "off". */
-const SWITCH_WORDS: ReadonlyMap<unknown, boolean> = new Map([
+/** The values that etcd accepts for a boolean flag, plus "on" and "off". */
+const BOOLEAN_VALUES: ReadonlyMap<unknown, boolean> = new Map([
   ...["true", "True", "TRUE", "t", "T", "1", "on"].map((word) => [word, true] as const),
   ...["false", "False", "FALSE", "f", "F", "0", "off"].map((word) => [word, false] as const),
 ]);
 
 function switchValue(setting: Setting, value: unknown): unknown {
-  return setting.isSwitch ? (SWITCH_WORDS.get(value) ?? value) : value;
+  return setting.isSwitch ? (BOOLEAN_VALUES.get(value) ?? value) : value;
 }
 
-function problemOf(
+function toProblem(
   setting: Setting,
-  { source, value, schema }: Given,
+  { source, value, schema }: RawValue,
   error: z.ZodError,
 ): ConfigurationProblem {
-  const allowed = allowedBy(schema);
+  const allowed = describeAllowedValues(schema);
   const needs =
     allowed === undefined ? error.issues.map((issue) => issue.message).join(", ") : `needs ${allowed}`;
   if (value === undefined) return { source, given: undefined, allowed: `is required, ${needs}` };
   return {
     source,
     given:
-      setting.option.secret === true || setting.option.mayHoldPassword === true ? undefined : printed(value),
+      setting.option.secret === true || setting.option.mayHoldPassword === true ? undefined : formatValue(value),
     allowed: needs,
   };
 }
 
-function printed(value: unknown): string {
-  if (Array.isArray(value)) return value.map(printed).join(",");
+function formatValue(value: unknown): string {
+  if (Array.isArray(value)) return value.map(formatValue).join(",");
   return typeof value === "string" ? value : (JSON.stringify(value) ?? String(value));
 }
 
-/** Lists the flags of those options that are given and not off, with commas. */
+/** Returns a comma-separated list of the flags of those named options that are set and not false. */
 export function givenFlags<Options>(options: Options, names: readonly (keyof Options & string)[]): string {
   return names.flatMap((name) => (options[name] ? `--${flagName(name)}` : [])).join(", ");
 }

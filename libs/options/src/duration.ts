@@ -9,7 +9,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   h: 3_600_000,
 };
 // The two signs for "micro" are escaped: one character above 255 would double the memory for the source of a program.
-const PART = /(\d+(?:\.\d*)?|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h)/g;
+const DURATION_PART = /(\d+(?:\.\d*)?|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h)/g;
 
 /**
  * Parses a duration of etcd's flags: `10m`, `1h30m`, `1.5h`, `500ms`, `0`.
@@ -18,11 +18,11 @@ const PART = /(\d+(?:\.\d*)?|\.\d+)(ns|us|\u00b5s|\u03bcs|ms|s|m|h)/g;
  */
 export function parseDurationMs(text: string): number | undefined {
   if (text === "0") return 0;
-  let sum = 0;
-  let read = 0;
-  for (const [part, amount, unit] of text.matchAll(PART)) {
-    sum += Number(amount) * UNIT_MS[unit!]!;
-    read += part.length;
+  let totalMs = 0;
+  let matchedLength = 0;
+  for (const [part, amount, unit] of text.matchAll(DURATION_PART)) {
+    totalMs += Number(amount) * UNIT_MS[unit!]!;
+    matchedLength += part.length;
   }
-  return text !== "" && read === text.length ? sum : undefined;
+  return text !== "" && matchedLength === text.length ? totalMs : undefined;
 }

@@ -13,8 +13,8 @@ export interface FileSystem {
   readonly path: string;
 }
 
-/** Source: include/uapi/linux/magic.h of Linux, and its fs/ for types that are not listed there. */
-const KINDS: ReadonlyMap<number, string> = new Map([
+/** The names of file system types by their magic number. They come from Linux's include/uapi/linux/magic.h, and from its fs/ for types that are not listed there. */
+const FILE_SYSTEM_TYPES: ReadonlyMap<number, string> = new Map([
   [0xef53, "ext4"],
   [0x58465342, "xfs"],
   [0x9123683e, "btrfs"],
@@ -32,11 +32,11 @@ const KINDS: ReadonlyMap<number, string> = new Map([
 ]);
 
 const ADVICE: Readonly<Record<string, Advice>> = {
-  ...everyOf(["tmpfs", "ramfs"], {
+  ...sameAdviceFor(["tmpfs", "ramfs"], {
     text: "is in memory: what is acknowledged there is lost with the machine, as if it had never been synced",
     remedy: "Use a directory on a disk.",
   }),
-  ...everyOf(["nfs", "cifs", "smb2", "ceph", "9p", "fuse"], {
+  ...sameAdviceFor(["nfs", "cifs", "smb2", "ceph", "9p", "fuse"], {
     text: "is a network or user-space file system: syncs are slow, locks may not hold, and the cluster depends on its server",
     remedy: "Use a local disk; members keep copies of each other's data already.",
   }),
@@ -46,16 +46,20 @@ const ADVICE: Readonly<Record<string, Advice>> = {
   },
 };
 
-/** @param dataDir May not exist yet. */
+/**
+ * Returns the type and free space of the file system that holds a directory.
+ *
+ * @param dataDir It may not exist yet.
+ */
 export function fileSystemOf(dataDir: string): FileSystem {
   let path = dataDir;
   while (!existsSync(path) && dirname(path) !== path) path = dirname(path);
   const { type, bavail, bsize } = statfsSync(path);
   const magic = type >>> 0;
-  return { kind: KINDS.get(magic) ?? `0x${magic.toString(16)}`, freeBytes: bavail * bsize, path };
+  return { kind: FILE_SYSTEM_TYPES.get(magic) ?? `0x${magic.toString(16)}`, freeBytes: bavail * bsize, path };
 }
 
-/** What a kill leaves of the first file that a member or a development cluster writes. The next start replaces it. */
+/** The temporary files that a crash can leave while a member or a development cluster writes its first file. The next start replaces them. */
 const UNFINISHED_FIRST_FILES = [
   "lifecycle.json.new",
   "founding.json.new",
@@ -63,7 +67,7 @@ const UNFINISHED_FIRST_FILES = [
   "topology.json.tmp",
 ];
 
-/** Returns the names in a directory. A new volume with its `lost+found` counts as empty, and so does one with an unfinished first file. */
+/** Lists the entries of a data directory, except `lost+found` and an unfinished first file. So a new volume counts as empty. */
 export function namesIn(directory: string): string[] {
   return readdirSync(directory, { withFileTypes: true })
     .filter((entry) => !(entry.name === "lost+found" && entry.isDirectory()))
@@ -78,7 +82,7 @@ export function fileSystemAdvice(kind: string): Advice | undefined {
 
 /**
  * Warns if the disk would be full before the quota is reached. A member needs more space than its data: for the log, for tables
- * that are not merged yet, and for a second state while it fetches a snapshot.
+ * that RocksDB has not compacted yet, and for a second state while it fetches a snapshot.
  *
  * @param usedBytes Size of the member's present data.
  */
@@ -102,6 +106,6 @@ export function mebibytes(bytes: number): string {
   return `${Math.floor(bytes / 2 ** 20)} MiB`;
 }
 
-function everyOf(kinds: readonly string[], advice: Advice): Record<string, Advice> {
+function sameAdviceFor(kinds: readonly string[], advice: Advice): Record<string, Advice> {
   return Object.fromEntries(kinds.map((kind) => [kind, advice]));
 }

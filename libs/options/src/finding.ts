@@ -1,13 +1,13 @@
 import type { Advice } from "./cluster-advice";
 
-/** The result of one check. */
+/** The result of one check of `quorate check`, `quorate doctor` or a takeover. */
 export interface Finding {
-  /** The object of the check, in a word or two. */
+  /** What was checked, in a word or two. */
   readonly subject: string;
   readonly state: "ok" | "warning" | "error";
-  /** The fact. A warning or an error also says why it matters. */
+  /** What the check has found. A warning or an error also says why it matters. */
   readonly text: string;
-  /** The solution. */
+  /** What the operator should do. */
   readonly remedy?: string;
 }
 
@@ -15,12 +15,12 @@ export function ok(subject: string, text: string): Finding {
   return { subject, state: "ok", text };
 }
 
-/** The process would work, but the operator should know this. */
+/** Returns a finding about something that works, but that the operator should know. */
 export function warning(subject: string, { text, remedy }: Advice): Finding {
   return { subject, state: "warning", text, remedy };
 }
 
-/** The process would not start, or could not serve. */
+/** Returns a finding about something that keeps the process from starting or serving. */
 export function failure(subject: string, { text, remedy }: Advice): Finding {
   return { subject, state: "error", text, remedy };
 }

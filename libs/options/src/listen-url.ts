@@ -1,10 +1,10 @@
 import { matching } from "./schemas";
 
-/** The interface of a link-local IPv6 address. A URL writes `%25` before it (RFC 6874), and people often write `%`. */
+/** Matches the zone, the network interface, of a link-local IPv6 address. A URL has `%25` before it (RFC 6874), but people often write `%`. */
 const ZONE = /%(?:25)?([\w.-]+)(?=\])/;
 const HOST_AND_PORT = /(?:[^\s/:,[\]]+|\[[0-9a-fA-F:]+(?:%[\w.-]+)?\]):\d{1,5}/.source;
 
-/** Address that a service listens on, with or without TLS: TCP or a unix socket. */
+/** The schema of a URL that a service listens on: TCP or a Unix socket, with or without TLS. */
 export const listenUrl = matching(
   new RegExp(`https?://${HOST_AND_PORT}|unixs?://[^\\s,?#]+`),
   "http://HOST:PORT, https://HOST:PORT, unix://PATH or unixs://PATH",
@@ -16,7 +16,11 @@ export interface ListenAddress {
   readonly isEncrypted: boolean;
 }
 
-/** @param url As {@link listenUrl} allows, but no unix socket: see {@link socketPathOf}. */
+/**
+ * Parses a TCP listen URL.
+ *
+ * @param url A URL that {@link listenUrl} allows, but not of a Unix socket: see {@link socketPathOf}.
+ */
 export function parseListenUrl(url: string): ListenAddress {
   const { hostname, protocol } = new URL(withoutZone(url));
   const zone = ZONE.exec(url)?.[1];
@@ -32,9 +36,9 @@ export function withoutZone(url: string): string {
   return url.replace(ZONE, "");
 }
 
-/** Returns the URL with `sign` before the zone of a link-local address. An address has `%` there, and a strict URL has `%25`. */
-export function withZoneSign(url: string, sign: "%" | "%25"): string {
-  return url.replace(ZONE, `${sign}$1`);
+/** Returns the URL with `separator` before the zone of a link-local address. An address has `%` there, and a strict URL has `%25`. */
+export function withZoneSign(url: string, separator: "%" | "%25"): string {
+  return url.replace(ZONE, `${separator}$1`);
 }
 
 /**

@@ -7,7 +7,7 @@ import type { BrokenRule } from "./configuration-error";
 import { listOf, oneOf, text } from "./schemas";
 
 const LEVEL = oneOf("trace", "debug", "info", "warn", "error");
-/** etcd's further names of levels. */
+/** The other level names that etcd accepts, mapped to ours. */
 const ETCD_LEVELS: Readonly<Record<string, LogLevel>> = {
   fatal: "error",
   panic: "error",
@@ -54,10 +54,14 @@ export function loggerOptionsOf(
   return { service, name, level: logLevel, outputs: logOutputs, pretty };
 }
 
-/** Outputs of `--log-outputs` that are no files. */
+/** The values of `--log-outputs` that don't name files. */
 const STREAMS: ReadonlySet<string> = new Set(["default", "stdout", "stderr", "systemd/journal"]);
 
-/** @returns A sentence for each file that can't be written. */
+/**
+ * Returns a problem for each log file that can't be written.
+ *
+ * @returns A sentence for each file that can't be written.
+ */
 export function checkLogOutputs(outputs: readonly string[]): BrokenRule[] {
   return outputs.flatMap((path) => {
     if (STREAMS.has(path)) return [];

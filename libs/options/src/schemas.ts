@@ -10,25 +10,26 @@ export function integer(min: number, max: number): z.ZodType<number> {
   return fromText(
     (text) => (/^-?\d{1,16}$/.test(text) ? Number(text) : undefined),
     (value) => Number.isSafeInteger(value) && value >= min && value <= max,
-    `a whole number${rangeOf(min, max)}`,
+    `a whole number${describeRange(min, max)}`,
   );
 }
 
-/** Leaves out a bound that no safe integer can exceed. */
-function rangeOf(min: number, max: number): string {
+/** Describes a range for the help text. It leaves out a bound that no safe integer can exceed. */
+function describeRange(min: number, max: number): string {
   if (max < Number.MAX_SAFE_INTEGER) return ` from ${min} to ${max}`;
   return min > Number.MIN_SAFE_INTEGER ? ` of at least ${min}` : "";
 }
 
 const SIZE = /^(\d+(?:\.\d+)?) ?(?:([kmgt])(i)?)?b?$/i;
 
-/** Reads a number of bytes, or a size with a unit: `384MiB`, `384Mi` and `0.5GiB` count by 1024, `400MB` and `400M` by 1000. NaN: it is neither. */
-export function bytesOfSize(given: string): number {
-  const [, count, unit = " ", binary] = SIZE.exec(given) ?? [];
-  return Math.floor(Number(count) * (binary ? 1024 : 1000) ** " kmgt".indexOf(unit.toLowerCase()));
+/** Parses a number of bytes, or a size with a unit: `384MiB`, `384Mi` and `0.5GiB` count by 1024, `400MB` and `400M` by 1000. Returns NaN for other text. */
+export function bytesOfSize(input: string): number {
+  const [, count, unit = " ", binary] = SIZE.exec(input) ?? [];
+  const exponent = " kmgt".indexOf(unit.toLowerCase());
+  return Math.floor(Number(count) * (binary ? 1024 : 1000) ** exponent);
 }
 
-/** See {@link bytesOfSize}. */
+/** The schema of a size in bytes, with an optional unit. See {@link parseByteSize}. */
 export function size(min: number): z.ZodType<number> {
   return fromText(
     bytesOfSize,
@@ -52,7 +53,11 @@ export function text(): z.ZodType<string> {
   return z.string().min(1).describe("some text");
 }
 
-/** Text that `pattern` matches as a whole. @param allowed Completes "needs …". */
+/**
+ * The schema of a text that `pattern` matches in full.
+ *
+ * @param allowed Describes the allowed values, as a phrase that completes "needs …".
+ */
 export function matching(pattern: RegExp, allowed: string): z.ZodType<string> {
   return z
     .string()
@@ -62,7 +67,7 @@ export function matching(pattern: RegExp, allowed: string): z.ZodType<string> {
 
 export const brokerAddress: z.ZodType<string> = z
   .string()
-  .refine((given) => /^(?:nats:\/\/|tls:\/\/|(?!\w+:\/\/))/.test(given) && isServerAddress(given))
+  .refine((address) => /^(?:nats:\/\/|tls:\/\/|(?!\w+:\/\/))/.test(address) && isServerAddress(address))
   .describe("a broker address such as nats://127.0.0.1:4222");
 
 export function oneOf<const T extends string>(...values: readonly T[]): z.ZodType<T> {
@@ -73,7 +78,7 @@ export function oneOf<const T extends string>(...values: readonly T[]): z.ZodTyp
 export function listOf<T>(item: z.ZodType<T>): z.ZodType<readonly T[]> {
   return z
     .preprocess(
-      (given) => (typeof given === "string" ? given.split(",").map((part) => part.trim()) : given),
+      (input) => (typeof input === "string" ? input.split(",").map((part) => part.trim()) : input),
       z.array(item).min(1).readonly(),
     )
     .describe(`a list with commas, each ${item.description ?? "item of the right kind"}`);
@@ -84,17 +89,17 @@ export function onOrOff(): z.ZodBoolean {
   return z.boolean().describe("true or false");
 }
 
-/** Parses text. A default already has its type and is only checked. */
+/** Returns a schema that parses text and validates the result. A default value already has its type, and is only validated. */
 function fromText<T>(
   parse: (text: string) => T | undefined,
-  holds: (value: T) => boolean,
+  isValid: (value: T) => boolean,
   allowed: string,
 ): z.ZodType<T> {
   return z
     .unknown()
-    .transform((given, context): T => {
-      const value = typeof given === "string" ? parse(given) : (given as T | undefined);
-      if (value !== undefined && holds(value)) return value;
+    .transform((input, context): T => {
+      const value = typeof input === "string" ? parse(input) : (input as T | undefined);
+      if (value !== undefined && isValid(value)) return value;
       context.addIssue({ code: "custom", message: `needs ${allowed}` });
       return z.NEVER;
     })

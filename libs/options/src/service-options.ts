@@ -28,13 +28,13 @@ export const BROKER_OPTIONS = {
   },
 } as const;
 
-/** Options of every service, for its own definitions. */
+/** The options that all services have. Each service spreads them into its own definitions. */
 export const SERVICE_OPTIONS = {
   cluster: {
     schema: matching(/[A-Za-z0-9_-]{1,64}/, "1 to 64 letters, digits, '_' or '-'"),
     description: "Name of the cluster; part of every NATS subject",
     default: "default",
-    // A member's name for this option.
+    // `quorate member` has this option under etcd's name.
     alias: { flag: "initial-cluster-token", schema: matching(/.*/s, "any text").transform(clusterNameOf) },
   },
   natsUrl: {
@@ -53,7 +53,7 @@ export const SERVICE_OPTIONS = {
   ...LOG_OPTIONS,
 } as const;
 
-/** Options of services that serve only health and metrics pages over HTTP. */
+/** The options of services whose HTTP server has only health probes and metrics. */
 export const PROBE_OPTIONS = {
   listenMetricsUrls: {
     schema: listOf(listenUrl).optional(),
@@ -63,7 +63,7 @@ export const PROBE_OPTIONS = {
   ...PAGE_TLS_SETTINGS,
 } as const;
 
-/** The values of {@link PROBE_OPTIONS} for a service that serves no pages. */
+/** The values of {@link PROBE_OPTIONS} for a service without a probe server. */
 export const NO_PROBES = Object.fromEntries(
   Object.entries<OptionDefinition>(PROBE_OPTIONS).map(([name, option]) => [name, option.default]),
 ) as OptionsOf<typeof PROBE_OPTIONS>;
@@ -75,11 +75,15 @@ export function checkProbeOptions(
   return checkTlsSettings(options, options.listenMetricsUrls ?? []);
 }
 
-/** Option for the name of the process. @param byDefault Name of the service. */
-export function processName(byDefault: string): OptionDefinition<z.ZodType<string>> {
+/**
+ * Returns the definition of the option `--name`.
+ *
+ * @param defaultName The name of the service.
+ */
+export function processName(defaultName: string): OptionDefinition<z.ZodType<string>> {
   return {
     schema: matching(/[^,=\p{Cc}]{1,255}/u, "up to 255 characters without , and ="),
     description: "Name of this process in its logs and on the broker",
-    default: byDefault,
+    default: defaultName,
   };
 }

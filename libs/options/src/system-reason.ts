@@ -15,17 +15,17 @@ const REASONS: Readonly<Record<string, string>> = {
 };
 
 /**
- * Says in words why the system refused a file or directory.
+ * Explains a file system error in plain words.
  *
- * @param created What should have been made. Node calls a directory missing that it can't create.
+ * @param createdPath The path that should have been created, if any. Node reports `ENOENT` for a directory that it can't create.
  */
-export function systemReason(error: unknown, created?: string): string {
+export function systemReason(error: unknown, createdPath?: string): string {
   const { code = "" } = asError(error) as NodeJS.ErrnoException;
-  const cause = code === "ENOENT" && created !== undefined ? (reasonAbove(created) ?? code) : code;
+  const cause = code === "ENOENT" && createdPath !== undefined ? (parentDirectoryError(createdPath) ?? code) : code;
   return REASONS[cause] ?? messageOf(error);
 }
 
-/** Returns the message of an error. If the system has refused a file, it says why in words first. */
+/** Returns the message of an error. For a file system error, an explanation in plain words comes first. */
 export function explained(error: Error): string {
   const { syscall, path } = error as NodeJS.ErrnoException;
   if (syscall === undefined) return error.message;
@@ -33,13 +33,13 @@ export function explained(error: Error): string {
   return reason === error.message ? reason : `${reason} (${error.message})`;
 }
 
-/** Returns the code with which the nearest existing directory refuses new files. */
-function reasonAbove(path: string): string | undefined {
-  const above = dirname(path);
-  if (above !== path && !existsSync(above)) return reasonAbove(above);
+/** Returns the error code with which the nearest existing parent directory refuses new files, if it does. */
+function parentDirectoryError(path: string): string | undefined {
+  const parent = dirname(path);
+  if (parent !== path && !existsSync(parent)) return parentDirectoryError(parent);
   try {
-    accessSync(above, constants.W_OK);
-    const { blocks, bavail, files, ffree } = statfsSync(above);
+    accessSync(parent, constants.W_OK);
+    const { blocks, bavail, files, ffree } = statfsSync(parent);
     return (blocks > 0 && bavail === 0) || (files > 0 && ffree === 0) ? "ENOSPC" : undefined;
   } catch (error) {
     return (error as NodeJS.ErrnoException).code;

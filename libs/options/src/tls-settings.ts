@@ -3,8 +3,8 @@ import { integer, listOf, matching, oneOf, onOrOff, text } from "./schemas";
 import { selfSignedCertificate, selfSignedFiles, type TlsOptions } from "@quorate/tls";
 import { givenFlags, type OptionsOf } from "./define-options";
 
-/** OpenSSL's names of all suites that etcd accepts for TLS 1.2. The last ones are so weak that OpenSSL has none. */
-const SUITES: ReadonlyMap<string, string | undefined> = new Map([
+/** Maps the IANA names of all TLS 1.2 cipher suites that etcd accepts to OpenSSL's names. The last ones are so weak that OpenSSL lacks them. */
+const TLS12_SUITES: ReadonlyMap<string, string | undefined> = new Map([
   ["TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", "ECDHE-ECDSA-AES128-GCM-SHA256"],
   ["TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", "ECDHE-ECDSA-AES256-GCM-SHA384"],
   ["TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256", "ECDHE-ECDSA-CHACHA20-POLY1305"],
@@ -31,11 +31,11 @@ const SUITES: ReadonlyMap<string, string | undefined> = new Map([
   ["TLS_RSA_WITH_RC4_128_SHA", undefined],
 ]);
 /** All suites of TLS 1.3. They are safe, and always offered, as in etcd. */
-const SUITES_OF_13 = ["TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256", "TLS_AES_128_GCM_SHA256"];
+const TLS13_SUITES = ["TLS_AES_256_GCM_SHA384", "TLS_CHACHA20_POLY1305_SHA256", "TLS_AES_128_GCM_SHA256"];
 
 const VERSIONS = { "TLS1.2": "TLSv1.2", "TLS1.3": "TLSv1.3" } as const;
 
-/** Options with etcd's names, to be spread into those of a service. */
+/** The TLS options, with etcd's names. A service spreads them into its own definitions. */
 export const TLS_SETTINGS = {
   certFile: {
     schema: text().optional(),
@@ -75,7 +75,7 @@ export const TLS_SETTINGS = {
   },
   cipherSuites: {
     schema: listOf(
-      matching(new RegExp([...SUITES.keys(), ...SUITES_OF_13].join("|")), "the IANA name of a cipher suite"),
+      matching(new RegExp([...TLS12_SUITES.keys(), ...TLS13_SUITES].join("|")), "the IANA name of a cipher suite"),
     ).optional(),
     description: "Cipher suites for TLS 1.2, by their IANA names",
   },
@@ -91,7 +91,7 @@ export const TLS_SETTINGS = {
   },
 } as const;
 
-/** Those for addresses that serve only health and metrics pages. They have no certificate of their own making. */
+/** The TLS options of a server that has only health probes and metrics. It doesn't generate self-signed certificates. */
 export const PAGE_TLS_SETTINGS = (({ autoTls: _, selfSignedCertValidity: __, ...rest }) => rest)(
   TLS_SETTINGS,
 );
@@ -103,7 +103,7 @@ type TlsValues = OptionsOf<typeof TLS_SETTINGS>;
 
 /** What else {@link tlsOptionsOf} needs for `--auto-tls`. */
 export interface AutoTlsSettings {
-  /** Where the certificate is kept over restarts. Without it, there is a new one at each start. */
+  /** The directory that stores the self-signed certificate across restarts. Without it, each start generates a new one. */
   readonly autoTlsDirectory?: string | undefined;
   /** The URLs whose hosts the certificate names. */
   readonly listenClientUrls?: readonly string[];
@@ -123,10 +123,10 @@ export function checkTlsSettings(settings: TlsSettings, urls: readonly string[])
     else if (certFile === undefined && !autoTls)
       problems.push("an https:// or tls:// address needs --cert-file and --key-file, or --auto-tls");
   }
-  const limits = givenFlags(settings, ["clientCrlFile", "clientCertAllowedHostname"]);
-  if (urls.some(isEncryptedUrl) && limits !== "" && !settings.clientCertAuth && !settings.trustedCaFile)
+  const restrictingFlags = givenFlags(settings, ["clientCrlFile", "clientCertAllowedHostname"]);
+  if (urls.some(isEncryptedUrl) && restrictingFlags !== "" && !settings.clientCertAuth && !settings.trustedCaFile)
     problems.push(
-      `${limits} would have no effect: clients are not asked for a certificate. Give --trusted-ca-file, or leave these flags out`,
+      `${restrictingFlags} would have no effect: clients are not asked for a certificate. Give --trusted-ca-file, or leave these flags out`,
     );
   if (VERSIONS[settings.tlsMinVersion] > VERSIONS[settings.tlsMaxVersion])
     problems.push("--tls-min-version is above --tls-max-version");
@@ -135,26 +135,30 @@ export function checkTlsSettings(settings: TlsSettings, urls: readonly string[])
 
 /** @returns A sentence if the settings restrict clients by their certificates, but none of `urls` could ask for one. */
 export function checkClientCertificates(settings: TlsSettings, urls: readonly string[]): string[] {
-  const given = givenFlags(settings, [
+  const flags = givenFlags(settings, [
     "trustedCaFile",
     "clientCertAuth",
     "clientCrlFile",
     "clientCertAllowedHostname",
   ]);
-  if (given === "" || urls.some(isEncryptedUrl)) return [];
+  if (flags === "" || urls.some(isEncryptedUrl)) return [];
   return [
-    `${given} would have no effect: no client URL has TLS. Use https:// in --listen-client-urls, or leave these flags out`,
+    `${flags} would have no effect: no client URL has TLS. Use https:// in --listen-client-urls, or leave these flags out`,
   ];
 }
 
-/** @returns One sentence for each setting that has no effect, or another one than its name says. */
+/**
+ * Returns a warning for each setting that has no effect, or a different effect than its name suggests.
+ *
+ * @returns One sentence for each setting that has no effect, or another one than its name says.
+ */
 export function tlsWarnings(settings: TlsSettings): string[] {
   const { certFile, trustedCaFile, clientCertAuth } = settings;
   const warnings: string[] = [];
   if (settings.autoTls === true && certFile !== undefined)
     warnings.push("--auto-tls has no effect, because there is a --cert-file");
   const weak =
-    settings.cipherSuites?.filter((name) => SUITES.has(name) && SUITES.get(name) === undefined) ?? [];
+    settings.cipherSuites?.filter((name) => TLS12_SUITES.has(name) && TLS12_SUITES.get(name) === undefined) ?? [];
   if (weak.length > 0) warnings.push(`--cipher-suites: ${weak.join(", ")} can't be offered, as too weak`);
   if (clientCertAuth && trustedCaFile === undefined)
     warnings.push("--client-cert-auth without --trusted-ca-file accepts the CAs that the system trusts");
@@ -162,15 +166,15 @@ export function tlsWarnings(settings: TlsSettings): string[] {
 }
 
 /**
- * Returns the options for a port, or `undefined` without a certificate.
+ * Converts TLS settings to the options of a listener. Returns `undefined` if there is no certificate.
  *
- * @throws {TlsFilesError} The certificate of `--auto-tls` can't be kept.
+ * @throws {TlsFilesError} The certificate of `--auto-tls` can't be stored.
  */
 export function tlsOptionsOf(settings: TlsSettings & AutoTlsSettings): TlsOptions | undefined {
   const { trustedCaFile, clientCertAuth, clientCrlFile, clientCertAllowedHostname, cipherSuites } = settings;
-  const certificate = certificateOf(settings);
+  const certificate = resolveCertificate(settings);
   if (certificate === undefined) return undefined;
-  const suites = cipherSuites?.flatMap((name) => SUITES.get(name) ?? []);
+  const suites = cipherSuites?.flatMap((name) => TLS12_SUITES.get(name) ?? []);
   return {
     pair: certificate.pair,
     files: {
@@ -184,11 +188,11 @@ export function tlsOptionsOf(settings: TlsSettings & AutoTlsSettings): TlsOption
     }),
     minVersion: VERSIONS[settings.tlsMinVersion],
     maxVersion: VERSIONS[settings.tlsMaxVersion],
-    ciphers: suites && [...SUITES_OF_13, ...suites].join(":"),
+    ciphers: suites && [...TLS13_SUITES, ...suites].join(":"),
   };
 }
 
-function certificateOf(settings: TlsSettings & AutoTlsSettings): Partial<TlsOptions> | undefined {
+function resolveCertificate(settings: TlsSettings & AutoTlsSettings): Partial<TlsOptions> | undefined {
   const { certFile: cert, keyFile: key, autoTls, autoTlsDirectory, selfSignedCertValidity } = settings;
   if (cert !== undefined && key !== undefined) return { files: { cert, key } };
   if (autoTls !== true) return undefined;

@@ -23,7 +23,7 @@ export function findProgram(
 /**
  * Returns the path of nats-server.
  *
- * @param ownFolder Where Quorate keeps one for machines that have none on the PATH. Default: `node_modules/.bin` of a checkout.
+ * @param ownFolder The directory with Quorate's own copy, for machines that have none on the PATH. Default: `node_modules/.bin` of a checkout.
  */
 export function findNatsServer(
   ownFolder = join(dirname(process.execPath), "../../.bin"),
@@ -31,7 +31,7 @@ export function findNatsServer(
   return findProgram("nats-server", [...pathFolders(), ownFolder, ...SERVER_FOLDERS]);
 }
 
-/** Returns what installs nats-server on this system. */
+/** Returns advice on how to install nats-server on this system. */
 export function natsServerInstallation(): string {
   if (findProgram("apt-get") !== undefined) return "`sudo apt-get install nats-server`";
   if (process.platform === "darwin" || findProgram("brew") !== undefined) return "`brew install nats-server`";

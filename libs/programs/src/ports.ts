@@ -3,12 +3,16 @@ import { createSocket } from "node:dgram";
 import { createServer, connect, type AddressInfo } from "node:net";
 
 const LOOPBACK = "127.0.0.1";
-/** Below the ports that systems use for outgoing connections, which could take a chosen port before its use. */
-const RESERVED = { lowest: 10_000, highest: 32_000, missesMax: 1000 };
-/** Above the ports that Linux uses for outgoing connections, and away from those that people give their servers. */
-const SPARE = { lowest: 61_000, highest: 65_536, tries: 20 };
+/** The range from which `reserve` picks ports. It lies below the ephemeral ports, so that no outgoing connection takes a chosen port before its use. */
+const RESERVED_RANGE = { lowest: 10_000, highest: 32_000, missesMax: 1000 };
+/** The range from which `choose` picks fallback ports. It lies above Linux's ephemeral ports, and away from those that people give their servers. */
+const FALLBACK_RANGE = { lowest: 61_000, highest: 65_536, tries: 20 };
 
-/** Listens for a moment. @returns The port, which the system chooses in place of 0. */
+/**
+ * Binds a port and releases it again.
+ *
+ * @returns The port, which the system chooses if `port` is 0.
+ */
 function tryPort(host: string, port: number): Promise<number> {
   return new Promise((resolve, reject) => {
     const server = createServer().once("error", reject);
@@ -30,12 +34,11 @@ export function freePort(host = LOOPBACK, preferred = 0): Promise<number> {
 }
 
 /**
- * Keeps other members and clusters from choosing a port until its server listens. It takes the UDP port with the same number, which
- * none of them uses.
+ * Locks a port number, so that other members and clusters don't choose it before its server listens. The lock is the UDP port with the same number, which none of them uses.
  *
- * @returns How to release it, or `undefined` if another process holds it.
+ * @returns A function that releases the lock, or `undefined` if another process holds it.
  */
-function holdPort(host: string, port: number): Promise<(() => void) | undefined> {
+function lockPort(host: string, port: number): Promise<(() => void) | undefined> {
   return new Promise((resolve) => {
     const socket = createSocket(host.includes(":") ? "udp6" : "udp4").unref();
     socket.once("error", () => resolve(undefined));
@@ -43,20 +46,20 @@ function holdPort(host: string, port: number): Promise<(() => void) | undefined>
   });
 }
 
-/** The ports of a member or a cluster. Others that start at the same time don't take them, nor those of a server that is down. */
+/** Reserves the ports of a member or a cluster. Other members and clusters don't choose them, even while their server is not listening. */
 export class PortReservations implements Disposable {
   readonly #releases: (() => void)[] = [];
 
-  /** Returns the first of `preferred` that is free, else a spare port. One that the system chooses could be gone before its server listens. */
+  /** Reserves the first of `preferred` that is free, or else a fallback port. An ephemeral port is the last resort, because it could be taken before its server listens. */
   async choose(host: string, preferred: readonly number[]): Promise<number> {
-    const spare = Array.from({ length: SPARE.tries }, () => randomInt(SPARE.lowest, SPARE.highest));
-    for (const port of [...preferred, ...spare]) if (await this.take(host, port)) return port;
+    const fallbackPorts = Array.from({ length: FALLBACK_RANGE.tries }, () => randomInt(FALLBACK_RANGE.lowest, FALLBACK_RANGE.highest));
+    for (const port of [...preferred, ...fallbackPorts]) if (await this.take(host, port)) return port;
     return await freePort(host);
   }
 
   /** Returns free ports of the loopback address that no outgoing connection can take. */
   async reserve(count: number): Promise<number[]> {
-    const { lowest, highest, missesMax } = RESERVED;
+    const { lowest, highest, missesMax } = RESERVED_RANGE;
     const ports: number[] = [];
     for (let tries = 0; ports.length < count; tries += 1) {
       if (tries > count + missesMax)
@@ -67,9 +70,9 @@ export class PortReservations implements Disposable {
     return ports;
   }
 
-  /** Returns false if another process uses or holds the port. */
+  /** Tries to reserve one port. Returns false if another process uses it or has reserved it. */
   async take(host: string, port: number): Promise<boolean> {
-    const release = await holdPort(host, port);
+    const release = await lockPort(host, port);
     if (release === undefined) return false;
     this.#releases.push(release);
     return await isPortFree(host, port);
@@ -84,13 +87,13 @@ export class PortReservations implements Disposable {
 export function accepts(host: string, port: number, timeoutMs: number): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ host, port, timeout: timeoutMs });
-    const end = (accepted: boolean): void => {
+    const finish = (accepted: boolean): void => {
       socket.destroy();
       resolve(accepted);
     };
-    socket.once("connect", () => end(true));
-    socket.once("timeout", () => end(false));
-    socket.once("error", () => end(false));
+    socket.once("connect", () => finish(true));
+    socket.once("timeout", () => finish(false));
+    socket.once("error", () => finish(false));
   });
 }
 

@@ -1,33 +1,37 @@
 import { readdir, readFile } from "node:fs/promises";
 
-/** What the system knows about a process that doesn't answer. */
+/** What the operating system knows about an unresponsive process. */
 export interface ProcessActivity {
-  /** One of its threads runs, or waits for a processor or for its memory. */
+  /** True if one of its threads is running, runnable, or in uninterruptible sleep, as when it waits for its memory. */
   readonly wantsToRun: boolean;
-  /** Processor time since its start, in milliseconds. */
+  /** The CPU time that the process has used, in milliseconds. */
   readonly usedMs: number;
 }
 
-/** Linux reports times in these units on every architecture that Node supports. */
+/** The length of a clock tick in `/proc`. It is the same on every architecture that Node supports. */
 const TICK_MS = 10;
 
-/** @returns `undefined` if the system doesn't tell. Only Linux does. */
+/**
+ * Reads the activity of a process from `/proc`. Returns `undefined` if that fails, as on all systems but Linux.
+ *
+ * @returns `undefined` if the system doesn't tell. Only Linux does.
+ */
 export async function processActivity(pid: number): Promise<ProcessActivity | undefined> {
   try {
-    const whole = await statOf(`/proc/${pid}`);
-    const usedMs = (Number(whole[11]) + Number(whole[12])) * TICK_MS;
+    const statFields = await readStatFields(`/proc/${pid}`);
+    const cpuTimeMs = (Number(statFields[11]) + Number(statFields[12])) * TICK_MS;
     for (const thread of await readdir(`/proc/${pid}/task`)) {
-      const [state] = await statOf(`/proc/${pid}/task/${thread}`);
-      if (state === "R" || state === "D") return { wantsToRun: true, usedMs };
+      const [state] = await readStatFields(`/proc/${pid}/task/${thread}`);
+      if (state === "R" || state === "D") return { wantsToRun: true, usedMs: cpuTimeMs };
     }
-    return { wantsToRun: false, usedMs };
+    return { wantsToRun: false, usedMs: cpuTimeMs };
   } catch {
     return undefined;
   }
 }
 
-/** Returns the fields after the program's name, which may hold spaces. */
-async function statOf(folder: string): Promise<string[]> {
+/** Reads a `stat` file of `/proc`, and returns the fields after the program's name, which may contain spaces. */
+async function readStatFields(folder: string): Promise<string[]> {
   const text = await readFile(`${folder}/stat`, "latin1");
   return text.slice(text.lastIndexOf(")") + 2).split(" ");
 }

@@ -9,48 +9,45 @@ export interface Launch {
   /** The program and its arguments. */
   readonly command: readonly string[];
   readonly env: NodeJS.ProcessEnv;
-  /** Gets the output: a file to append to, or a function for each line. */
+  /** Where the output goes: a file to append to, or a callback for each line. */
   readonly output: string | ((line: string) => void);
-  /** Gives it a process group of its own. Ctrl-C then reaches only this process, which can stop its children in order. */
+  /** Puts the child in its own process group. Ctrl-C then reaches only this process, which can stop its children gracefully. */
   readonly isDetached?: boolean;
-  /** Lets this process end although the program runs. */
+  /** Lets this process exit while the child still runs. */
   readonly isBackground?: boolean;
-  /**
-   * Without a guard, the program is killed when this process exits, but survives if this process is killed. A guard is a shell that
-   * notices both. It sends `signal`, and deletes `folder`. `pid` is then that of the shell.
-   */
+  /** Runs the program under a guard: a wrapper shell that notices when this process exits or is killed. The guard then sends `signal` to the program, and deletes `directory`. `pid` is that of the shell. Without a guard, the program is killed when this process exits, but survives if this process is killed. */
   readonly guard?: { readonly signal: "INT" | "KILL"; readonly folder?: string };
 }
 
-/** The end of a process that nobody has asked for. */
+/** An unexpected exit of a process. */
 export interface Exit {
-  /** `null` after a signal. */
+  /** The exit code, or `null` if a signal has killed the process. */
   readonly code: number | null;
-  /** For messages: the exit code, the signal, or why it could not start. */
+  /** A description for messages: the exit code, the signal, or why the process could not start. */
   readonly how: string;
 }
 
-/** "restarting": the process ended by itself and will be started again. "failed": it is not started again. */
+/** The state of a supervised process. "restarting": it has exited unexpectedly, and will be started again. "failed": it has exited unexpectedly, and stays down. */
 export type ProcessStatus = "running" | "paused" | "killed" | "restarting" | "failed";
 
 export interface Supervision {
-  /** Asked before each start. */
+  /** Called before each start. */
   readonly launch: () => Launch;
-  /** Returns the milliseconds until the next start. With `undefined`, or without this function, the process stays down. */
+  /** Called after an unexpected exit. Returns the milliseconds until the restart. With `undefined`, or without this hook, the process stays down. */
   readonly exited?: (exit: Exit) => number | undefined;
   /** Called after each change of status or pid. */
   readonly changed?: () => void;
 }
 
-/** Standard input closes whenever this process ends, even if it was killed. Until then each line on it is a signal for the program. */
-const GUARD =
+/** The shell script of a guard. Its standard input closes whenever this process exits, even if it was killed. Until then, each line on it names a signal for the program. */
+const GUARD_SCRIPT =
   'last=$1; folder=$2; shift 2; exec 3<&0; "$@" 3<&- & child=$!; ' +
   '{ while read -r signal <&3; do kill -"$signal" "$child"; done; ' +
   'trap "" TERM; kill -"$last" "$child"; [ -z "$folder" ] || rm -rf "$folder"; } >/dev/null 2>&1 & guard=$!; ' +
   'wait "$child"; code=$?; kill "$guard" 2>/dev/null; exit "$code"';
 
 /** Time for a guard to pass a signal on, in milliseconds. */
-const GUARD_MS = 1000;
+const GUARD_TIMEOUT_MS = 1000;
 
 /** Runs a program as a child of this process, and starts it again as its owner decides. */
 export class SupervisedProcess {
@@ -58,8 +55,8 @@ export class SupervisedProcess {
   #ended: Promise<void> = Promise.resolve();
   #status: ProcessStatus = "killed";
   #timer: Timer | undefined;
-  /** `start` was called while a stopped process was still there. */
-  #startsAgain = false;
+  /** True if `start` was called while the stopped process had not exited yet. */
+  #isStartPending = false;
 
   constructor(private readonly supervision: Supervision) {}
 
@@ -75,9 +72,10 @@ export class SupervisedProcess {
   /** Does nothing if the process runs. */
   start(): void {
     this.#timer?.cancel();
-    this.#startsAgain = this.#child !== undefined && this.#status === "killed";
+    this.#isStartPending = this.#child !== undefined && this.#status === "killed";
     if (this.#child !== undefined) return;
-    const child = (this.#child = launched(this.supervision.launch()));
+    const child = spawnChild(this.supervision.launch());
+    this.#child = child;
     let failure: string | undefined;
     child.on("error", (error) => (failure ??= error.message)); // "close" follows
     this.#ended = new Promise((resolve) => {
@@ -86,7 +84,7 @@ export class SupervisedProcess {
         this.#exited({ code, how: failure ?? signal ?? `exit code ${code}` });
       });
     });
-    this.#become("running");
+    this.#setStatus("running");
   }
 
   /** Does nothing if the process doesn't run. */
@@ -99,21 +97,21 @@ export class SupervisedProcess {
   /** Suspends the process, like a host that hangs. */
   pause(): void {
     this.signal("SIGSTOP");
-    if (this.#status === "running") this.#become("paused");
+    if (this.#status === "running") this.#setStatus("paused");
   }
 
   resume(): void {
     this.signal("SIGCONT");
-    if (this.#status === "paused") this.#become("running");
+    if (this.#status === "paused") this.#setStatus("running");
   }
 
-  /** Kills a process that hangs. Its end counts as one that nobody has asked for. */
+  /** Kills a process that hangs. This counts as an unexpected exit, so the process may be restarted. */
   abort(): void {
     const child = this.#child;
     if (child === undefined) return;
     this.signal("SIGKILL");
-    // The guard goes first, because only it can reap the program.
-    const timer = startTimer(GUARD_MS, () => killWithGuard(child));
+    // The guard gets time to pass the signal on before it is killed too, because only it can reap the program.
+    const timer = startTimer(GUARD_TIMEOUT_MS, () => killWithGuard(child));
     child.once("close", () => timer.cancel());
   }
 
@@ -123,9 +121,8 @@ export class SupervisedProcess {
   }
 
   /**
-   * Waits for the end of the process, which is not started again.
+   * Stops the process and waits for its exit. It is not restarted. Without `signal`, it is expected to exit by itself. After `graceMs` it is killed.
    *
-   * @param how Without `signal`, it is expected to end by itself. After `graceMs` it is killed.
    * @returns False if it had to be killed.
    */
   async stop({
@@ -136,24 +133,24 @@ export class SupervisedProcess {
     readonly graceMs?: number;
   }): Promise<boolean> {
     this.#timer?.cancel();
-    this.#startsAgain = false;
+    this.#isStartPending = false;
     const child = this.#child;
     if (child === undefined) {
-      if (this.#status !== "killed") this.#become("killed");
+      if (this.#status !== "killed") this.#setStatus("killed");
       return true;
     }
     this.#status = "killed";
-    child.ref(); // Node must not end before the caller goes on
+    child.ref(); // keeps Node alive until the caller continues
     if (signal !== undefined) {
       this.signal(signal);
       this.signal("SIGCONT"); // a paused process handles a signal only after it continues
     }
     let isInTime = true;
-    const killLate = (): void => {
+    const killAfterGrace = (): void => {
       isInTime = false;
       killWithGuard(child);
     };
-    const timer = graceMs === undefined ? undefined : startTimer(graceMs, killLate);
+    const timer = graceMs === undefined ? undefined : startTimer(graceMs, killAfterGrace);
     await this.#ended;
     timer?.cancel();
     return isInTime;
@@ -161,22 +158,22 @@ export class SupervisedProcess {
 
   #exited(exit: Exit): void {
     this.#child = undefined;
-    if (this.#startsAgain) return this.start();
-    if (this.#status === "killed") return this.#become("killed");
+    if (this.#isStartPending) return this.start();
+    if (this.#status === "killed") return this.#setStatus("killed");
     const delayMs = this.supervision.exited?.(exit);
     if (delayMs !== undefined) this.#timer = startTimer(delayMs, () => this.start());
-    this.#become(delayMs === undefined ? "failed" : "restarting");
+    this.#setStatus(delayMs === undefined ? "failed" : "restarting");
   }
 
-  #become(status: ProcessStatus): void {
+  #setStatus(status: ProcessStatus): void {
     this.#status = status;
     this.supervision.changed?.();
   }
 }
 
 /* eslint-disable quorate/no-blocking-calls -- only commands and tests give a file as the output */
-function launched({ command, env, output, isDetached = false, isBackground, guard }: Launch): ChildProcess {
-  const shell = guard === undefined ? [] : ["/bin/sh", "-c", GUARD, "sh", guard.signal, guard.folder ?? ""];
+function spawnChild({ command, env, output, isDetached = false, isBackground, guard }: Launch): ChildProcess {
+  const shell = guard === undefined ? [] : ["/bin/sh", "-c", GUARD_SCRIPT, "sh", guard.signal, guard.folder ?? ""];
   const [program = "", ...args] = [...shell, ...command];
   const log = typeof output === "string" ? openSync(output, "a") : "pipe";
   const child = spawn(program, args, {
@@ -188,18 +185,18 @@ function launched({ command, env, output, isDetached = false, isBackground, guar
   for (const input of [child.stdout, child.stderr])
     if (input && typeof output !== "string")
       createInterface({ input, crlfDelay: Infinity }).on("line", output);
-  child.stdin?.on("error", () => undefined); // the program has ended, which "close" tells
+  child.stdin?.on("error", () => undefined); // the program has exited, which "close" reports
   if (guard === undefined) killOnExit(child);
   if (isBackground === true) for (const handle of [child, child.stdin as Socket | null]) handle?.unref();
   return child;
 }
 
-/** A guard may hang, too, so its whole process group is killed. */
+/** Kills a child. If it has a guard, it kills the whole process group, because the guard may hang too. */
 function killWithGuard(child: ChildProcess): void {
   try {
     process.kill(child.stdin ? -child.pid! : child.pid!, "SIGKILL");
   } catch {
-    // It has ended just now.
+    // The process has just exited.
   }
 }
 

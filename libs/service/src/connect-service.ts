@@ -21,7 +21,7 @@ export interface ServiceBrokerOptions extends BrokerSettings {
   readonly cluster: string;
   /** Longest wait for a broker, in milliseconds; 0: one attempt. */
   readonly brokerWaitMs: number;
-  /** The broker belongs to the service's member. The other members' brokers don't know its key. */
+  /** Set if the service's member runs the broker. The other members' brokers don't know this service's key. */
   readonly hasOwnBroker?: boolean;
 }
 
@@ -37,19 +37,19 @@ export interface ServiceConnection extends Pick<
   readonly member?: string | undefined;
   /** Distinguishes the connections of one process in the broker's monitoring. */
   readonly purpose?: string | undefined;
-  /** The connection carries no messages of another cluster. Default: it carries those of all. */
+  /** Restricts the connection to the messages of one cluster. By default it carries those of all clusters with this name. */
   readonly scope?: ClusterScope | undefined;
 }
 
 export interface ServiceConnectionDependencies {
   readonly logger: Pick<Logger, "warn">;
-  /** The broker denies something that the service needs, so the process must end. May be called again until it has. */
+  /** Called when the broker denies something that the service needs. It must exit the process, and may be called again until then. */
   readonly failed?: ((error: BrokerDeniedError) => void) | undefined;
-  /** Carries some of the messages without the broker. */
+  /** The direct links, which carry some messages without the broker. */
   readonly shortWay?: ShortWay | undefined;
 }
 
-/** For all connections of this process to the broker that it runs itself. */
+/** The liveness pings that all connections of this process share, if they go to the broker that this process runs. */
 export const OWN_BROKER_PINGS = new BrokerPings({}, systemClock);
 
 /**
@@ -63,12 +63,12 @@ export const OWN_BROKER_PINGS = new BrokerPings({}, systemClock);
 export async function connectService(
   options: ServiceBrokerOptions,
   { service, role, member, purpose, scope, ...connection }: ServiceConnection,
-  { logger, failed, shortWay }: ServiceConnectionDependencies,
+  { logger, failed, shortWay: directLink }: ServiceConnectionDependencies,
 ): Promise<Transport> {
   const { login, ...access } = brokerAccess(options);
   const user = { roles: [role], user: login, ...(member !== undefined && { member }) };
   const name = ["quorate", service, options.name, purpose].filter((part) => part !== undefined).join(" ");
-  // Applications reach neither a raft-node nor a connection with a purpose of its own.
+  // Only connections that receive applications' requests need a memory limit. Those of a raft-node and those with a `purpose` don't.
   const memory = role === "node" || purpose !== undefined ? undefined : processMemory();
   return connectWithRetry(
     {
@@ -83,7 +83,7 @@ export async function connectService(
     { waitMs: options.brokerWaitMs, logger, ...(failed && { denied: failed }) },
     {
       clock: systemClock,
-      shortWay: scope ? withinCluster(scope, role === "node", shortWay) : shortWay,
+      shortWay: scope ? withinCluster(scope, role === "node", directLink) : directLink,
       pings: options.hasOwnBroker === true ? OWN_BROKER_PINGS : undefined,
     },
   );

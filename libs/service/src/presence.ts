@@ -18,29 +18,26 @@ export interface PresenceDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
-  /** Only for a backup agent. The members then know the age of its last backup after it has ended. */
+  /** Only a backup agent sets this. The members then know the age of its last backup even after it has exited. */
   readonly backups?: () => BackupRecency;
 }
 
-/** The members are asked to name themselves this often, because a notice may be lost. */
-const ASK_MS = 60_000;
+/** How often the members are asked for their leader notices, because a notice may be lost. */
+const DISCOVERY_INTERVAL_MS = 60_000;
 /** A member that has sent no notice for this long is down or removed. */
-const FORGET_MS = 3 * ASK_MS;
+const FORGET_AFTER_MS = 3 * DISCOVERY_INTERVAL_MS;
 
-/**
- * Tells all members that a separate service runs, and on disposal that it has stopped on purpose. The members remember that, so every
- * gateway can report a service that has died, also if a member on the same machine has died with it.
- */
+/** Sends heartbeats of a separate service to all members, and on disposal a notice of its graceful shutdown. The members remember them, so every gateway can report a service that has died, even if a member on the same machine has died with it. */
 export function reportPresence(
   service: Pick<NoteContents["presence"], "kind" | "name" | "clientUrls">,
   { transport, subjects, clock, backups }: PresenceDependencies,
 ): Disposable {
   const sender = randomBytes(8).toString("hex");
   const startedAt = clock.now();
-  const heardAt = new Map<LeaderNotice["sender"], number>();
-  let askedAt = -Infinity;
+  const lastSeenAt = new Map<LeaderNotice["sender"], number>();
+  let lastDiscoveryAt = -Infinity;
 
-  const tell = (members: Iterable<LeaderNotice["sender"]>, hasStopped = false): void =>
+  const sendPresence = (members: Iterable<LeaderNotice["sender"]>, hasStopped = false): void =>
     contained("metrics", () => {
       if (transport.status === "closed") return;
       const json = JSON.stringify({
@@ -51,7 +48,7 @@ export function reportPresence(
         hasStopped,
         backups: backups?.(),
       } satisfies NoteContents["presence"]);
-      // The brokers' permissions don't let a fan-out use the subject for the status.
+      // A fan-out sends on the feed subject, because the brokers' permissions don't let it use the status subject.
       const isFanout = service.kind === "fan-out";
       const payload = isFanout
         ? encodeFeedRequest({ events: false, ownSubject: "", presence: { sender, json } })
@@ -60,28 +57,28 @@ export function reportPresence(
         transport.publish(subjects.node(member, isFanout ? "feed" : "status"), payload);
     });
 
-  const beat = (): void => {
+  const heartbeat = (): void => {
     if (transport.status !== "connected") return;
-    tell(heardAt.keys());
-    for (const [member, at] of heardAt) if (clock.now() - at > FORGET_MS) heardAt.delete(member);
-    if (heardAt.size > 0 && clock.now() - askedAt < ASK_MS) return;
-    askedAt = clock.now();
+    sendPresence(lastSeenAt.keys());
+    for (const [member, seenAt] of lastSeenAt) if (clock.now() - seenAt > FORGET_AFTER_MS) lastSeenAt.delete(member);
+    if (lastSeenAt.size > 0 && clock.now() - lastDiscoveryAt < DISCOVERY_INTERVAL_MS) return;
+    lastDiscoveryAt = clock.now();
     transport.publish(subjects.leader, EMPTY_BYTES);
   };
 
   const notices = transport.subscribe(subjects.leader, ({ payload }) => {
     const member = payload.length === 0 ? undefined : tryDecode(decodeLeaderNotice, payload)?.sender;
     if (member === undefined) return;
-    if (!heardAt.has(member)) tell([member]);
-    heardAt.set(member, clock.now());
+    if (!lastSeenAt.has(member)) sendPresence([member]);
+    lastSeenAt.set(member, clock.now());
   });
-  const timer = everyBeat(clock, PRESENCE_MS, beat);
-  beat();
+  const timer = everyBeat(clock, PRESENCE_MS, heartbeat);
+  heartbeat();
   return {
     [Symbol.dispose]: () => {
       timer.cancel();
       notices.unsubscribe();
-      tell(heardAt.keys(), true);
+      sendPresence(lastSeenAt.keys(), true);
     },
   };
 }

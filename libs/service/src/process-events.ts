@@ -3,27 +3,24 @@ import { asError } from "@quorate/base";
 import type { Logger } from "@quorate/telemetry";
 
 /**
- * Calls `end` for each error that nothing caught. It must end the process, because the state after such an error is unknown.
+ * Calls `exit` for each uncaught exception and unhandled rejection. It must end the process, because the state after such an error is unknown.
  *
- * @returns Ends this, for another part of the process that takes over.
+ * @returns A function that removes the handlers, so that another part of the process can install its own.
  */
-export function onUnexpectedError(end: (error: Error) => void): () => void {
-  const report = (reason: unknown): void => end(asError(reason));
+export function onUnexpectedError(exit: (error: Error) => void): () => void {
+  const report = (reason: unknown): void => exit(asError(reason));
   process.on("uncaughtException", report);
   process.on("unhandledRejection", report);
   return () => void process.off("uncaughtException", report).off("unhandledRejection", report);
 }
 
-/** Logs an error that was caught while the request of a client was read. It ends only that request, or its connection. */
+/** Logs an unexpected exception that was caught while a client's request was read. It ends only that request or its connection, and not the process. */
 export function logRequestBug(logger: Pick<Logger, "error">, error: unknown): void {
   logger.error("a request has met a bug, and was ended", { error: asError(error) });
 }
 
-/**
- * A further signal within this time, in milliseconds, belongs to the first one. Ctrl-C reaches the whole process group, and the parent
- * process (npm, a supervisor) may pass it on as well.
- */
-const SAME_REQUEST_MS = 500;
+/** A second signal within this time is a duplicate of the first one. Ctrl-C reaches the whole process group, and the parent process (npm, a supervisor) may pass it on as well. */
+const DUPLICATE_SIGNAL_MS = 500;
 
 /**
  * Calls `stop` at the first SIGTERM or SIGINT. A later one ends the process at once, with the exit code 128 plus the signal's number.
@@ -39,7 +36,7 @@ export function onStopSignals(logger: Logger, stop: (signal: NodeJS.Signals) => 
         stoppedAt = now;
         return stop(signal);
       }
-      if (now - stoppedAt < SAME_REQUEST_MS) return;
+      if (now - stoppedAt < DUPLICATE_SIGNAL_MS) return;
       logger.warn("ending at once: asked a second time", { signal });
       process.exit(128 + constants.signals[signal]);
     });

@@ -3,7 +3,7 @@ import type { ProcessFacts } from "@quorate/inspection";
 import { QUORATE_BUILD } from "@quorate/telemetry";
 import type { Transport } from "@quorate/transport";
 
-/** Returns what this process tells about itself for overviews. */
+/** Returns the status that this process reports about itself for overviews. */
 export function processFacts(transport: Pick<Transport, "status" | "broker">): ProcessFacts {
   return {
     host: hostname(),

@@ -13,10 +13,10 @@ import type { ShortWay } from "@quorate/transport";
 import { clientDirectWay } from "./direct/direct-way";
 import { onStopSignals, onUnexpectedError } from "./process-events";
 
-/** Exit codes of a process that stores nothing. Invalid options end it with 2, before anything is started. */
+/** The exit codes of a stateless service. Invalid options give exit code 2, before anything is started. */
 export const STATELESS_EXIT = {
   ok: 0,
-  /** An address, a file or a store can't be used. At boot, this often passes by itself. */
+  /** An address, a file or a store can't be used. While a machine boots, this is often transient. */
   cannotStart: 64,
   /** No broker could be reached, or a broker refused the connection. */
   brokerUnavailable: 69,
@@ -35,7 +35,7 @@ export interface StatelessOptions extends LogSettings {
 export interface RunningService {
   /** Addresses for clients, if the service has any; logged after the start. */
   readonly clientUrls?: readonly string[];
-  /** Stops the service in order. Idempotent. */
+  /** Stops the service gracefully. Idempotent. */
   stop(): Promise<void>;
 }
 
@@ -43,15 +43,14 @@ export interface RunningService {
 export interface ProcessEnvironment {
   readonly logger: Logger;
   readonly tracer: Tracer;
-  /** Carries some of the messages without the broker. */
+  /** The direct links, which carry some messages without the broker. */
   readonly shortWay: ShortWay;
   /** Ends the process with the exit code for `error`. */
   readonly failed: (error: Error) => void;
 }
 
 /**
- * Runs a service that stores nothing, from its options to the exit code. SIGTERM or SIGINT stops it in order, also while it waits for a
- * broker. A second signal ends it at once. An unexpected error ends it too, because the state after it is unknown.
+ * The `main` of a stateless service: parses its options, runs it, and exits with the right code. SIGTERM or SIGINT stops it gracefully, even while it waits for a broker. A second signal ends it at once. An unexpected error ends it too, because the state after it is unknown.
  *
  * @param service Name in logs and traces: `quorate-kv-gateway`.
  */
@@ -68,9 +67,9 @@ export function runStateless<Options extends StatelessOptions>(
   tuneV8(options.memoryLimit);
   onUnexpectedError((error) => crash(logger, error));
   const stopRequested = new Promise<NodeJS.Signals>((resolve) => onStopSignals(logger, resolve));
-  void run().catch((error: unknown) => end("cannot start", error));
+  void run().catch((error: unknown) => exitWithError("cannot start", error));
 
-  function end(message: string, error: unknown): never {
+  function exitWithError(message: string, error: unknown): never {
     logger.error(message, { reason: messageOf(error) });
     process.exit(exitCodeOf(asError(error)));
   }
@@ -81,7 +80,7 @@ export function runStateless<Options extends StatelessOptions>(
       logger,
       tracer: tracing.tracer,
       shortWay: clientDirectWay(),
-      failed: (error) => end("ending", error),
+      failed: (error) => exitWithError("ending", error),
     });
     started.catch(() => undefined); // handled below, unless a signal came first
     const running = await Promise.race([started, stopRequested.then(() => undefined)]);

@@ -1,5 +1,4 @@
-// Wraps an exporter of the SDK, to report what a collector has rejected in a successful response. The SDK tells that only to its
-// diagnostic log.
+// Wraps an OTLP exporter of the SDK, to report the items that a collector rejects in a partial success. The SDK reports that only to its diagnostic log.
 import { diag, DiagLogLevel } from "@opentelemetry/api";
 import { printable } from "@quorate/base";
 import type { ExportNotice } from "./export-failures";
@@ -15,7 +14,7 @@ interface Exporter<Items, Result> {
 const PARTIAL_SUCCESS = "Received Partial Success response:";
 const MESSAGE_LENGTH_MAX = 300;
 
-/** The `partial_success` of the response that is being handled, as JSON. The SDK logs it just before it calls back, in the same turn. */
+/** The `partial_success` of the response that is being handled, as JSON. The SDK logs it synchronously, just before it calls back. */
 let partialSuccess: string | undefined;
 
 export class CollectorExporter<Items, Result> implements Exporter<Items, Result> {
@@ -57,7 +56,7 @@ export class CollectorExporter<Items, Result> implements Exporter<Items, Result>
       0,
       Number(fields.rejectedSpans ?? fields.rejectedDataPoints ?? fields.rejectedLogRecords) || 0,
     );
-    // The collector may repeat a header, which is a secret.
+    // The collector's message may echo a request header, which is a secret.
     const secrets = Object.values(this.collector.headers).flatMap((value) => value.match(/\S{4,}/g) ?? []);
     const message = secrets.reduce(
       (text, secret) => text.replaceAll(secret, "…"),

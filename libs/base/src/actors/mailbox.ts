@@ -4,18 +4,18 @@ import type { Scheduler } from "../clock";
 import type { Actor, ActorRef } from "./actor";
 
 export interface MailboxOptions {
-  /** Shown in errors. */
+  /** The actor's name, for error messages. */
   readonly name: string;
   /**
    * The maximum number of waiting messages. One more is an invariant error, which ends the process, because an open
    * mailbox never drops messages. So code that accepts work from outside must refuse it before the mailbox is full.
    */
   readonly capacity: number;
-  /** The number of messages after which other tasks get a turn. */
+  /** How many messages the actor handles in one turn, before it yields to other tasks. */
   readonly turnMax: number;
 }
 
-/** Queues messages for one actor, and runs the actor in turns of its own. */
+/** Queues messages for one actor, and delivers them in batches. Each batch, called a turn, is one task of the scheduler. */
 export class Mailbox<M> implements ActorRef<M> {
   readonly #queue = new Deque<M>();
   #scheduled = false;

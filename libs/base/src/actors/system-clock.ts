@@ -7,7 +7,7 @@ export const systemClock: Clock = {
   setTimer: startTimer,
 };
 
-/** The same for times of at most a minute, but its timers let a thread end. */
+/** Like `systemClock`, but its timers are unreferenced: they don't keep the thread alive. Use it only for delays of at most a minute. */
 export const backgroundClock: Clock = {
   now: () => systemClock.now(),
   setTimer(milliseconds, fire) {
@@ -17,8 +17,8 @@ export const backgroundClock: Clock = {
   },
 };
 
-/** Runs a task after pending I/O was handled. So all events of one poll of the event loop share a turn. */
+/** Runs a task with `setImmediate`, after pending I/O. So the task can handle all events of one event loop iteration as a batch. */
 export const systemScheduler: Scheduler = { post: (task) => void setImmediate(task) };
 
-/** Runs a task as soon as the present event is handled. That saves a turn of the event loop, but no I/O comes between. */
+/** Runs a task with `process.nextTick`, right after the current callback. That saves an event loop iteration, but no I/O is handled in between. */
 export const promptScheduler: Scheduler = { post: (task) => process.nextTick(task) };

@@ -1,6 +1,6 @@
 import type { Clock, Scheduler, Timer } from "../clock";
 
-interface Due {
+interface ScheduledTask {
   readonly at: number;
   readonly order: number;
   readonly task: () => void;
@@ -13,8 +13,8 @@ interface Due {
  */
 export class VirtualTime implements Clock, Scheduler {
   #now = 0;
-  #order = 0;
-  #heap: Due[] = [];
+  #nextSequence = 0;
+  #heap: ScheduledTask[] = [];
 
   now(): number {
     return this.#now;
@@ -25,22 +25,22 @@ export class VirtualTime implements Clock, Scheduler {
   }
 
   setTimer(delayMs: number, task: () => void): Timer {
-    const due: Due = { at: this.#now + Math.max(0, delayMs), order: this.#order, task, cancelled: false };
-    this.#order += 1;
-    this.#push(due);
+    const scheduled: ScheduledTask = { at: this.#now + Math.max(0, delayMs), order: this.#nextSequence, task, cancelled: false };
+    this.#nextSequence += 1;
+    this.#push(scheduled);
     return {
       cancel: () => {
-        due.cancelled = true;
+        scheduled.cancelled = true;
       },
     };
   }
 
   /** Moves the time to the next task and runs it. @returns False if there is none. */
   step(): boolean {
-    for (let due = this.#pop(); due !== undefined; due = this.#pop()) {
-      if (due.cancelled) continue;
-      this.#now = due.at;
-      due.task();
+    for (let scheduled = this.#pop(); scheduled !== undefined; scheduled = this.#pop()) {
+      if (scheduled.cancelled) continue;
+      this.#now = scheduled.at;
+      scheduled.task();
       return true;
     }
     return false;
@@ -56,37 +56,37 @@ export class VirtualTime implements Clock, Scheduler {
     this.#now = Math.max(this.#now, end);
   }
 
-  #push(due: Due): void {
+  #push(scheduled: ScheduledTask): void {
     const heap = this.#heap;
-    heap.push(due);
-    for (let at = heap.length - 1; at > 0;) {
-      const parent = (at - 1) >> 1;
-      if (!before(due, heap[parent]!)) break;
-      heap[at] = heap[parent]!;
-      heap[parent] = due;
-      at = parent;
+    heap.push(scheduled);
+    for (let index = heap.length - 1; index > 0;) {
+      const parent = (index - 1) >> 1;
+      if (!runsBefore(scheduled, heap[parent]!)) break;
+      heap[index] = heap[parent]!;
+      heap[parent] = scheduled;
+      index = parent;
     }
   }
 
-  #pop(): Due | undefined {
+  #pop(): ScheduledTask | undefined {
     const heap = this.#heap;
     const first = heap[0];
     const last = heap.pop();
     if (first === undefined || last === undefined || heap.length === 0) return first;
     heap[0] = last;
-    for (let at = 0; ;) {
-      let least = at * 2 + 1;
-      if (least >= heap.length) break;
-      if (least + 1 < heap.length && before(heap[least + 1]!, heap[least]!)) least += 1;
-      if (!before(heap[least]!, last)) break;
-      heap[at] = heap[least]!;
-      heap[least] = last;
-      at = least;
+    for (let index = 0; ;) {
+      let earlierChild = index * 2 + 1;
+      if (earlierChild >= heap.length) break;
+      if (earlierChild + 1 < heap.length && runsBefore(heap[earlierChild + 1]!, heap[earlierChild]!)) earlierChild += 1;
+      if (!runsBefore(heap[earlierChild]!, last)) break;
+      heap[index] = heap[earlierChild]!;
+      heap[earlierChild] = last;
+      index = earlierChild;
     }
     return first;
   }
 }
 
-function before(a: Due, b: Due): boolean {
+function runsBefore(a: ScheduledTask, b: ScheduledTask): boolean {
   return a.at < b.at || (a.at === b.at && a.order < b.order);
 }

@@ -1,23 +1,24 @@
-/** Takes the result of a check: the fault, or `undefined` if there is none. */
+/** Receives the result of a health check: the reason for its failure, or `undefined` if it has passed. */
 export type HealthVerdict = (fault: string | undefined) => void;
 
-/** One part of a probe such as `/readyz`. */
+/** A named check. A probe such as `/readyz` consists of several. */
 export interface HealthCheck {
   /** Part of the URL, as in `/readyz/NAME`, and a value for `?exclude=`. */
   readonly name: string;
-  /** Calls `verdict` once, now or later. */
-  run(verdict: HealthVerdict): void;
-}
-
-/** Makes a check with an immediate result. @param fault Returns the fault, or `undefined` if there is none. */
-export function instantCheck(name: string, fault: () => string | undefined): HealthCheck {
-  return { name, run: (verdict) => verdict(fault()) };
+  /** Runs the check, and calls `done` once, synchronously or later. */
+  run(done: HealthVerdict): void;
 }
 
 /**
- * Makes a process "not ready" as soon as it was asked to stop. It still serves for a while, so that load balancers can move
- * clients to other processes first.
+ * Creates a health check that completes synchronously.
+ *
+ * @param findFault Returns the reason for a failure, or `undefined` if the check passes.
  */
+export function instantCheck(name: string, findFault: () => string | undefined): HealthCheck {
+  return { name, run: (done) => done(findFault()) };
+}
+
+/** A readiness check that fails once the process begins to shut down. The process still serves for a while, so that load balancers can move clients to other processes first. */
 export class StopNotice {
   #isStopping = false;
 
@@ -34,7 +35,11 @@ export class StopNotice {
   }
 }
 
-/** @param status Returns the status of the transport. */
+/**
+ * Creates a check that fails while the process has no broker connection.
+ *
+ * @param status Returns the status of the transport.
+ */
 export function brokerCheck(status: () => string): HealthCheck {
   return instantCheck("broker_connection", () =>
     status() === "connected" ? undefined : "no connection to a broker",

@@ -16,11 +16,11 @@ import { healthPage, probePages, runChecks } from "./probe-pages";
 export interface PageServerOptions {
   /** Addresses `http://HOST:PORT` or `https://HOST:PORT`; port 0 takes a free one. An empty list serves nothing. */
   readonly urls: readonly string[];
-  /** For `https://`. */
+  /** The TLS settings for the `https://` addresses. */
   readonly tls?: TlsOptions | undefined;
 }
 
-/** Returns the options that a service got. */
+/** Extracts the probe server's options from a service's settings. */
 export function pageServerOptions(
   options: TlsSettings & { readonly listenMetricsUrls?: readonly string[] | undefined },
 ): PageServerOptions {
@@ -28,17 +28,18 @@ export function pageServerOptions(
 }
 
 export interface PageServerDependencies {
+  /** The checks of `/readyz` and `/health`. */
   readonly ready: readonly HealthCheck[];
-  /** Faults that only a restart can fix. Default: none. */
+  /** The checks of `/livez`, for faults that only a restart can fix. Default: none. */
   readonly live?: readonly HealthCheck[];
-  /** Metrics for `/metrics`. The metrics of the process are added to it. Default: a new one. */
+  /** The registry that `/metrics` serves. The server adds the process metrics to it. Default: a new registry. */
   readonly registry?: MetricRegistry;
-  /** For refused clients and replaced certificates. */
+  /** Logs refused TLS clients and reloaded certificates. */
   readonly logger?: TlsDependencies["logger"];
 }
 
-/** Limits for clients, which are probes and Prometheus. */
-const LIMITS = { headersMs: 10_000, requestMs: 10_000, keepAliveMs: 5000 };
+/** The timeouts for this server's clients, which are health probes and Prometheus. */
+const TIMEOUTS = { headersMs: 10_000, requestMs: 10_000, keepAliveMs: 5000 };
 const CONNECTIONS_MAX = 256;
 
 /**
@@ -56,11 +57,10 @@ export class PageServer implements AsyncDisposable {
     tls: TlsOptions | undefined,
     logger: TlsDependencies["logger"],
   ) {
-    this.#http = createHttp1Server(LIMITS, (request, response) =>
+    this.#http = createHttp1Server(TIMEOUTS, (request, response) =>
       handler(request, response, "encrypted" in request.socket),
     );
-    // Node keeps track of connections only after "listening", and this server never listens. Without that it could neither end those that
-    // are late, nor close any.
+    // This HTTP server never listens itself: it is handed its sockets. But Node tracks connections only after the event "listening", and without tracking it could neither time them out nor close them.
     this.#http.emit("listening");
     const opened = (socket: Socket): void => void this.#http.emit("connection", socket);
     if (tls !== undefined)
@@ -79,9 +79,9 @@ export class PageServer implements AsyncDisposable {
     { ready, live = [], registry = new MetricRegistry(), logger }: PageServerDependencies,
   ): Promise<PageServer> {
     registerProcessMetrics(registry);
-    const pages = new Map([
-      healthPage(registry, (_query, tell) =>
-        runChecks(ready, (faults) => tell(faults.find((fault) => fault !== undefined))),
+    const routes = new Map([
+      healthPage(registry, (_query, report) =>
+        runChecks(ready, (faults) => report(faults.find((fault) => fault !== undefined))),
       ),
       ...probePages("livez", live, registry),
       ...probePages("readyz", ready, registry),
@@ -90,7 +90,7 @@ export class PageServer implements AsyncDisposable {
         (_request, response) => answer(response, 200, METRICS_CONTENT_TYPE, utf8(registry.text())),
       ],
     ]);
-    const handler = new HttpAccess({ ownUrls: urls, isFixed: true }).guard(pageHandler(pages));
+    const handler = new HttpAccess({ ownUrls: urls, isFixed: true }).guard(pageHandler(routes));
     const server = new PageServer(handler, urls.some(isEncryptedUrl) ? tls : undefined, logger);
     try {
       planListeners(urls);
@@ -103,7 +103,7 @@ export class PageServer implements AsyncDisposable {
     return server;
   }
 
-  /** The ports in use; they differ from those in `urls` where these are 0. */
+  /** The ports that the server listens on. Where a URL has port 0, this is the port that the system has chosen. */
   get ports(): readonly number[] {
     return this.#listeners.map((listener) => (listener.address() as AddressInfo).port);
   }

@@ -6,25 +6,30 @@ import type { HealthCheck } from "./health-check";
 /** `livez` asks whether to restart the process, `readyz` whether to send it requests. */
 export type Probe = "livez" | "readyz";
 
+/** An HTTP path with its handler. */
 export type Page = readonly [path: string, handler: HttpHandler];
 
 /**
- * Returns the page of a probe, with etcd's `?verbose` and `?exclude=NAME`, and a page for each check.
+ * Returns the route of a probe, with etcd's `?verbose` and `?exclude=NAME`, and a route for each of its checks.
  *
  * @param checks In the order in which they are shown. A probe without checks always succeeds.
  */
 export function probePages(probe: Probe, checks: readonly HealthCheck[], registry: MetricRegistry): Page[] {
-  const counted = checks.map((check) => countedCheck(probe, check, registry));
+  const instrumentedChecks = checks.map((check) => withMetrics(probe, check, registry));
   return [
-    [`/${probe}`, probePage(counted)],
-    ...counted.map((check): Page => [`/${probe}/${check.name}`, probePage([check])]),
+    [`/${probe}`, probeHandler(instrumentedChecks)],
+    ...instrumentedChecks.map((check): Page => [`/${probe}/${check.name}`, probeHandler([check])]),
   ];
 }
 
-/** Returns etcd's older page `/health`. @param verdict Checks the health for one request. */
+/**
+ * Returns the route of etcd's older endpoint `/health`.
+ *
+ * @param checkHealth Checks the health for one request, and calls `report` with the reason for a failure, if any.
+ */
 export function healthPage(
   registry: MetricRegistry,
-  verdict: (query: URLSearchParams, tell: (reason: string | undefined, warning?: string) => void) => void,
+  checkHealth: (query: URLSearchParams, report: (reason: string | undefined, warning?: string) => void) => void,
 ): Page {
   const success = registry.counter(
     "etcd_server_health_success",
@@ -37,7 +42,7 @@ export function healthPage(
   return [
     "/health",
     (request, response) =>
-      verdict(queryOf(request), (reason, warning = "") => {
+      checkHealth(queryOf(request), (reason, warning = "") => {
         (reason === undefined ? success : failures).value += 1;
         const body = { health: reason === undefined ? "true" : "false", reason: reason ?? warning };
         answerJson(response, reason === undefined ? 200 : 503, utf8(JSON.stringify(body)));
@@ -45,7 +50,11 @@ export function healthPage(
   ];
 }
 
-/** Runs all checks. @param done Gets their results in the same order, once all have finished. */
+/**
+ * Runs all checks concurrently.
+ *
+ * @param done Gets their results in the order of `checks`, once all have finished.
+ */
 export function runChecks(
   checks: readonly HealthCheck[],
   done: (faults: readonly (string | undefined)[]) => void,
@@ -53,61 +62,62 @@ export function runChecks(
   const faults = new Array<string | undefined>(checks.length).fill(undefined);
   let running = checks.length;
   if (running === 0) return done(faults);
-  for (const [at, check] of checks.entries()) {
+  for (const [index, check] of checks.entries()) {
     check.run((fault) => {
-      faults[at] = fault;
+      faults[index] = fault;
       running -= 1;
       if (running === 0) done(faults);
     });
   }
 }
 
-function countedCheck(probe: Probe, check: HealthCheck, registry: MetricRegistry): HealthCheck {
+/** Wraps a check so that its results are recorded in etcd's health check metrics. */
+function withMetrics(probe: Probe, check: HealthCheck, registry: MetricRegistry): HealthCheck {
   const { name } = check;
   const labels = { type: probe, name };
-  const counterOf = (status: string) =>
+  const createCounter = (status: string) =>
     registry.counter("etcd_server_healthchecks_total", "Checks made for /livez and /readyz, by result.", {
       ...labels,
       status,
     });
-  const success = counterOf("success");
-  const error = counterOf("error");
-  let last: number | undefined;
+  const success = createCounter("success");
+  const error = createCounter("error");
+  let lastResult: number | undefined;
   registry.observe(
     "gauge",
     "etcd_server_healthcheck",
     "1 if the check succeeded the last time, else 0.",
-    () => (last === undefined ? undefined : [{ labels, value: last }]),
+    () => (lastResult === undefined ? undefined : [{ labels, value: lastResult }]),
   );
   return {
     name,
-    run: (verdict) =>
+    run: (done) =>
       check.run((fault) => {
-        last = fault === undefined ? 1 : 0;
+        lastResult = fault === undefined ? 1 : 0;
         (fault === undefined ? success : error).value += 1;
-        verdict(fault);
+        done(fault);
       }),
   };
 }
 
-/** Ignores unknown names in `exclude`, as etcd does, so that one probe works with several versions. */
-function probePage(checks: readonly HealthCheck[]): HttpHandler {
+/** Returns the handler of a probe. As in etcd, it ignores unknown names in `?exclude=`, so that one probe URL works with several versions. */
+function probeHandler(checks: readonly HealthCheck[]): HttpHandler {
   return (request, response) => {
     const query = queryOf(request);
     const excluded = query.getAll("exclude");
-    const wanted = checks.filter(({ name }) => !excluded.includes(name));
-    runChecks(wanted, (faults) => show(response, wanted, faults, query.has("verbose")));
+    const selectedChecks = checks.filter(({ name }) => !excluded.includes(name));
+    runChecks(selectedChecks, (faults) => sendProbeResult(response, selectedChecks, faults, query.has("verbose")));
   };
 }
 
-function show(
+function sendProbeResult(
   response: HttpResponse,
   checks: readonly HealthCheck[],
   faults: readonly (string | undefined)[],
   verbose: boolean,
 ): void {
-  const lines = checks.map(({ name }, at) => {
-    const fault = faults[at];
+  const lines = checks.map(({ name }, index) => {
+    const fault = faults[index];
     return fault === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${fault}\n`;
   });
   const isHealthy = faults.every((fault) => fault === undefined);

@@ -7,7 +7,7 @@ import { hasOneReceiver, isReplySubject } from "@quorate/wire";
 
 const SECRET_BYTES = 24;
 
-/** Hosts of a member that has peer URLs. Without them, the address counts from which it reaches its broker. */
+/** The hosts for the direct links of a member that has peer URLs. Without peer URLs, the local address of its broker connection is used. */
 export interface DirectHosts {
   readonly listen: string;
   readonly advertised: readonly string[];
@@ -25,39 +25,43 @@ export function memberDirectWay(
   { logger }: { readonly logger: Pick<Logger, "warn"> },
 ): DirectConnections | undefined {
   if (setting === "off") return undefined;
-  return over(directPlaces(setting, hosts), (error) =>
+  return createDirectConnections(directPlaces(setting, hosts), (error) =>
     logger.warn("cannot accept direct connections: messages go through the brokers", {
       reason: messageOf(error),
     }),
   );
 }
 
-/** Returns where a member listens, and what it tells others. @param setting "auto", a port, or a host and a port. */
+/**
+ * Returns the address on which a member listens for direct connections, and the hosts that it advertises.
+ *
+ * @param setting "auto", a port, or a host and a port.
+ */
 export function directPlaces(setting: string, hosts: DirectHosts | undefined): TcpChannelsOptions {
   const [, host, port] = /^(?:(.*):)?(\d+)$/.exec(setting) ?? [];
-  const given = host?.replace(/^\[|\]$/g, "");
-  // Another address leads to this member through a firewall or a published port. Nobody can listen there.
-  const listensThere = given !== undefined && (isEveryAddress(given) || isOwnAddress(given));
+  const configuredHost = host?.replace(/^\[|\]$/g, "");
+  // An address that isn't local reaches this member through NAT or a published port. It is advertised, but can't be bound.
+  const canBind = configuredHost !== undefined && (isEveryAddress(configuredHost) || isOwnAddress(configuredHost));
   return {
     listen: {
-      host: listensThere ? given : hosts?.listen,
+      host: canBind ? configuredHost : hosts?.listen,
       port: Number(port ?? 0),
       isEncrypted: hosts?.isEncrypted,
     },
-    advertisedHosts: given === undefined || isEveryAddress(given) ? hosts?.advertised : [given],
+    advertisedHosts: configuredHost === undefined || isEveryAddress(configuredHost) ? hosts?.advertised : [configuredHost],
   };
 }
 
 function isOwnAddress(host: string): boolean {
-  return Object.values(networkInterfaces()).some((own) => own?.some(({ address }) => address === host));
+  return Object.values(networkInterfaces()).some((addresses) => addresses?.some(({ address }) => address === host));
 }
 
 /** Returns the direct connections of a service that only connects to members. */
 export function clientDirectWay(): DirectConnections {
-  return over({ listen: undefined }, () => undefined);
+  return createDirectConnections({ listen: undefined }, () => undefined);
 }
 
-function over(options: TcpChannelsOptions, cannotListen: (error: Error) => void): DirectConnections {
+function createDirectConnections(options: TcpChannelsOptions, cannotListen: (error: Error) => void): DirectConnections {
   return new DirectConnections(
     { hasOneReceiver, acceptsReply: isReplySubject },
     {

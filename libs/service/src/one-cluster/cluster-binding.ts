@@ -8,25 +8,25 @@ import { decodeLeaderNotice, type Subjects } from "@quorate/wire";
 import { identityText, type ClusterScope } from "./cluster-link";
 
 export interface ClusterBindingOptions {
-  /** Default: the cluster is chosen among those that answer. */
+  /** The cluster to serve. By default it is chosen among the clusters that respond. */
   readonly clusterIdentity?: ClusterIdentity | undefined;
-  /** Its cluster is preferred. */
+  /** The id of the service's home member, whose cluster is preferred. */
   readonly homeMember?: bigint | undefined;
-  /** The same by name, if no member has that id. */
+  /** The name of the home member. It is used if no member has that id. */
   readonly homeName?: string | undefined;
-  /** The service also changes to an unrelated cluster once its own is silent. It must then check that cluster's data itself. */
+  /** Lets the service switch even to an unrelated cluster once its own is unresponsive. The service must then check that cluster's data itself. */
   readonly followsUnrelated?: boolean | undefined;
 }
 
 export interface ClusterBindingDependencies {
   readonly clock: Clock;
   readonly logger: Pick<Logger, "info" | "error">;
-  /** The service must start again, for the cluster `next`. Called once. Default: it stays with its cluster. */
+  /** Called once when the service must restart to serve the cluster `next`. Without this callback, the service stays with its cluster. */
   readonly replaced?: ((next: ClusterIdentity, isSuccessor: boolean) => void) | undefined;
 }
 
-/** A member's last leader notice. */
-interface Heard {
+/** What a member has said in its last leader notice. */
+interface MemberNotice {
   readonly sender: bigint;
   readonly name: string;
   readonly lineage: Lineage;
@@ -35,22 +35,22 @@ interface Heard {
   readonly round: number;
 }
 
-/** The time for the members' responses while the cluster isn't chosen. */
-const CHOOSE_MS = 200;
-const WATCH_MS = 2000;
-/** A member is gone after this many rounds without a response. Rounds count, not time, because this process may have stood still. */
-const SILENT_ROUNDS = 4;
+/** How long a polling round waits for the members' responses while no cluster is chosen yet. */
+const CHOOSING_ROUND_MS = 200;
+const WATCHING_ROUND_MS = 2000;
+/** A member is forgotten after this many polling rounds without a response. Rounds are counted instead of time, because this process may have been paused. */
+const MISSED_ROUNDS_MAX = 4;
 
 /** Chooses the one cluster that a gateway, fan-out or backup agent serves, and watches for other clusters of the same name. */
 export class ClusterBinding implements ClusterScope {
   #clusterIdentity: ClusterIdentity | undefined;
-  /** By cluster and member. */
-  readonly #heard = new Map<string, Heard>();
+  /** The last notice of each member, keyed by cluster and member. */
+  readonly #notices = new Map<string, MemberNotice>();
   #round = 0;
-  /** That of its cluster, which may be silent by now. */
+  /** The last known lineage of the chosen cluster, which may be unresponsive by now. */
   #lineage: Lineage | undefined;
-  /** The clusters that have run while its own had a leader. So they were not made to take its place. */
-  readonly #bystanders = new Set<string>();
+  /** The clusters that were seen while the chosen cluster had a leader. So they were not created to replace it. */
+  readonly #concurrentClusters = new Set<string>();
   #hasHadLeader = false;
   #isReplaced = false;
   #fault: string | undefined;
@@ -72,7 +72,7 @@ export class ClusterBinding implements ClusterScope {
     return this.#clusterIdentity === undefined;
   }
 
-  /** Describes the other cluster; `undefined` while there is none. */
+  /** A description of the other cluster with the same name, or `undefined` while there is none. */
   get fault(): string | undefined {
     return this.#fault;
   }
@@ -81,31 +81,28 @@ export class ClusterBinding implements ClusterScope {
     this.#hasHadLeader = true;
   }
 
-  /**
-   * Asks the members for their cluster, again and again until the result is disposed. Resolves at once if the cluster is known, and else
-   * after the first answers had time to come.
-   */
+  /** Polls the members for their cluster, until the result is disposed. Resolves at once if the cluster is known, and otherwise after the first round. */
   async watch(transport: Transport, subjects: Subjects): Promise<Disposable> {
     const { clock } = this.dependencies;
-    // Notices of other clusters arrive only in an inbox. The link hides them on the common subject.
-    const inbox = transport.openInbox(({ payload }) => this.#hear(payload));
+    // The responses go to an inbox, because `ClusterLink` filters the notices of other clusters out of the shared subject.
+    const inbox = transport.openInbox(({ payload }) => this.#recordNotice(payload));
     let timer: Timer | undefined;
-    await new Promise<void>((firstAnswered) => {
-      const ask = (): void => {
+    await new Promise<void>((resolve) => {
+      const poll = (): void => {
         const { isChoosing } = this;
-        if (!isChoosing) firstAnswered();
-        // Without a broker, the silence of members says nothing about them.
+        if (!isChoosing) resolve();
+        // A round counts only if the request was sent. Without a broker, missing responses say nothing about the members.
         if (transport.publish(subjects.leader, EMPTY_BYTES, { reply: inbox.subject })) this.#round += 1;
-        const judge = (): void => {
-          this.#judge();
-          // The service has missed the notices that came while they were hidden.
+        const endRound = (): void => {
+          this.#evaluate();
+          // The service's notices were filtered out while no cluster was chosen, so the members are asked to send them again.
           if (isChoosing && !this.isChoosing) transport.publish(subjects.leader, EMPTY_BYTES);
-          firstAnswered();
-          ask();
+          resolve();
+          poll();
         };
-        timer = isChoosing ? clock.setTimer(CHOOSE_MS, judge) : onBeat(clock, WATCH_MS, judge);
+        timer = isChoosing ? clock.setTimer(CHOOSING_ROUND_MS, endRound) : onBeat(clock, WATCHING_ROUND_MS, endRound);
       };
-      ask();
+      poll();
     });
     return {
       [Symbol.dispose]: () => {
@@ -115,53 +112,55 @@ export class ClusterBinding implements ClusterScope {
     };
   }
 
-  #hear(payload: Uint8Array): void {
+  #recordNotice(payload: Uint8Array): void {
     const notice = tryDecode(decodeLeaderNotice, payload);
     if (notice?.lineage === undefined) return;
     const { sender, member, leader, lineage, isUnused = false } = notice;
     const name = member?.name ?? hexId(sender);
-    const heard = { sender, name, lineage, hasLeader: leader !== undefined, isUnused, round: this.#round };
-    this.#heard.set(`${identityText(lineage)}/${sender}`, heard);
+    const memberNotice = { sender, name, lineage, hasLeader: leader !== undefined, isUnused, round: this.#round };
+    this.#notices.set(`${identityText(lineage)}/${sender}`, memberNotice);
   }
 
-  #judge(): void {
-    for (const [key, { round }] of this.#heard)
-      if (this.#round - round >= SILENT_ROUNDS) this.#heard.delete(key);
-    const all = [...this.#heard.values()];
-    const clusterIdentity = (this.#clusterIdentity ??= onlyClusterOf(this.#preferred(all)));
+  /** Ends a polling round: chooses the cluster if needed, and then switches to its replacement, or reports other clusters. */
+  #evaluate(): void {
+    for (const [key, { round }] of this.#notices)
+      if (this.#round - round >= MISSED_ROUNDS_MAX) this.#notices.delete(key);
+    const notices = [...this.#notices.values()];
+    this.#clusterIdentity ??= commonCluster(this.#preferredNotices(notices));
+    const clusterIdentity = this.#clusterIdentity;
     if (clusterIdentity === undefined)
-      return this.#report(this.#preferred(all), "This process serves neither until one is left.");
-    const own = all.filter(({ lineage }) => isSameCluster(lineage, clusterIdentity));
-    const ownLineage = (this.#lineage = toldBy(own) ??
-      this.#lineage ?? { ...clusterIdentity, ancestors: [] });
+      return this.#report(this.#preferredNotices(notices), "This process serves neither until one is left.");
+    const ownNotices = notices.filter(({ lineage }) => isSameCluster(lineage, clusterIdentity));
+    const ownLineage = reportedLineage(ownNotices) ?? this.#lineage ?? { ...clusterIdentity, ancestors: [] };
+    this.#lineage = ownLineage;
     // The members of a superseded cluster stop by themselves.
-    const others = all.filter(
-      (heard) =>
-        heard.hasLeader &&
-        !own.includes(heard) &&
-        (own.length === 0 || !supersedes(ownLineage, heard.lineage)),
+    const others = notices.filter(
+      (notice) =>
+        notice.hasLeader &&
+        !ownNotices.includes(notice) &&
+        (ownNotices.length === 0 || !supersedes(ownLineage, notice.lineage)),
     );
-    this.#hasHadLeader ||= own.some(({ hasLeader }) => hasLeader);
-    // A cluster that has outlived this one takes its place only if this one is unused. Otherwise it is about to be held.
-    const isUsed = own.some(({ isUnused }) => !isUnused);
-    const successor = onlyClusterOf(
-      current(others).filter(
+    this.#hasHadLeader ||= ownNotices.some(({ hasLeader }) => hasLeader);
+    // A cluster that has outlived this one replaces it only if no client has written to this one. Otherwise it is a split brain, and that cluster is about to be fenced.
+    const isUsed = ownNotices.some(({ isUnused }) => !isUnused);
+    const successor = commonCluster(
+      withoutSuperseded(others).filter(
         ({ lineage }) => supersedes(lineage, ownLineage) && !(isUsed && hasOutlived(lineage, ownLineage)),
       ),
     );
-    for (const other of all)
-      if (!own.includes(other) && own.some(({ hasLeader, round }) => hasLeader && round >= other.round))
-        this.#bystanders.add(identityText(other.lineage));
+    for (const other of notices)
+      if (!ownNotices.includes(other) && ownNotices.some(({ hasLeader, round }) => hasLeader && round >= other.round))
+        this.#concurrentClusters.add(identityText(other.lineage));
     // An unrelated cluster may be a member that started on an empty disk. It must not take the place of one that has served, unless an
     // operator has just made it by a restore or by force.
-    const isMeant = ({ lineage }: Heard): boolean =>
+    const isDeliberateReplacement = ({ lineage }: MemberNotice): boolean =>
       lineage.restoredIndex !== undefined &&
-      !this.#bystanders.has(identityText(lineage)) &&
+      !this.#concurrentClusters.has(identityText(lineage)) &&
       !supersedes(ownLineage, lineage);
     const mayLeave =
-      own.length === 0 &&
-      (!this.#hasHadLeader || this.options.followsUnrelated === true || others.every(isMeant));
-    const next = successor ?? (mayLeave && this.#round >= SILENT_ROUNDS ? onlyClusterOf(others) : undefined);
+      ownNotices.length === 0 &&
+      (!this.#hasHadLeader || this.options.followsUnrelated === true || others.every(isDeliberateReplacement));
+    const next = successor ?? (mayLeave && this.#round >= MISSED_ROUNDS_MAX ? commonCluster(others) : undefined);
     const { replaced } = this.dependencies;
     if (this.#isReplaced) return;
     if (next !== undefined && replaced !== undefined) {
@@ -169,35 +168,30 @@ export class ClusterBinding implements ClusterScope {
       return replaced(next, successor !== undefined);
     }
     const restart = replaced === undefined ? "" : " Restart it if you choose the other one.";
-    // Both may have the same id.
-    const ownNames =
-      own.length === 0
-        ? ""
-        : `, that of ${own
-            .map(({ name }) => name)
-            .sort()
-            .join(", ")}`;
+    // The member names tell the clusters apart, because both may have the same id.
+    const memberNames = ownNotices.map(({ name }) => name).sort();
+    const ownNames = ownNotices.length === 0 ? "" : `, that of ${memberNames.join(", ")}`;
     this.#report(
       others,
       `This process serves cluster ${hexId(clusterIdentity.clusterId)}${ownNames}.${restart}`,
-      own.length === 0 && replaced !== undefined
+      ownNotices.length === 0 && replaced !== undefined
         ? "No member of this process's cluster answers. If the other cluster has replaced it, as after a restore, only restart this process. "
         : "",
     );
   }
 
-  /** The members among which the cluster is chosen. One without a leader will do, because it still serves status and stale reads. */
-  #preferred(all: readonly Heard[]): readonly Heard[] {
-    const live = current(all);
+  /** Returns the notices among which the cluster is chosen. It prefers the home member, and then members with a leader. A member without a leader will do, because it still serves status and stale reads. */
+  #preferredNotices(notices: readonly MemberNotice[]): readonly MemberNotice[] {
+    const live = withoutSuperseded(notices);
     const { homeMember, homeName } = this.options;
     const byId = live.filter(({ sender }) => sender === homeMember);
-    const atHome = byId.length > 0 ? byId : live.filter(({ name }) => name === homeName);
-    const candidates = atHome.length > 0 ? atHome : live;
+    const homeNotices = byId.length > 0 ? byId : live.filter(({ name }) => name === homeName);
+    const candidates = homeNotices.length > 0 ? homeNotices : live;
     const withLeader = candidates.filter(({ hasLeader }) => hasLeader);
     return withLeader.length > 0 ? withLeader : candidates;
   }
 
-  #report(others: readonly Heard[], consequence: string, firstAdvice = ""): void {
+  #report(others: readonly MemberNotice[], consequence: string, firstAdvice = ""): void {
     const { logger } = this.dependencies;
     const names = others.map(({ name, lineage }) => `${name} (cluster ${hexId(lineage.clusterId)})`).sort();
     const remedy =
@@ -217,20 +211,20 @@ export class ClusterBinding implements ClusterScope {
 }
 
 /** Returns the members whose cluster no other one supersedes. */
-function current(members: readonly Heard[]): Heard[] {
-  const lineageOf = ({ lineage }: Heard): Lineage =>
-    toldBy(members.filter((one) => isSameCluster(one.lineage, lineage)))!;
+function withoutSuperseded(members: readonly MemberNotice[]): MemberNotice[] {
+  const lineageOf = ({ lineage }: MemberNotice): Lineage =>
+    reportedLineage(members.filter((member) => isSameCluster(member.lineage, lineage)))!;
   const lineages = members.map(lineageOf);
-  return members.filter((_, at) => !lineages.some((other) => supersedes(other, lineages[at]!)));
+  return members.filter((_, index) => !lineages.some((other) => supersedes(other, lineages[index]!)));
 }
 
 /** Returns the lineage of these members of one cluster. Not all of them may know yet that it has outlived a successor. */
-function toldBy(members: readonly Heard[]): Lineage | undefined {
+function reportedLineage(members: readonly MemberNotice[]): Lineage | undefined {
   return (members.find(({ lineage }) => lineage.outlived !== undefined) ?? members[0])?.lineage;
 }
 
 /** Returns the cluster of these members, if they all have the same. */
-function onlyClusterOf(members: readonly Heard[]): ClusterIdentity | undefined {
+function commonCluster(members: readonly MemberNotice[]): ClusterIdentity | undefined {
   // A lineage without a mark matches every mark, so it can't show that two others differ.
   const first = (members.find(({ lineage }) => lineage.mark !== undefined) ?? members[0])?.lineage;
   return first && members.every(({ lineage }) => isSameCluster(lineage, first)) ? first : undefined;

@@ -15,39 +15,39 @@ import { decodeLeaderNotice } from "@quorate/wire";
 
 /** The cluster that a service serves. Once it is set, it never changes. */
 export interface ClusterScope {
-  /** `undefined`: it isn't chosen yet. */
+  /** The chosen cluster, or `undefined` if none is chosen yet. */
   readonly clusterIdentity: ClusterIdentity | undefined;
   /** True until the cluster is chosen. The service then reaches no member and no watch stream. */
   readonly isChoosing?: boolean | undefined;
-  /** Called when the service hears of a leader of its cluster, to which it may then send writes. */
+  /** Called when the service receives a notice that its cluster has a leader. It may send writes from then on. */
   heardLeader?(): void;
 }
 
 /** The header with the sender's cluster: `<cluster id>[ <mark>]`, in hexadecimal. A sender that knows no cluster yet sends none. */
-const STAMP = "Quorate-History";
-const STAMP_FORM = /^([0-9a-f]{1,16})(?: ([0-9a-f]{1,8}))?$/;
-/** Raft's envelopes name their cluster themselves. Members that found a cluster or claim an id may have none yet. */
-const STAMPED = /^q\.[^.]+\.(?:node|watch|feed|snap|tokens|agent|ext)(?:\.|$)/;
-const NEEDS_CLUSTER = /^q\.[^.]+\.(?:node|watch|ext)\./;
-const LEADER = /^q\.[^.]+\.leader$/;
+const CLUSTER_HEADER = "Quorate-History";
+const CLUSTER_HEADER_FORMAT = /^([0-9a-f]{1,16})(?: ([0-9a-f]{1,8}))?$/;
+/** The subjects whose messages carry the cluster header. Raft messages don't need it, because their envelopes name the cluster. Members that bootstrap a cluster or claim an id may have no cluster yet. */
+const SUBJECTS_WITH_HEADER = /^q\.[^.]+\.(?:node|watch|feed|snap|tokens|agent|ext)(?:\.|$)/;
+const SUBJECTS_NEEDING_CLUSTER = /^q\.[^.]+\.(?:node|watch|ext)\./;
+const LEADER_SUBJECT = /^q\.[^.]+\.leader$/;
 
 /**
- * Keeps a service apart from another cluster of the same name, which has the same subjects and may have the same member ids.
+ * Isolates a service from other clusters of the same name, which have the same subjects and may have the same member ids.
  *
- * @param isNode A raft-node reports other clusters. So it hears their leader notices, and may ask for their members' status.
- * @param shortWay Its messages need no stamp, so a put costs no more: only a stamped message can open a direct connection.
+ * @param isNode True for a raft-node. It reports other clusters, so it receives their leader notices, and may request their members' status.
+ * @param directLink Its messages need no cluster header, because only a message with the header can open a direct connection. So a put costs nothing extra.
  */
-export function withinCluster(scope: ClusterScope, isNode: boolean, shortWay?: ShortWay): ShortWay {
-  return shortWays(shortWay, { join: (link) => new ClusterLink(link, scope, isNode) });
+export function withinCluster(scope: ClusterScope, isNode: boolean, directLink?: ShortWay): ShortWay {
+  return shortWays(directLink, { join: (link) => new ClusterLink(link, scope, isNode) });
 }
 
 export function identityText({ clusterId, mark }: ClusterIdentity): string {
   return mark === undefined ? hexId(clusterId) : `${hexId(clusterId)} ${mark.toString(16)}`;
 }
 
-/** Stamps the messages between services with the sender's cluster, and drops those of another cluster. */
+/** Adds the sender's cluster as a header to the messages between services, and drops the messages of other clusters. */
 class ClusterLink extends LinkLayer implements BrokerLink {
-  #stamp: Headers | undefined;
+  #clusterHeader: Headers | undefined;
 
   constructor(
     link: BrokerLink,
@@ -72,15 +72,15 @@ class ClusterLink extends LinkLayer implements BrokerLink {
     headers: Headers | undefined,
     lasting?: boolean,
   ): boolean {
-    if (this.scope.isChoosing === true && NEEDS_CLUSTER.test(subject)) return false;
-    const stamp = this.#stampFor(subject);
-    return this.link.send(subject, payload, reply, stamp ? { ...headers, ...stamp } : headers, lasting);
+    if (this.scope.isChoosing === true && SUBJECTS_NEEDING_CLUSTER.test(subject)) return false;
+    const header = this.#clusterHeaderFor(subject);
+    return this.link.send(subject, payload, reply, header ? { ...headers, ...header } : headers, lasting);
   }
 
   override subscribe(subject: string, queue: string | undefined, receive: LinkReceiver): Subscription {
-    if (STAMPED.test(subject))
-      return this.link.subscribe(subject, queue, (message) => this.#receiveStamped(message, receive));
-    if (this.isNode || !LEADER.test(subject)) return this.link.subscribe(subject, queue, receive);
+    if (SUBJECTS_WITH_HEADER.test(subject))
+      return this.link.subscribe(subject, queue, (message) => this.#receiveIfOwnCluster(message, receive));
+    if (this.isNode || !LEADER_SUBJECT.test(subject)) return this.link.subscribe(subject, queue, receive);
     return this.link.subscribe(subject, queue, (message) => {
       const { lineage, leader } = tryDecode(decodeLeaderNotice, message.payload) ?? {};
       // An empty message asks for notices, and names no cluster.
@@ -91,19 +91,19 @@ class ClusterLink extends LinkLayer implements BrokerLink {
     });
   }
 
-  #stampFor(subject: string): Headers | undefined {
+  #clusterHeaderFor(subject: string): Headers | undefined {
     const { clusterIdentity } = this.scope;
-    if (clusterIdentity === undefined || !STAMPED.test(subject)) return undefined;
+    if (clusterIdentity === undefined || !SUBJECTS_WITH_HEADER.test(subject)) return undefined;
     if (this.isNode && subject.endsWith(".status")) return undefined;
-    return (this.#stamp ??= { [STAMP]: identityText(clusterIdentity) });
+    return (this.#clusterHeader ??= { [CLUSTER_HEADER]: identityText(clusterIdentity) });
   }
 
-  #receiveStamped(message: LinkMessage, receive: LinkReceiver): void {
-    if (message.headers?.[STAMP] === undefined) return receive(message);
-    const { [STAMP]: stamp, ...others } = message.headers;
-    if (stamp !== this.#stamp?.[STAMP] && !this.#accepts(identityOf(stamp))) return;
-    // Receivers take a message with headers for a traced one, so they don't get the stamp.
-    const headers = Object.keys(others).length === 0 ? undefined : others;
+  #receiveIfOwnCluster(message: LinkMessage, receive: LinkReceiver): void {
+    if (message.headers?.[CLUSTER_HEADER] === undefined) return receive(message);
+    const { [CLUSTER_HEADER]: senderCluster, ...otherHeaders } = message.headers;
+    if (senderCluster !== this.#clusterHeader?.[CLUSTER_HEADER] && !this.#accepts(parseIdentity(senderCluster))) return;
+    // The cluster header is removed, because receivers treat any message with headers as traced.
+    const headers = Object.keys(otherHeaders).length === 0 ? undefined : otherHeaders;
     const { subject, payload, reply } = message;
     receive({ subject, payload, reply, headers, noResponders: false });
   }
@@ -114,8 +114,8 @@ class ClusterLink extends LinkLayer implements BrokerLink {
   }
 }
 
-function identityOf(stamp = ""): ClusterIdentity | undefined {
-  const [, clusterId, mark] = STAMP_FORM.exec(stamp) ?? [];
+function parseIdentity(headerValue = ""): ClusterIdentity | undefined {
+  const [, clusterId, mark] = CLUSTER_HEADER_FORMAT.exec(headerValue) ?? [];
   if (clusterId === undefined) return undefined;
   return { clusterId: BigInt(`0x${clusterId}`), mark: mark === undefined ? undefined : parseInt(mark, 16) };
 }

@@ -4,10 +4,9 @@ import type { ProcessEnvironment, RunningService } from "../run-stateless";
 import { ClusterBinding, type ClusterBindingOptions } from "./cluster-binding";
 
 /**
- * Runs a service apart from the members. When its cluster is replaced, the service starts again within its process. That drops all its
- * caches and direct connections, and ends its watches.
+ * Runs a service in a process of its own, bound to one cluster. When that cluster is replaced, the service restarts within its process. That drops all its caches and direct connections, and ends its watches.
  *
- * @param start `isUnrelated`: the service has served another cluster before, from which this one was not made.
+ * @param start Starts the service. `isUnrelated` is true if the service has served another cluster before, which is no ancestor of this one.
  */
 export async function serveOneCluster(
   options: Omit<ClusterBindingOptions, "clusterIdentity">,
@@ -23,12 +22,12 @@ export async function serveOneCluster(
         : "the cluster is silent, and another one of the same name has a leader: starting again for that one",
       { clusterId: clusterIdentity.clusterId },
     );
-    running = running.then((last) => last.stop()).then(() => start(bindingTo(clusterIdentity), !isSuccessor));
+    running = running.then((previous) => previous.stop()).then(() => start(createBinding(clusterIdentity), !isSuccessor));
     running.catch((error: unknown) => failed(asError(error)));
   };
-  const bindingTo = (clusterIdentity?: ClusterIdentity): ClusterBinding =>
+  const createBinding = (clusterIdentity?: ClusterIdentity): ClusterBinding =>
     new ClusterBinding({ ...options, clusterIdentity }, { clock: systemClock, logger, replaced });
-  let running = start(bindingTo(), false);
+  let running = start(createBinding(), false);
   const { clientUrls } = await running;
   return {
     ...(clientUrls && { clientUrls }),
