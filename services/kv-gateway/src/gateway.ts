@@ -415,7 +415,7 @@ function recipeServices(
 function newWatchApi(
   options: GatewayOptions,
   dependencies: GatewayDependencies,
-  { tracker, queries, answerAs: headerMemberId, newest }: Routing,
+  { tracker, queries, answerAs: headerMemberId, newest: newestSeen }: Routing,
   { watchers }: QuotaGuard,
   { refusals }: ActivityMeter,
 ): WatchApi {
@@ -432,6 +432,6 @@ function newWatchApi(
   return new WatchApi(
     // Fragments have the same size as in etcd.
     { ...options, fragmentBytes: options.maxRequestBytes + MESSAGE_OVERHEAD_BYTES },
-    { ...dependencies, transport: dependencies.watchTransport, tracker, queries, answerAs: headerMemberId, newest, quotas },
+    { ...dependencies, transport: dependencies.watchTransport, tracker, queries, answerAs: headerMemberId, newest: newestSeen, quotas },
   );
 }

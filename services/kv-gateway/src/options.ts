@@ -34,7 +34,7 @@ const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024;
 
 /** The largest `--max-txn-ops`. */
 const TXN_OPS_LIMIT = 100_000;
-/** etcd's default. */
+/** The default of `--max-txn-ops`, as in etcd. */
 const TXN_OPS_MAX = 128;
 
 /** The options that `quorate member` has under the same names. */
@@ -151,7 +151,11 @@ export const GATEWAY_SETTINGS = {
   },
 } as const;
 
-/** Returns one sentence for each of {@link GATEWAY_SETTINGS} that can't be used. @param otherUrls Further addresses with the same certificate. */
+/**
+ * Returns one sentence for each of {@link GATEWAY_SETTINGS} that can't be used.
+ *
+ * @param otherUrls Further addresses with the same certificate.
+ */
 export function checkGatewaySettings(
   settings: OptionsOf<typeof GATEWAY_SETTINGS>,
   otherUrls: readonly string[] = [],
@@ -162,10 +166,10 @@ export function checkGatewaySettings(
     listenMetricsUrls = [],
     listenPageUrls = [],
   } = settings;
-  const forClients = [listenClientUrls, listenClientHttpUrls, listenPageUrls, otherUrls].flat();
+  const clientUrls = [listenClientUrls, listenClientHttpUrls, listenPageUrls, otherUrls].flat();
   return [
-    ...checkTlsSettings(settings, [...forClients, ...listenMetricsUrls]),
-    ...checkClientCertificates(settings, forClients),
+    ...checkTlsSettings(settings, [...clientUrls, ...listenMetricsUrls]),
+    ...checkClientCertificates(settings, clientUrls),
     ...checkTokenSettings(settings),
     ...checkInspectionSettings(settings),
     ...checkAuditSettings(settings),

@@ -36,21 +36,21 @@ import { NatsApi } from "./front/nats/nats-api";
 import type { GatewayProcessOptions } from "./options";
 import { SlowReaders } from "./middleware/limits/slow-readers";
 
-/** Large bodies that are read at once. Parsing JSON holds up all other clients, so this is little even with much memory. */
+/** The total size of the large JSON bodies that are read at the same time. Parsing JSON blocks all other clients, so this is small even with much memory. */
 const LARGE_JSON_BYTES_MAX = 6 * 1024 * 1024;
 
 export interface GatewayEnvironment extends Pick<InspectionDependencies, "offerNote"> {
   readonly logger: Logger;
   readonly tracer: Tracer;
-  /** Carries some of the messages without the broker. */
+  /** The direct link, which carries some of the messages without the broker. */
   readonly shortWay?: ShortWay | undefined;
   /** The cluster of the member that runs in this process. */
   readonly clusterIdentity?: ClusterIdentity | undefined;
-  /** In place of `clusterIdentity`, for a gateway that runs apart. */
+  /** The binding to one cluster. A gateway that runs as a separate service has it in place of `clusterIdentity`. */
   readonly binding?: ClusterBinding | undefined;
-  /** The home member runs in another process, where it can be replaced. */
+  /** True if the home member runs in another process, where it can be replaced. */
   readonly followsHome?: boolean;
-  /** Another cluster that the member in this process has met. */
+  /** Returns another cluster of the same name that the member in this process has detected. */
   readonly otherCluster?: (() => OtherCluster | undefined) | undefined;
   /** True while the leader is at another site than the member in this process. */
   readonly isLeaderFar?: (() => boolean) | undefined;
@@ -87,10 +87,10 @@ export interface RunningGateway {
 const CONNECTION = { service: "kv-gateway", role: "gateway" } as const;
 /** How often the stopping gateway checks for running calls. */
 const IDLE_CHECK_MS = 10;
-/** Additional time for the last answers to reach gRPC clients. */
-const LAST_ANSWERS_MS = 200;
-/** Requests that are on their way to this gateway's own subjects learn in this time that they were not carried out. */
-const LAST_REQUESTS_MS = 100;
+/** Additional time for the last responses to reach gRPC clients. */
+const RESPONSE_DRAIN_MS = 200;
+/** How long a stopping gateway waits so that requests already on their way to its own subjects learn that they were not carried out. */
+const REQUEST_DRAIN_MS = 100;
 
 /**
  * Starts a gateway with its gRPC, HTTP and NATS servers.
@@ -134,7 +134,7 @@ async function startAudited(
   audit: GatewayAudit | undefined,
 ): Promise<RunningGateway> {
   const { logger, tracer } = environment;
-  // A taken address is an error at once, not after the wait for a broker.
+  // An address in use is an error at once, not after the wait for a broker.
   await ensureFree([
     ...options.listenClientUrls,
     ...(options.listenClientHttpUrls ?? []),
@@ -175,8 +175,8 @@ async function startAudited(
       prng: seededPrng(randomBytes(6).readUIntBE(0, 6)),
       tracer,
       startPasswordThread: loadThread("password", logger),
-      drawLeaseId,
-      drawId,
+      drawLeaseId: randomLeaseId,
+      drawId: randomId,
       drawTokenKey,
       logger,
       wallClock: () => Date.now(),
@@ -214,19 +214,19 @@ async function startAudited(
   }
 }
 
-/** Lease ids are positive, as in etcd. 0 means no lease. */
-function drawLeaseId(): LeaseId {
+/** Returns a random lease id. Lease ids are positive, as in etcd, and 0 means no lease. */
+function randomLeaseId(): LeaseId {
   for (;;) {
     const id = (randomBytes(8).readBigUInt64BE() >> 1n) as LeaseId;
     if (id !== NO_LEASE) return id;
   }
 }
 
-function drawId(): bigint {
-  return randomBytes(8).readBigUInt64BE() || drawId();
+function randomId(): bigint {
+  return randomBytes(8).readBigUInt64BE() || randomId();
 }
 
-interface Parts extends GatewayEnvironment {
+interface ServerDependencies extends GatewayEnvironment {
   readonly binding: ClusterBinding;
   readonly clusterWatch: Disposable;
   readonly gateway: Gateway;
@@ -237,49 +237,49 @@ interface Parts extends GatewayEnvironment {
   readonly audit: GatewayAudit | undefined;
 }
 
-async function startServers(options: GatewayProcessOptions, parts: Parts): Promise<RunningGateway> {
-  const { gateway, transport, watchTransport, subjects, logger, audit } = parts;
+async function startServers(options: GatewayProcessOptions, dependencies: ServerDependencies): Promise<RunningGateway> {
+  const { gateway, transport, watchTransport, subjects, logger, audit } = dependencies;
   const failed = failureLog(logger);
   const stopNotice = new StopNotice();
   const registry = new MetricRegistry();
   const meters = new CallMeters({ registry, clock: systemClock });
-  const limitReached = parts.limits.reached;
+  const limitReached = dependencies.limits.reached;
   const budget = memoryBudget(options.memoryLimit);
-  const turnBytes = budget.largeRequestBytes;
-  const governed = processMemory();
-  if (governed !== undefined) governed.limitReached = limitReached;
-  const memory = governed ?? NO_PRESSURE;
-  const incomplete = incompleteRequests();
-  incomplete.allow(options.maxRequestBytes);
+  const largeRequestBytes = budget.largeRequestBytes;
+  const memoryGovernor = processMemory();
+  if (memoryGovernor !== undefined) memoryGovernor.limitReached = limitReached;
+  const memory = memoryGovernor ?? NO_PRESSURE;
+  const partialRequests = incompleteRequests();
+  partialRequests.allow(options.maxRequestBytes);
   const slowReaders = new SlowReaders({
     memory,
     answers: gateway.delivery,
     clock: systemClock,
     limitReached,
   });
-  if (governed !== undefined) governed.becameShort = () => slowReaders.hurry();
+  if (memoryGovernor !== undefined) memoryGovernor.becameShort = () => slowReaders.hurry();
   const methods = apiMethods(gateway, gateway.login, meters, audit?.requests);
   const messageBytesMax = options.maxRequestBytes + MESSAGE_OVERHEAD_BYTES;
-  using starting = new DisposableStack();
-  if (parts.followsHome === true) starting.use(new HomeSearch(options, gateway, systemClock, logger));
+  using startupStack = new DisposableStack();
+  if (dependencies.followsHome === true) startupStack.use(new HomeSearch(options, gateway, systemClock, logger));
   const queueGroupClients = new QueueGroupClients(systemClock);
-  const { namedMetrics } = starting.use(
-    await startInspection(options, { ...parts, registry, queueGroupClients }),
+  const { namedMetrics } = startupStack.use(
+    await startInspection(options, { ...dependencies, registry, queueGroupClients }),
   );
   const servesJson = options.enableGrpcGateway === "true";
   const api = httpApi(
     { messageBytesMax, servesJson, metricsWithNames: options.metricsWithNames },
     {
-      ...parts,
+      ...dependencies,
       registry,
       namedMetrics,
       meters,
       failed,
       methods,
       stopNotice,
-      clusterCheck: instantCheck("one_cluster", () => otherClusterFault(parts)),
-      watchCheck: { name: "watch", run: (verdict) => gateway.watch.probe.check(verdict) },
-      incomplete,
+      clusterCheck: instantCheck("one_cluster", () => otherClusterFault(dependencies)),
+      watchCheck: { name: "watch", run: (done) => gateway.watch.probe.check(done) },
+      incomplete: partialRequests,
       largeRequests: new LargeRequests(LARGE_JSON_BYTES_MAX, systemClock, memory),
     },
   );
@@ -295,19 +295,19 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
       logger,
       limitReached,
       metBug: gateway.metBug,
-      incomplete,
+      incomplete: partialRequests,
       slowReaders,
-      largeRequests: turnBytes === undefined ? undefined : new LargeRequests(turnBytes, systemClock, memory),
+      largeRequests: largeRequestBytes === undefined ? undefined : new LargeRequests(largeRequestBytes, systemClock, memory),
     },
   );
   const addresses = [
     ...ports.urls.client,
     ...ports.urls.http,
     ...ports.urls.page,
-    ...(parts.otherAddresses ?? []),
+    ...(dependencies.otherAddresses ?? []),
   ];
   warnOfOpenAddresses(openAddresses(addresses, options), { users: gateway.users, logger });
-  parts.limits.register(registry, () => ports.connectionCount);
+  dependencies.limits.register(registry, () => ports.connectionCount);
   const natsApi = new NatsApi(
     transport,
     discoveryMetadata(options),
@@ -338,13 +338,13 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
     startThread: loadThread("audit", logger),
   });
 
-  // In a member, the raft-node speaks for the whole process.
-  if (parts.offerNote === undefined) {
+  // In a member, the raft-node reports the presence and credentials of the whole process.
+  if (dependencies.offerNote === undefined) {
     const self = { kind: "gateway", name: options.name, clientUrls: options.listenClientUrls } as const;
-    starting.use(await watchCredentials(options));
-    starting.use(reportPresence(self, { transport, subjects, clock: systemClock }));
+    startupStack.use(await watchCredentials(options));
+    startupStack.use(reportPresence(self, { transport, subjects, clock: systemClock }));
   }
-  const background = starting.move();
+  const background = startupStack.move();
   const metricExport = exportMetrics(api.metrics);
   const stop = async (): Promise<void> => {
     stopNotice.give();
@@ -352,14 +352,14 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
     await pause(options.shutdownDelayMs);
     await metricExport[Symbol.asyncDispose]();
     background.dispose();
-    parts.clusterWatch[Symbol.dispose]();
+    dependencies.clusterWatch[Symbol.dispose]();
     gateway.keepAliveStreams.stop();
     gateway.recipeCalls.stop();
     gateway.snapshots.close();
     gateway.watch.close(); // watch streams would never end by themselves
-    const serversStopped = ports.stop(options.shutdownGraceMs + LAST_ANSWERS_MS);
+    const serversStopped = ports.stop(options.shutdownGraceMs + RESPONSE_DRAIN_MS);
     await natsApi.stop();
-    await Promise.all([idleOrLate(gateway, options.shutdownGraceMs), pause(LAST_REQUESTS_MS)]);
+    await Promise.all([waitUntilIdle(gateway, options.shutdownGraceMs), pause(REQUEST_DRAIN_MS)]);
     gateway.close();
     await serversStopped;
     await audit?.close();
@@ -374,7 +374,7 @@ async function startServers(options: GatewayProcessOptions, parts: Parts): Promi
   };
 }
 
-function otherClusterFault({ binding, otherCluster }: Parts): string | undefined {
+function otherClusterFault({ binding, otherCluster }: ServerDependencies): string | undefined {
   const other = otherCluster?.();
   return other === undefined || other.mayBeIdle === true ? binding.fault : otherClusterText(other);
 }
@@ -404,7 +404,7 @@ function failureLog(logger: Logger): FailureListener {
   };
 }
 
-async function idleOrLate(gateway: Gateway, graceMs: number): Promise<void> {
+async function waitUntilIdle(gateway: Gateway, graceMs: number): Promise<void> {
   const deadline = systemClock.now() + graceMs;
   while (!gateway.idle && systemClock.now() < deadline) {
     await pause(IDLE_CHECK_MS);

@@ -33,7 +33,7 @@ export class Bench {
 
   /** Returns nodes with the ids 1, 2, … None of them leads yet. */
   nodes(count: number): ScriptedNode[] {
-    const members = Array.from({ length: count }, (_, at) => memberId(at + 1));
+    const members = Array.from({ length: count }, (_, index) => memberId(index + 1));
     return members.map(
       (member) =>
         new ScriptedNode(
@@ -85,7 +85,7 @@ export class Bench {
         bytes,
         startedAt,
         deadline: startedAt + timeoutMs,
-        done: (outcome) => (result.seen = seenOf(outcome)),
+        done: (outcome) => (result.seen = toCallResult(outcome)),
       }),
     };
     return result;
@@ -96,7 +96,7 @@ export function memberId(id: number): MemberId {
   return BigInt(id) as MemberId;
 }
 
-function seenOf(outcome: CallOutcome): Seen {
+function toCallResult(outcome: CallOutcome): Seen {
   // The bytes are valid only during the callback.
   if (outcome.kind === "ok") return { ok: new Uint8Array(outcome.bytes) };
   return { code: outcome.failure.code, unknown: outcome.failure.unknownOutcome };

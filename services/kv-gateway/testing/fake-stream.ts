@@ -14,7 +14,7 @@ export interface FakeStream {
 
 /** A watch method without a store, for specs about streams. */
 export class FakeStreams {
-  readonly #unseen: FakeStream[] = [];
+  readonly #unclaimed: FakeStream[] = [];
   #wake: (() => void) | undefined;
   /** Makes each stream pause after each of its requests. */
   pausesAfterEach = false;
@@ -22,31 +22,31 @@ export class FakeStreams {
   readonly method: StreamMethod = (context, sink): StreamCall => {
     const events: string[] = [];
     let wake: (() => void) | undefined;
-    const note = (event: string): void => {
+    const record = (event: string): void => {
       events.push(event);
       wake?.();
     };
-    const heard = async (count: number): Promise<void> => {
+    const waitForEvents = async (count: number): Promise<void> => {
       while (events.length < count) await new Promise<void>((resolve) => (wake = resolve));
     };
-    this.#unseen.push({ context, sink, events, heard });
+    this.#unclaimed.push({ context, sink, events, heard: waitForEvents });
     this.#wake?.();
     return {
       receive: (bytes) => {
         const { createRequest } = etcdserverpb.WatchRequest.decode(bytes);
-        note(Buffer.from(createRequest?.key ?? []).toString());
+        record(Buffer.from(createRequest?.key ?? []).toString());
         if (this.pausesAfterEach) sink.pause();
       },
-      endOfRequests: () => note("end"),
-      drained: () => note("drained"),
-      cancel: () => note("cancel"),
+      endOfRequests: () => record("end"),
+      drained: () => record("drained"),
+      cancel: () => record("cancel"),
     };
   };
 
   /** Waits for the next stream of a client. */
   async next(): Promise<FakeStream> {
     for (;;) {
-      const stream = this.#unseen.shift();
+      const stream = this.#unclaimed.shift();
       if (stream !== undefined) return stream;
       await new Promise<void>((resolve) => (this.#wake = resolve));
     }

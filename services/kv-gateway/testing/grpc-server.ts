@@ -5,7 +5,7 @@ import { GrpcServer, type GrpcServerOptions, type OtherRequest } from "../src/fr
 import type { FailureListener } from "../src/call/request-failure";
 import { CallMeters } from "../src/middleware/metrics/call-meters";
 
-/** Answers a request that is no gRPC call with an HTTP status. */
+/** Responds to a request that isn't a gRPC call with an HTTP status. */
 export const refuseRequest: OtherRequest = (stream, headers) => {
   stream.respond({ ":status": headers[":method"] === "POST" ? 415 : 405 }, { endStream: true });
   stream.resume();

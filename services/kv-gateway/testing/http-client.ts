@@ -13,11 +13,11 @@ export class RawConnection {
       this.#received += chunk.toString("latin1");
       this.#wake?.();
     });
-    const over = (): void => {
+    const onEnd = (): void => {
       this.#ended = true;
       this.#wake?.();
     };
-    this.socket.on("end", over).on("close", over).on("error", over);
+    this.socket.on("end", onEnd).on("close", onEnd).on("error", onEnd);
   }
 
   get received(): string {
@@ -31,9 +31,9 @@ export class RawConnection {
   /** Waits until `pattern` is received. Returns everything up to its end. */
   async read(pattern: RegExp): Promise<string> {
     for (;;) {
-      const found = pattern.exec(this.#received);
-      if (found !== null) {
-        const end = found.index + found[0].length;
+      const match = pattern.exec(this.#received);
+      if (match !== null) {
+        const end = match.index + match[0].length;
         const text = this.#received.slice(0, end);
         this.#received = this.#received.slice(end);
         return text;

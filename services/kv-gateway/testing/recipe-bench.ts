@@ -14,7 +14,7 @@ interface MessageType<Message> {
   decode(bytes: Uint8Array): Message;
 }
 
-/** The state of a call: no outcome yet, a decoded answer, or the error that a client sees. */
+/** The state of a call: no outcome yet, a decoded response, or the error that a client sees. */
 export interface Asked<Response> extends Abandonable {
   answer: Response | undefined;
   failure: string | undefined;
@@ -43,7 +43,7 @@ export class RecipeBench {
 
   /** Lets time pass, and runs promises meanwhile. */
   async pass(ms = 30): Promise<void> {
-    for (let at = 0; at < ms; at += 1) {
+    for (let elapsedMs = 0; elapsedMs < ms; elapsedMs += 1) {
       for (let turn = 0; turn < 10; turn += 1) await Promise.resolve();
       this.time.advance(1);
     }
@@ -55,19 +55,23 @@ export class RecipeBench {
     response: MessageType<Response>,
     context: Partial<CallContext> = {},
   ): Asked<Response> {
-    const asked: Asked<Response> = { answer: undefined, failure: undefined, abandon: () => call?.abandon() };
+    const testCall: Asked<Response> = { answer: undefined, failure: undefined, abandon: () => call?.abandon() };
     const call = method(request.finish(), { ...NO_LIMITS, ...context }, (outcome: CallOutcome) => {
-      if (outcome.kind === "ok") asked.answer = response.decode(Uint8Array.from(outcome.bytes));
-      else asked.failure = failureText(outcome);
+      if (outcome.kind === "ok") testCall.answer = response.decode(Uint8Array.from(outcome.bytes));
+      else testCall.failure = failureText(outcome);
     });
-    return asked;
+    return testCall;
   }
 
-  /** Returns the response. @throws {Error} There is none within 30 ms. */
-  async answered<Response>(asked: Asked<Response>): Promise<Response> {
+  /**
+   * Waits for a call's response.
+   *
+   * @throws {Error} There is none within 30 ms.
+   */
+  async answered<Response>(testCall: Asked<Response>): Promise<Response> {
     await this.pass();
-    if (asked.answer === undefined) throw new Error(`no answer: ${asked.failure ?? "it waits"}`);
-    return asked.answer;
+    if (testCall.answer === undefined) throw new Error(`no answer: ${testCall.failure ?? "it waits"}`);
+    return testCall.answer;
   }
 
   async grant(id: bigint): Promise<void> {
@@ -92,8 +96,8 @@ export class RecipeBench {
   async keys(): Promise<readonly string[]> {
     const everything = { key: new Uint8Array(1), rangeEnd: new Uint8Array(1) };
     const request = etcdserverpb.RangeRequest.encode(everything);
-    const asked = this.ask(this.parts.gateway.kv.range, request, etcdserverpb.RangeResponse);
-    const { kvs } = await this.answered(asked);
+    const testCall = this.ask(this.parts.gateway.kv.range, request, etcdserverpb.RangeResponse);
+    const { kvs } = await this.answered(testCall);
     return kvs.map(({ key, value }) => {
       const text = textOf(value ?? new Uint8Array(0));
       return textOf(key ?? new Uint8Array(0)) + (text === "" ? "" : `=${text}`);

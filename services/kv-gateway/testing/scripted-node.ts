@@ -52,8 +52,8 @@ export interface SeenLeaseAsk {
 
 /** Returns the node's response to a request; `undefined`: it does not answer. */
 export type ProposalScript = (proposal: SeenProposal) => NodeAnswer | undefined;
-export type OrderScript = (order: MembershipChangeRequest) => NodeAnswer | undefined;
-export type LeaseScript = (ask: SeenLeaseAsk) => NodeAnswer | undefined;
+export type OrderScript = (request: MembershipChangeRequest) => NodeAnswer | undefined;
+export type LeaseScript = (request: SeenLeaseAsk) => NodeAnswer | undefined;
 export type ReadScript = (read: SeenRead) => NodeAnswer | undefined;
 export type MaintenanceScript = (request: MaintenanceRequest) => NodeAnswer | undefined;
 
@@ -65,7 +65,7 @@ export interface ScriptedNodeOptions {
 
 const NO_USERS = quorate.internal.v1.AuthState.encode({ header: {}, state: encodeAuth(NO_AUTH) }).finish();
 
-/** A raft-node for specs of gateways. It answers on a node's subjects as its scripts say, and records the requests. */
+/** A raft-node for specs of gateways. It responds on a node's subjects as its scripts say, and records the requests. */
 export class ScriptedNode {
   readonly proposals: SeenProposal[] = [];
   readonly reads: SeenRead[] = [];
@@ -78,9 +78,9 @@ export class ScriptedNode {
   propose: ProposalScript = ({ commands }) => acceptAll(commands.length);
   read: ReadScript = ({ reads }) => ({
     kind: "results",
-    results: reads.map(({ kind }, at) => ({
+    results: reads.map(({ kind }, index) => ({
       ok: true,
-      bytes: kind === "auth" ? NO_USERS : responseAt(2 + at),
+      bytes: kind === "auth" ? NO_USERS : responseAt(2 + index),
     })),
   });
   lease: LeaseScript = ({ queries }) => acceptAll(queries.length);
@@ -90,7 +90,7 @@ export class ScriptedNode {
   readonly largeAnswers = new Map<bigint, Uint8Array>();
   /** The bytes of the parts that it has sent. */
   sentPartBytes = 0;
-  /** What each proposal has told of waiting calls, and the headers of the responses. */
+  /** The backlog that each proposal has reported. `proposalHeaders` are the headers of the responses. */
   readonly backlogs: (string | undefined)[] = [];
   proposalHeaders: Headers | undefined;
   /** False: requests for the status get no response. */
@@ -109,7 +109,7 @@ export class ScriptedNode {
   ) {
     const { transport, subjects } = dependencies;
     const { member } = options;
-    const answer = (reply: string | undefined, payload: Uint8Array | undefined, headers?: Headers): void => {
+    const respond = (reply: string | undefined, payload: Uint8Array | undefined, headers?: Headers): void => {
       if (reply !== undefined && payload !== undefined) transport.publish(reply, payload, { headers });
     };
     transport.subscribe(subjects.leader, ({ payload }) => {
@@ -124,36 +124,36 @@ export class ScriptedNode {
       this.proposals.push(proposal);
       const scripted = this.propose(proposal);
       this.backlogs.push(backlogOf(headers));
-      answer(reply, scripted && encodeNodeAnswer(scripted), this.proposalHeaders);
+      respond(reply, scripted && encodeNodeAnswer(scripted), this.proposalHeaders);
     });
     transport.subscribe(subjects.node(member, "read"), ({ payload, reply }) => {
       const read = decodeReadRequest(new Uint8Array(payload));
       if (read.part !== undefined)
-        return reply === undefined ? undefined : answer(reply, this.#partOf(read.part));
+        return reply === undefined ? undefined : respond(reply, this.#encodePart(read.part));
       this.reads.push(read);
       const scripted = this.read(read);
-      answer(reply, scripted && encodeNodeAnswer(scripted));
+      respond(reply, scripted && encodeNodeAnswer(scripted));
     });
     transport.subscribe(subjects.node(member, "lease"), ({ payload, reply }) => {
-      const ask = decodeLeaseRequest(new Uint8Array(payload));
-      this.leaseAsks.push(ask);
-      const scripted = this.lease(ask);
-      answer(reply, scripted && encodeNodeAnswer(scripted));
+      const request = decodeLeaseRequest(new Uint8Array(payload));
+      this.leaseAsks.push(request);
+      const scripted = this.lease(request);
+      respond(reply, scripted && encodeNodeAnswer(scripted));
     });
     transport.subscribe(subjects.node(member, "maintenance"), ({ payload, reply }) => {
       const request = decodeMaintenanceRequest(new Uint8Array(payload));
       this.maintenanceRequests.push(request);
       const scripted = this.maintenance(request);
-      answer(reply, scripted && encodeNodeAnswer(scripted));
+      respond(reply, scripted && encodeNodeAnswer(scripted));
     });
     transport.subscribe(subjects.node(member, "membership"), ({ payload, reply }) => {
-      const order = decodeMembershipOrder(new Uint8Array(payload));
-      this.orders.push(order);
-      const scripted = this.order(order);
-      answer(reply, scripted && encodeNodeAnswer(scripted));
+      const request = decodeMembershipOrder(new Uint8Array(payload));
+      this.orders.push(request);
+      const scripted = this.order(request);
+      respond(reply, scripted && encodeNodeAnswer(scripted));
     });
     transport.subscribe(subjects.node(member, "status"), ({ reply }) => {
-      if (this.tellsStatus) answer(reply, encodeQuestionAnswer(this.status(), { metrics: this.metrics }));
+      if (this.tellsStatus) respond(reply, encodeQuestionAnswer(this.status(), { metrics: this.metrics }));
     });
   }
 
@@ -173,11 +173,11 @@ export class ScriptedNode {
     );
   }
 
-  #partOf({ answer, index, isSizeOnly }: AnswerPartRequest): Uint8Array {
-    const whole = this.largeAnswers.get(answer) ?? new Uint8Array(0);
-    const content = whole.subarray(index * PART_BYTES, isSizeOnly === true ? 0 : (index + 1) * PART_BYTES);
+  #encodePart({ answer, index, isSizeOnly }: AnswerPartRequest): Uint8Array {
+    const largeResponse = this.largeAnswers.get(answer) ?? new Uint8Array(0);
+    const content = largeResponse.subarray(index * PART_BYTES, isSizeOnly === true ? 0 : (index + 1) * PART_BYTES);
     this.sentPartBytes += content.length;
-    return encodeAnswerPart({ totalBytes: whole.length, content });
+    return encodeAnswerPart({ totalBytes: largeResponse.length, content });
   }
 
   async disconnect(): Promise<void> {
@@ -228,11 +228,11 @@ export class ScriptedNode {
   }
 }
 
-/** Returns a response with a distinct response for each command: a PutResponse with the revision `first`, `first` + 1, … */
+/** Returns a node response with a distinct result for each command: a PutResponse with the revision `first`, `first` + 1, … */
 export function acceptAll(count: number, first = 2): NodeAnswer {
-  const results = Array.from({ length: count }, (_, at) => ({
+  const results = Array.from({ length: count }, (_, index) => ({
     ok: true as const,
-    bytes: responseAt(first + at),
+    bytes: responseAt(first + index),
   }));
   return { kind: "results", results };
 }
@@ -240,9 +240,9 @@ export function acceptAll(count: number, first = 2): NodeAnswer {
 /** Returns the response to a delete that returns `count` values of 1 MiB. The values are a large response with the id 7. */
 export function largeDeletion(node: ScriptedNode, count: number): NodeAnswer {
   const { DeleteRangeResponse } = etcdserverpb;
-  const prevKvs = Array.from({ length: count }, (_, at) => ({
-    key: Buffer.from(`${at}`),
-    value: Buffer.alloc(1024 * 1024, at),
+  const prevKvs = Array.from({ length: count }, (_, index) => ({
+    key: Buffer.from(`${index}`),
+    value: Buffer.alloc(1024 * 1024, index),
   }));
   node.largeAnswers.set(7n, DeleteRangeResponse.encode({ deleted: count, prevKvs }).finish());
   const bytes = DeleteRangeResponse.encode({ header: { revision: 9 } }).finish();

@@ -34,7 +34,7 @@ export class SharedStore {
   #index = 0;
   /** Gets every change. A spec may replace it. */
   fanout: ScriptedFanout | undefined;
-  #isHeld = false;
+  #isDeliveryPaused = false;
 
   constructor(nodes: readonly ScriptedNode[]) {
     for (const node of nodes) {
@@ -47,13 +47,13 @@ export class SharedStore {
     return this.#stateMachine.position.revision;
   }
 
-  /** Holds back all deliveries of the fan-out until {@link release}. */
+  /** Holds back all deliveries of the fan-out until {@link resumeDeliveries}. */
   hold(): void {
-    this.#isHeld = true;
+    this.#isDeliveryPaused = true;
   }
 
   release(): void {
-    this.#isHeld = false;
+    this.#isDeliveryPaused = false;
     this.fanout?.flush();
   }
 
@@ -70,7 +70,7 @@ export class SharedStore {
       compactRevision,
       events: events.map(watchEventOf),
     });
-    if (!this.#isHeld) this.fanout?.flush();
+    if (!this.#isDeliveryPaused) this.fanout?.flush();
     return { kind: "results", results: outcomes[0]!.map((outcome) => this.#resultOf(outcome)) };
   }
 
@@ -81,20 +81,20 @@ export class SharedStore {
 
   #resultOf(outcome: CommandOutcome): Result {
     if (!outcome.ok) return { ok: false, failure: failureOf(outcome.error) };
-    const { response: answer } = outcome;
-    switch (answer.kind) {
+    const { response: applied } = outcome;
+    switch (applied.kind) {
       case "put":
-        return { ok: true, bytes: this.#encoder.put(answer.response, TERM) };
+        return { ok: true, bytes: this.#encoder.put(applied.response, TERM) };
       case "delete-range":
-        return { ok: true, bytes: this.#encoder.deleteRange(answer.response, TERM) };
+        return { ok: true, bytes: this.#encoder.deleteRange(applied.response, TERM) };
       case "txn":
-        return { ok: true, bytes: this.#encoder.txn(answer.response, TERM) };
+        return { ok: true, bytes: this.#encoder.txn(applied.response, TERM) };
       case "lease-grant":
-        return { ok: true, bytes: this.#encoder.leaseGrant(answer.response, TERM) };
+        return { ok: true, bytes: this.#encoder.leaseGrant(applied.response, TERM) };
       case "membership":
         throw new Error("a store without members");
       default:
-        return { ok: true, bytes: this.#encoder.compact(answer.response, TERM) };
+        return { ok: true, bytes: this.#encoder.compact(applied.response, TERM) };
     }
   }
 
@@ -122,10 +122,10 @@ export class SharedStore {
 
 function watchEventOf({ kind, main, kv }: Event): WatchEvent {
   const { DELETE, PUT } = mvccpb.Event.EventType;
-  const bytes = mvccpb.Event.encode({ type: kind === "delete" ? DELETE : PUT, kv: wireOf(kv) }).finish();
+  const bytes = mvccpb.Event.encode({ type: kind === "delete" ? DELETE : PUT, kv: toWireKeyValue(kv) }).finish();
   return { kind, main, key: binaryString(kv.key), bytes, headBytes: bytes.length };
 }
 
-function wireOf(kv: KeyValue): mvccpb.KeyValue.$Properties {
+function toWireKeyValue(kv: KeyValue): mvccpb.KeyValue.$Properties {
   return { ...kv, lease: wireId(kv.lease) };
 }

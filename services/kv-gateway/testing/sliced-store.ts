@@ -9,7 +9,7 @@ export const CURRENT = 500;
 const encoder = new ResponseEncoder({ clusterId: 0xc1n, memberId: 1n });
 
 /**
- * Answers reads as a node with the keys k00000, k00001, … that reads a few keys at a time, and records the requests. With `keysAtOnce` 0
+ * Serves reads as a node with the keys k00000, k00001, … that reads a few keys at a time, and records the requests. With `keysAtOnce` 0
  * it acts like a node that is busy with other reads.
  */
 export class SlicedStore {
@@ -34,18 +34,18 @@ export class SlicedStore {
     this.asked.push(
       `${kind}${counts} ${from.replace("\0", "+")} limit=${limit} rev=${revision}${serializable ? " stale" : ""}`,
     );
-    const rest = this.keys.filter((key) => key >= from);
-    const seen = rest.slice(0, this.keysAtOnce);
-    const found = request.countOnly ? [] : seen.slice(0, limit > 0 ? limit : undefined);
+    const remaining = this.keys.filter((key) => key >= from);
+    const scanned = remaining.slice(0, this.keysAtOnce);
+    const returned = request.countOnly ? [] : scanned.slice(0, limit > 0 ? limit : undefined);
     const response = {
       revision: (revision > 0 ? CURRENT + 9 : CURRENT) as Revision,
-      kvs: found.map(keyValue),
-      more: !request.countOnly && found.length < seen.length,
-      count: seen.length,
+      kvs: returned.map(keyValue),
+      more: !request.countOnly && returned.length < scanned.length,
+      count: scanned.length,
     };
-    const answer = { ok: true as const, bytes: encoder.range(response, 5) };
-    const partial = { ...answer, next: seen.length === 0 ? request.key : utf8(`${seen.at(-1)}\0`) };
-    return seen.length < this.keysAtOnce ? answer : partial;
+    const complete = { ok: true as const, bytes: encoder.range(response, 5) };
+    const partial = { ...complete, next: scanned.length === 0 ? request.key : utf8(`${scanned.at(-1)}\0`) };
+    return scanned.length < this.keysAtOnce ? complete : partial;
   }
 }
 

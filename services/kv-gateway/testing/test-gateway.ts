@@ -56,7 +56,7 @@ export function testGateway(
   options: Partial<GatewayOptions> = {},
   tracer: Tracer = NO_TRACER,
 ): TestGateway {
-  let drawn = DRAWN_BEFORE;
+  let lastId = DRAWN_BEFORE;
   const network = new MemoryNetwork({}, { ...time, prng: seededPrng(7) });
   const subjects = new Subjects(parseClusterName("c1"));
   const members = [memberId(1), memberId(2), memberId(3)] as const;
@@ -74,7 +74,7 @@ export function testGateway(
       tracer,
       clientMemory: new ClientMemory(),
       drawLeaseId: () => DRAWN_LEASE,
-      drawId: () => (drawn += 1n),
+      drawId: () => (lastId += 1n),
       drawTokenKey: () => "ab".repeat(32),
       startPasswordThread: () => {
         throw new Error("This gateway has no thread for passwords.");

@@ -13,7 +13,7 @@ import { testGateway, type TestGateway } from "./test-gateway";
 import { testPort } from "./test-port";
 
 const BYTES_MAX = 4 * 1024 * 1024;
-/** Of all requests together that have arrived in part. */
+/** The memory limit for all partly received requests together. */
 export const INCOMPLETE_BYTES_MAX = 6 * 1024 * 1024;
 
 /** How long the server waits for its clients, in milliseconds. */
@@ -75,7 +75,7 @@ export class TestHttpApi implements AsyncDisposable {
         stopNotice: this.stopNotice,
         incomplete,
         ...(largeRequests && { largeRequests }),
-        memberChecks: [{ name: "caught_up", run: (verdict) => verdict(this.memberFault) }],
+        memberChecks: [{ name: "caught_up", run: (done) => done(this.memberFault) }],
       },
     );
     this.#server = new ClientPortServer(
@@ -105,21 +105,21 @@ export class TestHttpApi implements AsyncDisposable {
 
   /** Makes the first node the leader, and waits until the gateway knows. */
   leads(term: number): Promise<void> {
-    return this.#heard(() => this.parts.nodes[0].leads(term));
+    return this.#awaitLeaderChange(() => this.parts.nodes[0].leads(term));
   }
 
   /** Leaves the cluster without a leader, and waits until the gateway knows. */
   losesLeader(term: number): Promise<void> {
-    return this.#heard(() => this.parts.nodes[0].follows(undefined, term));
+    return this.#awaitLeaderChange(() => this.parts.nodes[0].follows(undefined, term));
   }
 
   /** Resolves when so many bytes of one body have arrived. */
   hasRead(bytes: number): Promise<void> {
     const hold = this.#incomplete.hold.bind(this.#incomplete);
     return new Promise((resolve) => {
-      this.#incomplete.hold = (request, held): void => {
-        hold(request, held);
-        if (held >= bytes) resolve();
+      this.#incomplete.hold = (request, heldBytes): void => {
+        hold(request, heldBytes);
+        if (heldBytes >= bytes) resolve();
       };
     });
   }
@@ -161,7 +161,7 @@ export class TestHttpApi implements AsyncDisposable {
     for (const node of this.parts.nodes) await node.disconnect();
   }
 
-  async #heard(change: () => void): Promise<void> {
+  async #awaitLeaderChange(change: () => void): Promise<void> {
     const { tracker } = this.parts.gateway;
     await new Promise<void>((resolve) => {
       const listener = tracker.onChange(() => {

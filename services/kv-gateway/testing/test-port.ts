@@ -7,12 +7,12 @@ import {
 
 /** Opens a free port. Connections of protocols without a server are closed. */
 export function testPort(
-  takers: Partial<ProtocolServers>,
+  servers: Partial<ProtocolServers>,
   options: Partial<ClientPortOptions> = {},
 ): Promise<ClientPort> {
   const refuse: ConnectionTaker = (socket) => void socket.destroy();
   return ClientPort.listen(
     { url: "http://127.0.0.1:0", ...options },
-    { http1: refuse, http2: refuse, ...takers },
+    { http1: refuse, http2: refuse, ...servers },
   );
 }

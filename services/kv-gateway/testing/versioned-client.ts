@@ -9,7 +9,7 @@ import { testCertificate } from "@quorate/testing";
 
 export type HttpVersion = "HTTP/1.1" | "HTTP/2";
 
-/** A request whose body is written piece by piece. */
+/** A request whose body is written chunk by chunk. */
 export interface RunningRequest {
   readonly body: Writable;
   /** Waits for the headers of the response. */
@@ -18,7 +18,7 @@ export interface RunningRequest {
     readonly headers: Readonly<Record<string, unknown>>;
     body: Readable;
   }>;
-  /** Breaks the request off. */
+  /** Aborts the request. */
   cancel(): void;
 }
 
@@ -45,8 +45,8 @@ export class VersionedClient implements Disposable {
     return {
       body: stream,
       answered: async () => {
-        const [answer] = (await once(stream, "response")) as [Record<string, unknown>];
-        return { status: Number(answer[":status"]), headers: answer, body: stream };
+        const [responseHeaders] = (await once(stream, "response")) as [Record<string, unknown>];
+        return { status: Number(responseHeaders[":status"]), headers: responseHeaders, body: stream };
       },
       cancel: () => stream.close(),
     };
@@ -61,8 +61,8 @@ export class VersionedClient implements Disposable {
   ): Promise<{ status: number; text: string; headers: Readonly<Record<string, unknown>> }> {
     const request = this.start(method, path, headers);
     request.body.end(body);
-    const { status, headers: answerHeaders, body: answer } = await request.answered();
-    return { status, text: await text(answer), headers: answerHeaders };
+    const { status, headers: answerHeaders, body: responseBody } = await request.answered();
+    return { status, text: await text(responseBody), headers: answerHeaders };
   }
 
   [Symbol.dispose](): void {

@@ -58,10 +58,7 @@ import type { SubscriberStreamsOptions } from "./streams/subscriber-streams";
 import { RevisionReader } from "./feed/revision-reader";
 import { withoutPauses } from "./without-pauses";
 
-/**
- * The member in the fan-out's process. The feed comes from the leader, which is sooner, but the leader doesn't wait for a fan-out that
- * was paused. The home member applies the same entries, and keeps their events until the watchers here have them.
- */
+/** The member in the fan-out's process. The feed comes from the leader, which has events sooner, but the leader doesn't wait for a fan-out that was paused. The home member applies the same entries, and retains their events until the watchers here have them. */
 export interface HomeMember {
   readonly id: MemberId;
   /** Makes the physical compaction spare the history from `revision` on. `undefined`: none is needed. */
@@ -76,9 +73,9 @@ export interface FanoutOptions extends Pick<SubscriberStreamsOptions, "lineageMa
   /** Bytes of recent events kept in memory. */
   readonly windowBytesMax: number;
   readonly streamsMax: number;
-  /** Bytes of events that one read of history asks for, or up to twice as many for a stream with room. */
+  /** Bytes of events that one read of history requests, or up to twice as many if the stream's queue can take them. */
   readonly historyChunkBytes: number;
-  /** The large deliveries of one turn. Default: {@link DELIVERY_TURN_BYTES}. */
+  /** The bytes of large deliveries that are sent in one turn of the actor. Default: {@link DELIVERY_TURN_BYTES}. */
   readonly deliveryTurnBytes?: number;
   /** Whether this fan-out is a candidate for publishing event subjects. */
   readonly eventSubjects: boolean;
@@ -87,7 +84,7 @@ export interface FanoutOptions extends Pick<SubscriberStreamsOptions, "lineageMa
 }
 
 export interface FanoutDependencies extends Pick<FeedFollowerDependencies, "nearMember"> {
-  /** Default: the fan-out is a separate service. */
+  /** The member in this process. Default: the fan-out is a separate service. */
   readonly home?: HomeMember | undefined;
   /** The connection to subscribers. */
   readonly transport: Transport;
@@ -100,57 +97,57 @@ export interface FanoutDependencies extends Pick<FeedFollowerDependencies, "near
   readonly tracer: Tracer;
   /** Checks the tokens of applications, as gateways do. */
   readonly tokens: TokenProvider;
-  /** Default: memory is never short. */
+  /** Reports whether the process is short of memory. Default: it never is. */
   readonly memory?: MemoryPressure | undefined;
-  /** Default: watchers may take any memory. */
+  /** Limits the memory of watchers. Default: no limit. */
   readonly clientMemory?: ClientMemory | undefined;
-  /** Returns the JSON that overviews get about this fan-out. */
+  /** Returns this fan-out's status report as JSON, for overviews. */
   readonly describe?: (streams: number, natsWatchers: readonly NamedWatchers[]) => string;
 }
 
-const QUEUE = SERVICE_QUEUE.fanout;
-/** A stream that is opened again brings a command for each of its watchers. */
+const QUEUE_GROUP = SERVICE_QUEUE.fanout;
+/** The most commands in one request. It is high because a stream that is reopened sends a command for each of its watchers. */
 const COMMANDS_MAX = BATCH_SIZE * LIST_ENTRIES_MAX;
-/** The memory of a decoded command, which may have had four bytes. */
+/** The memory of a decoded command, which may be as small as four bytes on the wire. */
 const COMMAND_COST = 48;
 const DELIVERIES_MAX = 256;
 const ITEM_BYTES_MAX = 256 * 1024;
-/** Replaying this many recent events takes a few milliseconds. Then new events and other clients get a turn. */
+/** The most recent events that are replayed at a time. That takes a few milliseconds; then new events and other clients are served. */
 const REPLAY_EVENTS_MAX = 4096;
 const DELIVERY_TURN_BYTES = 1024 * 1024;
-/** A delivery is large if a turn has room for fewer of its size. */
+/** A delivery counts as large if fewer than this many of its size fit into one turn. */
 const LARGE_DELIVERIES_MAX = 256;
 const STREAM_IDLE_MS = 6000;
 const TICK_MS = 1000;
 /** Limit for events on event subjects that the broker has not confirmed. */
 const EVENT_WINDOW_BYTES = 4 * 1024 * 1024;
-/** The leader waits for the same time before it elects another publisher. */
-const PUBLISHER_HOLD_MS = 3000;
-/** A request of an application costs its bytes and this much. That is about the memory which it takes while it waits. */
+/** The publisher's lease: how long it keeps publishing without a renewal. The leader waits for the same time before it elects another one. */
+const PUBLISHER_LEASE_MS = 3000;
+/** The fixed cost of an application's request, in addition to its bytes. That is about the memory which it takes while it waits. */
 const REQUEST_COST = 1024;
-const APPLICATION_TURNS = { turnCost: 256 * REQUEST_COST, waitingCostMax: 16 * 1024 * REQUEST_COST };
-/** Far more messages than arrive in one turn. Those of applications wait for their turn before they enter the mailbox. */
+const APPLICATION_SCHEDULER_OPTIONS = { turnCost: 256 * REQUEST_COST, waitingCostMax: 16 * 1024 * REQUEST_COST };
+/** The capacity of the mailbox: far more messages than arrive in one turn. Those of applications wait in the fair scheduler before they enter it. */
 const MAILBOX_CAPACITY = 1_000_000;
-const TURN_MAX = 1024;
-/** How long the broker may take to tell that a subject has no subscribers. */
-const HEARD_MS = 1000;
+const MESSAGES_PER_TURN_MAX = 1024;
+/** How long the broker may take to report that a subject has no subscribers. */
+const NO_RESPONDERS_TIMEOUT_MS = 1000;
 
 /** A fan-out without its process: the owner passes the connections to the broker and the clock. */
 export class Fanout {
   readonly #actor: FanoutActor;
   readonly #mailbox: Mailbox<FanoutMessage>;
-  readonly #applicationTurns: WorkTurns;
+  readonly #applicationScheduler: WorkTurns;
   readonly #follower: FeedFollower;
   readonly #history: HistoryReader;
-  readonly #revision: RevisionReader;
+  readonly #revisionReader: RevisionReader;
   readonly #json: JsonRequests;
   readonly #quotas: WatcherQuotas;
   readonly #candidate: PublisherCandidate | undefined;
   #subscriptions: Subscription[] = [];
   #service: ServiceHandle | undefined;
   #ticker: Timer | undefined;
-  /** What the home member was told last. */
-  #keptFrom: Revision | undefined;
+  /** The revision from which the home member was last asked to retain history. */
+  #retainedFrom: Revision | undefined;
 
   constructor(
     private readonly options: FanoutOptions,
@@ -186,24 +183,24 @@ export class Fanout {
           void publishPayload(transport, subject, payload, { headers, lasting: true }),
         flush: () => this.#flush(),
         refuse: (reply, { text, ...failure }) => this.#refuse(reply, text, failure),
-        publishWhole: (subject, payload) => this.#publishWhole(subject, payload),
+        publishWhole: (subject, payload) => this.#publishUnsplit(subject, payload),
         publishJson: (inbox, payload, encoding) =>
-          this.#publishWhole(inbox, payload, { "Content-Type": encoding }),
+          this.#publishUnsplit(inbox, payload, { "Content-Type": encoding }),
         sendHeartbeat: (heartbeat) => this.#sendHeartbeat(heartbeat),
         tell: (message) => this.#mailbox.tell(message),
         turnDone: () => {
           this.#follower.want(this.#actor.hasWatchers, this.#actor.wantsPrevious);
           this.#keepHistoryFrom(this.#actor.neededFrom());
           this.#history.readNext();
-          this.#revision.readNext();
+          this.#revisionReader.readNext();
         },
       },
     );
     this.#mailbox = new Mailbox(
-      { name: "watch-fanout", capacity: MAILBOX_CAPACITY, turnMax: TURN_MAX },
+      { name: "watch-fanout", capacity: MAILBOX_CAPACITY, turnMax: MESSAGES_PER_TURN_MAX },
       { actor: this.#actor, scheduler },
     );
-    this.#applicationTurns = new WorkTurns(APPLICATION_TURNS, scheduler);
+    this.#applicationScheduler = new WorkTurns(APPLICATION_SCHEDULER_OPTIONS, scheduler);
     this.#follower = new FeedFollower({
       transport: feedTransport,
       subjects,
@@ -232,7 +229,7 @@ export class Fanout {
       wanted: () => this.#actor.nextHistoryQuery(),
       trace: () => this.#actor.historyTrace,
     });
-    this.#revision = new RevisionReader({
+    this.#revisionReader = new RevisionReader({
       transport: feedTransport,
       subjects,
       clock,
@@ -241,7 +238,7 @@ export class Fanout {
       fanout: this.#mailbox,
       wanted: () => this.#actor.question,
     });
-    this.#json = new JsonRequests(transport, this.#tellInTurn, () => ({
+    this.#json = new JsonRequests(transport, this.#enqueueFairly, () => ({
       subjects,
       published: this.#actor.eventsPublished,
       areForbidden: this.#actor.areEventsForbidden,
@@ -275,14 +272,14 @@ export class Fanout {
     const { source } = this.options;
     this.#subscriptions = [
       transport.subscribe(subjects.watchOpen, (message) => this.#open(message, false), {
-        queue: QUEUE,
-        instance: this.#instanceFor(subjects.watchOpen),
+        queue: QUEUE_GROUP,
+        instance: this.#instanceOptions(subjects.watchOpen),
       }),
       transport.subscribe(subjects.watchOpenAt(source), (message) => this.#open(message, false)),
       transport.subscribe(subjects.watchControl(source), (message) => this.#control(message, false)),
       transport.subscribe(
         subjects.watchStream(source),
-        this.#contained((message) => this.#control(message, true)),
+        this.#catchingErrors((message) => this.#control(message, true)),
       ),
     ];
     // Fan-outs that publish no event subjects don't answer here. The permissions for watches contain the subject.
@@ -298,13 +295,13 @@ export class Fanout {
       description:
         "Watch streams of a Quorate cluster: every change of the keys asked for, in order, from any revision.",
       metadata: { cluster: this.options.cluster },
-      queue: QUEUE,
+      queue: QUEUE_GROUP,
       endpoints: [
         {
           name: "create",
           subject: subjects.api("watch", "create"),
-          instance: this.#instanceFor(subjects.api("watch", "create")),
-          handler: this.#contained((message) => this.#open(message, true)),
+          instance: this.#instanceOptions(subjects.api("watch", "create")),
+          handler: this.#catchingErrors((message) => this.#open(message, true)),
         },
       ],
     });
@@ -316,7 +313,7 @@ export class Fanout {
     this.#quotas.close();
     this.#follower.close();
     this.#history.close();
-    this.#revision.close();
+    this.#revisionReader.close();
     this.#candidate?.close();
     this.#actor.stop();
     this.#mailbox.close();
@@ -324,8 +321,8 @@ export class Fanout {
     await this.#service?.stop();
   }
 
-  /** Each stream stays with its fan-out, so a client opens the next one elsewhere. */
-  #instanceFor(subject: string): InstanceOptions {
+  /** Returns what service discovery announces for a subject. Each stream stays with its fan-out, so a client opens the next one elsewhere. */
+  #instanceOptions(subject: string): InstanceOptions {
     return {
       subjects: [subject],
       state: () => (this.isFed && !this.isCutOff ? "spread" : "unready"),
@@ -333,15 +330,15 @@ export class Fanout {
   }
 
   #keepHistoryFrom(revision: Revision | undefined): void {
-    if (revision === this.#keptFrom) return;
-    this.#keptFrom = revision;
+    if (revision === this.#retainedFrom) return;
+    this.#retainedFrom = revision;
     this.dependencies.home?.keepHistoryFrom(revision);
   }
 
   #createCandidate(): PublisherCandidate {
     const { feedTransport, subjects, clock } = this.dependencies;
     return new PublisherCandidate(
-      { source: this.options.source, renewMs: 1000, answerMs: 1000, holdMs: PUBLISHER_HOLD_MS },
+      { source: this.options.source, renewMs: 1000, answerMs: 1000, holdMs: PUBLISHER_LEASE_MS },
       {
         transport: feedTransport,
         subjects,
@@ -354,12 +351,12 @@ export class Fanout {
     );
   }
 
-  /** The response to a flush proves that the broker has received everything published before it. */
+  /** Flushes the connection, and reports the result to the actor. A successful flush proves that the broker has received everything published before it. */
   #flush(): void {
-    const tell = (arrived: boolean): void => this.#mailbox.tell({ kind: "flushed", arrived });
+    const report = (isConfirmed: boolean): void => this.#mailbox.tell({ kind: "flushed", arrived: isConfirmed });
     this.dependencies.transport.flush().then(
-      () => tell(true),
-      () => tell(false), // the connection is down or broke, so published messages may be lost
+      () => report(true),
+      () => report(false), // the connection is down or broke, so published messages may be lost
     );
   }
 
@@ -368,20 +365,20 @@ export class Fanout {
    *
    * @returns False if it is larger than the broker allows. A message that is lost for another reason counts as sent.
    */
-  #publishWhole(subject: string, payload: Uint8Array, headers: Headers = {}): boolean {
+  #publishUnsplit(subject: string, payload: Uint8Array, headers: Headers = {}): boolean {
     const { transport } = this.dependencies;
     return transport.publish(subject, payload, { whole: true, headers }) || transport.status !== "connected";
   }
 
-  /** The broker tells if nobody subscribes to the inbox, or if it denies the inbox. Subscribers need not answer. */
+  /** Sends a heartbeat as a request, so that the broker reports if nobody subscribes to the inbox, or if it denies the inbox. Subscribers need not respond. */
   #sendHeartbeat({ inbox, payload, stream, encoding }: JsonHeartbeat): void {
-    const options = { timeoutMs: HEARD_MS, headers: { "Content-Type": encoding } };
+    const options = { timeoutMs: NO_RESPONDERS_TIMEOUT_MS, headers: { "Content-Type": encoding } };
     const { transport } = this.dependencies;
     transport.request(inbox, payload, options, (result) => {
       const isDelivered =
         result.kind === "answer" || (result.kind === "no-answer" && result.why === "timeout");
-      const isHeard = isDelivered || transport.status !== "connected";
-      this.#mailbox.tell({ kind: "json-heartbeat", stream, isHeard });
+      const hasSubscriber = isDelivered || transport.status !== "connected";
+      this.#mailbox.tell({ kind: "json-heartbeat", stream, isHeard: hasSubscriber });
     });
   }
 
@@ -389,8 +386,8 @@ export class Fanout {
     return this.dependencies.tracer.enabled ? traceContextOf(headers) : undefined;
   }
 
-  /** An exception ends only the request of the application that has caused it. */
-  #contained(handler: (message: InboundMessage) => void): (message: InboundMessage) => void {
+  /** Wraps a handler so that an exception fails only the request that has caused it. */
+  #catchingErrors(handler: (message: InboundMessage) => void): (message: InboundMessage) => void {
     return (message) => {
       try {
         handler(message);
@@ -412,7 +409,7 @@ export class Fanout {
     if (application !== undefined && this.#json.open(message, reply, application)) return;
     if (isPublic && hasTooManyCommands(payload))
       return this.#refuse(reply, `a request may have ${COMMANDS_MAX} commands`);
-    const open = decoded(payload, decodeWatchOpen);
+    const open = decodeCopy(payload, decodeWatchOpen);
     if (open === undefined) return this.#refuse(reply, "the request is not a WatchOpen");
     if (isPublic && !this.#isInboxOf(reply, open.deliver))
       return this.#refuse(
@@ -421,48 +418,50 @@ export class Fanout {
       );
     if (!isSendable(open.deliver) || hasWildcard(open.deliver))
       return this.#refuse(reply, "deliver must be a subject");
-    const whole = !takesParts(message);
-    const request = { kind: "open", open, application, whole, reply, trace: this.#traceOf(message) } as const;
-    if (isPublic) this.#tellInTurn(request, message);
+    const needsSingleMessage = !takesParts(message);
+    const request = { kind: "open", open, application, whole: needsSingleMessage, reply, trace: this.#traceOf(message) } as const;
+    if (isPublic) this.#enqueueFairly(request, message);
     else this.#mailbox.tell(request);
   }
 
-  /** A stream must not deliver to the subject of a service. A connection may have a prefix of its own, outside those of Quorate. */
+  /** Whether `deliver` is an inbox of the sender. A stream must not deliver to the subject of a service. A connection may have a prefix of its own, outside those of Quorate. */
   #isInboxOf(reply: string, deliver: string): boolean {
-    const [own] = reply.split(".", 1);
+    const [replyPrefix] = reply.split(".", 1);
     const inboxes = [`${ANONYMOUS_INBOX}.`, this.dependencies.subjects.inbox("")];
-    if (own !== "q" && own !== "quorate") inboxes.push(`${own}.`);
+    if (replyPrefix !== "q" && replyPrefix !== "quorate") inboxes.push(`${replyPrefix}.`);
     return !isServiceInbox(deliver) && inboxes.some((prefix) => deliver.startsWith(prefix));
   }
 
   #control(message: InboundMessage, isPublic: boolean): void {
     const { payload, reply } = message;
     if (isPublic && hasTooManyCommands(payload)) return;
-    const control = WATCH_CONTROLS.valueIn(message) ?? decoded(payload, decodeWatchControl);
+    const control = WATCH_CONTROLS.valueIn(message) ?? decodeCopy(payload, decodeWatchControl);
     if (control === undefined) return;
     const application = isPublic ? applicationOf(message) : undefined;
     const request = { kind: "control", control, application, reply, trace: this.#traceOf(message) } as const;
-    if (isPublic) this.#tellInTurn(request, message);
+    if (isPublic) this.#enqueueFairly(request, message);
     else this.#mailbox.tell(request);
   }
 
   /**
-   * Passes on the request of an application. The broker delivers requests faster than the actor handles them, so connections take turns.
+   * Queues the request of an application for the actor. The broker delivers requests faster than the actor handles them, so they are queued fairly by connection.
    *
    * @param refuse Called if too many requests wait. Default: the request counts as lost, which the protocol of streams allows.
    */
-  readonly #tellInTurn = (
+  readonly #enqueueFairly = (
     request: FanoutMessage,
     { payload, reply }: InboundMessage,
     refuse = (): void => undefined,
   ): void => {
-    // Messages without a reply subject don't tell their sender. A flood of closed streams must not delay the acknowledgements.
+    // Messages without a reply subject don't reveal their sender. A flood of closed streams must not delay the acknowledgements.
     const isClose = request.kind === "control" && request.control.close;
-    const address = reply === undefined ? (isClose ? "closes" : "acknowledgements") : inboxOf(reply);
-    const { commands = [] } =
-      request.kind === "open" ? request.open : request.kind === "control" ? request.control : {};
-    this.#applicationTurns.add(shareOfSender({ address }), {
-      cost: REQUEST_COST + Math.max(payload.length, COMMAND_COST * commands.length),
+    const anonymousFlow = isClose ? "closes" : "acknowledgements";
+    const address = reply === undefined ? anonymousFlow : inboxOf(reply);
+    let commandCount = 0;
+    if (request.kind === "open") commandCount = request.open.commands.length;
+    else if (request.kind === "control") commandCount = request.control.commands.length;
+    this.#applicationScheduler.add(shareOfSender({ address }), {
+      cost: REQUEST_COST + Math.max(payload.length, COMMAND_COST * commandCount),
       run: () => this.#mailbox.tell(request),
       refuse,
     });
@@ -490,6 +489,6 @@ function applicationOf({ headers }: InboundMessage): Application {
 }
 
 /** Decodes a copy, because the result is kept and the receive buffer is reused. */
-function decoded<T>(payload: Uint8Array, decode: (bytes: Uint8Array) => T): T | undefined {
+function decodeCopy<T>(payload: Uint8Array, decode: (bytes: Uint8Array) => T): T | undefined {
   return tryDecode(decode, new Uint8Array(payload));
 }

@@ -22,14 +22,14 @@ export interface Application {
   readonly service?: string | undefined;
 }
 
-/** A node's response to the question for the users and roles. */
+/** A node's response to a query for the users and roles. */
 export interface ToldUsers {
   readonly users: Uint8Array;
   /** True if the node had applied everything that the cluster had acknowledged. */
   readonly isCurrent: boolean;
 }
 
-/** What an application is told. */
+/** The error that an application gets for a refused watch. */
 export interface Refusal {
   /** A code of gRPC. */
   readonly code: number;
@@ -51,15 +51,15 @@ const UNKNOWN_USERS: Refusal = {
   text: "authentication is on, and the leader does not tell the users: ask again, or watch over gRPC or HTTP",
 };
 
-/** The users and roles as a fan-out knows them. It begins with those of a new cluster, and nodes tell when they have newer ones. */
+/** The users and roles as a fan-out knows them. It begins with those of a new cluster, and nodes report when they have newer ones. */
 export class WatchPermissions {
   readonly #rights = new WeakMap<Application, WatchRights>();
-  #row: Uint8Array | undefined;
+  #encodedState: Uint8Array | undefined;
   #access = new AccessControl(NO_AUTH);
   #isEnabledAtNode = false;
   /** The version in the last message of the followed node. */
   #versionAtNode = 0;
-  #isDoubted = false;
+  #needsConfirmation = false;
 
   constructor(private readonly tokens: TokenProvider) {}
 
@@ -73,16 +73,16 @@ export class WatchPermissions {
     return this.#versionAtNode > authVersionOf(this.#access.state);
   }
 
-  /** True if a linearizable read should tell whether the known users and roles are still right. */
+  /** True if a linearizable read should confirm that the known users and roles are still right. */
   get areDoubted(): boolean {
-    return this.#isDoubted;
+    return this.#needsConfirmation;
   }
 
   get hasUsers(): boolean {
     return this.areNeeded || this.#access.state.users.size > 0;
   }
 
-  /** Tells gateways which users and roles they must know before they pass on events. */
+  /** The version of the users and roles that gateways must know before they pass on events. */
   get stamp(): AuthStamp {
     return { authVersion: authVersionOf(this.#access.state) };
   }
@@ -97,37 +97,45 @@ export class WatchPermissions {
     this.#isEnabledAtNode = isAuthEnabled;
     this.#versionAtNode = authVersion;
     // A node with an older version lags, or was restored from a backup.
-    this.#isDoubted = authVersion < authVersionOf(this.#access.state);
+    this.#needsConfirmation = authVersion < authVersionOf(this.#access.state);
   }
 
-  /** @returns Whether users or roles have changed. */
+  /**
+   * Updates the users and roles from a node's response, and returns whether they have changed.
+   *
+   * @returns Whether users or roles have changed.
+   */
   learn({ users, isCurrent }: ToldUsers): boolean {
-    this.#isDoubted = false;
-    if (this.#row !== undefined && equalBytes(users, this.#row)) return false;
+    this.#needsConfirmation = false;
+    if (this.#encodedState !== undefined && equalBytes(users, this.#encodedState)) return false;
     const state = decodeAuth(users);
     if (!isCurrent && authVersionOf(state) < authVersionOf(this.#access.state)) return false;
-    this.#row = users;
+    this.#encodedState = users;
     this.#access = new AccessControl(state);
     return true;
   }
 
   /** Returns why the application may not begin to watch all of these ranges. */
   refusalOfNew(application: Application, ranges: readonly KeyRange[]): Refusal | undefined {
-    if (this.#isEnabledAtNode && this.#row === undefined) return UNKNOWN_USERS;
-    return refusalFor(this.#rightsOf(application).refusalOfNew(this.#access, ranges));
+    if (this.#isEnabledAtNode && this.#encodedState === undefined) return UNKNOWN_USERS;
+    return toRefusal(this.#rightsOf(application).refusalOfNew(this.#access, ranges));
   }
 
   /** Returns why the application may no longer watch all of these ranges. */
   refusalOfOpen(application: Application, ranges: readonly KeyRange[]): Refusal | undefined {
-    return refusalFor(this.#rightsOf(application).refusalOfOpen(this.#access, ranges));
+    return toRefusal(this.#rightsOf(application).refusalOfOpen(this.#access, ranges));
   }
 
-  /** @param reply The reply subject of the application's request. */
+  /**
+   * Returns the fair-queue flow of an application.
+   *
+   * @param reply The reply subject of the application's request.
+   */
   shareOf({ token, service }: Application, reply: string): StreamShare {
     const { tokens } = this;
-    const found = this.#access.state.isEnabled && callerOfToken({ access: this.#access, tokens }, token);
+    const caller = this.#access.state.isEnabled && callerOfToken({ access: this.#access, tokens }, token);
     return shareOfSender({
-      caller: typeof found === "object" ? found : undefined,
+      caller: typeof caller === "object" ? caller : undefined,
       address: inboxOf(reply),
       service,
     });
@@ -146,7 +154,7 @@ export class WatchPermissions {
   }
 }
 
-function refusalFor(error: AccessErrorCode | undefined): Refusal | undefined {
+function toRefusal(error: AccessErrorCode | undefined): Refusal | undefined {
   if (error === undefined) return undefined;
   const [code, text] = FAILURES[error];
   return { code, text, name: error };

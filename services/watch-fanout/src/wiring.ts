@@ -19,25 +19,25 @@ import type { FanoutProcessOptions } from "./options";
 export interface FanoutEnvironment extends Pick<FanoutDependencies, "nearMember" | "home"> {
   readonly logger: Logger;
   readonly tracer: Tracer;
-  /** Carries some of the messages without the broker. */
+  /** The direct link, which carries some of the messages without the broker. */
   readonly shortWay?: ShortWay | undefined;
   /** The cluster of the member that runs in this process. */
   readonly clusterIdentity?: ClusterIdentity | undefined;
-  /** In place of `clusterIdentity`, for a fan-out that runs apart. */
+  /** The binding to one cluster. A fan-out that runs as a separate service has it in place of `clusterIdentity`. */
   readonly binding?: ClusterBinding | undefined;
   /** Called when the broker forbids something that the fan-out needs. The process must end. May be called several times. */
   readonly failed: (error: BrokerDeniedError) => void;
 }
 
 export interface RunningFanout {
-  /** Gateways can ask for it by this id. */
+  /** The fan-out's id, by which gateways can address it. */
   readonly source: bigint;
-  /** Idempotent. */
+  /** Stops the fan-out. Idempotent. */
   stop(): Promise<void>;
 }
 
 const CONNECTION = { service: "watch-fanout", role: "fanout" } as const;
-/** A node needs a few milliseconds to read this much, and applies nothing meanwhile. */
+/** The size of one read of history. A node needs a few milliseconds to read this much, and applies nothing meanwhile. */
 const HISTORY_CHUNK_BYTES = 256 * 1024;
 
 /**
@@ -56,24 +56,25 @@ export async function startFanout(
   const { logger, tracer, clusterIdentity, binding } = environment;
   await using stack = new AsyncDisposableStack();
   const stopNotice = new StopNotice();
-  const later: { fanout?: Fanout; transport?: Transport } = {};
-  // The pages come first, so that a supervisor sees that the process is starting.
+  const started: { fanout?: Fanout; transport?: Transport } = {};
+  // The health endpoints start first, so that a supervisor sees that the process is starting.
   stack.use(
     await PageServer.listen(pageServerOptions(options), {
       logger,
       ready: [
-        brokerCheck(() => later.transport?.status ?? "disconnected"),
-        instantCheck("feed", () => (later.fanout?.isFed === true ? undefined : "no node sends its feed")),
+        brokerCheck(() => started.transport?.status ?? "disconnected"),
+        instantCheck("feed", () => (started.fanout?.isFed === true ? undefined : "no node sends its feed")),
         instantCheck("leader", () =>
-          later.fanout?.isCutOff === true ? "it reaches no member that knows a leader" : undefined,
+          started.fanout?.isCutOff === true ? "it reaches no member that knows a leader" : undefined,
         ),
         stopNotice.check,
       ],
     }),
   );
   const connection = { ...CONNECTION, scope: binding ?? { clusterIdentity } };
-  const forClients = { ...connection, endsDeniedRequests: true };
-  const transport = (later.transport = stack.use(await connectService(options, forClients, environment)));
+  const clientConnection = { ...connection, endsDeniedRequests: true };
+  const transport = stack.use(await connectService(options, clientConnection, environment));
+  started.transport = transport;
   const feedTransport = stack.use(
     await connectService(options, { ...connection, purpose: "feed" }, environment),
   );
@@ -85,8 +86,8 @@ export async function startFanout(
     logger,
     cluster: { id: () => fanout.clusterId, transport, subjects, clock: systemClock },
   });
-  const tokenWork = tokens.start?.();
-  stack.defer(() => tokenWork?.unsubscribe());
+  const tokenSubscription = tokens.start?.();
+  stack.defer(() => tokenSubscription?.unsubscribe());
   const fanout: Fanout = new Fanout(
     {
       ...options,
@@ -122,7 +123,7 @@ export async function startFanout(
   );
   stack.defer(() => fanout.stop());
   await fanout.start();
-  later.fanout = fanout;
+  started.fanout = fanout;
   if (binding !== undefined) {
     stack.use(await watchCredentials(options));
     stack.use(

@@ -3,14 +3,14 @@ import { readSmallFileAsync } from "@quorate/files";
 import type { GatewayFacts } from "@quorate/inspection";
 import { certificatesIn } from "@quorate/tls";
 
-/** Paths by the flag that names them. */
+/** The paths of certificate files, by the flag that names them. */
 export type CertificateFiles = Readonly<Record<string, string | undefined>>;
 
-const READ_AGAIN_MS = 10_000;
+const RELOAD_INTERVAL_MS = 10_000;
 
-/** Tells when the certificates of this process expire. Their files may be replaced at any time. */
+/** Reports when the certificates of this process expire. Their files may be replaced at any time. */
 export class Certificates {
-  #known: GatewayFacts["certificates"] = [];
+  #expiries: GatewayFacts["certificates"] = [];
   #readAt = -Infinity;
 
   constructor(
@@ -18,34 +18,34 @@ export class Certificates {
     private readonly clock: Clock,
   ) {}
 
-  /** As of the last read. */
+  /** The expiry times as of the last read. */
   get expiries(): GatewayFacts["certificates"] {
-    return this.#known;
+    return this.#expiries;
   }
 
   /** Must be called regularly, because the files may be replaced. */
   readIfDue(): void {
-    if (this.clock.now() - this.#readAt >= READ_AGAIN_MS) void this.read();
+    if (this.clock.now() - this.#readAt >= RELOAD_INTERVAL_MS) void this.read();
   }
 
   async read(): Promise<void> {
     this.#readAt = Infinity; // no second read while the disk hangs
-    const found = await Promise.all(
+    const expiries = await Promise.all(
       Object.entries(this.files).map(async ([flag, path]) => {
         if (path === undefined) return [];
-        const ends = await endsIn(path);
+        const expiryTimes = await readExpiryTimes(path);
         // The process goes on with the last good certificate if a file is corrupt.
-        if (ends.length === 0) return this.#known.filter((each) => each.flag === flag);
+        if (expiryTimes.length === 0) return this.#expiries.filter((each) => each.flag === flag);
         // A chain needs all its certificates. A list of CAs may still hold one that was replaced.
-        return [{ flag, path, expiresAt: flag.endsWith("ca-file") ? maxOf(ends) : minOf(ends) }];
+        return [{ flag, path, expiresAt: flag.endsWith("ca-file") ? maxOf(expiryTimes) : minOf(expiryTimes) }];
       }),
     );
-    this.#known = found.flat();
+    this.#expiries = expiries.flat();
     this.#readAt = this.clock.now();
   }
 }
 
-async function endsIn(path: string): Promise<number[]> {
+async function readExpiryTimes(path: string): Promise<number[]> {
   try {
     return certificatesIn(await readSmallFileAsync(path)).map(({ validToDate }) => validToDate.getTime());
   } catch {

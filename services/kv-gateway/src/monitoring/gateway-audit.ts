@@ -95,7 +95,7 @@ export class GatewayAudit {
     }
   }
 
-  /** Begins to answer searches, and to record what happens without a request. */
+  /** Starts to serve searches, and to record what happens without a request. */
   serve({ gateway, transport, subjects, registry, startThread }: AuditedGateway): void {
     const { directory } = gateway;
     const { name, auditLogSubject } = this.options;

@@ -21,10 +21,10 @@ export class GatewayMetrics {
    * answers: counters of different members would look like jumps.
    */
   #member: MemberId | undefined;
-  /** Whether the known leader answered at the last {@link collect}. Without requests a gateway doesn't notice that it is gone. */
-  #isLed = false;
-  /** The notes of that member and the leader. Fan-outs leave theirs with the member that they follow, usually the leader. */
-  #notes: readonly AgedNote[] = [];
+  /** Whether the known leader responded at the last {@link collect}. Without requests a gateway doesn't notice that it is gone. */
+  #hasLeader = false;
+  /** The status reports from that member and the leader. Fan-outs send theirs to the member that they follow, usually the leader. */
+  #statusReports: readonly AgedNote[] = [];
 
   constructor(
     private readonly options: GatewayMetricsOptions,
@@ -33,7 +33,7 @@ export class GatewayMetrics {
       "tracker" | "queries" | "proposer" | "readers" | "directory" | "watch" | "activity"
     >,
     private readonly registry: MetricRegistry,
-    /** Gets the metrics that name services. */
+    /** The registry for the metrics whose labels name services. */
     private readonly named = registry,
   ) {
     registerProcessMetrics(registry);
@@ -46,26 +46,26 @@ export class GatewayMetrics {
 
   /** Passes all metrics to `done`, in Prometheus' format. Those of the member are left out if it does not answer in time. */
   collect(done: (text: string) => void): void {
-    const { answerMs } = this.options;
+    const { answerMs: statusTimeoutMs } = this.options;
     const leader = this.gateway.tracker.leader?.member;
     this.#member = this.gateway.directory.homeMember ?? this.#member ?? leader;
     const member = this.#member;
-    const show = (
+    const finish = (
       status: StatusWithMetrics | undefined,
-      isLed: boolean,
-      ofLeader?: StatusWithNotes,
+      hasLeader: boolean,
+      leaderStatus?: StatusWithNotes,
     ): void => {
       this.#status = status;
-      this.#notes = [...(status?.notes ?? []), ...(ofLeader?.notes ?? [])];
-      this.#isLed = isLed;
+      this.#statusReports = [...(status?.notes ?? []), ...(leaderStatus?.notes ?? [])];
+      this.#hasLeader = hasLeader;
       done(this.registry.text() + (status?.metrics ?? ""));
       if (status === undefined) this.#member = undefined;
     };
-    if (member === undefined) return show(undefined, false);
-    this.gateway.queries.metrics(member, answerMs, (status) => {
+    if (member === undefined) return finish(undefined, false);
+    this.gateway.queries.metrics(member, statusTimeoutMs, (status) => {
       if (leader === undefined || leader === member)
-        return show(status, leader === member && status !== undefined);
-      this.gateway.queries.notes(leader, answerMs, (found) => show(status, found !== undefined, found));
+        return finish(status, leader === member && status !== undefined);
+      this.gateway.queries.notes(leader, statusTimeoutMs, (leaderStatus) => finish(status, leaderStatus !== undefined, leaderStatus));
     });
   }
 
@@ -93,20 +93,20 @@ export class GatewayMetrics {
     const { tracker, directory } = this.gateway;
     const flag = (value: boolean): number => (value ? 1 : 0);
     registry.observe("gauge", "etcd_server_has_leader", "1 if there is a leader that answers, else 0.", () =>
-      flag(this.#isLed),
+      flag(this.#hasLeader),
     );
     const changes = registry.counter(
       "etcd_server_leader_changes_seen_total",
       "New leaders that the gateway has seen.",
     );
-    let last: string | undefined;
+    let lastLeader: string | undefined;
     tracker.onChange(() => {
       const { leader } = tracker;
-      const seen = leader === undefined ? last : `${leader.member}@${leader.term}`;
-      if (seen !== last) changes.value += 1;
-      last = seen;
+      const currentLeader = leader === undefined ? lastLeader : `${leader.member}@${leader.term}`;
+      if (currentLeader !== lastLeader) changes.value += 1;
+      lastLeader = currentLeader;
     });
-    const ofMember = (
+    const registerMemberGauge = (
       name: string,
       help: string,
       read: (member: MemberId) => number | readonly Sample[],
@@ -114,13 +114,13 @@ export class GatewayMetrics {
       registry.observe("gauge", name, help, () =>
         this.#member === undefined ? undefined : read(this.#member),
       );
-    ofMember("etcd_server_is_leader", "1 if the home member leads.", (member) =>
+    registerMemberGauge("etcd_server_is_leader", "1 if the home member leads.", (member) =>
       flag(tracker.leader?.member === member),
     );
-    ofMember("etcd_server_is_learner", "1 if the home member is a learner.", (member) =>
+    registerMemberGauge("etcd_server_is_learner", "1 if the home member is a learner.", (member) =>
       flag(directory.isLearner(member)),
     );
-    ofMember("etcd_server_id", "The home member's id, in hex.", (member) => [
+    registerMemberGauge("etcd_server_id", "The home member's id, in hex.", (member) => [
       { labels: { server_id: member.toString(16) }, value: 1 },
     ]);
   }
@@ -138,20 +138,20 @@ export class GatewayMetrics {
       "etcd_debugging_mvcc_watcher_total",
       "Watchers on all watch streams. In a member also those of NATS clients at its fan-out.",
       () => {
-        const { watcherCount, nearFanout } = this.gateway.watch;
-        const own = this.#notes.filter(({ sender }) => sender === nearFanout?.toString(16));
-        return watcherCount + watcherCountOf(natsWatchersIn(own));
+        const { watcherCount, nearFanout: localFanout } = this.gateway.watch;
+        const localReports = this.#statusReports.filter(({ sender }) => sender === localFanout?.toString(16));
+        return watcherCount + watcherCountOf(natsWatchersIn(localReports));
       },
     );
     registry.observe("gauge", "quorate_nats_watchers", "Watchers of NATS clients in the whole cluster.", () =>
-      watcherCountOf(natsWatchersIn(this.#notes)),
+      watcherCountOf(natsWatchersIn(this.#statusReports)),
     );
     this.named.observe(
       "gauge",
       "quorate_service_watchers",
       "Watchers of NATS clients in the whole cluster, with the label service.",
       () =>
-        natsWatchersIn(this.#notes).map(({ name, watchers }) => ({
+        natsWatchersIn(this.#statusReports).map(({ name, watchers }) => ({
           labels: { service: name },
           value: watchers,
         })),

@@ -9,23 +9,23 @@ import type { Certificates } from "./certificates";
 
 export interface GatewayReporterOptions {
   readonly name: string;
-  /** Tells gateways with the same name apart. */
+  /** Distinguishes gateways with the same name. */
   readonly id: string;
-  /** Tells the member in this process how to make the note when somebody asks for it. Default: the note is sent every second. */
-  readonly offerNote?: ((make: (() => Note) | undefined) => void) | undefined;
+  /** Gives the member in this process a function that builds the status report on demand. Default: the report is sent every second. */
+  readonly offerNote?: ((provider: (() => Note) | undefined) => void) | undefined;
 }
 
-const EVERY_MS = 1000;
-/** A note that hasn't changed is sent again after this time, so that the member keeps it. */
+const INTERVAL_MS = 1000;
+/** A status report that hasn't changed is sent again after this time, so that the member keeps it. */
 const REPEAT_MS = 10_000;
 
-/** Leaves a note about this gateway with a member. So the overview of any gateway has the load of all. */
+/** Sends this gateway's status report to a member. So the overview of any gateway has the load of all. */
 export class GatewayReporter {
   readonly #timer: Timer;
-  #kept: { readonly json: string; readonly at: number } | undefined;
-  /** After each failure the next member gets the note. */
+  #lastStored: { readonly json: string; readonly at: number } | undefined;
+  /** Counts failed reports. After each failure the next member gets the report. */
   #failures = 0;
-  readonly #counter = randomBytes(4).toString("hex");
+  readonly #counterId = randomBytes(4).toString("hex");
 
   constructor(
     private readonly options: GatewayReporterOptions,
@@ -38,8 +38,8 @@ export class GatewayReporter {
     private readonly clock: Clock,
   ) {
     const report = (): void => contained("metrics", () => this.#report());
-    this.#timer = everyBeat(clock, EVERY_MS, report);
-    options.offerNote?.(() => this.#note());
+    this.#timer = everyBeat(clock, INTERVAL_MS, report);
+    options.offerNote?.(() => this.#buildReport());
     report();
   }
 
@@ -48,15 +48,15 @@ export class GatewayReporter {
     this.options.offerNote?.(undefined);
   }
 
-  #tellRefusals(member: MemberId): void {
-    const { events, told } = this.gateway.activity.refusals.news(this.#counter);
+  #reportRefusals(member: MemberId): void {
+    const { events, told: markReported } = this.gateway.activity.refusals.news(this.#counterId);
     if (events.length === 0) return;
-    this.gateway.queries.timeline(member, { told: events }, EVERY_MS, (status) => {
-      if (status !== undefined) told();
+    this.gateway.queries.timeline(member, { told: events }, INTERVAL_MS, (status) => {
+      if (status !== undefined) markReported();
     });
   }
 
-  #note(): Note {
+  #buildReport(): Note {
     const { name, id } = this.options;
     const json = JSON.stringify({
       name,
@@ -70,19 +70,19 @@ export class GatewayReporter {
   }
 
   #report(): void {
-    const { offerNote } = this.options;
+    const { offerNote: setReportProvider } = this.options;
     const { homeMember } = this.gateway.directory;
     this.certificates.readIfDue();
     const members = [...(homeMember === undefined ? [] : [homeMember]), ...this.gateway.directory.all];
     const member = members[this.#failures % members.length];
     if (member === undefined) return;
-    this.#tellRefusals(member);
-    if (offerNote !== undefined) return;
-    const note = this.#note();
+    this.#reportRefusals(member);
+    if (setReportProvider !== undefined) return;
+    const report = this.#buildReport();
     const at = this.clock.now();
-    if (note.json === this.#kept?.json && at - this.#kept.at < REPEAT_MS) return;
-    this.gateway.queries.leaveNote(member, note, EVERY_MS, (isKept) => {
-      if (isKept) this.#kept = { json: note.json, at };
+    if (report.json === this.#lastStored?.json && at - this.#lastStored.at < REPEAT_MS) return;
+    this.gateway.queries.leaveNote(member, report, INTERVAL_MS, (isStored) => {
+      if (isStored) this.#lastStored = { json: report.json, at };
       else this.#failures += 1;
     });
   }

@@ -18,18 +18,18 @@ import { statusOf, type FailureCode } from "../call/request-failure";
 /** An active alarm, `NOSPACE` or `CORRUPT`. */
 export type AlarmName = string;
 
-type OverallVerdict = (reason: string | undefined, warning?: string) => void;
+type HealthCallback = (reason: string | undefined, warning?: string) => void;
 
 /** What the member in the same process adds to `/livez`. */
 export interface MemberLife {
   readonly checks: readonly HealthCheck[];
-  /** While one of these fails, the member has a reason not to answer a read, which a restart would not remove. */
+  /** The preconditions of the read check. While one fails, the member has a reason not to serve a read, which a restart would not remove. */
   readonly canRead: readonly HealthCheck[];
 }
 
 export interface HealthChecksDependencies {
   readonly memberLife?: MemberLife | undefined;
-  /** Probes the way of watches. Default: it isn't checked. */
+  /** Checks that watches work. Default: no such check. */
   readonly watchCheck?: HealthCheck | undefined;
   /** Fails while another cluster of the same name runs. Default: it isn't checked. */
   readonly clusterCheck?: HealthCheck | undefined;
@@ -38,12 +38,12 @@ export interface HealthChecksDependencies {
   readonly directory: Pick<MemberDirectory, "homeMember" | "isHomeReplaced" | "isLearner" | "isStandby">;
   readonly transport: Pick<Transport, "status">;
   readonly stopNotice: StopNotice;
-  /** Reads the active alarms; none if no member answers in time. `warning` is for people, and fails no check. */
-  readonly alarms: (tell: (active: readonly AlarmName[], warning?: string) => void) => void;
+  /** Reads the active alarms; none if no member responds in time. `warning` is for people, and fails no check. */
+  readonly alarms: (done: (active: readonly AlarmName[], warning?: string) => void) => void;
 }
 
 /** The read of the health checks. The key need not exist. */
-const PROBE = { key: utf8("health"), limit: 1, keysOnly: true };
+const PROBE_REQUEST = { key: utf8("health"), limit: 1, keysOnly: true };
 
 /**
  * Checks whether the gateway can serve clients. A check reads a key as a client would, so it fails when clients' requests fail, and takes
@@ -56,19 +56,19 @@ export class HealthChecks {
   readonly readyz: readonly HealthCheck[];
 
   constructor(private readonly dependencies: HealthChecksDependencies) {
-    const { alarms, transport, stopNotice, memberLife, watchCheck, clusterCheck } = dependencies;
+    const { alarms, transport, stopNotice, memberLife: memberLiveness, watchCheck, clusterCheck } = dependencies;
     this.livez = [
-      { name: "serializable_read", run: (verdict) => this.#readOwnData(verdict) },
-      ...(memberLife?.checks ?? []),
+      { name: "serializable_read", run: (done) => this.#readOwnData(done) },
+      ...(memberLiveness?.checks ?? []),
     ];
     this.readyz = [
       {
         name: "data_corruption",
-        run: (verdict) =>
-          alarms((active) => verdict(active.includes("CORRUPT") ? "alarm CORRUPT is active" : undefined)),
+        run: (done) =>
+          alarms((active) => done(active.includes("CORRUPT") ? "alarm CORRUPT is active" : undefined)),
       },
-      { name: "serializable_read", run: (verdict) => this.#read(true, verdict) },
-      { name: "linearizable_read", run: (verdict) => this.#read(false, verdict) },
+      { name: "serializable_read", run: (done) => this.#read(true, done) },
+      { name: "linearizable_read", run: (done) => this.#read(false, done) },
       instantCheck("non_learner", () => (this.#isLearner() ? "the member is a learner" : undefined)),
       brokerCheck(() => transport.status),
       stopNotice.check,
@@ -77,62 +77,62 @@ export class HealthChecks {
   }
 
   /**
-   * Checks for `/health`. The verdict is the reason that the page shows.
+   * Runs the checks of `/health`. `done` gets the reason for a failure, which the endpoint shows.
    *
    * @param exclude Alarms to ignore.
    * @param serializable True: no leader is needed.
    */
-  overall(exclude: readonly AlarmName[], serializable: boolean, verdict: OverallVerdict): void {
+  overall(exclude: readonly AlarmName[], serializable: boolean, done: HealthCallback): void {
     const { stopNotice, clusterCheck } = this.dependencies;
-    if (stopNotice.isStopping) return verdict("STOPPING");
-    // Probes of liveness ask with `serializable`, and a restart doesn't end the other cluster.
-    if (serializable || clusterCheck === undefined) return this.#ownCluster(exclude, serializable, verdict);
+    if (stopNotice.isStopping) return done("STOPPING");
+    // Liveness probes set `serializable`, and a restart doesn't end a split brain.
+    if (serializable || clusterCheck === undefined) return this.#checkOwnCluster(exclude, serializable, done);
     clusterCheck.run((fault) =>
-      fault === undefined ? this.#ownCluster(exclude, false, verdict) : verdict(`TWO CLUSTERS: ${fault}`),
+      fault === undefined ? this.#checkOwnCluster(exclude, false, done) : done(`TWO CLUSTERS: ${fault}`),
     );
   }
 
-  #ownCluster(exclude: readonly AlarmName[], serializable: boolean, verdict: OverallVerdict): void {
+  #checkOwnCluster(exclude: readonly AlarmName[], serializable: boolean, done: HealthCallback): void {
     this.dependencies.alarms((active, warning) => {
       const alarm = active.find((name) => !exclude.includes(name));
-      if (alarm !== undefined) return verdict(`ALARM ${alarm}`);
-      if (!serializable && this.dependencies.tracker.leader === undefined) return verdict("RAFT NO LEADER");
+      if (alarm !== undefined) return done(`ALARM ${alarm}`);
+      if (!serializable && this.dependencies.tracker.leader === undefined) return done("RAFT NO LEADER");
       this.#read(serializable, (fault) => {
         const { watchCheck } = this.dependencies;
-        if (fault !== undefined) return verdict(`RANGE ERROR:${fault}`);
-        // Probes of liveness ask with `serializable`, and a restart brings no fan-out back.
-        if (serializable || watchCheck === undefined) return verdict(undefined, warning);
-        watchCheck.run((reason) => verdict(reason && `WATCH ERROR:${reason}`, warning));
+        if (fault !== undefined) return done(`RANGE ERROR:${fault}`);
+        // Liveness probes set `serializable`, and a restart brings no fan-out back.
+        if (serializable || watchCheck === undefined) return done(undefined, warning);
+        watchCheck.run((reason) => done(reason && `WATCH ERROR:${reason}`, warning));
       });
     });
   }
 
-  /** A gateway without a member has no data of its own. Its reads fail for the faults of other processes. */
-  #readOwnData(verdict: HealthVerdict): void {
-    const { memberLife, transport, stopNotice } = this.dependencies;
-    const unlessExcused = (next: () => void): void => {
-      if (memberLife === undefined || transport.status !== "connected" || stopNotice.isStopping)
-        return verdict(undefined);
-      runChecks(memberLife.canRead, (faults) => (faults.some(Boolean) ? verdict(undefined) : next()));
+  /** The liveness read. It passes for a gateway without a member, which has no data of its own: its reads fail for the faults of other processes. */
+  #readOwnData(done: HealthVerdict): void {
+    const { memberLife: memberLiveness, transport, stopNotice } = this.dependencies;
+    const ifShouldBeReadable = (next: () => void): void => {
+      if (memberLiveness === undefined || transport.status !== "connected" || stopNotice.isStopping)
+        return done(undefined);
+      runChecks(memberLiveness.canRead, (faults) => (faults.some(Boolean) ? done(undefined) : next()));
     };
-    unlessExcused(() =>
+    ifShouldBeReadable(() =>
       this.#read(true, (fault, code) =>
         fault === undefined || code === "too-many-requests"
-          ? verdict(undefined)
-          : unlessExcused(() => verdict(fault)),
+          ? done(undefined)
+          : ifShouldBeReadable(() => done(fault)),
       ),
     );
   }
 
-  #read(serializable: boolean, verdict: (fault: string | undefined, code?: FailureCode) => void): void {
+  #read(serializable: boolean, done: (fault: string | undefined, code?: FailureCode) => void): void {
     // Fails at once. A request would wait for the broker, longer than health probes wait for a response.
-    if (this.dependencies.transport.status !== "connected") return verdict("no connection to a broker");
-    const request = etcdserverpb.RangeRequest.encode({ ...PROBE, serializable }).finish();
-    // Probes of liveness must pass without a majority, also at a member that lags.
+    if (this.dependencies.transport.status !== "connected") return done("no connection to a broker");
+    const request = etcdserverpb.RangeRequest.encode({ ...PROBE_REQUEST, serializable }).finish();
+    // Liveness probes must pass without a quorum, also at a member that lags.
     const context = { timeoutMs: Infinity, requireLeader: false, caller: SYSTEM, mayLag: true } as const;
     this.dependencies.range(request, context, (outcome) => {
-      if (outcome.kind === "ok") verdict(undefined);
-      else verdict(statusOf(outcome.failure).message, outcome.failure.code);
+      if (outcome.kind === "ok") done(undefined);
+      else done(statusOf(outcome.failure).message, outcome.failure.code);
     });
   }
 

@@ -71,10 +71,14 @@ export function registerNamedMetrics(
   );
 }
 
-/** @param named Gets the metrics that name prefixes and users. */
+/**
+ * Registers the quota metrics.
+ *
+ * @param namedRegistry Gets the metrics whose labels name prefixes and users.
+ */
 export function registerQuotaMetrics(
   registry: MetricRegistry,
-  named: MetricRegistry,
+  namedRegistry: MetricRegistry,
   sampler: Pick<QuotaSampler, "fullest" | "fullestParts">,
 ): void {
   const samples = (field: "used" | "limit") => (): Sample[] =>
@@ -82,13 +86,13 @@ export function registerQuotaMetrics(
       labels: { kind, name, resource },
       value,
     }));
-  named.observe(
+  namedRegistry.observe(
     "gauge",
     "quorate_quota_used",
     "Usage of the 100 quota limits of prefixes and users that are closest to being reached.",
     samples("used"),
   );
-  named.observe(
+  namedRegistry.observe(
     "gauge",
     "quorate_quota_limit",
     "The limits that quorate_quota_used shows.",
@@ -102,18 +106,22 @@ export function registerQuotaMetrics(
   );
 }
 
-/** @param named Gets the metrics that name queues. */
+/**
+ * Registers the work queue metrics.
+ *
+ * @param namedRegistry Gets the metrics whose labels name queues.
+ */
 export function registerQueueMetrics(
   registry: MetricRegistry,
-  named: MetricRegistry,
+  namedRegistry: MetricRegistry,
   sample: { readonly queues: readonly QueueFacts[] },
 ): void {
-  named.observe("gauge", "quorate_queue_jobs", "Jobs of each work queue, by their state.", () =>
+  namedRegistry.observe("gauge", "quorate_queue_jobs", "Jobs of each work queue, by their state.", () =>
     sample.queues.flatMap((queue) =>
       JOB_STATES.map((state) => ({ labels: { queue: queue.name, state }, value: queue[state] })),
     ),
   );
-  named.observe(
+  namedRegistry.observe(
     "gauge",
     "quorate_queue_oldest_job_seconds",
     "How long the oldest job of each work queue has waited for a worker.",

@@ -3,20 +3,17 @@ import { inboxOf, serviceOf } from "@quorate/protocol";
 import { headerOf, type InboundMessage } from "@quorate/transport";
 
 const NAMES_MAX = 10;
-const KEPT_MS = 5 * 60_000;
+const RETENTION_MS = 5 * 60_000;
 
-/**
- * Remembers the applications whose client library can't choose a gateway, for `quorate doctor`. The broker keeps
- * their messages from the gateway's inbox. Only the library sends batches, so plain NATS clients don't count.
- */
+/** Remembers the applications whose client library can't choose a gateway, for `quorate doctor`. The broker doesn't let their messages through to the gateway's inbox. Only the library sends batches, so plain NATS clients don't count. */
 export class QueueGroupClients {
   readonly #seenAt = new Map<string, Instant>();
 
   constructor(private readonly clock: Clock) {}
 
-  /** Those of the last minutes. */
+  /** The names of the applications that were seen in the last minutes. */
   get names(): string[] {
-    for (const [name, at] of this.#seenAt) if (this.clock.now() - at >= KEPT_MS) this.#seenAt.delete(name);
+    for (const [name, seenAt] of this.#seenAt) if (this.clock.now() - seenAt >= RETENTION_MS) this.#seenAt.delete(name);
     return [...this.#seenAt.keys()];
   }
 

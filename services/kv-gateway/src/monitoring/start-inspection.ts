@@ -38,14 +38,14 @@ export interface InspectionDependencies extends Pick<GatewayReporterOptions, "of
   readonly weaknesses?: GatewaySecurity["weaknesses"];
 }
 
-/** Starts what a gateway does by itself for the page and the metrics. */
+/** Starts the gateway's background work for the web UI and the metrics. */
 export async function startInspection(
   options: GatewayProcessOptions,
   dependencies: InspectionDependencies,
 ): Promise<RunningInspection> {
   const { gateway, registry, transport, otherCertificates, ownBrokerUrls, queueGroupClients } = dependencies;
   const security = (): GatewaySecurity => ({
-    openAddresses: openAddressesOf(options, dependencies),
+    openAddresses: listOpenAddresses(options, dependencies),
     weaknesses: dependencies.weaknesses ?? [],
     hasAuditLog: options.auditLog !== undefined,
     nodeVersion: process.versions.node,
@@ -53,7 +53,7 @@ export async function startInspection(
   });
   const certificates = new Certificates({ ...certificateFilesOf(options), ...otherCertificates }, clock);
   await certificates.read();
-  // A restarted gateway of a member replaces its own note.
+  // With a stable id, the restarted gateway of a member replaces its own status report.
   const id =
     options.homeMember === ""
       ? randomBytes(8).toString("hex")
@@ -94,7 +94,7 @@ export async function startInspection(
   };
 }
 
-function openAddressesOf(
+function listOpenAddresses(
   options: GatewayProcessOptions,
   { otherAddresses = [], openPeerAddresses = () => [] }: InspectionDependencies,
 ): OpenAddressFacts[] {
@@ -104,9 +104,9 @@ function openAddressesOf(
     listenPageUrls = [],
     listenMetricsUrls = [],
   } = options;
-  const forClients = [...listenClientUrls, ...listenClientHttpUrls, ...listenPageUrls, ...otherAddresses];
+  const clientUrls = [...listenClientUrls, ...listenClientHttpUrls, ...listenPageUrls, ...otherAddresses];
   return [
-    ...withoutCertificates(forClients, options).map((url) => ({ url, isFor: "clients" as const })),
+    ...withoutCertificates(clientUrls, options).map((url) => ({ url, isFor: "clients" as const })),
     ...openPeerAddresses().map((url) => ({ url, isFor: "members" as const })),
     ...withoutCertificates(listenMetricsUrls, options).map((url) => ({ url, isFor: "metrics" as const })),
   ];

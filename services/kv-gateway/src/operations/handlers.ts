@@ -5,12 +5,12 @@ import { rangeStreamMethod } from "../api/kv/range-stream-api";
 import type { StreamMethod } from "../call/stream-method";
 import type { Gateway } from "../gateway";
 
-/** How a gateway answers an operation. Each has either `call` or `stream`. */
+/** How a gateway serves an operation. Each has either `call` or `stream`. */
 export interface Handler {
-  /** Answers one request with one answer. */
+  /** Returns the method for a unary operation. */
   readonly call?: (gateway: Gateway) => ApiMethod;
   readonly stream?: (gateway: Gateway) => StreamMethod;
-  /** Answers over NATS instead of `call`. */
+  /** Returns the method that is used over NATS instead of `call`. */
   readonly natsCall?: (gateway: Gateway) => ApiMethod;
 }
 

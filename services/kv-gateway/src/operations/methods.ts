@@ -37,15 +37,15 @@ export function apiMethods(
     const meter = meters.messagesOf(name);
     const { request } = rpcSchemaOf(name);
     if (call !== undefined) {
-      const rated = gateway.rates.method(name, call(gateway));
-      const checked = checkedMethod(name, permission, rated, login, audit);
+      const rateLimited = gateway.rates.method(name, call(gateway));
+      const checked = checkedMethod(name, permission, rateLimited, login, audit);
       const method = name === "etcdserverpb.KV/Range" ? refusingProbeAtLearner(checked, gateway) : checked;
       unary[name] = countedMethod(gateway.traces.method(name, checkedFirst(method, request, gateway)), meter);
     }
     if (stream !== undefined) {
       const paced = gateway.streamPacer.stream(name, stream(gateway));
-      const rated = gateway.rates.stream(name, withinMemory(name, paced, gateway.clientMemory));
-      const guarded = guardedStream(permission, rated, login);
+      const rateLimited = gateway.rates.stream(name, withinMemory(name, paced, gateway.clientMemory));
+      const guarded = guardedStream(permission, rateLimited, login);
       const audited = audit?.stream(name, guarded) ?? guarded;
       streams[name] = countedStream(
         gateway.traces.stream(name, streamCheckedFirst(audited, request, gateway)),

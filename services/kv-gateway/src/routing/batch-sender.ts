@@ -14,25 +14,25 @@ import { definite, tooManyRequests, unknownOutcome, type RequestFailure } from "
 import type { NewestRevision } from "./newest-revision";
 import { CallQueue, type CallQueueOptions, type QueueLimit } from "./call-queue";
 
-/** What the proposer and the readers work with. */
+/** The dependencies of the proposer and the readers. */
 export interface BatchDependencies {
   readonly transport: Transport;
   readonly subjects: Subjects;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  /** Returns the member that the headers of responses name. */
+  /** Returns the member id to put into response headers. */
   readonly answerAs: () => AnswerAs;
   readonly newest: NewestRevision;
-  /** Called for each call that is refused because too much waits. */
+  /** Called for each call that is refused because the queue is full. */
   readonly limitReached?: (limit: QueueLimit) => void;
 }
 
 /** A call may fail this much after its deadline, so that close deadlines share a timer. */
 const DEADLINE_SPACING_MS = 10;
-/** A refused client is told to come back after the time that calls wait now, but no sooner than this. */
+/** The minimum retry delay for a refused client. Otherwise the delay is the current queueing time. */
 const RETRY_MS_MIN = 100;
-/** If a batch was answered this recently, the cluster works, and a call that times out in the queue is a case of overload. */
-const WORKING_MS = 500;
+/** If a batch got a response this recently, the cluster works, and a call that times out in the queue is a case of overload. */
+const RECENT_RESPONSE_MS = 500;
 
 /** Collects calls for batches, and fails each one at its deadline, whether it waits or is in flight. */
 export abstract class BatchSender<
@@ -44,9 +44,9 @@ export abstract class BatchSender<
   protected readonly queue: CallQueue<C>;
   protected readonly inFlight = new Set<Batch>();
   readonly #deadlines: DeadlineTimer;
-  #turnPosted = false;
+  #isSendScheduled = false;
   #stopping = false;
-  #answeredAt: Instant = -Infinity;
+  #lastResponseAt: Instant = -Infinity;
   /** How long the oldest call of the last batch has waited. */
   #waitedMs = 0;
 
@@ -92,20 +92,20 @@ export abstract class BatchSender<
     }
   }
 
-  /** Sends the calls of the queue, as far as there is room. */
+  /** Sends queued calls, as far as the limit for batches in flight allows. */
   protected abstract sendBatches(): void;
 
   /** Returns the failure of a call whose deadline has passed. */
   protected abstract lateFailure(call: C, isInFlight: boolean): RequestFailure;
 
   protected postTurn(): void {
-    if (this.#turnPosted || this.queue.size === 0) return;
-    this.#turnPosted = true;
-    this.dependencies.scheduler.post(this.#turn);
+    if (this.#isSendScheduled || this.queue.size === 0) return;
+    this.#isSendScheduled = true;
+    this.dependencies.scheduler.post(this.#send);
   }
 
-  readonly #turn = (): void => {
-    this.#turnPosted = false;
+  readonly #send = (): void => {
+    this.#isSendScheduled = false;
     this.sendBatches();
   };
 
@@ -121,7 +121,7 @@ export abstract class BatchSender<
     subject: string,
     payload: Payload,
     timeoutMs: number,
-    answered: (result: RequestResult) => void,
+    onResult: (result: RequestResult) => void,
     headers?: Headers,
   ): void {
     const { transport, clock } = this.dependencies;
@@ -141,14 +141,14 @@ export abstract class BatchSender<
       },
       (result) => {
         if (result.kind === "answer") attempt.answerHeaders = result.headers;
-        answered(result);
+        onResult(result);
       },
     );
   }
 
-  /** Notes what the calls of an answered batch have cost. */
+  /** Records what the calls of a completed batch have cost. */
   protected learn({ calls }: Batch, results: readonly Result[]): void {
-    this.#answeredAt = this.dependencies.clock.now();
+    this.#lastResponseAt = this.dependencies.clock.now();
     const headers = calls[0]!.attempt?.answerHeaders;
     const { apply = 0, read = 0 } = headers === undefined ? {} : memberWaitsOf(headers);
     this.queue.costs.learn(calls, results, apply + read);
@@ -159,7 +159,7 @@ export abstract class BatchSender<
     call.fail(failure);
   }
 
-  /** Refuses a call because of overload, and tells its client when to come back. */
+  /** Refuses a call because of overload, and tells its client when to retry. */
   protected refuse(call: C, limit: QueueLimit): void {
     this.dependencies.limitReached?.(limit);
     this.fail(call, tooManyRequests(Math.max(RETRY_MS_MIN, this.#waitedMs)));
@@ -168,9 +168,9 @@ export abstract class BatchSender<
   #failExpired(): void {
     const now = this.dependencies.clock.now();
     const waiting = this.queue.takeExpired(now);
-    const isWorking = now - this.#answeredAt < WORKING_MS;
+    const isWorking = now - this.#lastResponseAt < RECENT_RESPONSE_MS;
     for (const call of waiting.expired) {
-      if (isWorking && call.startedAt < this.#answeredAt) this.refuse(call, "waiting-requests");
+      if (isWorking && call.startedAt < this.#lastResponseAt) this.refuse(call, "waiting-requests");
       else this.fail(call, this.lateFailure(call, false));
     }
     let { next } = waiting;

@@ -4,16 +4,16 @@ import type { Result } from "@quorate/wire";
 import type { RoutedCall } from "../call/routed-call";
 import { everyRange, prefixOf } from "./key-prefixes";
 
-/** Costs are in bytes. A request costs about as much as a kilobyte of it, and each operation of a transaction a quarter of that. */
+/** The fixed cost of a request. Costs are in bytes: a request costs about as much as a kilobyte of payload, and each operation of a transaction a quarter of that. */
 const CALL_COST = 1024;
 const OPERATION_COST = 256;
-/** The work of a member is turned into bytes at this rate. */
+/** The rate at which a member's work time is converted to a cost in bytes. */
 const COST_PER_MS = 64 * 1024;
 /** A call above this cost is bulk work. */
 export const BULK_COST = 16 * 1024;
-/** A higher cost would keep the next call of its client waiting for too long. */
+/** The highest cost of a call. A higher one would keep the next call of its client waiting for too long. */
 const COST_MAX = 16 * BATCH_COST.max;
-/** Connections and prefixes whose costs are remembered. The one that was learned first is forgotten first. */
+/** How many costs are remembered, each for one connection and prefix. The oldest is evicted first. */
 const LEARNED_MAX = 4096;
 /** All costs are forgotten after this many calls without bulk work, so that one list doesn't slow down every later call. */
 const CHEAP_CALLS_MAX = 20_000;
@@ -23,20 +23,20 @@ const CHEAP_CALLS_MAX = 20_000;
  * what the last call of its kind, connection and prefix did.
  */
 export class CallCosts {
-  /** Only costs of bulk work, so that other calls usually need no lookup. */
+  /** The learned costs by cost key. It has only those of bulk work, so that other calls usually need no lookup. */
   readonly #learned = new Map<string, number>();
-  /** The kinds of calls with an `assumedCostUnlessCheap` whose last one has cost little. */
-  readonly #cheapKinds = new Set<string>();
+  /** The cost keys of calls with an `assumedCostUnlessCheap` whose last call was cheap. */
+  readonly #cheapKeys = new Set<string>();
   #cheapCalls = 0;
 
   of(call: RoutedCall): number {
-    const cost = call.bytes.length + CALL_COST + operationsOf(call.request) * OPERATION_COST;
-    const learned = this.#learned.size === 0 ? 0 : (this.#learned.get(kindOf(call)) ?? 0);
-    const least =
-      call.assumedCostUnlessCheap > 0 && !this.#cheapKinds.has(kindOf(call))
+    const cost = call.bytes.length + CALL_COST + countOperations(call.request) * OPERATION_COST;
+    const learned = this.#learned.size === 0 ? 0 : (this.#learned.get(costKeyOf(call)) ?? 0);
+    const minimum =
+      call.assumedCostUnlessCheap > 0 && !this.#cheapKeys.has(costKeyOf(call))
         ? call.assumedCostUnlessCheap
         : 0;
-    return cost + Math.max(learned, least, Math.min(call.assumedCost, COST_MAX));
+    return cost + Math.max(learned, minimum, Math.min(call.assumedCost, COST_MAX));
   }
 
   /**
@@ -46,40 +46,40 @@ export class CallCosts {
    */
   learn(calls: readonly RoutedCall[], results: readonly Result[], workMs: number): void {
     const ranges = workMs === 0 ? 0 : calls.filter(touchesMany).length;
-    for (let at = 0; at < calls.length; at += 1) {
-      const call = calls[at]!;
-      const result = results[at]!;
+    for (let index = 0; index < calls.length; index += 1) {
+      const call = calls[index]!;
+      const result = results[index]!;
       // Reads report no cost, and no count shows the deleted rows that a range has passed. The member's time shows both.
       const estimated =
         (result.ok ? result.bytes.length : 0) +
         (ranges > 0 && touchesMany(call) ? (workMs * COST_PER_MS) / ranges : 0);
       const cost = Math.max(estimated, (result.cost?.bytes ?? 0) - call.bytes.length);
-      if (call.assumedCostUnlessCheap > 0 && result.ok) this.#noteKind(kindOf(call), cost);
-      if (cost > BULK_COST) this.#remember(kindOf(call), Math.min(cost, COST_MAX));
-      else if (this.#learned.size > 0) this.#forget(kindOf(call));
+      if (call.assumedCostUnlessCheap > 0 && result.ok) this.#recordCheapness(costKeyOf(call), cost);
+      if (cost > BULK_COST) this.#remember(costKeyOf(call), Math.min(cost, COST_MAX));
+      else if (this.#learned.size > 0) this.#forget(costKeyOf(call));
     }
   }
 
-  #noteKind(kind: string, cost: number): void {
-    if (this.#cheapKinds.size >= LEARNED_MAX) this.#cheapKinds.clear();
-    if (cost > BULK_COST) this.#cheapKinds.delete(kind);
-    else this.#cheapKinds.add(kind);
+  #recordCheapness(costKey: string, cost: number): void {
+    if (this.#cheapKeys.size >= LEARNED_MAX) this.#cheapKeys.clear();
+    if (cost > BULK_COST) this.#cheapKeys.delete(costKey);
+    else this.#cheapKeys.add(costKey);
   }
 
-  #forget(kind: string): void {
-    this.#learned.delete(kind);
+  #forget(costKey: string): void {
+    this.#learned.delete(costKey);
     this.#cheapCalls += 1;
     if (this.#cheapCalls > CHEAP_CALLS_MAX) this.#learned.clear();
   }
 
-  #remember(kind: string, cost: number): void {
+  #remember(costKey: string, cost: number): void {
     this.#cheapCalls = 0;
-    this.#learned.set(kind, cost);
+    this.#learned.set(costKey, cost);
     if (this.#learned.size > LEARNED_MAX) this.#learned.delete(this.#learned.keys().next().value!);
   }
 }
 
-function kindOf(call: RoutedCall): string {
+function costKeyOf(call: RoutedCall): string {
   return `${call.address} ${call.kind} ${prefixOf(call.key, 2)} ${touchesMany(call)}`;
 }
 
@@ -91,7 +91,7 @@ function isOneKey({ rangeEnd }: Partial<KeyRange>): boolean {
   return rangeEnd === undefined || rangeEnd.length === 0;
 }
 
-function operationsOf(request: RoutedCall["request"]): number {
+function countOperations(request: RoutedCall["request"]): number {
   if (request === undefined || !("compare" in request)) return 0;
   return request.compare.length + Math.max(request.success.length, request.failure.length);
 }

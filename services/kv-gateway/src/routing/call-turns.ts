@@ -5,34 +5,34 @@ import type { RoutedCall } from "../call/routed-call";
 import { BULK_COST } from "./call-costs";
 import { prefixOf, staysInPrefix } from "./key-prefixes";
 
-/** A call's place among those of its connection. */
-interface Place<C> {
+/** A call's entry in the queue of its connection. */
+interface QueueEntry<C> {
   readonly arrival: number;
-  readonly line: Line<C>;
-  /** Unset when the call has left, so that its bytes are freed while the place is still in the line. */
-  waiting: { readonly call: C; readonly ticket: Ticket<Place<C>> } | undefined;
+  readonly line: ConnectionQueue<C>;
+  /** Unset when the call has left, so that its bytes are freed while the entry is still in the connection's queue. */
+  waiting: { readonly call: C; readonly ticket: Ticket<QueueEntry<C>> } | undefined;
 }
 
 /** The waiting calls of one connection. */
-interface Line<C> {
+interface ConnectionQueue<C> {
   readonly name: string;
-  /** The bulk connections of a client are one share, and its other connections another. This stays while calls wait, to keep their order. */
+  /** The bulk connections of a client are one flow, and its other connections another. The group doesn't change while calls wait, to keep their order. */
   readonly group: "bulk" | "light";
-  /** The service of the first call, else the connection. It stays as well, so a new name for each call gains nothing. */
+  /** The service of the first call, else the connection. It doesn't change either, so a new service name for each call gains nothing. */
   readonly part: string;
-  readonly places: Deque<Place<C>>;
-  /** The writes that neither pass others nor are passed. */
-  readonly barriers: Deque<Place<C>>;
+  readonly places: Deque<QueueEntry<C>>;
+  /** The writes that must not be reordered with any other call of the connection. */
+  readonly barriers: Deque<QueueEntry<C>>;
 }
 
 /**
- * Decides whose call is next: clients take turns by cost, inside a client its services and connections, and inside a connection the prefixes of keys.
+ * A fair queue of calls. It is shared by cost among clients, within a client among its services and connections, and within a connection among the prefixes of keys.
  *
  * Invariant: two writes of one connection that can touch the same key leave in the order in which they came.
  */
 export class CallTurns<C extends RoutedCall> {
-  readonly #queue = new FairQueue<Place<C>>();
-  readonly #lines = new Map<string, Line<C>>();
+  readonly #queue = new FairQueue<QueueEntry<C>>();
+  readonly #connections = new Map<string, ConnectionQueue<C>>();
   #arrivals = 0;
 
   get size(): number {
@@ -46,69 +46,73 @@ export class CallTurns<C extends RoutedCall> {
   }
 
   push(call: C, cost: number): void {
-    const [client, part] = shareOfSender(call);
+    const [client, service] = shareOfSender(call);
     const { address: connection = "" } = call;
-    const line = this.#lineOf(`${client} ${connection}`, part, cost);
-    // Calls without a key, such as compactions, take turns by their kind.
+    const connectionQueue = this.#getOrCreateConnection(`${client} ${connection}`, service, cost);
+    // Calls without a key, such as compactions, are grouped by their kind.
     const prefix = call.key.length === 0 ? call.kind : prefixOf(call.key, 1);
-    const place: Place<C> = { arrival: this.#arrivals++, line, waiting: undefined };
-    const path = [client, line.group, line.part, connection, prefix, prefixOf(call.key, 2)];
-    place.waiting = { call, ticket: this.#queue.push(path, place, cost) };
-    line.places.push(place);
-    if (isBarrier(call)) line.barriers.push(place);
+    const entry: QueueEntry<C> = { arrival: this.#arrivals++, line: connectionQueue, waiting: undefined };
+    const path = [client, connectionQueue.group, connectionQueue.part, connection, prefix, prefixOf(call.key, 2)];
+    entry.waiting = { call, ticket: this.#queue.push(path, entry, cost) };
+    connectionQueue.places.push(entry);
+    if (isBarrier(call)) connectionQueue.barriers.push(entry);
   }
 
-  /** Removes the calls whose turn it is, as long as `accepts` agrees. Settled calls leave for free. @returns The calls in the order of arrival. */
+  /**
+   * Removes calls in fair order, as long as `accepts` agrees. Settled calls leave without a charge.
+   *
+   * @returns The calls in the order of arrival.
+   */
   takeWhile(accepts: (call: C, cost: number) => boolean): C[] {
     const taken: { readonly call: C; readonly arrival: number }[] = [];
-    for (let place = this.#next(); place?.waiting !== undefined; place = this.#next()) {
-      const { call, ticket } = place.waiting;
+    for (let entry = this.#next(); entry?.waiting !== undefined; entry = this.#next()) {
+      const { call, ticket } = entry.waiting;
       if (!call.settled) {
         if (!accepts(call, ticket.cost)) break;
         this.#queue.take(ticket);
       }
-      taken.push({ call, arrival: place.arrival });
-      this.#remove(place);
+      taken.push({ call, arrival: entry.arrival });
+      this.#remove(entry);
     }
     return taken.sort((a, b) => a.arrival - b.arrival).map(({ call }) => call);
   }
 
   /** Removes the newest call of the client, connection and prefix that have the largest share of the queue. */
   takeLargest(): C | undefined {
-    const place = this.#queue.largest()?.item;
-    const call = place?.waiting?.call;
-    if (place !== undefined) this.#remove(place);
+    const entry = this.#queue.largest()?.item;
+    const call = entry?.waiting?.call;
+    if (entry !== undefined) this.#remove(entry);
     return call;
   }
 
-  /** Removes the calls for which `leaves` holds. O(size log size). */
-  removeWhere(leaves: (call: C) => boolean): void {
-    for (const { item } of this.#queue.tickets()) if (leaves(item.waiting!.call)) this.#remove(item);
+  /** Removes the calls for which `shouldRemove` holds. O(size log size). */
+  removeWhere(shouldRemove: (call: C) => boolean): void {
+    for (const { item } of this.#queue.tickets()) if (shouldRemove(item.waiting!.call)) this.#remove(item);
   }
 
-  /** A connection with a barrier gives its turn to its oldest call. */
-  #next(): Place<C> | undefined {
-    const place = this.#queue.next?.item;
-    const barrier = place?.line.barriers.peek();
-    return barrier !== undefined && barrier.arrival <= place!.arrival ? barrier.line.places.peek() : place;
+  /** Returns the next entry. If that would pass a barrier of its connection, the connection's oldest call goes instead. */
+  #next(): QueueEntry<C> | undefined {
+    const entry = this.#queue.next?.item;
+    const barrier = entry?.line.barriers.peek();
+    return barrier !== undefined && barrier.arrival <= entry!.arrival ? barrier.line.places.peek() : entry;
   }
 
-  #lineOf(name: string, part: string, cost: number): Line<C> {
-    let line = this.#lines.get(name);
-    if (line !== undefined) return line;
+  #getOrCreateConnection(name: string, service: string, cost: number): ConnectionQueue<C> {
+    let connectionQueue = this.#connections.get(name);
+    if (connectionQueue !== undefined) return connectionQueue;
     const group = cost > BULK_COST ? "bulk" : "light";
-    line = { name, group, part, places: new Deque(), barriers: new Deque() };
-    this.#lines.set(name, line);
-    return line;
+    connectionQueue = { name, group, part: service, places: new Deque(), barriers: new Deque() };
+    this.#connections.set(name, connectionQueue);
+    return connectionQueue;
   }
 
-  #remove(place: Place<C>): void {
-    const { line } = place;
-    this.#queue.remove(place.waiting!.ticket);
-    place.waiting = undefined;
-    for (const places of [line.places, line.barriers])
-      while (places.size > 0 && places.peek()!.waiting === undefined) places.shift();
-    if (line.places.size === 0) this.#lines.delete(line.name);
+  #remove(entry: QueueEntry<C>): void {
+    const { line: connectionQueue } = entry;
+    this.#queue.remove(entry.waiting!.ticket);
+    entry.waiting = undefined;
+    for (const entries of [connectionQueue.places, connectionQueue.barriers])
+      while (entries.size > 0 && entries.peek()!.waiting === undefined) entries.shift();
+    if (connectionQueue.places.size === 0) this.#connections.delete(connectionQueue.name);
   }
 }
 

@@ -3,12 +3,9 @@ import type { Subscription } from "@quorate/transport";
 import type { LeaderTracker } from "./leader-tracker";
 import { NODE_ANSWER_MS, type NodeQueries } from "./node-queries";
 
-const ASK_EVERY_MS = 500;
+const POLL_INTERVAL_MS = 500;
 
-/**
- * Tells whether this gateway reaches the leader. The tracker can't: a gateway that is cut off from all members hears no notice, and so
- * keeps the leader that it knew. An idle gateway must know it too, or clients would move there and lose their writes.
- */
+/** Reports whether this gateway reaches the leader. The tracker can't: a gateway that is cut off from all members receives no notice, and so keeps the leader that it knew. An idle gateway must know it too, or clients would move there and lose their writes. */
 export class LeaderContact {
   readonly #changes: Subscription;
   #timer: Timer | undefined;
@@ -27,9 +24,9 @@ export class LeaderContact {
     return this.tracker.leader === undefined || now - (this.#unansweredSince ?? now) >= NODE_ANSWER_MS;
   }
 
-  /** Begins to ask the leader regularly. A gateway in a member's process needn't, because it hears its own raft-node. */
+  /** Starts to poll the leader. A gateway in a member's process needn't, because it gets the notices of its own raft-node. */
   start(): void {
-    this.#timer ??= everyBeat(this.clock, ASK_EVERY_MS, () => this.#ask());
+    this.#timer ??= everyBeat(this.clock, POLL_INTERVAL_MS, () => this.#poll());
   }
 
   close(): void {
@@ -37,7 +34,7 @@ export class LeaderContact {
     this.#changes.unsubscribe();
   }
 
-  #ask(): void {
+  #poll(): void {
     const { leader } = this.tracker;
     if (leader === undefined) return;
     this.#unansweredSince ??= this.clock.now();

@@ -8,12 +8,12 @@ import type { MemberId } from "./leader-view";
 import { readableAnswer } from "./node-result";
 import type { TimeoutCause } from "./timeout-cause";
 
-/** Requests that may be pending. They are rare, and one more is refused. */
+/** The limit for pending requests. They are rare, and one more is refused. */
 const REQUESTS_MAX = 64;
 /** The time for a leader to answer a repeatable request. */
-const ATTEMPT_MS = 2000;
+const ATTEMPT_TIMEOUT_MS = 2000;
 /** The delay before a refused request is sent again. */
-const PAUSE_MS = 100;
+const RETRY_DELAY_MS = 100;
 
 /** The limits of a request. */
 export interface RequestLimits {
@@ -66,15 +66,19 @@ export class LeaderRequests {
     return this.#pending.size === 0;
   }
 
-  /** @param done Called exactly once. */
-  send(order: MembershipChangeRequest, terms: RequestLimits, done: (outcome: RequestOutcome) => void): void {
-    const refused = this.#closed ? "stopped" : "too-many-requests";
+  /**
+   * Sends a request to the leader.
+   *
+   * @param done Called exactly once.
+   */
+  send(change: MembershipChangeRequest, limits: RequestLimits, done: (outcome: RequestOutcome) => void): void {
+    const refusalCode = this.#closed ? "stopped" : "too-many-requests";
     if (this.#closed || this.#pending.size >= REQUESTS_MAX)
-      return done({ kind: "failed", failure: definite(refused) });
+      return done({ kind: "failed", failure: definite(refusalCode) });
     const request: PendingRequest = {
-      ...terms,
-      payload: encodeMembershipOrder(order),
-      repeatable: order.order.kind === "change",
+      ...limits,
+      payload: encodeMembershipOrder(change),
+      repeatable: change.order.kind === "change",
       startedAt: this.clock.now(),
       done,
       uncertain: false,
@@ -93,37 +97,37 @@ export class LeaderRequests {
 
   #attempt(request: PendingRequest): void {
     const { transport, subjects, clock, timeoutCause } = this;
-    const leftMs = request.deadline - clock.now();
+    const remainingMs = request.deadline - clock.now();
     const leader = this.#target.choose();
     if (request.onlyAt !== undefined && leader !== request.onlyAt)
       return this.#fail(request, definite("not-leader"));
-    if (leftMs <= 0) {
+    if (remainingMs <= 0) {
       return this.#fail(request, definite(request.refusedFor ?? timeoutCause.of(request.startedAt)));
     }
-    if (leader === undefined) return this.#later(request, leftMs);
-    const timeoutMs = Math.max(1, request.repeatable ? Math.min(leftMs, ATTEMPT_MS) : leftMs);
+    if (leader === undefined) return this.#retryLater(request, remainingMs);
+    const timeoutMs = Math.max(1, request.repeatable ? Math.min(remainingMs, ATTEMPT_TIMEOUT_MS) : remainingMs);
     transport.request(subjects.node(leader, "membership"), request.payload, { timeoutMs }, (result) => {
-      if (this.#pending.has(request)) this.#answered(request, leader, result);
+      if (this.#pending.has(request)) this.#onResult(request, leader, result);
     });
   }
 
-  #answered(request: PendingRequest, leader: MemberId, result: RequestResult): void {
+  #onResult(request: PendingRequest, leader: MemberId, result: RequestResult): void {
     switch (result.kind) {
       case "answer":
-        return this.#judge(request, leader, result.payload);
+        return this.#onResponse(request, leader, result.payload);
       case "no-responders":
         this.#target.failed(leader, { kind: "absent" });
-        return this.#later(request);
+        return this.#retryLater(request);
       case "not-sent":
-        return this.#later(request);
+        return this.#retryLater(request);
       case "no-answer":
-        return this.#unanswered(request);
+        return this.#onNoResponse(request);
     }
   }
 
-  #judge(request: PendingRequest, leader: MemberId, payload: Uint8Array): void {
+  #onResponse(request: PendingRequest, leader: MemberId, payload: Uint8Array): void {
     const answer = readableAnswer(payload, 1);
-    if (answer === undefined) return this.#unanswered(request);
+    if (answer === undefined) return this.#onNoResponse(request);
     if (answer.kind === "refused") {
       const { refusal } = answer;
       this.#target.failed(leader, { kind: "refused", refusal });
@@ -132,7 +136,7 @@ export class LeaderRequests {
       if (refusal.reason === "not-leader" && request.onlyAt !== undefined)
         return this.#fail(request, definite("not-leader"));
       if (refusal.reason === "configuration-pending") request.refusedFor = "membership-unsettled";
-      return this.#later(request);
+      return this.#retryLater(request);
     }
     const [result] = answer.results;
     if (!result!.ok) return this.#fail(request, definite(result!.failure.code, result!.failure.detail));
@@ -140,14 +144,14 @@ export class LeaderRequests {
     request.done({ kind: "ok", bytes: result!.bytes, by: leader });
   }
 
-  #unanswered(request: PendingRequest): void {
+  #onNoResponse(request: PendingRequest): void {
     request.uncertain = true;
-    if (request.repeatable) this.#later(request);
+    if (request.repeatable) this.#retryLater(request);
     else this.#fail(request, unknownOutcome(this.timeoutCause.of(request.startedAt)));
   }
 
-  #later(request: PendingRequest, leftMs = Infinity): void {
-    const waitMs = Math.min(PAUSE_MS, leftMs);
+  #retryLater(request: PendingRequest, remainingMs = Infinity): void {
+    const waitMs = Math.min(RETRY_DELAY_MS, remainingMs);
     request.pause = this.clock.setTimer(waitMs, () => this.#attempt(request));
   }
 

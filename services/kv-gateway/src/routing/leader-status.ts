@@ -16,34 +16,36 @@ export class LeaderStatus {
   ) {}
 
   /**
+   * Passes the leader's status to `done`.
+   *
    * @param candidates The most likely leader comes first.
-   * @param done Called once, with `undefined` if no candidate answered before `deadline`.
+   * @param done Called once, with `undefined` if no candidate responded before `deadline`.
    */
   find(candidates: readonly MemberId[], deadline: number, done: StatusCallback): void {
     const [member, ...others] = candidates;
-    const leftMs = deadline - this.clock.now();
-    if (member === undefined || leftMs <= 0) return done(undefined);
-    this.queries.status(member, Math.min(leftMs, NODE_ANSWER_MS), (status) => {
+    const remainingMs = deadline - this.clock.now();
+    if (member === undefined || remainingMs <= 0) return done(undefined);
+    this.queries.status(member, Math.min(remainingMs, NODE_ANSWER_MS), (status) => {
       if (status === undefined) this.find(others, deadline, done);
       else if (leads(status)) done(status);
-      else this.#askAll(others, status, deadline, done);
+      else this.#queryAll(others, status, deadline, done);
     });
   }
 
-  /** Answers with the status of the first member that leads, or else with the one of the highest term. */
-  #askAll(members: readonly MemberId[], known: NodeStatus, deadline: number, done: StatusCallback): void {
+  /** Queries all members, and passes on the status of the first one that leads, or else the one with the highest term. */
+  #queryAll(members: readonly MemberId[], knownStatus: NodeStatus, deadline: number, done: StatusCallback): void {
     // Half of the time, so that the caller still gets the known status if a member hangs.
     const timeoutMs = Math.min(Math.floor((deadline - this.clock.now()) / 2), NODE_ANSWER_MS);
-    if (members.length === 0 || timeoutMs <= 0) return done(known);
-    let newest = known;
-    let awaited = members.length;
+    if (members.length === 0 || timeoutMs <= 0) return done(knownStatus);
+    let newest = knownStatus;
+    let pendingCount = members.length;
     for (const member of members) {
       this.queries.status(member, timeoutMs, (status) => {
-        if (awaited === 0) return;
-        awaited -= 1;
+        if (pendingCount === 0) return;
+        pendingCount -= 1;
         if (status !== undefined && isNewer(status, newest)) newest = status;
-        if (leads(newest)) awaited = 0;
-        if (awaited === 0) done(newest);
+        if (leads(newest)) pendingCount = 0;
+        if (pendingCount === 0) done(newest);
       });
     }
   }

@@ -15,14 +15,15 @@ export interface KnownLeader extends LeaderAt {
   readonly since: Instant;
 }
 
+/** The space in the store, as the leader has last reported it. */
 export interface KnownRoom extends Room {
-  /** The time at which the leader told it. */
+  /** The time at which the leader reported it. */
   readonly since: Instant;
 }
 
 /** The time in which a node must name the leader again after a follower has lost it. */
 const CONFIRM_MS = 1000;
-/** A leader that is full of leases says so twice a second. */
+/** How long a notice that the leader has no memory for more leases stays valid. The leader repeats it twice a second. */
 const FULL_OF_LEASES_MS = 5000;
 
 /**
@@ -30,7 +31,7 @@ const FULL_OF_LEASES_MS = 5000;
  * requests it with an empty message.
  */
 export class LeaderTracker {
-  /** From the last notice of a leader. */
+  /** The cluster's lineage, from the last notice of a leader. */
   lineage: LeaderNotice["lineage"];
   readonly #view = new LeaderView();
   readonly #listeners = new Set<() => void>();
@@ -39,15 +40,15 @@ export class LeaderTracker {
   readonly #statusSubscription: Subscription;
   readonly #startedAt: Instant;
   #leader: KnownLeader | undefined;
-  #newest: KnownLeader | undefined;
-  #room: KnownRoom | undefined;
+  #lastKnownLeader: KnownLeader | undefined;
+  #storeSpace: KnownRoom | undefined;
   #fullOfLeasesUntil = -Infinity;
   #checkedLowerTermAt = -Infinity;
-  #asking: Timer | undefined;
-  #confirming: Timer | undefined;
-  #losing: Timer | undefined;
-  /** From the last notice. Only the nodes know whether they have a witness. */
-  #toldLostAfterMs = 0;
+  #pollTimer: Timer | undefined;
+  #confirmTimer: Timer | undefined;
+  #lossTimer: Timer | undefined;
+  /** After how long without a leader it counts as lost, from the last notice. Only the nodes know whether they have a witness. */
+  #reportedLostAfterMs = 0;
   #closed = false;
 
   constructor(
@@ -61,13 +62,13 @@ export class LeaderTracker {
     private readonly electionTimeoutMs = 1000,
   ) {
     this.#startedAt = clock.now();
-    this.#subscription = transport.subscribe(subjects.leader, ({ payload }) => this.#hear(payload));
+    this.#subscription = transport.subscribe(subjects.leader, ({ payload }) => this.#onNotice(payload));
     // Notices may have been missed while the connection was down.
     this.#statusSubscription = transport.onStatus((status) => {
-      if (status === "connected") this.#ask();
+      if (status === "connected") this.#requestNotices();
     });
     this.#awaitLoss(this.#startedAt);
-    this.#ask();
+    this.#requestNotices();
   }
 
   /** The current leader, or `undefined` while none is known. */
@@ -75,23 +76,20 @@ export class LeaderTracker {
     return this.#leader;
   }
 
-  /**
-   * Whether callers that require a leader are refused. They wait for the first election after a start, because etcd opens its port only
-   * behind it, and its clients give up a watch that is refused.
-   */
+  /** Whether callers that require a leader are refused now. After a start they wait for the first election instead, because etcd opens its port only after it, and its clients give up a watch that is refused. */
   get isLeaderless(): boolean {
     if (this.#leader !== undefined) return false;
-    return this.#newest !== undefined || this.clock.now() - this.#startedAt >= this.firstElectionMs;
+    return this.#lastKnownLeader !== undefined || this.clock.now() - this.#startedAt >= this.firstElectionMs;
   }
 
   /** The last known leader, even if it doesn't lead any more. */
   get newest(): KnownLeader | undefined {
-    return this.#newest;
+    return this.#lastKnownLeader;
   }
 
-  /** The room in the store, if the last leader compacts in the mode "space". */
+  /** The free space in the store, if the last leader compacts in the mode "space". */
   get room(): KnownRoom | undefined {
-    return this.#room;
+    return this.#storeSpace;
   }
 
   /** True if the leader has no memory for more leases. */
@@ -116,53 +114,53 @@ export class LeaderTracker {
     return { unsubscribe: () => void this.#lossListeners.delete(listener) };
   }
 
-  /** Adds what a node said elsewhere, such as in a refusal. */
-  learn(belief: LeaderReport): void {
-    const followed = this.#view.follows(belief.sender);
-    if (this.#view.learn(belief)) return this.#changed();
+  /** Adds a node's report about the leader that came outside a notice, such as in a refusal. */
+  learn(report: LeaderReport): void {
+    const followed = this.#view.follows(report.sender);
+    if (this.#view.learn(report)) return this.#changed();
     const leader = this.#leader;
     if (leader === undefined) return;
-    if (belief.leader === leader.member && belief.term === leader.term) this.#confirming?.cancel();
-    else if (followed && !this.#view.follows(belief.sender)) this.#confirm(leader);
-    else if (belief.sender === leader.member && belief.term < leader.term) this.#checkLowerTerm(leader);
+    if (report.leader === leader.member && report.term === leader.term) this.#confirmTimer?.cancel();
+    else if (followed && !this.#view.follows(report.sender)) this.#confirm(leader);
+    else if (report.sender === leader.member && report.term < leader.term) this.#checkLowerTerm(leader);
   }
 
-  /** Called when the leader doesn't answer. Ignores it until a node names it again. Asks the nodes if no other leader is known. */
-  doubt(suspect: LeaderAt): void {
-    if (this.#view.doubt(suspect)) this.#changed();
+  /** Called when the leader doesn't respond. Ignores it until a node names it again. Polls the nodes if no other leader is known. */
+  doubt(leader: LeaderAt): void {
+    if (this.#view.doubt(leader)) this.#changed();
   }
 
   close(): void {
     this.#closed = true;
-    this.#asking?.cancel();
-    this.#confirming?.cancel();
-    this.#losing?.cancel();
+    this.#pollTimer?.cancel();
+    this.#confirmTimer?.cancel();
+    this.#lossTimer?.cancel();
     this.#subscription.unsubscribe();
     this.#statusSubscription.unsubscribe();
     this.#listeners.clear();
   }
 
-  #hear(payload: Uint8Array): void {
+  #onNotice(payload: Uint8Array): void {
     if (payload.length === 0) return; // a request of another gateway
     const notice = tryDecode(decodeLeaderNotice, payload);
     if (notice === undefined) return;
-    this.#toldLostAfterMs = notice.leaderLostAfterMs;
+    this.#reportedLostAfterMs = notice.leaderLostAfterMs;
     this.learn(notice);
     if (notice.sender !== this.#leader?.member || notice.term !== this.#leader.term) return;
     this.lineage = notice.lineage;
     this.#fullOfLeasesUntil =
       notice.isFullOfLeases === true ? this.clock.now() + FULL_OF_LEASES_MS : -Infinity;
-    this.#room = notice.room && { ...notice.room, since: this.clock.now() };
+    this.#storeSpace = notice.room && { ...notice.room, since: this.clock.now() };
   }
 
-  /** A killed leader sends no last notice. Without a majority no later term begins, so only its silence shows that it is gone. */
+  /** Suspects the leader unless a node names it again soon. A killed leader sends no last notice, and without a quorum no later term begins, so only the lack of a response shows that it is gone. */
   #confirm(leader: LeaderAt): void {
-    this.#confirming?.cancel();
-    this.#confirming = this.clock.setTimer(CONFIRM_MS, () => this.doubt(leader));
-    this.#ask();
+    this.#confirmTimer?.cancel();
+    this.#confirmTimer = this.clock.setTimer(CONFIRM_MS, () => this.doubt(leader));
+    this.#requestNotices();
   }
 
-  /** A lower term from the leader itself is late, or its disk has gone back in time. Then it answers each request with that term again. */
+  /** Handles a lower term from the leader itself. Either the notice is late, or the leader's disk was rolled back. In that case it responds to each request with that term again. */
   #checkLowerTerm(leader: LeaderAt): void {
     const now = this.clock.now();
     if (now - this.#checkedLowerTermAt < 2 * CONFIRM_MS) return;
@@ -171,39 +169,39 @@ export class LeaderTracker {
   }
 
   #changed(): void {
-    this.#confirming?.cancel();
-    this.#leader = this.#dated(this.#view.leader);
-    this.#losing?.cancel();
+    this.#confirmTimer?.cancel();
+    this.#leader = this.#withSince(this.#view.leader);
+    this.#lossTimer?.cancel();
     if (this.#leader === undefined && !this.#closed) this.#awaitLoss(this.clock.now());
-    if (this.#leader === undefined) this.#ask();
-    else this.#newest = this.#leader;
+    if (this.#leader === undefined) this.#requestNotices();
+    else this.#lastKnownLeader = this.#leader;
     for (const listener of [...this.#listeners]) listener();
   }
 
   #awaitLoss(since: Instant): void {
-    const afterMs = Math.max(leaderLostAfterMs(this.electionTimeoutMs, false), this.#toldLostAfterMs);
-    const leftMs = since + afterMs - this.clock.now();
-    if (leftMs > 0) this.#losing = this.clock.setTimer(leftMs, () => this.#awaitLoss(since));
+    const afterMs = Math.max(leaderLostAfterMs(this.electionTimeoutMs, false), this.#reportedLostAfterMs);
+    const remainingMs = since + afterMs - this.clock.now();
+    if (remainingMs > 0) this.#lossTimer = this.clock.setTimer(remainingMs, () => this.#awaitLoss(since));
     else for (const listener of [...this.#lossListeners]) listener();
   }
 
-  #dated(leader: LeaderAt | undefined): KnownLeader | undefined {
-    const newest = this.#newest;
+  #withSince(leader: LeaderAt | undefined): KnownLeader | undefined {
+    const lastKnown = this.#lastKnownLeader;
     if (leader === undefined) return undefined;
-    // A leader that was doubted and then confirmed was not elected again.
-    const isBack = newest?.member === leader.member && newest.term === leader.term;
-    return isBack ? newest : { ...leader, since: this.clock.now() };
+    // A leader that was suspected and then confirmed was not elected again.
+    const isSameLeader = lastKnown?.member === leader.member && lastKnown.term === leader.term;
+    return isSameLeader ? lastKnown : { ...leader, since: this.clock.now() };
   }
 
-  #ask(): void {
+  #requestNotices(): void {
     if (this.#closed) return;
     this.transport.publish(this.subjects.leader, EMPTY_BYTES);
     if (this.#leader !== undefined) return;
-    this.#asking?.cancel();
-    this.#asking = this.clock.setTimer(this.askIntervalMs, () => {
+    this.#pollTimer?.cancel();
+    this.#pollTimer = this.clock.setTimer(this.askIntervalMs, () => {
       if (this.#leader !== undefined) return;
       if (this.#view.age()) this.#changed();
-      else this.#ask();
+      else this.#requestNotices();
     });
   }
 }

@@ -6,12 +6,13 @@ export type Term = LeaderNotice["term"];
 /** The leader that one node knows. */
 export type LeaderReport = Pick<LeaderNotice, "sender" | "term" | "leader">;
 
+/** A leader and the term in which it leads. */
 export interface LeaderAt {
   readonly member: MemberId;
   readonly term: Term;
 }
 
-/** The view of a node counts no longer after this many requests that it has not answered. */
+/** A node's report is discarded after this many requests to which it has not responded. */
 const UNANSWERED_MAX = 10;
 
 /**
@@ -22,7 +23,7 @@ const UNANSWERED_MAX = 10;
  * accepts it only if it leads that term.
  */
 export class LeaderView {
-  readonly #beliefs = new Map<MemberId, LeaderReport & { unanswered: number }>();
+  readonly #reports = new Map<MemberId, LeaderReport & { unanswered: number }>();
   #leader: LeaderAt | undefined;
 
   get leader(): LeaderAt | undefined {
@@ -31,60 +32,63 @@ export class LeaderView {
 
   /** All members whose view is known. */
   get members(): Iterable<MemberId> {
-    return this.#beliefs.keys();
+    return this.#reports.keys();
   }
 
   /** Returns whether the node's last view named the leader. */
   follows(member: MemberId): boolean {
-    return this.#leader !== undefined && this.#beliefs.get(member)?.leader === this.#leader.member;
+    return this.#leader !== undefined && this.#reports.get(member)?.leader === this.#leader.member;
   }
 
-  /** @returns Whether the leader or its term changed. */
-  learn(belief: LeaderReport): boolean {
-    if (isLateNotice(belief, this.#beliefs.get(belief.sender))) return false;
-    const { sender, term, leader } = belief;
-    this.#beliefs.set(sender, { sender, term, leader, unanswered: 0 });
+  /**
+   * Adds a node's report. Returns whether the leader or its term changed.
+   *
+   * @returns Whether the leader or its term changed.
+   */
+  learn(report: LeaderReport): boolean {
+    if (isLateNotice(report, this.#reports.get(report.sender))) return false;
+    const { sender, term, leader } = report;
+    this.#reports.set(sender, { sender, term, leader, unanswered: 0 });
     return this.#update();
   }
 
-  /** Drops the views that name `suspect`, which doesn't answer. Only a new notice can name it again. */
+  /** Drops the reports that name an unresponsive leader. Only a new notice can name it again. */
   doubt(suspect: LeaderAt): boolean {
-    for (const belief of [...this.#beliefs.values()]) {
-      if (belief.leader === suspect.member && belief.term <= suspect.term) {
-        this.#beliefs.set(belief.sender, { ...belief, leader: undefined });
+    for (const report of [...this.#reports.values()]) {
+      if (report.leader === suspect.member && report.term <= suspect.term) {
+        this.#reports.set(report.sender, { ...report, leader: undefined });
       }
     }
     return this.#update();
   }
 
-  /**
-   * Counts a request for notices, and drops the views that are not renewed. After disks have gone back in time, the term of a node that is
-   * gone may be above all that the cluster reaches.
-   */
+  /** Counts a request for notices, and drops the reports that are not renewed. After disks were rolled back, the term of a node that is gone may be above every term that the cluster reaches. */
   age(): boolean {
-    for (const [sender, belief] of this.#beliefs)
-      if ((belief.unanswered += 1) > UNANSWERED_MAX)
-        this.#beliefs.set(sender, { sender, term: 0 as Term, leader: undefined, unanswered: 0 });
+    for (const [sender, belief] of this.#reports) {
+      belief.unanswered += 1;
+      if (belief.unanswered > UNANSWERED_MAX)
+        this.#reports.set(sender, { sender, term: 0 as Term, leader: undefined, unanswered: 0 });
+    }
     return this.#update();
   }
 
   #update(): boolean {
     const before = this.#leader;
-    this.#leader = this.#newest();
+    this.#leader = this.#findLeader();
     return before?.member !== this.#leader?.member || before?.term !== this.#leader?.term;
   }
 
-  #newest(): LeaderAt | undefined {
+  #findLeader(): LeaderAt | undefined {
     let newest: LeaderAt | undefined;
     let highestTerm = 0;
-    for (const { term, leader } of this.#beliefs.values()) {
+    for (const { term, leader } of this.#reports.values()) {
       highestTerm = Math.max(highestTerm, term);
       if (leader !== undefined && (newest === undefined || term > newest.term))
         newest = { member: leader, term };
     }
     if (newest === undefined || newest.term < highestTerm) return undefined;
-    const own = this.#beliefs.get(newest.member);
-    const steppedDown = own !== undefined && own.term >= newest.term && own.leader !== newest.member;
+    const leadersReport = this.#reports.get(newest.member);
+    const steppedDown = leadersReport !== undefined && leadersReport.term >= newest.term && leadersReport.leader !== newest.member;
     return steppedDown ? undefined : newest;
   }
 }

@@ -5,8 +5,8 @@ import type { MemberId } from "./leader-view";
 import { type NodeQueries, NODE_ANSWER_MS } from "./node-queries";
 
 const REFRESH_MS = 5000;
-/** The interval until the first response. */
-const SEARCH_MS = 200;
+/** The refresh interval until the first response. */
+const INITIAL_REFRESH_MS = 200;
 
 /**
  * The members of the cluster, as reported by the nodes. Until the first response, all members that sent a notice about the
@@ -18,12 +18,12 @@ export class MemberDirectory {
   #voters: readonly MemberId[] = [];
   #learners: readonly MemberId[] = [];
   #standbys: readonly MemberId[] = [];
-  #turn = 0;
+  #roundRobin = 0;
   #timer: Timer | undefined;
   #closed = false;
 
   constructor(
-    /** The member that this gateway represents, if any. It is asked first. `HomeSearch` changes it, so keep no copy. */
+    /** The member that this gateway represents, if any. It is tried first. `HomeMemberResolver` changes it, so keep no copy. */
     public homeMember: MemberId | undefined,
     private readonly queries: NodeQueries,
     private readonly tracker: LeaderTracker,
@@ -34,7 +34,7 @@ export class MemberDirectory {
 
   /** Members that can answer linearizable reads. The current leader is always included, even if the list is out of date. */
   get voters(): readonly MemberId[] {
-    const voters = this.#voters.length > 0 ? this.#voters : this.#announced();
+    const voters = this.#voters.length > 0 ? this.#voters : this.#noticeSenders();
     const leader = this.tracker.leader?.member;
     return leader === undefined || voters.includes(leader) ? voters : [...voters, leader];
   }
@@ -61,7 +61,7 @@ export class MemberDirectory {
 
   /** The listed members and all that have sent a notice, because the list may come from a member that lags. */
   get heardOf(): readonly MemberId[] {
-    return [...new Set([...this.all, ...this.#announced()])];
+    return [...new Set([...this.all, ...this.#noticeSenders()])];
   }
 
   close(): void {
@@ -70,13 +70,13 @@ export class MemberDirectory {
   }
 
   #refresh(): void {
-    const known = this.#voters.length > 0;
+    const hasList = this.#voters.length > 0;
     // Ask another node each time, so that one with an old view can't keep the list old. Include nodes that aren't in the list,
     // since all of its members may have been replaced.
     const candidates = this.heardOf;
-    const target = candidates[this.#turn % Math.max(1, candidates.length)] ?? this.homeMember;
-    this.#turn += 1;
-    this.#timer = onBeat(this.clock, known ? REFRESH_MS : SEARCH_MS, () => this.#refresh());
+    const target = candidates[this.#roundRobin % Math.max(1, candidates.length)] ?? this.homeMember;
+    this.#roundRobin += 1;
+    this.#timer = onBeat(this.clock, hasList ? REFRESH_MS : INITIAL_REFRESH_MS, () => this.#refresh());
     if (target === undefined) return;
     this.queries.status(target, NODE_ANSWER_MS, (status) => {
       if (this.#closed || status === undefined || status.members.length === 0) return;
@@ -88,11 +88,11 @@ export class MemberDirectory {
     });
   }
 
-  #announced(): readonly MemberId[] {
-    const announced = [...this.tracker.members];
+  #noticeSenders(): readonly MemberId[] {
+    const senders = [...this.tracker.members];
     const { homeMember } = this;
-    return homeMember === undefined || announced.includes(homeMember)
-      ? announced
-      : [homeMember, ...announced];
+    return homeMember === undefined || senders.includes(homeMember)
+      ? senders
+      : [homeMember, ...senders];
   }
 }

@@ -3,51 +3,51 @@ import { headerRevisionOf } from "@quorate/protocol";
 import type { SeenRevision } from "@quorate/watch";
 import { decodeCompactRequest } from "@quorate/wire";
 
-/**
- * The newest revision that a client of this gateway may have seen. A member of etcd answers only from its own state, so its revisions
- * never fall. A gateway has answers from several members and from a fan-out, and any of them may lag behind another. So it asks
- * each for at least this revision.
- */
+/** The newest revision that a client of this gateway may have seen. A member of etcd responds only from its own state, so its revisions never fall. A gateway has responses from several members and from a fan-out, and any of them may lag behind another. So it requires at least this revision from each. */
 export class NewestRevision implements SeenRevision {
   #revision = 0 as Revision;
-  #toldRevision = 0 as Revision;
+  #clientVisibleRevision = 0 as Revision;
   #compactRevision = 0 as Revision;
 
   get revision(): Revision {
     return this.#revision;
   }
 
-  /** Leaves out what the gateway has read for itself, perhaps at another member. That must not hide the lag of its own member. */
+  /** The newest revision that was sent to a client. It leaves out what the gateway has read for itself, perhaps at another member, which must not hide the lag of its own member. */
   get toldRevision(): Revision {
-    return this.#toldRevision;
+    return this.#clientVisibleRevision;
   }
 
   get compactRevision(): Revision {
     return this.#compactRevision;
   }
 
-  /** @param request An encoded CompactionRequest that was carried out. */
+  /**
+   * Records a compaction.
+   *
+   * @param request An encoded CompactionRequest that was carried out.
+   */
   noteCompaction(request: Uint8Array): void {
     const { revision } = decodeCompactRequest(request);
     if (revision > this.#compactRevision) this.#compactRevision = revision;
   }
 
-  /** Records a revision that a client is about to get, unless it `isUnseen`. */
-  note(revision: number, isUnseen = false): void {
-    if (!isUnseen && revision > this.#toldRevision) this.#toldRevision = revision as Revision;
+  /** Records a revision that a client is about to get, or with `isHidden` one that only the gateway sees. */
+  note(revision: number, isHidden = false): void {
+    if (!isHidden && revision > this.#clientVisibleRevision) this.#clientVisibleRevision = revision as Revision;
     if (revision > this.#revision) this.#revision = revision as Revision;
   }
 
-  /** The same for the responses to one batch. */
+  /** Records the highest revision of the responses to one batch. */
   noteAll(
     results: readonly ({ readonly ok: true; readonly bytes: Uint8Array } | { readonly ok: false })[],
-    areUnseen = false,
+    areHidden = false,
   ): void {
     // The last response that has a revision has the highest one.
-    for (let at = results.length - 1; at >= 0; at -= 1) {
-      const result = results[at]!;
+    for (let index = results.length - 1; index >= 0; index -= 1) {
+      const result = results[index]!;
       const revision = result.ok ? headerRevisionOf(result.bytes) : 0;
-      if (revision > 0) return this.note(revision, areUnseen);
+      if (revision > 0) return this.note(revision, areHidden);
     }
   }
 }

@@ -28,10 +28,10 @@ import {
 } from "@quorate/wire";
 import type { MemberId } from "./leader-view";
 
-/** How long one node may take to answer a request that is not batched, before another one is asked. */
+/** How long one node may take to respond to a request that is not batched, before another one is tried. */
 export const NODE_ANSWER_MS = 1000;
 
-const STATUS_QUESTION = NODE_QUESTIONS.pack({ kind: "status" });
+const STATUS_QUERY = NODE_QUESTIONS.pack({ kind: "status" });
 
 /** Sends single requests to one node. */
 export class NodeQueries {
@@ -43,18 +43,18 @@ export class NodeQueries {
   /** Reads the node's status. `undefined`: it didn't answer within `timeoutMs`. */
   status(member: MemberId, timeoutMs: number, done: (status: NodeStatus | undefined) => void): void {
     const subject = this.subjects.node(member, "status");
-    requestPayload(this.transport, subject, STATUS_QUESTION, { timeoutMs }, (result) => {
+    requestPayload(this.transport, subject, STATUS_QUERY, { timeoutMs }, (result) => {
       if (result.kind !== "answer") done(undefined);
       else done(NODE_STATUSES.valueIn(result) ?? tryDecode(decodeNodeStatus, result.payload));
     });
   }
 
   metrics(member: MemberId, timeoutMs: number, done: (status: StatusWithMetrics | undefined) => void): void {
-    this.#question(member, { kind: "metrics" }, decodeStatusWithMetrics, timeoutMs, done);
+    this.#query(member, { kind: "metrics" }, decodeStatusWithMetrics, timeoutMs, done);
   }
 
   notes(member: MemberId, timeoutMs: number, done: (status: StatusWithNotes | undefined) => void): void {
-    this.#question(member, { kind: "notes" }, decodeStatusWithMetrics, timeoutMs, done);
+    this.#query(member, { kind: "notes" }, decodeStatusWithMetrics, timeoutMs, done);
   }
 
   timeline(
@@ -63,7 +63,7 @@ export class NodeQueries {
     timeoutMs: number,
     done: (status: StatusWithTimeline | undefined) => void,
   ): void {
-    this.#question(
+    this.#query(
       member,
       { kind: "timeline", query: JSON.stringify(query) },
       decodeStatusWithTimeline,
@@ -72,8 +72,8 @@ export class NodeQueries {
     );
   }
 
-  leaveNote(member: MemberId, note: Note, timeoutMs: number, done: (isKept: boolean) => void): void {
-    this.#question(member, { kind: "leave-note", note }, decodeNodeStatus, timeoutMs, (status) =>
+  leaveNote(member: MemberId, report: Note, timeoutMs: number, done: (isStored: boolean) => void): void {
+    this.#query(member, { kind: "leave-note", note: report }, decodeNodeStatus, timeoutMs, (status) =>
       done(status !== undefined),
     );
   }
@@ -85,7 +85,7 @@ export class NodeQueries {
     timeoutMs: number,
     done: (expired: ExpiredLeaseList | undefined) => void,
   ): void {
-    this.#question(member, { kind: "expired-leases", after }, decodeExpiredLeases, timeoutMs, done);
+    this.#query(member, { kind: "expired-leases", after }, decodeExpiredLeases, timeoutMs, done);
   }
 
   /**
@@ -93,22 +93,22 @@ export class NodeQueries {
    * without keys.
    */
   confirm(member: MemberId, timeoutMs: number, done: (confirmed: boolean) => void): void {
-    this.#readNothing(member, { serializable: false }, timeoutMs, done);
+    this.#sendEmptyRead(member, { serializable: false }, timeoutMs, done);
   }
 
-  /** Waits until the node has applied `revision`, which another node has applied. It needs a majority only if it has not. */
+  /** Waits until the node has applied `revision`, which another node has applied. It needs a quorum only if it hasn't yet. */
   reach(member: MemberId, revision: number, timeoutMs: number, done: (hasReached: boolean) => void): void {
-    this.#readNothing(member, { serializable: true, minRevision: revision }, timeoutMs, done);
+    this.#sendEmptyRead(member, { serializable: true, minRevision: revision }, timeoutMs, done);
   }
 
-  #readNothing(
+  #sendEmptyRead(
     member: MemberId,
     request: Omit<ReadRequest, "reads">,
     timeoutMs: number,
-    done: (isAnswered: boolean) => void,
+    done: (hasSucceeded: boolean) => void,
   ): void {
-    const nothing = encodeReadRequest({ ...request, reads: [] });
-    this.#ask(member, "read", nothing, timeoutMs, (payload) => {
+    const emptyRead = encodeReadRequest({ ...request, reads: [] });
+    this.#request(member, "read", emptyRead, timeoutMs, (payload) => {
       done(payload !== undefined && tryDecode(decodeNodeAnswer, payload)?.kind === "results");
     });
   }
@@ -124,26 +124,30 @@ export class NodeQueries {
     timeoutMs: number,
     done: (answer: NodeAnswer | "absent" | undefined) => void,
   ): void {
-    this.#order(member, "maintenance", encodeMaintenanceRequest(query, timeoutMs), timeoutMs, done);
+    this.#sendCommand(member, "maintenance", encodeMaintenanceRequest(query, timeoutMs), timeoutMs, done);
   }
 
-  /** @param done As for {@link maintenance}. */
+  /**
+   * Asks a member to start a site failover.
+   *
+   * @param done Gets "absent" if the node isn't connected, and `undefined` if it didn't respond within `timeoutMs`.
+   */
   failover(
     member: MemberId,
-    order: SiteOrder,
+    request: SiteOrder,
     timeoutMs: number,
     done: (answer: NodeAnswer | "absent" | undefined) => void,
   ): void {
-    this.#order(
+    this.#sendCommand(
       member,
       "membership",
-      encodeMembershipOrder({ order, skipHealthCheck: false }),
+      encodeMembershipOrder({ order: request, skipHealthCheck: false }),
       timeoutMs,
       done,
     );
   }
 
-  #order(
+  #sendCommand(
     member: MemberId,
     operation: "maintenance" | "membership",
     payload: Uint8Array,
@@ -156,19 +160,19 @@ export class NodeQueries {
     });
   }
 
-  #question<Answer>(
+  #query<Decoded>(
     member: MemberId,
-    question: NodeQuestion,
-    decode: (bytes: Uint8Array) => Answer | undefined,
+    query: NodeQuestion,
+    decode: (bytes: Uint8Array) => Decoded | undefined,
     timeoutMs: number,
-    done: (answer: Answer | undefined) => void,
+    done: (answer: Decoded | undefined) => void,
   ): void {
-    this.#ask(member, "status", encodeNodeQuestion(question), timeoutMs, (payload) =>
+    this.#request(member, "status", encodeNodeQuestion(query), timeoutMs, (payload) =>
       done(payload && tryDecode(decode, payload)),
     );
   }
 
-  #ask(
+  #request(
     member: MemberId,
     operation: "status" | "read",
     payload: Uint8Array,

@@ -5,7 +5,7 @@ import { AnswerParts, type AnswerPartsOptions } from "../call/answer-parts";
 import type { RoutedCall } from "../call/routed-call";
 import type { BatchDependencies } from "./batch-sender";
 
-/** A response up to this size is copied even if its memory never changes. The copy shares a write to the socket with other answers. */
+/** A response up to this size is copied even if its memory never changes. The copy shares a write to the socket with other responses. */
 const COPIED_BYTES_MAX = 32 * 1024;
 
 /** Decodes a node's response to a batch of `count` calls. `undefined`: it is invalid or has another number of results. */
@@ -18,14 +18,14 @@ export function readableAnswer(payload: Uint8Array, count: number): NodeAnswer |
  * Settles a call with the result of its execution. The response isn't decoded.
  *
  * @param source The member that keeps the rest of a large response, and the failure to report if that rest is lost.
- * @param isLasting True if the memory of the result never changes.
+ * @param isImmutable True if the memory of the result never changes.
  */
 export function settleFromResult(
   call: RoutedCall,
   result: Result,
   source: Omit<AnswerPartsOptions, "id">,
   { transport, subjects, clock }: BatchDependencies,
-  isLasting = false,
+  isImmutable = false,
 ): void {
   if (result.cost !== undefined) call.noteRewrittenValues(result.cost.keptValues);
   if (result.ok && result.large !== undefined)
@@ -34,10 +34,10 @@ export function settleFromResult(
       new AnswerParts({ ...source, id: result.large }, transport, subjects, clock),
     );
   else if (result.ok)
-    call.succeed(result.bytes, result.next, isLasting && result.bytes.length > COPIED_BYTES_MAX);
+    call.succeed(result.bytes, result.next, isImmutable && result.bytes.length > COPIED_BYTES_MAX);
   else {
     const { code, detail, quota } = result.failure;
-    // Only for a write is `lost` an unknown outcome.
+    // `lostFailure` has an unknown outcome only for a write, so a failed read stays definite.
     call.fail({
       ...definite(code, detail),
       ...(quota && { quota }),

@@ -7,7 +7,7 @@
  * Another client then writes `x=2`, and the repeated put sets x back to 1. Members could recognize a repeated write by an id (thesis §6.3),
  * but each of them would have to store the ids, and etcd's clients send none.
  *
- * So the proposer tells a batch that certainly had no effect from one whose outcome is unknown:
+ * So the proposer distinguishes a batch that certainly had no effect from one whose outcome is unknown:
  *
  * - A call is sent again only if it certainly had no effect: it was refused, not sent, or the leader wasn't connected. Without a response it
  *   fails with an unknown outcome and is never sent again.
@@ -18,7 +18,7 @@
  *
  * Sending again could also reverse the order of a connection's writes, because several batches are in flight at once. So new batches wait a
  * moment for those that will probably be refused. And a call is not sent again after a later write of its connection to the same key that
- * may have taken effect. Such a call is *overtaken*, and fails instead.
+ * may have taken effect. Such a call fails instead.
  *
  * A write of the client library is valid for one leader only. It goes back to its client, which may have given it up: see `WriteStamp`.
  */
@@ -54,7 +54,7 @@ import { type BatchDependencies, BatchSender, latestDeadline } from "./batch-sen
 import { markOvertaken } from "./write-order";
 import { WriteStamps } from "./write-stamps";
 
-/** A leader also answers "malformed" to a command that its cluster version lacks. */
+/** The message for a proposal that the leader refuses as "malformed". It also does so for a command that its cluster version lacks. */
 const UNREADABLE_PROPOSAL =
   "the leader could not read the proposal. If an upgrade is under way, start and upgrade all members, then try again";
 
@@ -91,12 +91,9 @@ interface Batch {
  * New batches wait at most this many milliseconds for a batch that will probably be refused, so that its calls keep their order when they
  * are sent again. A former leader that still runs refuses sooner.
  */
-const REFUSAL_MS_MAX = 250;
-/**
- * A route between brokers that breaks for a moment loses batches, which would then hold up all writes until their deadlines. So one more
- * batch is sent after this many milliseconds without any. If it is answered, the older ones count as lost, and no longer towards the limit.
- */
-const LOST_MS = 1000;
+const REFUSAL_WAIT_MS_MAX = 250;
+/** The time after which a batch may count as lost. A route between brokers that breaks for a moment loses batches, which would then block all writes until their deadlines. So one more batch is sent as a probe after this long without any. If it gets a response, the older ones no longer count towards the limit. */
+const LOST_BATCH_MS = 1000;
 
 /** The queue of writes, and the batches of them that are in flight. */
 export class Proposer extends BatchSender<WriteCall, Batch> {
@@ -106,7 +103,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   readonly #retryTimer: DeadlineTimer;
   readonly #deposedTimer: DeadlineTimer;
   readonly #refusalTimer: DeadlineTimer;
-  readonly #trialTimer: DeadlineTimer;
+  readonly #probeTimer: DeadlineTimer;
   readonly #leaderChange: Subscription;
   /** The leader that refused the last batch. It gets no batch before `#retryTimer` expires. */
   #refusedBy: LeaderAt | undefined;
@@ -114,10 +111,10 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   #restartedLeader: LeaderAt | undefined;
 
   #sequence = 0;
-  #lastOrder = 0;
-  /** When the last batch was sent, and the last one that has got results. */
-  #sentAt: Instant = -Infinity;
-  #answeredSentAt: Instant = -Infinity;
+  #lastSendSequence = 0;
+  /** When the last batch was sent. The next field has that time for the last batch that got results. */
+  #lastSentAt: Instant = -Infinity;
+  #lastCompletedSentAt: Instant = -Infinity;
   /** The limit that the leader has set for batches, if any. */
   #batchCostMax: number | undefined;
 
@@ -132,7 +129,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.#retryTimer = new DeadlineTimer(clock, () => this.#tryAgain());
     this.#deposedTimer = new DeadlineTimer(clock, () => this.#giveUpDeposed());
     this.#refusalTimer = new DeadlineTimer(clock, () => this.postTurn());
-    this.#trialTimer = new DeadlineTimer(clock, () => this.postTurn());
+    this.#probeTimer = new DeadlineTimer(clock, () => this.postTurn());
     this.#leaderChange = tracker.onChange(() => this.#leaderChanged());
   }
 
@@ -159,7 +156,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.#retryTimer.cancel();
     this.#deposedTimer.cancel();
     this.#refusalTimer.cancel();
-    this.#trialTimer.cancel();
+    this.#probeTimer.cancel();
     super.close();
   }
 
@@ -170,41 +167,41 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
 
   protected sendBatches(): void {
     const { leader } = this.dependencies.tracker;
-    if (leader === undefined || isSame(leader, this.#restartedLeader)) return;
+    if (leader === undefined || isSameLeader(leader, this.#restartedLeader)) return;
     const now = this.dependencies.clock.now();
     for (const batch of this.inFlight) {
-      const since = batch.doubtedAt ?? (isSame(batch.leader, leader) ? -Infinity : batch.sentAt);
-      if (since + REFUSAL_MS_MAX > now) return this.#refusalTimer.setBy(since + REFUSAL_MS_MAX);
+      const since = batch.doubtedAt ?? (isSameLeader(batch.leader, leader) ? -Infinity : batch.sentAt);
+      if (since + REFUSAL_WAIT_MS_MAX > now) return this.#refusalTimer.setBy(since + REFUSAL_WAIT_MS_MAX);
     }
     // `#refusedBy` can change in the loop, because a transport may report "not sent" before `request` returns.
-    while (!isSame(leader, this.#refusedBy) && this.queue.size > 0) {
-      const trialAt = this.#sentAt + LOST_MS;
-      const isFull = this.#inFlightAt(leader, now) >= this.options.batchesInFlightMax;
-      if (isFull && now < trialAt) return this.#trialTimer.setBy(trialAt, 1);
+    while (!isSameLeader(leader, this.#refusedBy) && this.queue.size > 0) {
+      const probeAt = this.#lastSentAt + LOST_BATCH_MS;
+      const isFull = this.#countInFlightTo(leader, now) >= this.options.batchesInFlightMax;
+      if (isFull && now < probeAt) return this.#probeTimer.setBy(probeAt, 1);
       const taken = this.queue.takeBatch(undefined, this.#batchCostMax);
       if (taken.length === 0) return;
       // Calls that were sent before come first in a batch.
       if (taken[0]!.order > 0) for (const batch of this.inFlight) markOvertaken(taken, batch.calls);
       const epoch = this.#stamps.epochIn(leader.term);
-      const calls = taken.filter((call) => this.#passesLastCheck(call, epoch));
+      const calls = taken.filter((call) => this.#checkBeforeSend(call, epoch));
       if (calls.length > 0) this.#send(calls, leader, now);
     }
   }
 
-  #passesLastCheck(call: WriteCall, epoch: string): boolean {
+  #checkBeforeSend(call: WriteCall, epoch: string): boolean {
     let refusal: RequestFailure | undefined;
     if (call.stamp !== undefined && call.stamp.epoch !== epoch) refusal = staleWrite(epoch);
     else refusal = call.isOvertaken ? definite("leader-changed") : call.lastCheck?.();
     call.lastCheck = undefined;
-    call.order ||= ++this.#lastOrder;
+    call.order ||= ++this.#lastSendSequence;
     if (refusal !== undefined) call.fail(refusal);
     return refusal === undefined;
   }
 
-  /** Called when a batch has or may have taken effect. Marks the earlier, unanswered calls that must not be sent again after it. */
-  #overtake({ calls }: Batch): void {
-    const { returned } = this.queue;
-    if (returned.length > 0) markOvertaken(returned, calls);
+  /** Called when a batch has or may have taken effect. Marks the earlier calls without a response that must not be sent again after it. */
+  #markEarlierWrites({ calls }: Batch): void {
+    const { returned: requeued } = this.queue;
+    if (requeued.length > 0) markOvertaken(requeued, calls);
     for (const other of this.inFlight)
       if (other.calls[0]!.order < calls.at(-1)!.order) markOvertaken(other.calls, calls);
   }
@@ -215,7 +212,7 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.#sequence += 1;
     const stamps = this.#stamps.ofProposal(calls, this.#sequence);
     const batch: Batch = { calls, leader, sentAt: now, stamps, doubtedAt: undefined };
-    this.#sentAt = batch.sentAt;
+    this.#lastSentAt = batch.sentAt;
     this.begin(batch);
     const subject = subjects.node(batch.leader.member, "propose");
     const payload = PROPOSALS.pack({
@@ -223,8 +220,8 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
       gateway: this.options.gateway,
       sequence: this.#sequence,
       answerAs: this.dependencies.answerAs(),
-      leavesUnread: batch.calls.some(isOfFullBatch),
-      traces: tracesOf(batch.calls),
+      leavesUnread: batch.calls.some(isInFullClientBatch),
+      traces: collectTraces(batch.calls),
       stamps,
       commands: batch.calls, // their kinds, bytes and callers never change
     });
@@ -232,10 +229,10 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     const { queue } = this;
     const headers =
       queue.size === 0 ? undefined : backlogHeaders(queue.onlyClient ?? `gateway ${this.options.gateway}`);
-    this.request(batch, subject, payload, timeoutMs, (result) => this.#answered(batch, result), headers);
+    this.request(batch, subject, payload, timeoutMs, (result) => this.#onResult(batch, result), headers);
   }
 
-  #answered(batch: Batch, result: RequestResult): void {
+  #onResult(batch: Batch, result: RequestResult): void {
     if (!this.inFlight.delete(batch)) return; // it has failed already
     switch (result.kind) {
       case "answer": {
@@ -261,14 +258,18 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     this.postTurn();
   }
 
-  /** Fails the calls that the leader has left out. @returns The batch of the others. */
+  /**
+   * Fails the calls that the leader has left out as stale, and returns the batch of the others.
+   *
+   * @returns The batch of the others.
+   */
   #refuseStale(batch: Batch, stale: StaleCommands): Batch {
     const { term } = batch.leader;
     this.#stamps.learn(term, stale.generation);
     const failure = staleWrite(this.#stamps.epochIn(term));
     const isStale = isStaleAt(batch.stamps!, stale);
-    for (const [at, call] of batch.calls.entries()) if (isStale(at)) call.fail(failure);
-    return { ...batch, calls: batch.calls.filter((_, at) => !isStale(at)) };
+    for (const [index, call] of batch.calls.entries()) if (isStale(index)) call.fail(failure);
+    return { ...batch, calls: batch.calls.filter((_, index) => !isStale(index)) };
   }
 
   #settle(batch: Batch, payload: Uint8Array): void {
@@ -278,14 +279,14 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     if (answer.kind === "refused") return this.#refused(batch, answer.refusal);
     invariant(answer.results.length === batch.calls.length, "each write gets its own result");
     this.#backOff.reset();
-    this.#answeredSentAt = Math.max(this.#answeredSentAt, batch.sentAt);
-    this.#overtake(batch);
+    this.#lastCompletedSentAt = Math.max(this.#lastCompletedSentAt, batch.sentAt);
+    this.#markEarlierWrites(batch);
     this.learn(batch, answer.results);
     this.dependencies.newest.noteAll(answer.results);
     // If the rest of a large response is lost, the write took effect, but the caller can't know that.
     const source = { member: batch.leader.member, lost: unknownOutcome("timeout-connection-lost") };
-    answer.results.forEach((result, at) => {
-      const call = batch.calls[at]!;
+    answer.results.forEach((result, index) => {
+      const call = batch.calls[index]!;
       if (call.kind === "compact" && result.ok) this.dependencies.newest.noteCompaction(call.bytes);
       settleFromResult(call, result, source, this.dependencies);
     });
@@ -316,12 +317,12 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     const { clock } = this.dependencies;
     const now = clock.now();
     const waiting = batch.calls.filter((call) => !call.settled);
-    const kept = waiting.filter((call) => call.deadline > now);
+    const unexpired = waiting.filter((call) => call.deadline > now);
     for (const call of waiting) if (call.deadline <= now) this.fail(call, this.lateFailure(call, false));
-    for (const call of kept) call.attempt = undefined;
-    this.queue.putBack(kept);
+    for (const call of unexpired) call.attempt = undefined;
+    this.queue.putBack(unexpired);
     for (const other of this.inFlight) other.doubtedAt ??= now;
-    if (!isSame(batch.leader, this.#refusedBy)) this.#retryTimer.cancel();
+    if (!isSameLeader(batch.leader, this.#refusedBy)) this.#retryTimer.cancel();
     this.#refusedBy = batch.leader;
     this.#retryTimer.setBy(now + this.#backOff.next());
   }
@@ -335,20 +336,20 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
     const { tracker, clock } = this.dependencies;
     const { leader } = tracker;
     if (leader === undefined) return;
-    // After disks have gone back in time, a member may win the same term again.
-    if (!isSame(leader, this.#restartedLeader)) this.#restartedLeader = undefined;
-    if (!isSame(leader, this.#refusedBy)) {
+    // After disks were rolled back, a member may win the same term again.
+    if (!isSameLeader(leader, this.#restartedLeader)) this.#restartedLeader = undefined;
+    if (!isSameLeader(leader, this.#refusedBy)) {
       this.#refusedBy = undefined;
       this.#retryTimer.cancel();
       this.#backOff.reset();
     }
-    const late = this.#inFlightBefore(leader.term);
-    if (late.length > 0) this.#deposedTimer.setBy(clock.now() + this.options.deposedGraceMs);
-    for (const member of new Set(late.map((batch) => batch.leader.member))) this.#giveUpIfGone(member);
+    const deposedBatches = this.#inFlightBefore(leader.term);
+    if (deposedBatches.length > 0) this.#deposedTimer.setBy(clock.now() + this.options.deposedGraceMs);
+    for (const member of new Set(deposedBatches.map((batch) => batch.leader.member))) this.#giveUpIfGone(member);
     this.postTurn();
   }
 
-  /** Fails the batches of a deposed leader early if the broker reports that its process is gone, or if it has long been silent and still is. */
+  /** Fails the batches of a deposed leader early if the broker reports that its process is gone, or if it has long been unresponsive and still is. */
   #giveUpIfGone(member: MemberId): void {
     const { transport, subjects, clock } = this.dependencies;
     const { deposedGraceMs } = this.options;
@@ -368,9 +369,9 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
    * @param member Only the batches of this member. Default: all.
    */
   #giveUpDeposed(member?: MemberId): void {
-    const { newest } = this.dependencies.tracker;
-    if (newest === undefined) return;
-    for (const batch of this.#inFlightBefore(newest.term)) {
+    const { newest: lastKnownLeader } = this.dependencies.tracker;
+    if (lastKnownLeader === undefined) return;
+    for (const batch of this.#inFlightBefore(lastKnownLeader.term)) {
       if (member !== undefined && batch.leader.member !== member) continue;
       this.inFlight.delete(batch);
       this.#failUnknown(batch, undefined);
@@ -379,17 +380,17 @@ export class Proposer extends BatchSender<WriteCall, Batch> {
   }
 
   #failUnknown(batch: Batch, code: "timeout-connection-lost" | undefined): void {
-    this.#overtake(batch);
+    this.#markEarlierWrites(batch);
     for (const call of batch.calls) {
       this.fail(call, unknownOutcome(code ?? this.dependencies.timeoutCause.of(call.startedAt)));
     }
   }
 
-  #inFlightAt(leader: LeaderAt, now: Instant): number {
-    const lostBefore = Math.min(this.#answeredSentAt, now - LOST_MS);
+  #countInFlightTo(leader: LeaderAt, now: Instant): number {
+    const lostBefore = Math.min(this.#lastCompletedSentAt, now - LOST_BATCH_MS);
     let count = 0;
     for (const batch of this.inFlight)
-      if (isSame(batch.leader, leader) && batch.sentAt >= lostBefore) count += 1;
+      if (isSameLeader(batch.leader, leader) && batch.sentAt >= lostBefore) count += 1;
     return count;
   }
 
@@ -402,11 +403,11 @@ function isUnsent({ attempt }: WriteCall): boolean {
   return attempt === undefined;
 }
 
-function isSame(leader: LeaderAt, other: LeaderAt | undefined): boolean {
+function isSameLeader(leader: LeaderAt, other: LeaderAt | undefined): boolean {
   return leader.member === other?.member && leader.term === other.term;
 }
 
-function tracesOf(calls: readonly WriteCall[]): CommandTrace[] | undefined {
+function collectTraces(calls: readonly WriteCall[]): CommandTrace[] | undefined {
   let traces: CommandTrace[] | undefined;
   for (let position = 0; position < calls.length; position += 1) {
     const traceparent = calls[position]!.writerTrace;
@@ -415,6 +416,6 @@ function tracesOf(calls: readonly WriteCall[]): CommandTrace[] | undefined {
   return traces;
 }
 
-function isOfFullBatch({ clientBatch }: WriteCall): boolean {
+function isInFullClientBatch({ clientBatch }: WriteCall): boolean {
   return clientBatch?.isFull === true;
 }

@@ -6,33 +6,33 @@ import type { Targets, MemberFailure } from "./reader";
 import type { SilentMembers } from "./silent-members";
 
 /**
- * - "spread": all members in turn.
+ * Which members get reads:
+ * - "spread": all members, round robin.
  * - "leader": the leader, which needs no other member to find the read index.
- * - "auto": the leader while there is one batch at a time, for low latency. If there are more, the member that the gateway represents,
- *   or all in turn if it represents none.
+ * - "auto": the leader while there is one batch at a time, for low latency. If there are more, the member that the gateway represents, or round robin if it represents none.
  * - "home": the member that the gateway represents.
  */
 export type ReadPreference = "auto" | "spread" | "leader" | "home";
 
 export interface ReadTargetsOptions {
   readonly preference: ReadPreference;
-  /** Counts in place of `preference` while the gateway has a home member. */
+  /** The preference that applies instead of `preference` while the gateway has a home member. */
   readonly withHome?: ReadPreference;
   /** True while the leader is at another site than the home member. */
   readonly isLeaderFar?: (() => boolean) | undefined;
-  /** Whether learners may be asked. They can't serve linearizable reads. */
+  /** Whether learners may be chosen. They can't serve linearizable reads. */
   readonly learners: boolean;
   /** The time for which a member that didn't answer is avoided if there are others, in milliseconds. */
   readonly avoidMs: number;
 }
 
-/** A far member that has failed a read may be catching up over its link. The leader answers for this long. */
+/** After the home member has failed a read, a distant leader serves reads for this long: the member may be catching up over the link between the sites. */
 const CATCH_UP_MS = 30_000;
 
 /** Chooses the member for a read. Every choice is correct, but some are faster. */
 export class ReadTargets implements Targets {
   readonly #avoidedUntil = new Map<MemberId, Instant>();
-  #turn = 0;
+  #roundRobin = 0;
   #homeFailedAt = -Infinity;
 
   constructor(
@@ -43,15 +43,19 @@ export class ReadTargets implements Targets {
     private readonly silent: SilentMembers,
   ) {}
 
-  /** @param tried Members that refused this batch or didn't answer. They are chosen again only if all have been tried. */
-  choose(tried: ReadonlySet<MemberId>, isOnly: boolean): MemberId | undefined {
+  /**
+   * Chooses a member.
+   *
+   * @param tried Members that refused this batch or didn't respond. They are chosen again only if all have been tried.
+   */
+  choose(tried: ReadonlySet<MemberId>, isOnlyBatch: boolean): MemberId | undefined {
     const members = this.options.learners ? this.directory.all : this.directory.voters;
     if (members.length === 0) return undefined;
-    const answering = preferring(members, (member) => !this.silent.has(member));
-    const fresh = preferring(answering, (member) => !tried.has(member));
+    const responsive = preferring(members, (member) => !this.silent.has(member));
+    const untried = preferring(responsive, (member) => !tried.has(member));
     return this.#prefer(
-      preferring(fresh, (member) => !this.#isAvoided(member)),
-      isOnly,
+      preferring(untried, (member) => !this.#isAvoided(member)),
+      isOnlyBatch,
     );
   }
 
@@ -65,26 +69,26 @@ export class ReadTargets implements Targets {
     if (this.#avoidedUntil.size > 0) this.#avoidedUntil.delete(member);
   }
 
-  #prefer(candidates: readonly MemberId[], isOnly: boolean): MemberId | undefined {
-    const preferred = this.#preferred(candidates, isOnly);
+  #prefer(candidates: readonly MemberId[], isOnlyBatch: boolean): MemberId | undefined {
+    const preferred = this.#preferred(candidates, isOnlyBatch);
     if (preferred !== undefined && candidates.includes(preferred)) return preferred;
-    this.#turn = (this.#turn + 1) >>> 0;
+    this.#roundRobin = (this.#roundRobin + 1) >>> 0;
     // A standby may lie behind a slow link, which its replication needs.
     const near = candidates.filter((member) => !this.directory.isStandby(member));
-    return near[this.#turn % near.length] ?? candidates[this.#turn % candidates.length];
+    return near[this.#roundRobin % near.length] ?? candidates[this.#roundRobin % candidates.length];
   }
 
-  #preferred(candidates: readonly MemberId[], isOnly: boolean): MemberId | undefined {
+  #preferred(candidates: readonly MemberId[], isOnlyBatch: boolean): MemberId | undefined {
     const { homeMember } = this.directory;
     const preference =
       (homeMember === undefined ? undefined : this.options.withHome) ?? this.options.preference;
     if (preference === "spread") return undefined;
     const toLeader =
-      preference === "leader" || (preference === "auto" && isOnly && !this.#isHomeBetter(candidates));
+      preference === "leader" || (preference === "auto" && isOnlyBatch && !this.#isHomeBetter(candidates));
     return toLeader ? this.tracker.leader?.member : homeMember;
   }
 
-  /** The read index takes one round trip, too, and the values stay off the link between the sites. */
+  /** Whether the home member is better than a distant leader. Its read index takes one round trip too, and the values stay off the link between the sites. */
   #isHomeBetter(candidates: readonly MemberId[]): boolean {
     return (
       candidates.includes(this.directory.homeMember!) &&

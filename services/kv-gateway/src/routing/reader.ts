@@ -20,13 +20,13 @@ import { type BatchDependencies, BatchSender, latestDeadline } from "./batch-sen
 /** A kind of request to nodes: its subject and its encoding. */
 export interface NodeRequestType<C extends RoutedCall> {
   readonly operation: NodeOperation;
-  readonly encode: (calls: readonly C[], answerAs: AnswerAs) => Uint8Array;
+  readonly encode: (calls: readonly C[], headerMemberId: AnswerAs) => Uint8Array;
 }
 
-/** Other calls would wait for a large response. So only a call that is alone gets one. */
+/** Encodes a batch of reads. Only a call that is alone in its batch gets a large response, because other calls would wait for it. */
 function encodeRead(
   reads: readonly ReadCall[],
-  answerAs: AnswerAs,
+  headerMemberId: AnswerAs,
   serializable: boolean,
   length?: ReadRequest["length"],
 ): Uint8Array {
@@ -34,33 +34,33 @@ function encodeRead(
   const inParts = reads.length === 1 && reads[0]!.inParts;
   let minRevision = 0;
   if (serializable) for (const read of reads) minRevision = Math.max(minRevision, read.minRevision);
-  return encodeReadRequest({ reads, serializable, minRevision, answerAs, takesLarge, length, inParts });
+  return encodeReadRequest({ reads, serializable, minRevision, answerAs: headerMemberId, takesLarge, length, inParts });
 }
 
 /** Reads the state after a ReadIndex round. */
 export const LINEARIZABLE_READ: NodeRequestType<ReadCall> = {
   operation: "read",
-  encode: (reads, answerAs) => encodeRead(reads, answerAs, false),
+  encode: (reads, headerMemberId) => encodeRead(reads, headerMemberId, false),
 };
 
 /** Reads the state that a member has applied. */
 export const SERIALIZABLE_READ: NodeRequestType<ReadCall> = {
   operation: "read",
-  encode: (reads, answerAs) => encodeRead(reads, answerAs, true),
+  encode: (reads, headerMemberId) => encodeRead(reads, headerMemberId, true),
 };
 
-/** Reads that a member answers in turns with its other work. */
+/** Returns the request type for reads that a member interleaves with its other work. */
 export function longRead(serializable: boolean, length: ReadRequest["length"]): NodeRequestType<ReadCall> {
   return {
     ...SERIALIZABLE_READ,
-    encode: (reads, answerAs) => encodeRead(reads, answerAs, serializable, length),
+    encode: (reads, headerMemberId) => encodeRead(reads, headerMemberId, serializable, length),
   };
 }
 
 /** Lease queries and renewals, which only the leader can answer. A renewal is safe to repeat: it only extends the lease. */
 export const LEASE_QUERY: NodeRequestType<LeaseQueryCall> = {
   operation: "lease",
-  encode: (queries, answerAs) => encodeLeaseRequest({ queries, answerAs }),
+  encode: (queries, headerMemberId) => encodeLeaseRequest({ queries, answerAs: headerMemberId }),
 };
 
 /** Why a request to a member failed. "absent": it isn't connected. "silent": it didn't answer in time. */
@@ -70,11 +70,12 @@ export type MemberFailure =
 /** Chooses the members for requests. */
 export interface Targets {
   /**
-   * @param tried The members that refused this batch or didn't answer.
-   * @param isOnly True if no other batch is in flight, so that latency matters more than throughput.
-   * @returns `undefined` if no member is known.
+   * Chooses the member for the next attempt, or returns `undefined` if none is known.
+   *
+   * @param tried The members that refused this batch or didn't respond.
+   * @param isOnlyBatch True if no other batch is in flight, so that latency matters more than throughput.
    */
-  choose(tried: ReadonlySet<MemberId>, isOnly: boolean): MemberId | undefined;
+  choose(tried: ReadonlySet<MemberId>, isOnlyBatch: boolean): MemberId | undefined;
   failed(member: MemberId, failure: MemberFailure): void;
   answered(member: MemberId): void;
 }
@@ -125,7 +126,7 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
   }
 
   override close(): void {
-    for (const { waiting } of this.inFlight) waiting?.cancel();
+    for (const { waiting: retryTimer } of this.inFlight) retryTimer?.cancel();
     super.close();
   }
 
@@ -148,10 +149,10 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
       const calls = this.queue.takeBatch(this.#batchSize.callsMax);
       if (calls.length === 0) return;
 
-      const { question, attemptMs, backOff } = this.options;
+      const { question: requestType, attemptMs, backOff } = this.options;
       const batch: Batch<C> = {
         calls,
-        payload: question.encode(calls, this.dependencies.answerAs()),
+        payload: requestType.encode(calls, this.dependencies.answerAs()),
         deadline: latestDeadline(calls),
         tried: new Set(),
         backOff: new BackOff(backOff),
@@ -167,19 +168,20 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
   #attempt(batch: Batch<C>): void {
     const { subjects, clock, targets } = this.dependencies;
     const { operation } = this.options.question;
-    const leftMs = batch.deadline - clock.now();
-    if (leftMs <= 0) for (const call of batch.calls) if (!call.settled) call.fail(definite("timeout"));
+    const remainingMs = batch.deadline - clock.now();
+    if (remainingMs <= 0) for (const call of batch.calls) if (!call.settled) call.fail(definite("timeout"));
     if (batch.calls.every((call) => call.settled)) return this.#finish(batch);
-    const attempt = (batch.attempts += 1);
+    batch.attempts += 1;
+    const attempt = batch.attempts;
     const member = targets.choose(batch.tried, this.inFlight.size === 1);
     if (member === undefined) return this.#attemptLater(batch);
     const subject = subjects.node(member, operation);
-    this.request(batch, subject, batch.payload, Math.min(batch.attemptMs, leftMs), (result) =>
-      this.#answered(batch, member, result, attempt === batch.attempts),
+    this.request(batch, subject, batch.payload, Math.min(batch.attemptMs, remainingMs), (result) =>
+      this.#onResult(batch, member, result, attempt === batch.attempts),
     );
   }
 
-  #answered(batch: Batch<C>, member: MemberId, result: RequestResult, isLatest: boolean): void {
+  #onResult(batch: Batch<C>, member: MemberId, result: RequestResult, isLatest: boolean): void {
     if (!this.inFlight.has(batch)) return; // another attempt has finished it, or the reader was closed
     const { attemptMsMax } = this.options;
     const { targets } = this.dependencies;
@@ -188,13 +190,13 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
       this.#adaptBatchSize(answer.results);
       this.learn(batch, answer.results);
       targets.answered(member);
-      const isLasting = result.kind === "answer" && result.isLasting === true;
+      const isImmutable = result.kind === "answer" && result.isLasting === true;
       if (result.kind === "answer" && batch.calls.length > 1) keepMemory(result.payload);
-      const areUnseen = batch.calls.every((call) => call.isUnseen);
-      this.dependencies.newest.noteAll(answer.results, areUnseen);
+      const areRevisionsHidden = batch.calls.every((call) => call.isUnseen);
+      this.dependencies.newest.noteAll(answer.results, areRevisionsHidden);
       const source = { member, lost: definite("timeout-connection-lost") };
-      answer.results.forEach((outcome, at) =>
-        settleFromResult(batch.calls[at]!, outcome, source, this.dependencies, isLasting),
+      answer.results.forEach((outcome, index) =>
+        settleFromResult(batch.calls[index]!, outcome, source, this.dependencies, isImmutable),
       );
       return this.#finish(batch);
     }
@@ -209,20 +211,20 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
     }
     // If the request wasn't sent, the member isn't to blame.
     if (result.kind !== "not-sent") {
-      targets.failed(member, failureOf(result, answer));
+      targets.failed(member, toMemberFailure(result, answer));
       batch.tried.add(member);
     }
     this.#attemptLater(batch);
   }
 
   #adaptBatchSize(results: readonly Result[]): void {
-    let whole = 0;
+    let completeCalls = 0;
     let bytes = 0;
     for (const result of results) {
-      if (!result.ok || result.next === undefined) whole += 1;
+      if (!result.ok || result.next === undefined) completeCalls += 1;
       if (result.ok) bytes += result.bytes.length;
     }
-    this.#batchSize.note(results.length, whole, bytes);
+    this.#batchSize.note(results.length, completeCalls, bytes);
   }
 
   #attemptLater(batch: Batch<C>): void {
@@ -236,18 +238,15 @@ export class Reader<C extends RoutedCall = ReadCall> extends BatchSender<C, Batc
   }
 }
 
-function failureOf(result: RequestResult, answer: NodeAnswer | undefined): MemberFailure {
+function toMemberFailure(result: RequestResult, answer: NodeAnswer | undefined): MemberFailure {
   if (answer?.kind === "refused") return { kind: "refused", refusal: answer.refusal };
   return { kind: result.kind === "no-responders" ? "absent" : "silent" };
 }
 
 /** The size of a response at which a member stops reading, roughly. */
-const ANSWER_BYTES = 2 * 1024 * 1024;
+const RESPONSE_BYTES_LIMIT = 2 * 1024 * 1024;
 
-/**
- * Chooses how many calls share a request, from the sizes of the last answers. If a batch were too large, the member would
- * answer only some of its calls and the others would have to be sent again.
- */
+/** Chooses how many calls share a request, from the sizes of the last responses. If a batch were too large, the member would serve only some of its calls and the others would have to be sent again. */
 export class AdaptiveBatchSize {
   #callsMax: number;
 
@@ -264,12 +263,12 @@ export class AdaptiveBatchSize {
    * Records a response.
    *
    * @param calls The number of calls in the batch.
-   * @param whole The number of calls that were answered completely.
+   * @param completeCalls The number of calls that got their complete response.
    * @param bytes The size of the response.
    */
-  note(calls: number, whole: number, bytes: number): void {
-    if (whole < calls) this.#callsMax = Math.max(1, whole);
-    else if (bytes > ANSWER_BYTES) this.#callsMax = Math.max(1, Math.floor((calls * ANSWER_BYTES) / bytes));
-    else if (bytes < ANSWER_BYTES / 2) this.#callsMax = Math.min(this.limit, this.#callsMax * 2);
+  note(calls: number, completeCalls: number, bytes: number): void {
+    if (completeCalls < calls) this.#callsMax = Math.max(1, completeCalls);
+    else if (bytes > RESPONSE_BYTES_LIMIT) this.#callsMax = Math.max(1, Math.floor((calls * RESPONSE_BYTES_LIMIT) / bytes));
+    else if (bytes < RESPONSE_BYTES_LIMIT / 2) this.#callsMax = Math.min(this.limit, this.#callsMax * 2);
   }
 }

@@ -54,18 +54,18 @@ export interface RoutingDependencies {
 
 type Readers = Readonly<Record<"linearizable" | "serializable", Reader>>;
 
-const ASK_LEADER_MS = 500;
-/** A member asks for votes after one to two election timeouts. */
+const LEADER_POLL_MS = 500;
+/** How many election timeouts the gateway waits for the first leader. A member starts an election after one to two of them. */
 const FIRST_ELECTION_TIMEOUTS = 3;
 const BATCH_CALLS_MAX = 1024;
 const BATCH_BYTES_MAX = 1024 * 1024;
 /** A batch waits for its slowest lease, so several may be in flight. */
 const LEASE_BATCHES_IN_FLIGHT = 16;
-/** Reads in steps share one thread, so more at once would only make each slower. An early second attempt would double the work. */
-const IN_STEPS = { batchesInFlightMax: 2, attemptMs: 4000 };
-/** The leases of one batch whose keys are listed. Writes wait while the leader reads them. */
+/** The options for reads that take several steps. They share one thread, so more at once would only make each slower. An early second attempt would double the work. */
+const STEPPED_READ_OPTIONS = { batchesInFlightMax: 2, attemptMs: 4000 };
+/** The most leases in one batch that lists their keys. Writes wait while the leader reads them. */
 const LISTED_LEASES_MAX = 4;
-/** The first part of a large range has 2 MiB, which need long on a slow link. */
+/** The longest attempt of a large range. Its first slice has 2 MiB, which take long on a slow link. */
 const LONG_ATTEMPT_MS_MAX = 32_000;
 const BACK_OFF = { firstMs: 10, maxMs: 500 };
 
@@ -85,18 +85,18 @@ export class Routing {
   readonly long: Readers;
   /** Sorted ranges and transactions that take many steps go one by one, so that they don't fill the batches of large ranges. */
   readonly stepped: Readers;
-  /** The users and roles have readers too, so that a full queue of reads doesn't keep callers and their renewals from being checked. */
+  /** The readers for the users and roles. They are separate, so that a full queue of reads doesn't keep callers and their renewals from being checked. */
   readonly users: Readers;
   readonly leaseReader: Reader<LeaseQueryCall>;
   /** Lists the keys of a lease. That may take seconds, so renewals must not wait for it, and it is repeated only late. */
   readonly leaseKeys: Reader<LeaseQueryCall>;
   /** Checks who may renew a lease. */
   readonly leaderState: Reader;
-  /** Asks for the jobs of queues. Only one member can keep their workers apart. */
+  /** Polls for the jobs of work queues. Only one member can keep their workers apart, so it reads at the leader. */
   readonly offers: Reader;
   /** Lists leases. A gateway without a home member asks the leader first, so that a client sees the lease that it has just got. */
   readonly leaseLister: Reader;
-  readonly #silentMembers: SilentMembers;
+  readonly #unresponsiveMembers: SilentMembers;
   readonly #readers: readonly Pick<Reader, "idle" | "isFilling" | "close">[];
 
   constructor(
@@ -106,48 +106,49 @@ export class Routing {
     const { transport, subjects, clock } = dependencies;
     const { electionTimeoutMs, homeMember } = options;
     const firstElectionMs = FIRST_ELECTION_TIMEOUTS * electionTimeoutMs;
-    const tracker = (this.tracker = new LeaderTracker(
-      ASK_LEADER_MS,
+    const tracker = new LeaderTracker(
+      LEADER_POLL_MS,
       transport,
       subjects,
       clock,
       firstElectionMs,
       electionTimeoutMs,
-    ));
+    );
+    this.tracker = tracker;
     this.timeoutCause = new TimeoutCause(electionTimeoutMs, tracker, transport, clock);
     this.queries = new NodeQueries(transport, subjects);
     this.leaderContact = new LeaderContact(tracker, this.queries, clock);
-    this.#silentMembers = new SilentMembers(this.queries, clock);
+    this.#unresponsiveMembers = new SilentMembers(this.queries, clock);
     this.directory = new MemberDirectory(homeMember, this.queries, tracker, clock);
     this.proposer = this.#newProposer();
     const { readPreference } = options;
     this.linearizable = this.#newReader(false, readPreference);
     this.serializable = this.#newReader(true, readPreference);
-    this.users = this.#newReaders(readPreference, () => ({ queue: this.#vitalQueue }));
-    // A large response costs more on its way from another member than the question for the read index.
-    const forLarge = readPreference === "auto" ? "home" : readPreference;
-    this.long = this.#newReaders(forLarge, (serializable) => ({
+    this.users = this.#newReaders(readPreference, () => ({ queue: this.#unthrottledQueueOptions }));
+    // Transferring a large response from another member costs more than the request for the read index.
+    const largeReadPreference = readPreference === "auto" ? "home" : readPreference;
+    this.long = this.#newReaders(largeReadPreference, (serializable) => ({
       attemptMsMax: LONG_ATTEMPT_MS_MAX,
       question: longRead(serializable, "long"),
     }));
-    const inSteps = { ...IN_STEPS, queue: { ...this.#queue, batchCallsMax: 1 } };
-    this.stepped = this.#newReaders(forLarge, (serializable) => ({
-      ...inSteps,
+    const steppedOptions = { ...STEPPED_READ_OPTIONS, queue: { ...this.#queueOptions, batchCallsMax: 1 } };
+    this.stepped = this.#newReaders(largeReadPreference, (serializable) => ({
+      ...steppedOptions,
       question: longRead(serializable, "steps"),
     }));
     this.leaseReader = this.#newLeaderReader(LEASE_QUERY);
-    this.leaseKeys = this.#newLeaderReader(LEASE_QUERY, Math.max(IN_STEPS.attemptMs, electionTimeoutMs), {
-      batchesInFlightMax: IN_STEPS.batchesInFlightMax,
-      queue: { ...this.#vitalQueue, batchCallsMax: LISTED_LEASES_MAX },
+    this.leaseKeys = this.#newLeaderReader(LEASE_QUERY, Math.max(STEPPED_READ_OPTIONS.attemptMs, electionTimeoutMs), {
+      batchesInFlightMax: STEPPED_READ_OPTIONS.batchesInFlightMax,
+      queue: { ...this.#unthrottledQueueOptions, batchCallsMax: LISTED_LEASES_MAX },
     });
     this.leaderState = this.#newLeaderReader(SERIALIZABLE_READ);
     this.offers = this.#newLeaderReader(SERIALIZABLE_READ, electionTimeoutMs, {
       batchesInFlightMax: options.readBatchesInFlight,
-      queue: this.#queue,
+      queue: this.#queueOptions,
     });
-    this.leaseLister = this.#newReader(true, "leader", { ...inSteps, attemptMs: electionTimeoutMs });
+    this.leaseLister = this.#newReader(true, "leader", { ...steppedOptions, attemptMs: electionTimeoutMs });
     // Reads in steps and lists of keys are left out, because a second attempt would double much work.
-    const needLeader = [
+    const leaderDependentReaders = [
       this.linearizable,
       this.users.linearizable,
       this.long.linearizable,
@@ -155,14 +156,14 @@ export class Routing {
       this.leaderState,
       this.offers,
     ];
-    let former: LeaderAt | undefined;
+    let formerLeader: LeaderAt | undefined;
     tracker.onChange(() => {
       const { leader } = tracker;
-      if (leader === undefined || leader.term === former?.term) return;
+      if (leader === undefined || leader.term === formerLeader?.term) return;
       // The others have just refused reads, so the readers would prefer the former leader, which may hang.
-      if (former !== undefined && former.member !== leader.member) this.#silentMembers.add(former.member);
-      former = leader;
-      for (const reader of needLeader) reader.leaderChanged();
+      if (formerLeader !== undefined && formerLeader.member !== leader.member) this.#unresponsiveMembers.add(formerLeader.member);
+      formerLeader = leader;
+      for (const reader of leaderDependentReaders) reader.leaderChanged();
     });
     this.leaderRequests = new LeaderRequests(transport, subjects, clock, tracker, this.timeoutCause);
     this.#readers = [
@@ -174,7 +175,7 @@ export class Routing {
     ];
   }
 
-  /** The member id in all answers. Clients expect one id from one endpoint, whichever member answers. */
+  /** Returns the member id for all response headers. Clients expect one id from one endpoint, whichever member responds. */
   readonly answerAs = (): AnswerAs => this.directory.homeMember ?? this.tracker.leader?.member;
 
   /** True if no call is running. */
@@ -187,7 +188,7 @@ export class Routing {
     return this.proposer.isFilling || this.#readers.some((reader) => reader.isFilling);
   }
 
-  /** Answers all waiting calls with the error of a stopped server. Idempotent. */
+  /** Fails all waiting calls with the error of a stopped server. Idempotent. */
   close(): void {
     this.leaderRequests.close();
     this.proposer.close();
@@ -198,7 +199,7 @@ export class Routing {
     this.tracker.close();
   }
 
-  get #queue(): CallQueueOptions {
+  get #queueOptions(): CallQueueOptions {
     return {
       callsMax: this.options.queueCallsMax,
       bytesMax: this.options.queueBytesMax,
@@ -208,91 +209,91 @@ export class Routing {
     };
   }
 
-  /** Leases may be what fills the memory, and their renewals must go on. */
-  get #vitalQueue(): CallQueueOptions {
-    return { ...this.#queue, memory: undefined };
+  /** The options of a queue that ignores memory pressure. Leases may be what fills the memory, and their renewals must go on. */
+  get #unthrottledQueueOptions(): CallQueueOptions {
+    return { ...this.#queueOptions, memory: undefined };
   }
 
   #newProposer(): Proposer {
     const { gateway, writeBatchesInFlight, electionTimeoutMs } = this.options;
-    const { tracker, timeoutCause, answerAs, newest } = this;
+    const { tracker, timeoutCause, answerAs: headerMemberId, newest: newestSeen } = this;
     return new Proposer(
       {
         gateway,
         batchesInFlightMax: writeBatchesInFlight,
-        queue: this.#queue,
+        queue: this.#queueOptions,
         deposedGraceMs: electionTimeoutMs,
         backOff: { firstMs: 20, maxMs: 500 },
       },
-      { ...this.dependencies, tracker, timeoutCause, answerAs, newest },
+      { ...this.dependencies, tracker, timeoutCause, answerAs: headerMemberId, newest: newestSeen },
     );
   }
 
   #newReaders(
     preference: ReadPreference,
-    othersOf: (serializable: boolean) => Partial<ReaderOptions>,
+    getOverrides: (serializable: boolean) => Partial<ReaderOptions>,
   ): Readers {
     return {
-      linearizable: this.#newReader(false, preference, othersOf(false)),
-      serializable: this.#newReader(true, preference, othersOf(true)),
+      linearizable: this.#newReader(false, preference, getOverrides(false)),
+      serializable: this.#newReader(true, preference, getOverrides(true)),
     };
   }
 
   #newReader(
     serializable: boolean,
     readPreference: ReadPreference,
-    others: Partial<ReaderOptions> = {},
+    overrides: Partial<ReaderOptions> = {},
   ): Reader {
     const { isLeaderFar, readBatchesInFlight } = this.options;
-    const { tracker, directory, answerAs, newest } = this;
+    const { tracker, directory, answerAs: headerMemberId, newest: newestSeen } = this;
     const withoutHome = readPreference === "home" ? "auto" : readPreference;
     // Serializable reads need no ReadIndex, so every member is as fast as the leader, which has more work.
     const preference = serializable && withoutHome === "auto" ? "spread" : withoutHome;
-    const withHome = serializable ? "home" : readPreference;
+    const preferenceWithHome = serializable ? "home" : readPreference;
     return new Reader(
       {
         question: serializable ? SERIALIZABLE_READ : LINEARIZABLE_READ,
         batchesInFlightMax: readBatchesInFlight,
-        queue: this.#queue,
+        queue: this.#queueOptions,
         attemptMs: 500,
         attemptMsMax: 4000,
         backOff: BACK_OFF,
-        ...others,
+        ...overrides,
       },
       {
         ...this.dependencies,
-        answerAs,
-        newest,
+        answerAs: headerMemberId,
+        newest: newestSeen,
         targets: new ReadTargets(
-          { preference, withHome, isLeaderFar, learners: serializable, avoidMs: 1000 },
+          { preference, withHome: preferenceWithHome, isLeaderFar, learners: serializable, avoidMs: 1000 },
           directory,
           tracker,
           this.dependencies.clock,
-          this.#silentMembers,
+          this.#unresponsiveMembers,
         ),
       },
     );
   }
 
   #newLeaderReader<C extends RoutedCall>(
-    question: NodeRequestType<C>,
+    requestType: NodeRequestType<C>,
     attemptMs = this.options.electionTimeoutMs,
-    others: Partial<ReaderOptions<C>> = {},
+    overrides: Partial<ReaderOptions<C>> = {},
   ): Reader<C> {
-    const { tracker, answerAs, newest } = this;
+    const { tracker, answerAs: headerMemberId, newest: newestSeen } = this;
     return new Reader(
       {
-        question,
+        question: requestType,
         batchesInFlightMax: LEASE_BATCHES_IN_FLIGHT,
-        queue: this.#vitalQueue,
+        queue: this.#unthrottledQueueOptions,
         // A request for a lease that is about to expire waits for a commit. If that takes longer than an election timeout, there may be
         // another leader.
         attemptMs,
         attemptMsMax: 4 * attemptMs,
         backOff: BACK_OFF,
-        ...others,
+        ...overrides,
       },
-      { ...this.dependencies, answerAs, newest, targets: new LeaderTarget(tracker) },
+      { ...this.dependencies, answerAs: headerMemberId, newest: newestSeen, targets: new LeaderTarget(tracker) },
     );
   }
 }

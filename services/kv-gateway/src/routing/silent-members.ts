@@ -4,11 +4,11 @@ import { NODE_ANSWER_MS, type NodeQueries } from "./node-queries";
 
 /**
  * The members that may hang. A member gets on this list when it leaves a read unanswered or loses its leadership. It stays there until it
- * answers a request for its status. All readers share the list, so that each needn't find out with a client's read.
+ * responds to a status probe. All readers share the list, so that each needn't find out with a client's read.
  */
 export class SilentMembers {
-  /** When each was last asked. */
-  readonly #askedAt = new Map<MemberId, Instant>();
+  /** When each member was last probed. */
+  readonly #probedAt = new Map<MemberId, Instant>();
 
   constructor(
     private readonly queries: Pick<NodeQueries, "status">,
@@ -16,20 +16,20 @@ export class SilentMembers {
   ) {}
 
   add(member: MemberId): void {
-    if (!this.#askedAt.has(member)) this.#ask(member);
+    if (!this.#probedAt.has(member)) this.#probe(member);
   }
 
-  /** Also asks a silent member again. */
+  /** Whether the member is unresponsive. If so, it is also probed again when that is due. */
   has(member: MemberId): boolean {
-    const askedAt = this.#askedAt.get(member);
-    if (askedAt !== undefined && this.clock.now() - askedAt >= NODE_ANSWER_MS) this.#ask(member);
-    return askedAt !== undefined;
+    const probedAt = this.#probedAt.get(member);
+    if (probedAt !== undefined && this.clock.now() - probedAt >= NODE_ANSWER_MS) this.#probe(member);
+    return probedAt !== undefined;
   }
 
-  #ask(member: MemberId): void {
-    this.#askedAt.set(member, this.clock.now());
+  #probe(member: MemberId): void {
+    this.#probedAt.set(member, this.clock.now());
     this.queries.status(member, NODE_ANSWER_MS, (status) => {
-      if (status !== undefined) this.#askedAt.delete(member);
+      if (status !== undefined) this.#probedAt.delete(member);
     });
   }
 }

@@ -27,8 +27,8 @@ export class TimeoutCause {
    * "connection lost" if the connection to the broker was down after the request started. Otherwise it is a plain timeout.
    */
   of(startedAt: Instant): FailureCode {
-    const elected = this.tracker.newest?.since;
-    if (elected !== undefined && startedAt < elected && startedAt > elected - 2 * this.electionTimeoutMs) {
+    const electedAt = this.tracker.newest?.since;
+    if (electedAt !== undefined && startedAt < electedAt && startedAt > electedAt - 2 * this.electionTimeoutMs) {
       return "timeout-leader-failed";
     }
     return this.#connectedSince > startedAt ? "timeout-connection-lost" : "timeout";

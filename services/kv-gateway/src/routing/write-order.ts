@@ -3,40 +3,44 @@ import { isSingleKey } from "@quorate/mvcc";
 import type { WriteCall } from "../call/routed-call";
 import { everyRange } from "./key-prefixes";
 
-/** The last writes of one connection, by their `order`. */
+/** The send sequence numbers of the last writes of one connection. */
 interface LastWrites {
   any: number;
-  /** The last one that names a range of keys, or no keys, such as the revocation of a lease. */
+  /** The last write of a range of keys, or without keys, such as the revocation of a lease. */
   wide: number;
   readonly byKey: Map<string, number>;
 }
 
-/** Marks each of `calls` whose connection has a later write in `sent` that can touch the same key. */
+/** Sets `laterWriteMayHaveApplied` for each of `calls` whose connection has a later write in `sent` that can touch the same key. */
 export function markOvertaken(calls: readonly WriteCall[], sent: readonly WriteCall[]): void {
   const connections = new Map<string | undefined, LastWrites>();
-  for (const call of sent.filter(hasOrder)) {
+  for (const call of sent.filter(needsOrdering)) {
     const last = connections.get(call.address) ?? { any: 0, wide: 0, byKey: new Map<string, number>() };
     connections.set(call.address, last);
-    const keys = keysOf(call);
+    const keys = singleKeysOf(call);
     last.any = Math.max(last.any, call.order);
     if (keys === undefined) last.wide = Math.max(last.wide, call.order);
     for (const key of keys ?? []) last.byKey.set(key, Math.max(last.byKey.get(key) ?? 0, call.order));
   }
-  for (const call of calls.filter(hasOrder)) {
+  for (const call of calls.filter(needsOrdering)) {
     const last = connections.get(call.address);
     if (last === undefined || last.any < call.order) continue;
     const isLater = (key: string): boolean => (last.byKey.get(key) ?? 0) > call.order;
-    call.isOvertaken ||= last.wide > call.order || (keysOf(call)?.some(isLater) ?? true);
+    call.isOvertaken ||= last.wide > call.order || (singleKeysOf(call)?.some(isLater) ?? true);
   }
 }
 
 /** Only the writes of clients that change keys have an order to keep. */
-function hasOrder({ address, request, kind }: WriteCall): boolean {
+function needsOrdering({ address, request, kind }: WriteCall): boolean {
   return address !== undefined && (request !== undefined || kind === "lease-revoke");
 }
 
-/** @returns `undefined` unless the write names each of its keys. */
-function keysOf({ request }: WriteCall): readonly string[] | undefined {
+/**
+ * Returns the keys of a write, or `undefined` unless it names each of them singly.
+ *
+ * @returns `undefined` unless the write names each of its keys.
+ */
+function singleKeysOf({ request }: WriteCall): readonly string[] | undefined {
   if (request === undefined) return undefined;
   const keys: string[] = [];
   const namesAll = everyRange(request, ({ key, rangeEnd }) => {

@@ -22,7 +22,11 @@ export class WriteStamps {
     this.#epoch = `${term}.${generation}`;
   }
 
-  /** @param calls Their stamps have the epoch that {@link epochIn} has last returned. @returns `undefined` if none has a stamp. */
+  /**
+   * Returns the stamps for a proposal, or `undefined` if none of its calls has one.
+   *
+   * @param calls Their stamps have the epoch that {@link epochOfTerm} has last returned.
+   */
   ofProposal(calls: readonly WriteCall[], proposal: number): StampedCommands[] | undefined {
     let stamps: StampedCommands[] | undefined;
     for (let position = 0, count; position < calls.length; position += count) {

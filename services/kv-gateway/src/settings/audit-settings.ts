@@ -1,7 +1,7 @@
 import { integer, listOf, oneOf, text } from "@quorate/options";
 import { DESCRIBED_OPERATIONS } from "../middleware/audit/described-operations";
 
-/** Smaller files would be replaced all the time. */
+/** The smallest file size of the audit log. Smaller files would be rotated all the time. */
 const FILE_BYTES_MIN = 1024 * 1024;
 
 /** The settings of the audit log that gateways and members share. */
@@ -52,7 +52,11 @@ export const AUDIT_SETTINGS = {
 
 const KINDS = ["write", "read", "renew", "login", "admin", "denied"];
 
-/** @returns One sentence for each setting that has no effect. */
+/**
+ * Returns one sentence for each audit setting that has no effect.
+ *
+ * @returns One sentence for each setting that has no effect.
+ */
 export function checkAuditSettings({
   auditLog,
   auditLogRequests,
@@ -64,10 +68,10 @@ export function checkAuditSettings({
   readonly auditLogSubject: "on" | "off";
   readonly auditLogWhenBehind: "lose" | "refuse";
 }): string[] {
-  const known = new Set([...KINDS, ...Object.keys(DESCRIBED_OPERATIONS).map((name) => name.split("/")[1])]);
+  const validNames = new Set([...KINDS, ...Object.keys(DESCRIBED_OPERATIONS).map((name) => name.split("/")[1])]);
   const problems = auditLogRequests
-    .filter((word) => !known.has(word))
-    .map((word) => `--audit-log-requests: ${word} is neither a kind of requests nor an operation`);
+    .filter((name) => !validNames.has(name))
+    .map((name) => `--audit-log-requests: ${name} is neither a kind of requests nor an operation`);
   if (auditLog !== undefined) return problems;
   if (auditLogSubject === "on") problems.push("--audit-log-subject on needs --audit-log");
   if (auditLogWhenBehind === "refuse") problems.push("--audit-log-when-behind refuse needs --audit-log");

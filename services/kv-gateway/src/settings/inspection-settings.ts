@@ -1,6 +1,6 @@
 import { integer, listenUrl, listOf, oneOf, onOrOff } from "@quorate/options";
 
-/** Options for the page, the load by prefix and traces, to be spread into those of a process. */
+/** Options for the web UI, the load by prefix and traces, to be spread into those of a process. */
 export const INSPECTION_SETTINGS = {
   page: {
     schema: oneOf("on", "off"),

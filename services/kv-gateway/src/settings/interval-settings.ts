@@ -5,7 +5,7 @@ const KEEPALIVE_MS_MAX = 2 ** 31 - 1;
 const PING_INTERVAL_MS_MIN = 1000;
 const PROGRESS_MS_MIN = 100;
 
-/** As in etcd, any time is accepted, and 0 stands for `zeroMs`. A time out of range becomes the nearest possible one. */
+/** Returns the schema of an interval. As in etcd, any duration is accepted, and 0 stands for `zeroMs`. A duration out of range is clamped. */
 function interval(
   example: string,
   {

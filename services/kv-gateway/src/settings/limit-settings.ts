@@ -1,8 +1,8 @@
 import { integer } from "@quorate/options";
 
-/** The largest value that HTTP/2 can announce. */
+/** The highest stream limit that HTTP/2 can announce. */
 const STREAMS_LIMIT = 2 ** 32 - 1;
-const RATE_LIMIT = 1_000_000_000;
+const REQUEST_RATE_MAX = 1_000_000_000;
 
 /** The limits for clients that gateways and members share. */
 export const LIMIT_SETTINGS = {
@@ -23,13 +23,13 @@ export const LIMIT_SETTINGS = {
     default: 20_000,
   },
   userRequestRate: {
-    schema: integer(0, RATE_LIMIT),
+    schema: integer(0, REQUEST_RATE_MAX),
     description:
       "Rate limit: requests per second that each user may send to this gateway; more are refused with 'too many requests'. Lease renewals and open watches don't count. 0: no limit",
     default: 0,
   },
   connectionRequestRate: {
-    schema: integer(0, RATE_LIMIT),
+    schema: integer(0, REQUEST_RATE_MAX),
     description:
       "Rate limit: requests per second that a client may send over each connection, counted as for --user-request-rate. 0: no limit",
     default: 0,

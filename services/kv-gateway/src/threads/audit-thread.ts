@@ -3,14 +3,14 @@ import { messageOf } from "@quorate/base";
 import type { AuditSearchAnswer, AuditSearchTask } from "../middleware/audit/audit-searches";
 import { searchAuditLog } from "../middleware/audit/audit-search";
 
-// Searches the audit log, which can take seconds.
+// A worker thread that searches the audit log, which can take seconds.
 
 parentPort!.on("message", ({ path, query }: AuditSearchTask) => {
-  let answer: AuditSearchAnswer;
+  let outcome: AuditSearchAnswer;
   try {
-    answer = searchAuditLog(path, query);
+    outcome = searchAuditLog(path, query);
   } catch (error) {
-    answer = messageOf(error);
+    outcome = messageOf(error);
   }
-  parentPort!.postMessage(answer);
+  parentPort!.postMessage(outcome);
 });

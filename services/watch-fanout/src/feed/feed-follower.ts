@@ -20,28 +20,28 @@ import {
 } from "@quorate/wire";
 import { NodeDirectory, type MemberId } from "./node-directory";
 
-/** How often the node is asked for its feed and its position. */
+/** How often the feed subscription is renewed, which also returns the node's position. */
 const RENEW_MS = 1000;
-/** After two missing responses in a row another node is followed. */
-const ANSWER_MS = 1000;
+/** The timeout of a renewal. After two missing responses in a row another node is followed. */
+const RENEW_TIMEOUT_MS = 1000;
 /** How often to look for nodes while none is followed. */
 const SEARCH_MS = 200;
 /** How long a failed node is avoided while there are others. */
 const AVOID_MS = 3000;
 /** After this long without any feed, "feed-lost" is reported. */
 const LOST_AFTER_MS = 5000;
-/** The node says after how long without a leader the fan-out is cut off. But it is asked only once a second. */
+/** The minimum time without a leader after which the fan-out counts as cut off. The node reports that time, but is polled only once a second. */
 const CUT_OFF_MS_MIN = 3000;
-/** A node must name a leader for this long until its times without one are forgotten. One that flaps names a leader now and then. */
-const STEADY_MS = 3000;
-/** The near member is stuck if it applies nothing while the leader is ahead in so many responses. */
-const STUCK_ANSWERS = 5;
+/** A node must name a leader for this long before its leaderless time is reset. One that flaps names a leader now and then. */
+const STABLE_LEADER_MS = 3000;
+/** The local member counts as stuck if it applies nothing while the leader is ahead in this many responses. */
+const STUCK_RESPONSES = 5;
 
 export type FeedMessage =
   | { readonly kind: "feed"; readonly batch: FeedBatchMessage; readonly trace?: TraceContext | undefined }
   /** `isCutOff`: the followed nodes have known no leader for some seconds, so the cluster may have newer events. */
   | { readonly kind: "position"; readonly position: FeedPosition; readonly isCutOff?: boolean }
-  /** No node has answered for long, so events may be missing. */
+  /** No node has responded for long, so events may be missing. */
   | { readonly kind: "feed-lost" };
 
 export interface FeedFollowerDependencies {
@@ -51,7 +51,7 @@ export interface FeedFollowerDependencies {
   readonly logger: Logger;
   readonly fanout: ActorRef<FeedMessage>;
   readonly note?: () => FeedRequest["note"];
-  /** Returns the member of this process while the leader is at another site. From the leader, each event would cross that link a second time. */
+  /** Returns the member of this process while the leader is at another site. It is preferred then, because from the leader each event would cross the link between the sites a second time. */
   readonly nearMember?: (() => MemberId | undefined) | undefined;
   /** The member of this process. It answers even while the brokers reconnect to each other. */
   readonly homeMember?: MemberId | undefined;
@@ -65,7 +65,7 @@ export interface FeedFollowerDependencies {
  * the last batch means that batches were lost.
  */
 export class FeedFollower {
-  /** Only the feed lies here, so that the events in the window keep no other data in memory. */
+  /** The arena for feed batches. Nothing else is allocated here, so that the events in the window keep no other data in memory. */
   readonly #eventMemory = new ByteArena();
   readonly #directory: NodeDirectory;
   readonly #status: Subscription;
@@ -73,31 +73,31 @@ export class FeedFollower {
   /** Where the followed node sends its feed. */
   #inbox: Inbox | undefined;
   /** The feed for all fan-outs, if the node sends none to {@link #inbox}. */
-  #feed: Subscription | undefined;
+  #sharedFeed: Subscription | undefined;
   #timer: Timer | undefined;
   readonly #failedAt = new Map<MemberId, number>();
-  #missed = 0;
-  #turn = 0;
-  /** The number of the last request. It tells a late response from a current one. */
-  #asked = 0;
-  /** Answers of the followed node that named no leader, since it last had a steady one. */
-  #leaderless = 0;
-  /** The time without a leader since the last steady one. It goes on across nodes, because the next one may be no better. */
+  #missedResponses = 0;
+  #roundRobin = 0;
+  /** The number of the last request. It distinguishes a late response from a current one. */
+  #lastRequestNumber = 0;
+  /** How many responses of the followed node have named no leader, since it last had a stable one. */
+  #leaderlessResponses = 0;
+  /** The time without a leader since the last stable one. It accumulates across nodes, because the next one may be no better. */
   #leaderlessMs = 0;
   /** Since when all positions have named a leader. `undefined`: the last one named none. */
-  #ledSince: number | undefined;
+  #hasLeaderSince: number | undefined;
   #wantsEvents = false;
   #wantsPrevious = false;
-  #heardAt: number;
+  #lastSeenAt: number;
   /** The time of the last response with a position. */
   #positionAt: number | undefined;
-  /** The revision of the near member, and how often the leader has named a later one since. */
-  #near = { revision: 0, timesBehind: 0 };
+  /** The revision of the local member, and how often the leader has reported a later one since. */
+  #localProgress = { revision: 0, timesBehind: 0 };
   #closed = false;
 
   constructor(private readonly dependencies: FeedFollowerDependencies) {
     const { transport, subjects, clock } = dependencies;
-    this.#heardAt = clock.now();
+    this.#lastSeenAt = clock.now();
     this.#directory = new NodeDirectory(transport, subjects, () => this.#leaderChanged());
     this.#status = transport.onStatus((status) => {
       if (status === "connected") this.#renew();
@@ -132,29 +132,26 @@ export class FeedFollower {
 
   /** Sets whether there are watchers, and whether one needs previous key-values. The node leaves out what nobody wants. */
   want(events: boolean, previous: boolean): void {
-    const isMore = (events && !this.#wantsEvents) || (previous && !this.#wantsPrevious);
+    const needsMore = (events && !this.#wantsEvents) || (previous && !this.#wantsPrevious);
     this.#wantsEvents = events;
     this.#wantsPrevious = previous;
-    if (isMore && this.#followed !== undefined) this.#renew();
+    if (needsMore && this.#followed !== undefined) this.#renew();
   }
 
   /** Called when `member` has not answered a request for history. Checks at once whether it still runs. */
   checkNode(member: MemberId): void {
-    if (member === this.#followed && this.#missed === 0) this.#renew();
+    if (member === this.#followed && this.#missedResponses === 0) this.#renew();
   }
 
   close(): void {
     this.#closed = true;
     this.#timer?.cancel();
-    this.#leave();
+    this.#unfollow();
     this.#status.unsubscribe();
     this.#directory.close();
   }
 
-  /**
-   * Follows the new leader, unless it has failed lately. The feed of any other node is late by at least one message, because the
-   * leader tells its followers what is committed.
-   */
+  /** Follows the new leader, unless it has failed recently. The feed of any other node is late by at least one message, because followers learn from the leader what is committed. */
   #leaderChanged(): void {
     const preferred = this.#preferred;
     if (this.#closed || preferred === undefined || preferred === this.#followed) return;
@@ -168,29 +165,29 @@ export class FeedFollower {
   /** Stops following the current node, and follows another one if there is one. */
   #follow(): void {
     const { transport, logger } = this.dependencies;
-    this.#leave();
+    this.#unfollow();
     const chosen = this.#choose();
-    this.#missed = 0;
-    this.#leaderless = 0;
+    this.#missedResponses = 0;
+    this.#leaderlessResponses = 0;
     if (chosen === undefined) return this.#search();
     this.#followed = chosen;
     logger.info("following the feed of a node", { member: hexId(chosen) });
-    this.#inbox = transport.openInbox(this.#hear);
+    this.#inbox = transport.openInbox(this.#onFeedBatch);
     this.#renew();
   }
 
-  /** Chooses the near member, the leader, the home member, or the next node in turn. Nodes that failed lately are used only if all have. */
+  /** Chooses the local member, the leader, the home member, or the next node round robin. Nodes that failed recently are used only if all have. */
   #choose(): MemberId | undefined {
     const { members, leader } = this.#directory;
-    // Its own notice may come after that of a follower which names it.
+    // The leader's own notice may come after that of a follower which names it.
     const best = [this.#preferred, leader, this.dependencies.homeMember].find(
       (member) => member !== undefined && this.#hasNotFailed(member),
     );
     if (best !== undefined) return best;
     const healthy = members.filter((member) => this.#hasNotFailed(member));
     const candidates = healthy.length > 0 ? healthy : members;
-    this.#turn += 1;
-    return candidates[this.#turn % Math.max(1, candidates.length)];
+    this.#roundRobin += 1;
+    return candidates[this.#roundRobin % Math.max(1, candidates.length)];
   }
 
   #hasNotFailed(member: MemberId): boolean {
@@ -198,21 +195,25 @@ export class FeedFollower {
     return failedAt === undefined || this.dependencies.clock.now() - failedAt >= AVOID_MS;
   }
 
-  #leave(): void {
+  #unfollow(): void {
     this.#inbox?.unsubscribe();
     this.#inbox = undefined;
-    this.#endShared();
+    this.#unsubscribeFromSharedFeed();
     this.#followed = undefined;
   }
 
   #search(): void {
     this.#checkLost();
     this.#directory.ask();
-    this.#later(SEARCH_MS);
+    this.#scheduleRenewal(SEARCH_MS);
   }
 
-  /** @param ms Default: the usual time. */
-  #later(ms?: number): void {
+  /**
+   * Schedules the next renewal.
+   *
+   * @param ms Default: the regular interval.
+   */
+  #scheduleRenewal(ms?: number): void {
     this.#timer?.cancel();
     if (this.#closed) return;
     const { clock } = this.dependencies;
@@ -229,130 +230,127 @@ export class FeedFollower {
     }
     const { transport, subjects } = this.dependencies;
 
-    this.#later();
-    this.#asked += 1;
-    const asked = this.#asked;
-    const note = this.dependencies.note?.();
+    this.#scheduleRenewal();
+    this.#lastRequestNumber += 1;
+    const requestNumber = this.#lastRequestNumber;
+    const statusReport = this.dependencies.note?.();
     const request = encodeFeedRequest({
       events: this.#wantsEvents,
       withoutPrev: !this.#wantsPrevious,
       ownSubject: this.#inbox?.subject ?? "",
-      note,
+      note: statusReport,
     });
-    transport.request(subjects.node(followed, "feed"), request, { timeoutMs: ANSWER_MS }, (result) => {
-      if (!this.#closed && followed === this.#followed) this.#answered(followed, result, asked);
+    transport.request(subjects.node(followed, "feed"), request, { timeoutMs: RENEW_TIMEOUT_MS }, (result) => {
+      if (!this.#closed && followed === this.#followed) this.#onRenewalResult(followed, result, requestNumber);
     });
     if (this.#wantsEvents && followed === this.dependencies.nearMember?.())
-      this.#compareWithLeader(followed, note);
+      this.#compareWithLeader(followed, statusReport);
   }
 
-  /**
-   * Leaves the near member if it stands still while the leader goes on, as while it fetches a snapshot. The request also takes the note to
-   * the leader, where metrics look for it.
-   */
-  #compareWithLeader(near: MemberId, note: FeedRequest["note"]): void {
+  /** Leaves the local member if it makes no progress while the leader does, as while it fetches a snapshot. The request also takes the status report to the leader, where the metrics read it. */
+  #compareWithLeader(localMember: MemberId, statusReport: FeedRequest["note"]): void {
     const { transport, subjects } = this.dependencies;
     const { leader } = this.#directory;
     if (leader === undefined) return;
-    const request = encodeFeedRequest({ events: false, ownSubject: "", note });
-    transport.request(subjects.node(leader, "feed"), request, { timeoutMs: ANSWER_MS }, (result) => {
+    const request = encodeFeedRequest({ events: false, ownSubject: "", note: statusReport });
+    transport.request(subjects.node(leader, "feed"), request, { timeoutMs: RENEW_TIMEOUT_MS }, (result) => {
       if (
         this.#closed ||
-        near !== this.#followed ||
-        (positionIn(result)?.revision ?? 0) <= this.#near.revision
+        localMember !== this.#followed ||
+        (decodePosition(result)?.revision ?? 0) <= this.#localProgress.revision
       )
         return;
-      this.#near.timesBehind += 1;
-      if (this.#near.timesBehind >= STUCK_ANSWERS) this.#changeNode(near);
+      this.#localProgress.timesBehind += 1;
+      if (this.#localProgress.timesBehind >= STUCK_RESPONSES) this.#changeNode(localMember);
     });
   }
 
-  #noteProgress({ memberId, revision }: FeedPosition): void {
-    if (memberId === this.dependencies.nearMember?.() && revision !== this.#near.revision)
-      this.#near = { revision, timesBehind: 0 };
+  #recordProgress({ memberId, revision }: FeedPosition): void {
+    if (memberId === this.dependencies.nearMember?.() && revision !== this.#localProgress.revision)
+      this.#localProgress = { revision, timesBehind: 0 };
   }
 
-  #answered(followed: MemberId, result: RequestResult, asked: number): void {
-    const position = positionIn(result);
+  #onRenewalResult(followed: MemberId, result: RequestResult, requestNumber: number): void {
+    const position = decodePosition(result);
     if (position === undefined) {
       this.#checkLost();
       if (result.kind === "not-sent") return; // the connection is down, which is not the node's fault
-      this.#missed += 1;
-      if (result.kind === "no-responders" || this.#missed >= 2) {
+      this.#missedResponses += 1;
+      if (result.kind === "no-responders" || this.#missedResponses >= 2) {
         this.#directory.noteSilence(followed);
         this.#changeNode(followed);
-      } else if (asked === this.#asked) this.#renew();
+      } else if (requestNumber === this.#lastRequestNumber) this.#renew();
       return;
     }
-    this.#missed = 0;
+    this.#missedResponses = 0;
     this.#failedAt.delete(followed);
-    this.#noteLeader(position);
-    this.#noteProgress(position);
-    this.#heardAt = this.#positionAt = this.dependencies.clock.now();
-    if (position.atOwnSubject) this.#endShared();
-    else if (this.#feed === undefined) return this.#share(followed);
+    this.#recordLeader(position);
+    this.#recordProgress(position);
+    this.#positionAt = this.dependencies.clock.now();
+    this.#lastSeenAt = this.#positionAt;
+    if (position.atOwnSubject) this.#unsubscribeFromSharedFeed();
+    else if (this.#sharedFeed === undefined) return this.#subscribeToSharedFeed(followed);
     const isCutOff = this.#leaderlessMs >= Math.max(CUT_OFF_MS_MIN, position.leaderLostAfterMs);
     this.dependencies.fanout.tell({ kind: "position", position, isCutOff });
-    if (position.leader === undefined) this.#leaderless += 1;
+    if (position.leader === undefined) this.#leaderlessResponses += 1;
     const { leader } = this.#directory;
     // The node may be cut off from the others. Then the leader has newer events.
-    if (position.leader !== undefined || this.#leaderless < 2) return this.#tryPreferred();
+    if (position.leader !== undefined || this.#leaderlessResponses < 2) return this.#tryPreferred();
     this.#directory.ask();
     if (leader !== undefined && leader !== followed) this.#changeNode(followed);
   }
 
-  #noteLeader({ leader, memberId }: FeedPosition): void {
+  #recordLeader({ leader, memberId }: FeedPosition): void {
     const now = this.dependencies.clock.now();
-    if (this.#ledSince === undefined) this.#leaderlessMs += now - (this.#positionAt ?? now);
-    this.#ledSince = leader === undefined ? undefined : (this.#ledSince ?? now);
-    // A node that leads has a majority, so there is no need to wait.
-    if (leader === memberId || now - (this.#ledSince ?? now) >= STEADY_MS)
-      this.#leaderless = this.#leaderlessMs = 0;
+    if (this.#hasLeaderSince === undefined) this.#leaderlessMs += now - (this.#positionAt ?? now);
+    this.#hasLeaderSince = leader === undefined ? undefined : (this.#hasLeaderSince ?? now);
+    // A node that leads has a quorum, so there is no need to wait.
+    if (leader === memberId || now - (this.#hasLeaderSince ?? now) >= STABLE_LEADER_MS) {
+      this.#leaderlessResponses = 0;
+      this.#leaderlessMs = 0;
+    }
   }
 
-  /**
-   * Goes to the near member, or back to a leader that has failed earlier. That node must answer first, or one that can't be reached would
-   * interrupt the feed again and again.
-   */
+  /** Switches to the local member, or back to a leader that has failed earlier. That node must respond first, or one that can't be reached would interrupt the feed again and again. */
   #tryPreferred(): void {
     const { transport, subjects, clock } = this.dependencies;
     const preferred = this.#preferred;
     if (preferred === undefined || preferred === this.#followed || !this.#hasNotFailed(preferred)) return;
     this.#failedAt.set(preferred, clock.now()); // until it answers
     const request = encodeFeedRequest({ events: false, ownSubject: "" });
-    transport.request(subjects.node(preferred, "feed"), request, { timeoutMs: ANSWER_MS }, (result) => {
-      const position = positionIn(result);
+    transport.request(subjects.node(preferred, "feed"), request, { timeoutMs: RENEW_TIMEOUT_MS }, (result) => {
+      const position = decodePosition(result);
       if (position?.leader === undefined || position.leader !== this.#directory.leader) return;
-      this.#noteProgress(position);
-      if (position.leader !== preferred && this.#near.timesBehind >= STUCK_ANSWERS) return;
+      this.#recordProgress(position);
+      if (position.leader !== preferred && this.#localProgress.timesBehind >= STUCK_RESPONSES) return;
       this.#failedAt.delete(preferred);
       this.#leaderChanged();
     });
   }
 
-  /** The node sends its feed to many fan-outs already. */
-  #share(followed: MemberId): void {
+  /** Subscribes to the node's shared feed. The node offers no inbox feed, because it serves many fan-outs already. */
+  #subscribeToSharedFeed(followed: MemberId): void {
     const { transport, subjects } = this.dependencies;
     invariant(followed === this.#followed, "a fan-out hears the feed of one node at a time");
-    this.#feed = transport.subscribe(subjects.feed(followed), this.#hear);
-    this.#renew(); // a position counts only for who hears what comes after it
+    this.#sharedFeed = transport.subscribe(subjects.feed(followed), this.#onFeedBatch);
+    this.#renew(); // only a position from after the subscription is valid
   }
 
-  #endShared(): void {
-    this.#feed?.unsubscribe();
-    this.#feed = undefined;
+  #unsubscribeFromSharedFeed(): void {
+    this.#sharedFeed?.unsubscribe();
+    this.#sharedFeed = undefined;
   }
 
   #changeNode(failed: MemberId): void {
     this.#failedAt.set(failed, this.dependencies.clock.now());
     this.#directory.ask();
-    this.#leave();
+    this.#unfollow();
     // The pause avoids a loop of requests when all nodes are gone.
-    this.#missed = 0;
-    this.#later(this.#directory.members.some((member) => !this.#failedAt.has(member)) ? 0 : SEARCH_MS);
+    this.#missedResponses = 0;
+    this.#scheduleRenewal(this.#directory.members.some((member) => !this.#failedAt.has(member)) ? 0 : SEARCH_MS);
   }
 
-  readonly #hear = (message: InboundMessage): void => {
+  readonly #onFeedBatch = (message: InboundMessage): void => {
     const batch = tryDecode(decodeFeedBatch, lastingPayload(message, this.#eventMemory));
     if (batch === undefined) return this.dependencies.logger.warn("ignored a malformed feed batch", {});
     this.dependencies.fanout.tell({ kind: "feed", batch, trace: traceContextOf(message.headers) });
@@ -360,12 +358,12 @@ export class FeedFollower {
 
   #checkLost(): void {
     const { clock, fanout } = this.dependencies;
-    if (clock.now() - this.#heardAt < LOST_AFTER_MS) return;
-    this.#heardAt = clock.now();
+    if (clock.now() - this.#lastSeenAt < LOST_AFTER_MS) return;
+    this.#lastSeenAt = clock.now();
     fanout.tell({ kind: "feed-lost" });
   }
 }
 
-function positionIn(result: RequestResult): FeedPosition | undefined {
+function decodePosition(result: RequestResult): FeedPosition | undefined {
   return result.kind === "answer" ? tryDecode(decodeFeedPosition, result.payload) : undefined;
 }

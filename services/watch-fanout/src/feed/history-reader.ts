@@ -9,10 +9,10 @@ import type { FeedFollower } from "./feed-follower";
 import { HistoryRequests } from "./history-requests";
 import type { MemberId } from "./node-directory";
 
-/** The time for a response grows while the same node fails, because a chunk may need longer on a slow link. */
-const ANSWER_MS = { min: 2000, max: 60_000 };
+/** The bounds of a read's timeout. It grows while the same node fails, because a chunk may need longer on a slow link. */
+const READ_TIMEOUT_MS = { min: 2000, max: 60_000 };
 
-/** The home member gets about five seconds to catch up. Reads are counted, not time, because this process may have stood still. */
+/** How many empty reads the home member gets to catch up, which is about five seconds. Reads are counted, not time, because this process may have been paused. */
 const EMPTY_HOME_READS_MAX = 50;
 
 /** For how long the home member isn't asked for revisions that it has lacked, and for any after a failure. */
@@ -40,25 +40,23 @@ export interface HistoryReaderDependencies {
 }
 
 /**
- * Reads history one chunk at a time, while a watcher needs it. It asks the home member as far as that has the revisions, because its
- * responses stay in the process, and otherwise the followed node.
+ * Reads history one chunk at a time, while a watcher needs it. It reads from the home member as far as that has the revisions, because its responses stay in the process, and otherwise from the followed node.
  *
- * Watchers that were synced begin with the followed node, which has announced their events. If that node has compacted them, the home
- * member is asked.
+ * Watchers that were synced begin with the followed node, which has announced their events. If that node has compacted them, the home member is tried.
  */
 export class HistoryReader {
   readonly #requests: HistoryRequests;
   #lastRead: { readonly member: MemberId; readonly tookMs: number } | undefined;
-  /** Set while the next read, or the running one, goes to the home member: what the followed node has answered. */
+  /** The "compacted" response of the followed node. Set while the read is repeated at the home member. */
   #compacted: Compacted | undefined;
   #emptyHomeReads = 0;
   /** Revisions from `from` on are read from the followed node until this time. */
-  #homeLacks = { from: 0, until: -Infinity };
+  #homeMissing = { from: 0, until: -Infinity };
   /** Set while the running read goes to the home member in place of the followed node. */
   #isHomeFirst = false;
 
   constructor(
-    /** Bytes of events that one read asks for. Up to twice as many, if the stream has room for them. */
+    /** Bytes of events that one read requests. Up to twice as many, if the stream's queue can take them. */
     private readonly chunkBytes: number,
     private readonly dependencies: HistoryReaderDependencies,
   ) {
@@ -69,8 +67,8 @@ export class HistoryReader {
   /** Starts the next read, if history is needed and none is running. */
   readNext(): void {
     const { follower, homeMember, clock } = this.dependencies;
-    const usual = this.#compacted === undefined ? follower.followed : homeMember;
-    this.#requests.keepOnly(this.#isHomeFirst ? homeMember : usual);
+    const defaultMember = this.#compacted === undefined ? follower.followed : homeMember;
+    this.#requests.keepOnly(this.#isHomeFirst ? homeMember : defaultMember);
     if (!this.#requests.isReady) return;
     const query = this.dependencies.wanted();
     if (query === undefined) {
@@ -79,28 +77,28 @@ export class HistoryReader {
       return;
     }
 
-    if (usual === undefined) return this.#requests.pause();
-    const member = this.#mayAskHomeFirst(query) ? homeMember! : usual;
-    this.#isHomeFirst = member !== usual;
-    const askedAt = clock.now();
+    if (defaultMember === undefined) return this.#requests.pause();
+    const member = this.#mayTryHomeFirst(query) ? homeMember! : defaultMember;
+    this.#isHomeFirst = member !== defaultMember;
+    const sentAt = clock.now();
     const lastMs = this.#lastRead?.member === member ? this.#lastRead.tookMs : 0;
-    const timeoutMs = Math.min(ANSWER_MS.max, Math.max(ANSWER_MS.min, 2 * lastMs));
+    const timeoutMs = Math.min(READ_TIMEOUT_MS.max, Math.max(READ_TIMEOUT_MS.min, 2 * lastMs));
     const options = { timeoutMs, headers: traceHeaders(this.dependencies.trace()) };
     const bytesMax = Math.max(this.chunkBytes, Math.min(2 * this.chunkBytes, query.roomBytes ?? 0));
     this.#requests.send(member, { ...query, bytesMax }, options, (answer) => {
-      this.#lastRead = { member, tookMs: clock.now() - askedAt };
-      if (this.#isHomeFirst && !this.#isHomeEnough(query, answer)) return this.readNext();
-      const mayBeKept = query.wasSynced === true && homeMember !== undefined && member !== homeMember;
-      const before = this.#compacted;
+      this.#lastRead = { member, tookMs: clock.now() - sentAt };
+      if (this.#isHomeFirst && !this.#acceptHomeResponse(query, answer)) return this.readNext();
+      const homeMayRetain = query.wasSynced === true && homeMember !== undefined && member !== homeMember;
+      const earlierCompacted = this.#compacted;
       this.#compacted =
-        mayBeKept && answer?.kind === "compacted"
+        homeMayRetain && answer?.kind === "compacted"
           ? { ...query, compactRevision: answer.compactRevision }
           : undefined;
       if (this.#compacted !== undefined) return this.readNext();
       const isRefused = answer === undefined && this.#lastRead.tookMs < timeoutMs;
-      const isEmpty = answer?.kind === "events" && !isBehind(answer.next, query.from);
-      if (before !== undefined && this.#givesUpOnHome(isRefused, isEmpty))
-        return this.dependencies.fanout.tell({ kind: "history", read: before });
+      const isEmpty = answer?.kind === "events" && !isAfter(answer.next, query.from);
+      if (earlierCompacted !== undefined && this.#givesUpOnHome(isRefused, isEmpty))
+        return this.dependencies.fanout.tell({ kind: "history", read: earlierCompacted });
       // A response from another position would repeat events.
       if (answer === undefined || (answer.kind === "events" && answer.fromSub !== query.from.sub)) {
         follower.checkNode(member);
@@ -117,30 +115,34 @@ export class HistoryReader {
               authVersion: answer.authVersion,
             };
       this.dependencies.fanout.tell({ kind: "history", read });
-      if ("next" in read && !isBehind(read.next, query.from)) this.#requests.pause(); // the node lags
+      if ("next" in read && !isAfter(read.next, query.from)) this.#requests.pause(); // the node lags
     });
   }
 
-  #mayAskHomeFirst({ from, wasSynced }: HistoryQuery): boolean {
+  #mayTryHomeFirst({ from, wasSynced }: HistoryQuery): boolean {
     const { homeMember, clock } = this.dependencies;
     if (homeMember === undefined || wasSynced === true) return false;
-    return from.main < this.#homeLacks.from || clock.now() >= this.#homeLacks.until;
+    return from.main < this.#homeMissing.from || clock.now() >= this.#homeMissing.until;
   }
 
-  /** Notes what the home member lacks. @returns Whether its response leads on. */
-  #isHomeEnough({ from }: HistoryQuery, answer: HistoryResponse | undefined): boolean {
+  /**
+   * Records which revisions the home member lacks, and returns whether its response makes progress.
+   *
+   * @returns Whether its response leads on.
+   */
+  #acceptHomeResponse({ from }: HistoryQuery, answer: HistoryResponse | undefined): boolean {
     const now = this.dependencies.clock.now();
     if (answer?.kind === "compacted") return true;
     if (answer?.fromSub !== from.sub) {
-      this.#homeLacks = { from: 0, until: now + AVOID_HOME_MS.failed };
+      this.#homeMissing = { from: 0, until: now + AVOID_HOME_MS.failed };
       return false;
     }
     if (answer.next.main > answer.revision)
-      this.#homeLacks = { from: answer.revision + 1, until: now + AVOID_HOME_MS.lacking };
-    return isBehind(answer.next, from);
+      this.#homeMissing = { from: answer.revision + 1, until: now + AVOID_HOME_MS.lacking };
+    return isAfter(answer.next, from);
   }
 
-  /** The home member may not serve, as in repair mode, or may be cut off. The watchers must not wait for it in silence. */
+  /** Whether to stop waiting for the home member. It may not serve, as in repair mode, or may be cut off, and the watchers must not wait for it without end. */
   #givesUpOnHome(isRefused: boolean, isEmpty: boolean): boolean {
     this.#emptyHomeReads = isEmpty ? this.#emptyHomeReads + 1 : 0;
     return isRefused || this.#emptyHomeReads > EMPTY_HOME_READS_MAX;
@@ -151,6 +153,6 @@ export class HistoryReader {
   }
 }
 
-function isBehind(place: EventPosition, other: EventPosition): boolean {
-  return place.main > other.main || (place.main === other.main && place.sub > other.sub);
+function isAfter(position: EventPosition, other: EventPosition): boolean {
+  return position.main > other.main || (position.main === other.main && position.sub > other.sub);
 }

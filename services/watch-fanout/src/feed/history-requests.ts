@@ -31,14 +31,19 @@ export class HistoryRequests {
     return this.#reading === undefined && this.#pause === undefined && !this.#closed;
   }
 
-  /** @param done Gets `undefined` if no readable answer came. It isn't called after {@link close}. */
+  /**
+   * Sends a request.
+   *
+   * @param done Gets `undefined` if no readable response came. It isn't called after {@link close}.
+   */
   send(
     member: MemberId,
     request: HistoryRequest,
     options: RequestOptions,
     done: (answer: HistoryResponse | undefined) => void,
   ): void {
-    const reading = (this.#reading = { member });
+    const reading = { member };
+    this.#reading = reading;
     const subject = this.subjects.node(member, "history");
     this.transport.request(subject, encodeHistoryRequest(request), options, (result) => {
       if (this.#closed || this.#reading !== reading) return;

@@ -8,8 +8,8 @@ export type MemberId = LeaderNotice["sender"];
 /** Knows the nodes and the current leader from the leader notices. */
 export class NodeDirectory {
   readonly #notices = new Map<MemberId, LeaderNotice>();
-  /** The nodes that have not answered since their last notice. They can't take that notice back. */
-  readonly #silent = new Set<MemberId>();
+  /** The nodes that have been unresponsive since their last notice. That notice is ignored, because they can't withdraw it. */
+  readonly #unresponsive = new Set<MemberId>();
   readonly #subscription: Subscription;
 
   constructor(
@@ -18,7 +18,7 @@ export class NodeDirectory {
     /** Called when the known leader changes. */
     private readonly leaderChanged: () => void,
   ) {
-    this.#subscription = transport.subscribe(subjects.leader, ({ payload }) => this.#hear(payload));
+    this.#subscription = transport.subscribe(subjects.leader, ({ payload }) => this.#onNotice(payload));
   }
 
   /** All nodes that have ever sent a notice, in the order of their first one. */
@@ -30,15 +30,15 @@ export class NodeDirectory {
   get leader(): MemberId | undefined {
     let newest: LeaderNotice | undefined;
     for (const notice of this.#notices.values()) {
-      if (this.#silent.has(notice.sender)) continue;
+      if (this.#unresponsive.has(notice.sender)) continue;
       if (notice.leader !== undefined && (newest === undefined || notice.term > newest.term)) newest = notice;
     }
     return newest?.leader;
   }
 
-  /** `member` doesn't answer, so what it has said about the leader counts no longer. */
+  /** Marks a member as unresponsive, so that its last notice about the leader is ignored. */
   noteSilence(member: MemberId): void {
-    this.#silent.add(member);
+    this.#unresponsive.add(member);
   }
 
   /** Asks every node for a new notice. */
@@ -50,13 +50,13 @@ export class NodeDirectory {
     this.#subscription.unsubscribe();
   }
 
-  #hear(payload: Uint8Array): void {
+  #onNotice(payload: Uint8Array): void {
     if (payload.length === 0) return; // an empty message is a request for notices
     const notice = tryDecode(decodeLeaderNotice, payload);
     if (notice === undefined || isLateNotice(notice, this.#notices.get(notice.sender))) return;
     const before = this.leader;
     this.#notices.set(notice.sender, notice);
-    this.#silent.delete(notice.sender);
+    this.#unresponsive.delete(notice.sender);
     if (this.leader !== before) this.leaderChanged();
   }
 }

@@ -6,13 +6,13 @@ import type { ToldUsers } from "../watch-permissions";
 import type { MemberId } from "./node-directory";
 import { HistoryRequests } from "./history-requests";
 
-const ANSWER_MS = 1000;
+const QUERY_TIMEOUT_MS = 1000;
 
 /** What a fan-out needs to know from the cluster. */
 export interface RevisionQuestion {
-  /** The newest watch that waits for the response. 0: none does. */
+  /** The number of the newest watch request that waits for the response. 0: none does. */
   readonly requested: number;
-  /** False: the followed node's users and roles will do, so no majority is needed. */
+  /** False: the followed node's users and roles will do, so no quorum is needed. */
   readonly linearizable: boolean;
 }
 
@@ -20,7 +20,7 @@ export interface RevisionQuestion {
 export interface RevisionMessage extends ToldUsers {
   readonly kind: "revision";
   readonly revision: Revision;
-  /** The newest watch that had been requested when the leader was asked. */
+  /** The number of the newest watch request at the time when the leader was queried. */
   readonly requested: number;
 }
 
@@ -38,7 +38,7 @@ export interface RevisionReaderDependencies {
 
 /**
  * Asks the leader for the revision of the store, for watches that begin now, and for the users and roles. The feed may lag behind writes
- * that are already acknowledged. One question at a time serves all watches that were requested before it.
+ * that are already acknowledged. One query at a time serves all watches that were requested before it.
  */
 export class RevisionReader {
   readonly #requests: HistoryRequests;
@@ -49,24 +49,24 @@ export class RevisionReader {
     this.#requests = new HistoryRequests(transport, subjects, clock, () => this.readNext());
   }
 
-  /** Asks if a watch waits and no question is under way. */
+  /** Sends a query if a watch waits and none is in flight. */
   readNext(): void {
     if (!this.#requests.isReady) return;
-    const question = this.dependencies.wanted();
-    if (question === undefined) return;
-    const { requested, linearizable } = question;
+    const query = this.dependencies.wanted();
+    if (query === undefined) return;
+    const { requested: requestNumber, linearizable } = query;
     const { leader, followed, fanout } = this.dependencies;
     const member =
       this.#hasLeaderFailed || !linearizable ? (followed() ?? leader()) : (leader() ?? followed());
     if (member === undefined) return this.#requests.pause();
-    const request: HistoryRequest = linearizable ? { ...NO_EVENTS, linearizable } : NO_EVENTS;
-    this.#requests.send(member, request, { timeoutMs: ANSWER_MS }, (answer) => {
+    const request: HistoryRequest = linearizable ? { ...REVISION_ONLY_REQUEST, linearizable } : REVISION_ONLY_REQUEST;
+    this.#requests.send(member, request, { timeoutMs: QUERY_TIMEOUT_MS }, (answer) => {
       const isCurrent = answer?.kind === "events" && answer.isUnconfirmed !== true;
       this.#hasLeaderFailed = !isCurrent && !this.#hasLeaderFailed;
       if (!isCurrent) this.#requests.pause();
       if (answer?.kind !== "events" || answer.users === undefined) return;
       const { revision, users } = answer;
-      fanout.tell({ kind: "revision", revision, users, isCurrent: linearizable && isCurrent, requested });
+      fanout.tell({ kind: "revision", revision, users, isCurrent: linearizable && isCurrent, requested: requestNumber });
     });
   }
 
@@ -79,7 +79,7 @@ export class RevisionReader {
  * A read of history after the last revision. Its response has no events. It comes from the thread that applies writes, so no
  * acknowledged write is newer than the revision in it.
  */
-const NO_EVENTS: HistoryRequest = {
+const REVISION_ONLY_REQUEST: HistoryRequest = {
   from: { main: Number.MAX_SAFE_INTEGER as Revision, sub: 0 },
   bytesMax: 1,
   withPrevious: false,

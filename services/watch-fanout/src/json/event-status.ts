@@ -3,13 +3,13 @@ import { eventsBelow, eventsOfKey, isBelowAny } from "@quorate/protocol";
 import type { Subjects } from "@quorate/wire";
 import { JsonRequestError, readJsonRequest, type JsonEncoding } from "./json-request";
 
-/** What a subscriber to event subjects may ask: whether there are any, and the subject of a key or of all keys in a directory. */
+/** The response to a subscriber that asks about event subjects: whether they are published, and the subject of a key or of all keys under a prefix. */
 export interface EventStatus {
-  /** Only fan-outs that may publish events answer. Without one, the broker answers "no responders". */
+  /** Whether event subjects are published. Only fan-outs that may publish them respond. Without one, the broker responds with "no responders". */
   readonly event_subjects: "on" | "off";
   /** Why they are off. */
   readonly reason?: string;
-  /** Left out while unknown. */
+  /** The revision up to which events are published. Left out while unknown. */
   readonly published_revision?: string;
   readonly subject: string;
   /** The subjects of the chosen prefixes within `subject`, if only they are published there. */
@@ -21,26 +21,31 @@ export interface Publishing {
   readonly subjects: Subjects;
   /** The revision up to which events are published. 0: unknown. */
   readonly published: Revision;
-  /** Authentication is on, and no prefixes are chosen. */
+  /** True if publishing is forbidden: authentication is on, and no prefixes are chosen. */
   readonly areForbidden: boolean;
   readonly prefixes?: readonly Uint8Array[] | undefined;
 }
 
 const SLASH = 0x2f;
 
-/** The broker doesn't know roles: whoever may subscribe would hear every change. */
-const OFF_WITH_USERS = "authentication is on, so changes are not published: use a watch, or --event-prefixes";
-const NOT_CHOSEN = "only changes below --event-prefixes are published: use a watch";
+/** Why nothing is published while authentication is on. The broker doesn't know roles, so every subscriber would receive every change. */
+const AUTH_ON_REASON = "authentication is on, so changes are not published: use a watch, or --event-prefixes";
+const OUTSIDE_PREFIXES_REASON = "only changes below --event-prefixes are published: use a watch";
 
-/** @param payload `{"key":…}`, with `"prefix":true` for a directory. Empty: every key. @throws {JsonRequestError} */
+/**
+ * Builds the response to a status request.
+ *
+ * @param payload `{"key":…}`, with `"prefix":true` for all keys under it. Empty: every key.
+ * @throws {JsonRequestError}
+ */
 export function eventStatus(
   payload: Uint8Array,
   encoding: JsonEncoding,
   { subjects, published, areForbidden, prefixes }: Publishing,
 ): EventStatus {
-  const range = rangeOf(payload, encoding);
+  const range = parseRange(payload, encoding);
   const subject = range === undefined ? subjects.anyEvent : subjectOf(range, subjects);
-  if (areForbidden) return { event_subjects: "off", reason: OFF_WITH_USERS, subject };
+  if (areForbidden) return { event_subjects: "off", reason: AUTH_ON_REASON, subject };
   const revision = published === 0 ? {} : { published_revision: `${published}` };
   const on = { event_subjects: "on", ...revision, subject } as const;
   if (prefixes === undefined || (range !== undefined && isBelowAny(prefixes, range.key))) return on;
@@ -49,11 +54,15 @@ export function eventStatus(
       (prefix) => range === undefined || (range.rangeEnd !== undefined && isBelowAny([range.key], prefix)),
     )
     .map((prefix) => eventsBelow(subjects, prefix)!);
-  return only.length > 0 ? { ...on, only } : { event_subjects: "off", reason: NOT_CHOSEN, subject };
+  return only.length > 0 ? { ...on, only } : { event_subjects: "off", reason: OUTSIDE_PREFIXES_REASON, subject };
 }
 
-/** @returns `undefined` for every key. */
-function rangeOf(payload: Uint8Array, encoding: JsonEncoding): KeyRange | undefined {
+/**
+ * Parses the key range of a status request. Returns `undefined` for every key.
+ *
+ * @returns `undefined` for every key.
+ */
+function parseRange(payload: Uint8Array, encoding: JsonEncoding): KeyRange | undefined {
   if (payload.length === 0) return undefined;
   const { range } = readJsonRequest(payload, encoding).spec;
   return range.rangeEnd?.length === 1 && range.rangeEnd[0] === 0 ? undefined : range;

@@ -5,10 +5,7 @@ import { JsonMappingError, messageFromJson, parseJson, type JsonValue } from "@q
 import type { WatcherSpec } from "@quorate/watch";
 import { decodeWatchRequest } from "@quorate/wire";
 
-/**
- * Where a watch goes on: at `revision`, after the first `events` events of it that the watch has sent. Messages show it as one text,
- * `125` or `125.3`, so that subscribers have only one value to keep.
- */
+/** The position at which a watch resumes: at `revision`, after the first `events` events of it that the watch has sent. Messages show it as one string, `125` or `125.3`, so that subscribers have only one value to keep. */
 export interface EventPlace {
   /** 0: from now on. */
   readonly revision: Revision;
@@ -21,13 +18,13 @@ export function textOfPlace({ revision, events }: EventPlace): string {
   return events === 0 ? `${revision}` : `${revision}.${events}`;
 }
 
-/** Returns `undefined` if the text is no place. */
+/** Parses a position such as `125.3`. Returns `undefined` if the text is invalid. */
 export function placeOf(text: string): EventPlace | undefined {
   const match = /^(\d{1,16})(?:\.(\d{1,16}))?$/.exec(text);
   if (match === null) return undefined;
   const [, revision, events = "0"] = match;
-  const place = { revision: Number(revision) as Revision, events: Number(events) };
-  return Number.isSafeInteger(place.revision) && Number.isSafeInteger(place.events) ? place : undefined;
+  const position = { revision: Number(revision) as Revision, events: Number(events) };
+  return Number.isSafeInteger(position.revision) && Number.isSafeInteger(position.events) ? position : undefined;
 }
 
 /** A watch that a plain NATS client asks for in JSON. */
@@ -65,52 +62,49 @@ export function jsonEncodingOf({ payload, headers }: InboundMessage): JsonEncodi
  */
 export function readJsonRequest(payload: Uint8Array, encoding: JsonEncoding): JsonWatchRequest {
   try {
-    return requestOf(parseJson(textOf(payload)), encoding);
+    return toWatchRequest(parseJson(textOf(payload)), encoding);
   } catch (error) {
     if (error instanceof JsonRequestError) throw error;
     if (!(error instanceof JsonMappingError) && !(error instanceof SyntaxError)) throw error;
-    const why = error.message.replace(/^create_request\.?/, "").replace("has key,", "has key, prefix,");
-    throw new JsonRequestError(`Cannot read the request: ${why}`, { cause: error });
+    const reason = error.message.replace(/^create_request\.?/, "").replace("has key,", "has key, prefix,");
+    throw new JsonRequestError(`Cannot read the request: ${reason}`, { cause: error });
   }
 }
 
-function requestOf(json: JsonValue, encoding: JsonEncoding): JsonWatchRequest {
+function toWatchRequest(json: JsonValue, encoding: JsonEncoding): JsonWatchRequest {
   if (typeof json !== "object" || json === null || Array.isArray(json))
     throw new JsonRequestError('Cannot read the request: it must be an object, such as {"key":"Zm9v"}');
   const { create_request: wrapped } = json;
   // As it is sent to etcd's HTTP gateway.
-  if (wrapped !== undefined && Object.keys(json).length === 1) return requestOf(wrapped, encoding);
-  const { prefix = false, start_revision: start, ...rest } = json;
+  if (wrapped !== undefined && Object.keys(json).length === 1) return toWatchRequest(wrapped, encoding);
+  const { prefix = false, start_revision: start, ...etcdFields } = json;
   if (typeof prefix !== "boolean") throw new JsonRequestError("prefix: it must be true or false");
   const options = { strict: true, text: encoding === "text/json" };
-  const bytes = messageFromJson("etcdserverpb.WatchRequest", { create_request: rest }, options);
+  const bytes = messageFromJson("etcdserverpb.WatchRequest", { create_request: etcdFields }, options);
   const request = decodeWatchRequest(bytes);
   if (request.kind !== "create") throw new JsonRequestError("Cannot read the request: it has no key");
   const { prevKv, noPut, noDelete, watchId } = request;
   if (prefix && request.range.rangeEnd !== undefined)
     throw new JsonRequestError("prefix and range_end: only one of them can be given");
-  const isEveryKey = rest.key === undefined || rest.key === null || rest.key === "";
+  const isEveryKey = etcdFields.key === undefined || etcdFields.key === null || etcdFields.key === "";
   const { key } = request.range;
-  const range = !prefix
-    ? request.range
-    : isEveryKey
-      ? EVERY_KEY
-      : { key, rangeEnd: afterPrefix(key) ?? UNBOUNDED };
+  let { range } = request;
+  if (prefix) range = isEveryKey ? EVERY_KEY : { key, rangeEnd: afterPrefix(key) ?? UNBOUNDED };
   if (isEmptyRange(range)) throw new JsonRequestError("range_end: it must come after key");
-  return { spec: { range, prevKv, noPut, noDelete }, from: fromOf(start), watchId, encoding };
+  return { spec: { range, prevKv, noPut, noDelete }, from: parseStartRevision(start), watchId, encoding };
 }
 
-function fromOf(start: JsonValue | undefined): EventPlace {
+function parseStartRevision(start: JsonValue | undefined): EventPlace {
   if (start === undefined || start === null) return NOW;
-  const place = typeof start === "object" || typeof start === "boolean" ? undefined : placeOf(`${start}`);
-  if (place !== undefined) return place;
+  const position = typeof start === "object" || typeof start === "boolean" ? undefined : placeOf(`${start}`);
+  if (position !== undefined) return position;
   throw new JsonRequestError(
-    `start_revision: it must be a revision, or the next_revision of a message, not ${described(start)}`,
+    `start_revision: it must be a revision, or the next_revision of a message, not ${describeValue(start)}`,
   );
 }
 
-/** Parsed JSON may hold bigints, which `JSON.stringify` refuses. */
-function described(value: NonNullable<JsonValue>): string {
+/** Describes a value for an error text. Parsed JSON may hold bigints, which `JSON.stringify` refuses. */
+function describeValue(value: NonNullable<JsonValue>): string {
   if (typeof value === "object") return "a list or an object";
   return typeof value === "string" ? JSON.stringify(value) : `${value}`;
 }

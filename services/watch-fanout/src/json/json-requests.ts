@@ -19,31 +19,35 @@ export interface JsonOpenMessage {
 export class JsonRequests {
   constructor(
     private readonly transport: Transport,
-    /** Calls `refuse` if too many requests wait. */
+    /** Queues a request for the actor. Calls `refuse` if too many requests wait. */
     private readonly tell: (request: JsonOpenMessage, message: InboundMessage, refuse: () => void) => void,
     private readonly publishing: () => Publishing,
   ) {}
 
-  /** @returns False if the request is in protobuf. */
+  /**
+   * Handles a request for a watch in JSON. Returns false if the request is in protobuf.
+   *
+   * @returns False if the request is in protobuf.
+   */
   open(message: InboundMessage, inbox: string, application: Application): boolean {
     const encoding = jsonEncodingOf(message);
     if (encoding === undefined) return false;
-    const answer = (json: string): void =>
+    const respond = (json: string): void =>
       void this.transport.publish(inbox, utf8(json), { whole: true, headers: { "Content-Type": encoding } });
     try {
       const request = readJsonRequest(message.payload, encoding);
       this.tell(
         { kind: "json-open", request, inbox, application, trace: traceContextOf(message.headers) },
         message,
-        () => answer(refusalOf(request, TOO_MANY_STREAMS)),
+        () => respond(refusalOf(request, TOO_MANY_STREAMS)),
       );
     } catch (error) {
-      answer(JSON.stringify({ sequence: 1, canceled: true, cancel_reason: reasonOf(error) }));
+      respond(JSON.stringify({ sequence: 1, canceled: true, cancel_reason: requestErrorText(error) }));
     }
     return true;
   }
 
-  /** Tells whether there are event subjects, and which one a key has. */
+  /** Responds to a status request: whether there are event subjects, and which one a key has. */
   readonly tellStatus = (message: InboundMessage): void => {
     const { payload, reply } = message;
     if (reply === undefined) return;
@@ -52,13 +56,13 @@ export class JsonRequests {
     try {
       status = eventStatus(payload, encoding, this.publishing());
     } catch (error) {
-      status = { error: reasonOf(error) };
+      status = { error: requestErrorText(error) };
     }
     this.transport.publish(reply, utf8(JSON.stringify(status)), { headers: { "Content-Type": encoding } });
   };
 }
 
-function reasonOf(error: unknown): string {
+function requestErrorText(error: unknown): string {
   if (error instanceof JsonRequestError) return error.message;
   throw error;
 }

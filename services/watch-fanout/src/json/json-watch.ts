@@ -20,15 +20,15 @@ export interface JsonWatchOptions {
 
 type EventsItem = Extract<WatchItem, { kind: "events" }>;
 
-/** Turns the items of one watcher into the messages that its subscriber gets: numbered, and each with the place to go on from. */
+/** Turns the items of one watcher into the messages that its subscriber gets: numbered, and each with the position to resume from. */
 export class JsonWatch {
   readonly #request: JsonWatchRequest;
   #sequence = 0;
   #bytes = 0;
-  /** Where the subscriber goes on after the last message. */
-  #place: EventPlace;
+  /** Where the subscriber resumes after the last message. */
+  #resumePosition: EventPlace;
   /** The revision of the last event, and how many events of it have come. */
-  #last: EventPlace = NOW;
+  #lastEvent: EventPlace = NOW;
   #isCreated = false;
 
   constructor(
@@ -36,7 +36,7 @@ export class JsonWatch {
     private readonly options: JsonWatchOptions,
   ) {
     this.#request = request;
-    this.#place = request.from;
+    this.#resumePosition = request.from;
   }
 
   /** Whether the subscriber has been told where the watch begins. */
@@ -44,54 +44,58 @@ export class JsonWatch {
     return this.#isCreated;
   }
 
-  /** Whether the subscriber should ask again before it gets more. */
+  /** Whether the watch has reached its byte limit, so that the subscriber must request the rest anew. */
   get isFull(): boolean {
     return this.#bytes >= this.options.watchBytes;
   }
 
-  /** @returns The messages to send, in order. */
+  /**
+   * Yields the messages to send for an item, in order.
+   *
+   * @returns The messages to send, in order.
+   */
   *messages(item: WatchItem, origin: WatchOrigin, traces?: RevisionTraces): Generator<string, void> {
     switch (item.kind) {
       case "created":
         this.#isCreated = true;
-        if (this.#place.revision === 0) this.#place = { revision: item.next, events: 0 };
+        if (this.#resumePosition.revision === 0) this.#resumePosition = { revision: item.next, events: 0 };
         yield this.#message({ created: true }, item.revision, origin);
         return;
       case "events":
         return yield* this.#events(item, origin, traces);
       case "compacted":
-        yield this.#canceled(item.compactRevision, origin);
+        yield this.#compactedMessage(item.compactRevision, origin);
         return;
       case "progress":
         return;
     }
   }
 
-  /** A message that shows both sides that the other one is there. */
+  /** Returns a heartbeat message, which shows both sides that the other one is there. */
   heartbeat(revision: Revision, isBehind: boolean, origin: WatchOrigin): string {
-    if (!isBehind && this.#place.revision <= revision)
-      this.#place = { revision: (revision + 1) as Revision, events: 0 };
+    if (!isBehind && this.#resumePosition.revision <= revision)
+      this.#resumePosition = { revision: (revision + 1) as Revision, events: 0 };
     // While the watch catches up, the header must not pass the events that are still to come.
-    const reached = isBehind ? Math.min(revision, Math.max(0, this.#place.revision - 1)) : revision;
+    const reached = isBehind ? Math.min(revision, Math.max(0, this.#resumePosition.revision - 1)) : revision;
     return this.#message({}, reached as Revision, origin);
   }
 
-  /** The last message of a watch that can go on elsewhere. It has no number, so that subscribers ask again. */
-  ended(why: string): string {
-    return JSON.stringify({ ended: why, ...this.#next });
+  /** Returns the last message of a watch that can be resumed elsewhere. It has no number, so that subscribers send a new request. */
+  ended(reason: string): string {
+    return JSON.stringify({ ended: reason, ...this.#resumeFields });
   }
 
-  /** The last message of a watch that can't go on. */
+  /** Returns the last message of a watch that can't be resumed. */
   refused(reason: string, fields: { readonly [name: string]: JsonValue } = {}): string {
     this.#sequence += 1;
     return JSON.stringify({ sequence: this.#sequence, canceled: true, cancel_reason: reason, ...fields });
   }
 
-  #canceled(compactRevision: Revision, origin: WatchOrigin): string {
+  #compactedMessage(compactRevision: Revision, origin: WatchOrigin): string {
     const reason =
       `mvcc: required revision has been compacted: the events before revision ${compactRevision} are gone. ` +
       "Read the keys again, and watch from the revision after that of the answer";
-    const header = headerOf(compactRevision, origin);
+    const header = toJsonHeader(compactRevision, origin);
     return this.refused(reason, { compact_revision: `${compactRevision}`, header });
   }
 
@@ -107,22 +111,22 @@ export class JsonWatch {
     for (const event of item.events) {
       const json = messageToJson("mvccpb.Event", event, options);
       const revision = Number((json.kv as { mod_revision: string }).mod_revision) as Revision;
-      invariant(revision >= this.#last.revision, "a watcher gets its events in the order of their revisions");
-      const earlier = revision === this.#last.revision ? this.#last.events : 0;
-      this.#last = { revision, events: earlier + 1 };
+      invariant(revision >= this.#lastEvent.revision, "a watcher gets its events in the order of their revisions");
+      const earlier = revision === this.#lastEvent.revision ? this.#lastEvent.events : 0;
+      this.#lastEvent = { revision, events: earlier + 1 };
       if (revision === from.revision && earlier < from.events) continue; // the subscriber has it from an earlier watch
       if (bytes >= this.options.messageBytes) {
         yield this.#eventsMessage(texts, (revision - 1) as Revision, origin); // this event is still to come
         texts = [];
         bytes = 0;
       }
-      this.#place = this.#last;
+      this.#resumePosition = this.#lastEvent;
       const text = JSON.stringify({ type: "PUT", ...json, traceparent: traces?.get(revision) });
       texts.push(text);
       bytes += text.length;
     }
     // `next` lies within a revision if more of its events follow.
-    if (item.nextSub === undefined) this.#place = { revision: item.next, events: 0 };
+    if (item.nextSub === undefined) this.#resumePosition = { revision: item.next, events: 0 };
     if (texts.length > 0) yield this.#eventsMessage(texts, item.revision, origin);
   }
 
@@ -135,19 +139,19 @@ export class JsonWatch {
 
   #message(fields: { readonly [name: string]: JsonValue }, revision: Revision, origin: WatchOrigin): string {
     this.#sequence += 1;
-    const header = headerOf(revision, origin);
-    return JSON.stringify({ sequence: this.#sequence, ...fields, ...this.#next, header });
+    const header = toJsonHeader(revision, origin);
+    return JSON.stringify({ sequence: this.#sequence, ...fields, ...this.#resumeFields, header });
   }
 
-  get #next(): { readonly [name: string]: JsonValue } {
+  get #resumeFields(): { readonly [name: string]: JsonValue } {
     const { watchId } = this.#request;
     const id = watchId === 0n ? {} : { watch_id: `${watchId}` };
-    return this.#place.revision === 0 ? id : { next_revision: textOfPlace(this.#place), ...id };
+    return this.#resumePosition.revision === 0 ? id : { next_revision: textOfPlace(this.#resumePosition), ...id };
   }
 }
 
-/** As in the responses of the other methods. */
-function headerOf(revision: Revision, { clusterId, memberId, term }: WatchOrigin): JsonValue {
+/** Returns a response header in JSON, as in the responses of the other methods. */
+function toJsonHeader(revision: Revision, { clusterId, memberId, term }: WatchOrigin): JsonValue {
   return {
     cluster_id: `${clusterId}`,
     member_id: `${memberId}`,

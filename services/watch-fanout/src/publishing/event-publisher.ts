@@ -10,13 +10,13 @@ import type { Subjects } from "@quorate/wire";
 export interface PublisherElectionMessage {
   readonly kind: "publisher-election";
   readonly held: boolean;
-  /** 0: unknown. */
+  /** The revision up to which events are published. 0: unknown. */
   readonly published: Revision;
 }
 
 export type EventPublisherMessage =
   | PublisherElectionMessage
-  /** `arrived`: the broker has received everything that was published before the flush. */
+  /** `isConfirmed`: the broker has received everything that was published before the flush. */
   | { readonly kind: "flushed"; readonly arrived: boolean };
 
 /** The stream that a fan-out opens for itself. Subscribers use other ids. */
@@ -41,7 +41,7 @@ interface PublishedPosition {
 export class EventPublisher {
   #published = 0 as Revision;
   /** The lowest revision at which this fan-out has begun to follow a node. */
-  #firstSeen: Revision | undefined;
+  #firstFollowedRevision: Revision | undefined;
   #open = false;
   #sent: PublishedPosition = { sequence: 0, revision: 0 as Revision };
   /** The position that the running flush will confirm. "void": its stream was closed meanwhile. */
@@ -63,9 +63,9 @@ export class EventPublisher {
     return this.#published;
   }
 
-  /** A new hub begins at `revision`. The first election takes seconds, and the events of that time must not be left out. */
+  /** Called when a new hub begins at `revision`. The first election takes seconds, and the events of that time must not be left out. */
   hubOpened(revision: Revision): void {
-    if (this.#firstSeen === undefined || revision < this.#firstSeen) this.#firstSeen = revision;
+    if (this.#firstFollowedRevision === undefined || revision < this.#firstFollowedRevision) this.#firstFollowedRevision = revision;
   }
 
   /** Stops publishing. The events up to `revision` are not published later either. */
@@ -73,10 +73,10 @@ export class EventPublisher {
     this.elected(hub, { kind: "publisher-election", held: false, published: revision });
   }
 
-  elected(hub: WatchHub | undefined, { held, published }: PublisherElectionMessage): void {
+  elected(hub: WatchHub | undefined, { held: isElected, published }: PublisherElectionMessage): void {
     if (published > this.#published) this.#published = published;
     if (hub === undefined) return;
-    if (!held) return this.#close(hub);
+    if (!isElected) return this.#close(hub);
     if (!this.#open) this.#begin(hub);
   }
 
@@ -99,19 +99,19 @@ export class EventPublisher {
     this.#flush();
   }
 
-  flushed(hub: WatchHub | undefined, arrived: boolean): void {
+  flushed(hub: WatchHub | undefined, isConfirmed: boolean): void {
     const confirmed = this.#flushing;
     this.#flushing = undefined;
     if (hub === undefined || !this.#open) return;
     if (confirmed === undefined || confirmed === "void") return this.#flush();
-    if (!arrived) return this.#close(hub); // the next election result opens it again, after the last confirmed revision
+    if (!isConfirmed) return this.#close(hub); // the next election result opens it again, after the last confirmed revision
     this.#published = confirmed.revision;
     hub.acknowledge(EVENT_STREAM, confirmed.sequence);
     if (this.#sent.sequence > confirmed.sequence) this.#flush();
   }
 
   #begin(hub: WatchHub): void {
-    const after = this.#published === 0 ? (this.#firstSeen ?? hub.revision) : this.#published;
+    const after = this.#published === 0 ? (this.#firstFollowedRevision ?? hub.revision) : this.#published;
     const next = (after + 1) as Revision;
     this.logger.info("publishing event subjects", { from: next });
     this.#open = true;
@@ -128,7 +128,11 @@ export class EventPublisher {
     this.hubLost();
   }
 
-  /** @returns The revision up to which events were sent, including this item. */
+  /**
+   * Publishes an item, and returns the revision up to which events were sent with it.
+   *
+   * @returns The revision up to which events were sent, including this item.
+   */
   #publish(item: WatchItem, sent: Revision): Revision {
     switch (item.kind) {
       case "created":

@@ -14,7 +14,7 @@ import type { MemberId } from "../feed/node-directory";
 
 export interface PublisherCandidateOptions {
   readonly source: SourceId;
-  /** How often the leader is asked, in milliseconds. */
+  /** How often the candidacy is renewed at the leader, in milliseconds. */
   readonly renewMs: number;
   readonly answerMs: number;
   /**
@@ -41,14 +41,14 @@ export interface PublisherCandidateDependencies {
  */
 export class PublisherCandidate {
   #timer: Timer | undefined;
-  #heldUntil = -Infinity;
+  #leaseExpiresAt = -Infinity;
   #closed = false;
 
   constructor(
     private readonly options: PublisherCandidateOptions,
     private readonly dependencies: PublisherCandidateDependencies,
   ) {
-    this.#ask();
+    this.#renew();
   }
 
   close(): void {
@@ -56,34 +56,34 @@ export class PublisherCandidate {
     this.#timer?.cancel();
   }
 
-  #ask(): void {
+  #renew(): void {
     const { source, renewMs, answerMs: timeoutMs } = this.options;
     const { transport, subjects, clock, leader: knownLeader, published } = this.dependencies;
-    this.#timer = clock.setTimer(renewMs, () => this.#ask());
+    this.#timer = clock.setTimer(renewMs, () => this.#renew());
     const leader = knownLeader();
-    if (leader === undefined) return this.#unanswered();
-    const askedAt = clock.now();
-    const holds = askedAt < this.#heldUntil;
+    if (leader === undefined) return this.#onNoResponse();
+    const sentAt = clock.now();
+    const holds = sentAt < this.#leaseExpiresAt;
     const request = encodePublisherElectionRequest({ source, published: published(), holds });
     transport.request(subjects.node(leader, "seat"), request, { timeoutMs }, (result) => {
       if (this.#closed) return;
-      const answer = answerOf(result);
-      if (answer?.holder === undefined) return this.#unanswered();
-      const held = answer.holder === source;
-      // Counts from the request. The leader counts from its arrival, which is later.
-      this.#heldUntil = held ? askedAt + this.options.holdMs : -Infinity;
-      this.dependencies.fanout.tell({ kind: "publisher-election", held, published: answer.published });
+      const answer = decodeElectionResult(result);
+      if (answer?.holder === undefined) return this.#onNoResponse();
+      const isElected = answer.holder === source;
+      // The lease counts from the request. The leader counts from its arrival, which is later.
+      this.#leaseExpiresAt = isElected ? sentAt + this.options.holdMs : -Infinity;
+      this.dependencies.fanout.tell({ kind: "publisher-election", held: isElected, published: answer.published });
     });
   }
 
-  #unanswered(): void {
+  #onNoResponse(): void {
     const { clock, fanout, findLeader } = this.dependencies;
     findLeader(); // the known leader may be out of date
-    if (clock.now() >= this.#heldUntil)
+    if (clock.now() >= this.#leaseExpiresAt)
       fanout.tell({ kind: "publisher-election", held: false, published: 0 as Revision });
   }
 }
 
-function answerOf(result: RequestResult): PublisherElectionAnswer | undefined {
+function decodeElectionResult(result: RequestResult): PublisherElectionAnswer | undefined {
   return result.kind === "answer" ? tryDecode(decodePublisherElectionAnswer, result.payload) : undefined;
 }

@@ -2,7 +2,7 @@ import type { Clock } from "@quorate/base";
 import type { MemoryPressure } from "@quorate/memory";
 import type { WatchDelivery, WatchHub } from "@quorate/watch";
 
-/** The pause after a whole turn near the memory limit. In it the sockets free memory, and clients that don't read are disconnected. */
+/** The pause after a full turn of large deliveries while memory is short or full. In it the sockets free memory, and clients that don't read are disconnected. */
 const PAUSE_MS = { short: 30, full: 250 };
 
 /** Takes a hub's large deliveries a few at a time, and slowly while memory is short. */
@@ -15,13 +15,13 @@ export class DeliveryPace {
     private readonly dependencies: {
       readonly clock: Clock;
       readonly memory: MemoryPressure;
-      /** Asks for another turn. */
+      /** Schedules another turn of the actor. */
       readonly goOn: () => void;
     },
   ) {}
 
   take(hub: WatchHub): readonly WatchDelivery[] {
-    const { clock, memory, goOn } = this.dependencies;
+    const { clock, memory, goOn: scheduleTurn } = this.dependencies;
     const { takenBytes: before } = hub.deliveryTurns;
     const deliveries = hub.takeDeliveries(this.#isPaused ? 0 : this.turnBytes);
     const bytes = hub.deliveryTurns.takenBytes - before;
@@ -32,11 +32,12 @@ export class DeliveryPace {
       clock.setTimer(
         Math.ceil(((memory.isFull ? PAUSE_MS.full : PAUSE_MS.short) * bytes) / this.turnBytes),
         () => {
-          this.#isPaused = this.#hasReadHistory = false;
-          goOn();
+          this.#isPaused = false;
+          this.#hasReadHistory = false;
+          scheduleTurn();
         },
       );
-    } else if (hub.deliveryTurns.hasLarge) goOn();
+    } else if (hub.deliveryTurns.hasLarge) scheduleTurn();
     return deliveries;
   }
 

@@ -45,14 +45,14 @@ export type FanoutMessage =
   | JsonOpenMessage
   | OpenMessage
   | ControlMessage
-  /** Only begins a turn, in which the hub replays or delivers more events. */
+  /** Only starts a turn of the actor, in which the hub replays or delivers more events. */
   | { readonly kind: "replay" }
   | WatchersCountedMessage
-  /** Time to drop subscribers that were silent for too long, and watchers that stay behind a compaction. */
+  /** The periodic tick, which drops subscribers that were idle for too long, and watchers that stay behind a compaction. */
   | { readonly kind: "tick" };
 
 export interface FanoutActorOptions extends WatchHubOptions, SubscriberStreamsOptions {
-  /** The large deliveries of one turn. */
+  /** The bytes of large deliveries that are sent in one turn. */
   readonly deliveryTurnBytes: number;
   /** Limit for events on event subjects that the broker has not confirmed. */
   readonly eventWindowBytes: number;
@@ -77,7 +77,7 @@ export interface FanoutActorDependencies extends Omit<
 }
 
 /**
- * The hub that matches events to the streams of all subscribers, and the feed that it gets. Each turn sends at most one message per
+ * The actor that owns the hub, which matches events to the streams of all subscribers, and passes the feed to it. Each turn sends at most one message per
  * stream. While no node is followed there is no hub. Then new streams are refused, and existing ones are ended when
  * their subscriber asks, because another fan-out may have a node.
  *
@@ -89,20 +89,20 @@ export class FanoutActor implements Actor<FanoutMessage> {
   readonly #permissions: WatchPermissions;
   readonly #eventPublisher: EventPublisher;
   readonly #spans: FanoutSpans;
-  readonly #pace: DeliveryPace;
+  readonly #pacer: DeliveryPace;
   #hub: WatchHub | undefined;
   #origin: Omit<WatchOrigin, "authVersion"> = { clusterId: 0n, memberId: 0n, term: 0 };
   /** The revision in the last position from the followed node. */
-  #toldRevision = 0 as Revision;
-  /** This fan-out would publish event subjects if authentication was off. */
-  #isSilenced = false;
-  #isReplayTold = false;
+  #lastPositionRevision = 0 as Revision;
+  /** True if this fan-out is elected to publish event subjects, but doesn't because authentication is on. */
+  #isPublishingSuppressed = false;
+  #isReplayScheduled = false;
 
   constructor(
     private readonly options: FanoutActorOptions,
     private readonly dependencies: FanoutActorDependencies,
   ) {
-    this.#pace = new DeliveryPace(options.deliveryTurnBytes, { ...dependencies, goOn: () => this.#goOn() });
+    this.#pacer = new DeliveryPace(options.deliveryTurnBytes, { ...dependencies, goOn: () => this.#scheduleTurn() });
     this.#spans = new FanoutSpans(dependencies.tracer);
     this.#permissions = new WatchPermissions(dependencies.tokens);
     this.#streams = new SubscriberStreams(options, {
@@ -125,20 +125,20 @@ export class FanoutActor implements Actor<FanoutMessage> {
   /** The history that watchers need, if any. */
   nextHistoryQuery(): HistoryQuery | undefined {
     const hub = this.#hub;
-    if (hub === undefined || this.#permissions.areOutdated || !this.#pace.mayReadHistory(hub))
+    if (hub === undefined || this.#permissions.areOutdated || !this.#pacer.mayReadHistory(hub))
       return undefined;
     return hub.nextHistoryQuery();
   }
 
-  /** What the cluster must be asked now, if anything. */
+  /** The query that must be sent to the cluster now, if any. */
   get question(): RevisionQuestion | undefined {
     if (this.#hub === undefined) return undefined;
-    const { areOutdated, areDoubted } = this.#permissions;
+    const { areOutdated, areDoubted: needConfirmation } = this.#permissions;
     if (areOutdated) return { requested: 0, linearizable: false };
-    const requested = this.#streams.waitingForLeader;
-    return requested === undefined && !areDoubted
+    const requestNumber = this.#streams.waitingForLeader;
+    return requestNumber === undefined && !needConfirmation
       ? undefined
-      : { requested: requested ?? 0, linearizable: true };
+      : { requested: requestNumber ?? 0, linearizable: true };
   }
 
   /** With authentication on, only chosen prefixes may be published, because the broker knows no roles. */
@@ -194,16 +194,12 @@ export class FanoutActor implements Actor<FanoutMessage> {
     this.#streams.endJson("the fan-out stops: ask again, from next_revision on");
   }
 
-  /** An error ends the stream that caused it, or all streams. Subscribers then open theirs again, and miss no event. */
+  /** Handles a message. An error ends the stream that caused it, or all streams. Subscribers then open theirs again, and miss no event. */
   receive(message: FanoutMessage): void {
-    const stream =
-      message.kind === "open"
-        ? message.open.stream
-        : message.kind === "control"
-          ? message.control.stream
-          : "stream" in message
-            ? message.stream
-            : undefined;
+    let stream: StreamId | undefined;
+    if (message.kind === "open") stream = message.open.stream;
+    else if (message.kind === "control") stream = message.control.stream;
+    else if ("stream" in message) stream = message.stream;
     this.#guard(stream, () => this.#handle(message));
   }
 
@@ -222,14 +218,14 @@ export class FanoutActor implements Actor<FanoutMessage> {
         return this.#hub?.compacted(batch.compactRevision);
       }
       case "position":
-        this.#moveTo(message.position);
+        this.#onPosition(message.position);
         return this.#streams.setCutOff(message.isCutOff === true, message.position.leader !== undefined);
       case "feed-lost":
-        return this.#forgetAll();
+        return this.#onFeedLost();
       case "history":
         return this.#history(message);
       case "revision":
-        return this.#answered(message);
+        return this.#onRevision(message);
       case "open":
         this.#streams.open(message);
         return this.#spans.created(message.open.stream, message.trace);
@@ -237,7 +233,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
         this.#streams.control(message);
         return this.#spans.created(message.control.stream, message.trace);
       case "publisher-election":
-        return this.#elected(message);
+        return this.#onElection(message);
       case "flushed":
         return this.#eventPublisher.flushed(this.#hub, message.arrived);
       case "json-open":
@@ -247,7 +243,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
       case "json-heartbeat":
         return this.#streams.receiveJson(message);
       case "replay":
-        this.#isReplayTold = false;
+        this.#isReplayScheduled = false;
         return;
       case "watchers-counted":
         return;
@@ -261,21 +257,21 @@ export class FanoutActor implements Actor<FanoutMessage> {
 
   turnEnded(): void {
     let deliveries: readonly WatchDelivery[] = [];
-    this.#guard(undefined, () => (deliveries = this.#hub === undefined ? [] : this.#pace.take(this.#hub)));
+    this.#guard(undefined, () => (deliveries = this.#hub === undefined ? [] : this.#pacer.take(this.#hub)));
     for (const delivery of deliveries) this.#guard(delivery.stream, () => this.#deliver(delivery));
     this.#spans.turnEnded(deliveries.length, (id) => this.#hub?.isBehind(id) ?? false);
-    if (this.#hub?.isReplaying === true) this.#goOn();
+    if (this.#hub?.isReplaying === true) this.#scheduleTurn();
     this.#streams.answerPositions();
     this.dependencies.turnDone();
   }
 
-  #goOn(): void {
-    if (this.#isReplayTold) return;
-    this.#isReplayTold = true;
+  #scheduleTurn(): void {
+    if (this.#isReplayScheduled) return;
+    this.#isReplayScheduled = true;
     this.dependencies.tell({ kind: "replay" });
   }
 
-  #moveTo(position: FeedPosition): void {
+  #onPosition(position: FeedPosition): void {
     const { clusterId, memberId, term, revision, compactRevision } = position;
     const isSameNode = this.#origin.memberId === memberId;
     this.#origin = { clusterId, memberId, term };
@@ -289,8 +285,8 @@ export class FanoutActor implements Actor<FanoutMessage> {
     }
     // A raft-node in the same process sends positions directly, but its events travel through the broker. So a position may arrive
     // before its events. Events that are still missing at the next position are lost.
-    const missing = isSameNode ? this.#toldRevision : revision;
-    this.#toldRevision = revision;
+    const missing = isSameNode ? this.#lastPositionRevision : revision;
+    this.#lastPositionRevision = revision;
     if (missing > this.#hub.revision) {
       this.dependencies.logger.info("the feed has a gap; going on with history", {
         from: this.#hub.revision,
@@ -301,33 +297,33 @@ export class FanoutActor implements Actor<FanoutMessage> {
     this.#hub.compacted(Math.min(compactRevision, this.#hub.revision) as Revision);
   }
 
-  #answered(message: RevisionMessage): void {
-    const { requested, revision, isCurrent } = message;
+  #onRevision(message: RevisionMessage): void {
+    const { requested: requestNumber, revision, isCurrent } = message;
     if (this.#permissions.learn(message)) {
       this.#streams.usersChanged();
       if (this.areEventsForbidden) this.#eventPublisher.silence(this.#hub, revision);
     }
-    // As in etcd, a cluster without users serves watches without a majority.
-    if (isCurrent || !this.#permissions.hasUsers) this.#streams.leaderAnswered(requested, revision);
+    // As in etcd, a cluster without users serves watches without a quorum.
+    if (isCurrent || !this.#permissions.hasUsers) this.#streams.leaderAnswered(requestNumber, revision);
   }
 
-  #elected(message: PublisherElectionMessage): void {
-    const isSilenced = message.held && this.areEventsForbidden;
-    if (isSilenced && !this.#isSilenced)
+  #onElection(message: PublisherElectionMessage): void {
+    const isSuppressed = message.held && this.areEventsForbidden;
+    if (isSuppressed && !this.#isPublishingSuppressed)
       this.dependencies.logger.warn(
         "authentication is on, so event subjects are silent: use watches, or choose keys with --event-prefixes",
       );
-    this.#isSilenced = isSilenced;
-    this.#eventPublisher.elected(this.#hub, { ...message, held: message.held && !isSilenced });
+    this.#isPublishingSuppressed = isSuppressed;
+    this.#eventPublisher.elected(this.#hub, { ...message, held: message.held && !isSuppressed });
   }
 
-  #forgetAll(): void {
+  #onFeedLost(): void {
     if (this.#hub === undefined) return;
     this.dependencies.logger.warn("no node answers: streams are given up", { streams: this.#streams.size });
-    this.#forgetHub();
+    this.#discardHub();
   }
 
-  #forgetHub(): void {
+  #discardHub(): void {
     this.#hub?.abandon();
     this.#hub = undefined;
     this.#eventPublisher.hubLost();
@@ -336,7 +332,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
 
   #history(message: HistoryMessage): void {
     const { read } = message;
-    this.#pace.historyRead();
+    this.#pacer.historyRead();
     if ("compactRevision" in read) return this.#hub?.historyCompacted(read.compactRevision, read);
     // The chunk may come from a member that lags behind the followed one.
     if (!this.#permissions.areOutdated) this.#permissions.note(read);
@@ -349,7 +345,11 @@ export class FanoutActor implements Actor<FanoutMessage> {
     else this.#streams.deliver(hub, delivery);
   }
 
-  /** @param id The stream to end after an error. `undefined`: all streams. */
+  /**
+   * Runs `work`, and ends streams if it throws.
+   *
+   * @param id The stream to end after an error. `undefined`: all streams.
+   */
   #guard(id: StreamId | undefined, work: () => void): void {
     try {
       work();
@@ -357,7 +357,7 @@ export class FanoutActor implements Actor<FanoutMessage> {
       const { logger } = this.dependencies;
       if (id === undefined) {
         logger.error("all watch streams are ended after an error", { error });
-        return this.#forgetHub();
+        return this.#discardHub();
       }
       logger.error("a watch stream is ended after an error", { error });
       this.#guard(undefined, () => this.#streams.close(id));

@@ -28,7 +28,11 @@ export class FanoutSpans {
     if (span !== undefined) this.#delivering.push(span);
   }
 
-  /** @param streams The number of streams that got a delivery. */
+  /**
+   * Ends the spans whose work is done.
+   *
+   * @param streams The number of streams that got a delivery.
+   */
   turnEnded(streams: number, isBehind: (stream: StreamId) => boolean): void {
     for (const span of this.#delivering) {
       span.setAttribute("watch.streams", streams);

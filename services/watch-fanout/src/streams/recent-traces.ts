@@ -3,13 +3,13 @@ import { revisionOfEvent, type RevisionTraces } from "@quorate/protocol";
 import { contained } from "@quorate/telemetry";
 import type { WatchItem } from "@quorate/watch";
 
-/** They take about 1.5 MB. A watcher that is further behind gets its events without traces. */
+/** How many traces are kept. They take about 1.5 MB. A watcher that is further behind gets its events without traces. */
 export const TRACES_MAX = 10_000;
 
 /** The traces of the newest sampled writes in the feed. History has none. */
 export class RecentTraces {
   readonly #byRevision = new Map<number, string>();
-  /** The oldest comes first. */
+  /** The revisions that have a trace, oldest first. */
   readonly #revisions = new Deque<number>();
   #newest = 0;
 

@@ -51,7 +51,7 @@ export interface OpenMessage {
 export interface ControlMessage {
   readonly kind: "control";
   readonly control: WatchControl;
-  /** As above. Without a token, the last one still counts. */
+  /** The application that sent it; `undefined` for a gateway. Without a token, the last one still counts. */
   readonly application: Application | undefined;
   readonly reply: string | undefined;
   readonly trace: TraceContext | undefined;
@@ -65,11 +65,11 @@ export interface WatchersCountedMessage {
 export interface SubscriberStreamsOptions {
   /** Random 64 bits per start. */
   readonly source: SourceId;
-  /** How long a subscriber may be silent, in milliseconds. */
+  /** How long a subscriber may send nothing before it is dropped, in milliseconds. */
   readonly streamIdleMs: number;
   /** Streams served at once. Further ones are refused, and subscribers ask another fan-out. */
   readonly streamsMax: number;
-  /** Returns the mark of the cluster that is served, if it has one. By it, applications notice a restore. */
+  /** Returns the lineage nonce of the cluster that is served, if it has one. Applications notice a restore when it changes. */
   readonly lineageMark?: () => number | undefined;
 }
 
@@ -81,20 +81,24 @@ export interface SubscriberStreamsDependencies extends JsonWatchesDependencies {
   /** Default: watchers may take any memory. */
   readonly clientMemory?: ClientMemory | undefined;
   readonly publish: (subject: string, payload: Payload, headers?: Headers) => void;
-  /** Sends a message in one piece. @returns False if it is larger than the broker allows. */
+  /**
+   * Publishes a message without splitting it. Returns false if it is larger than the broker allows.
+   *
+   * @returns False if it is larger than the broker allows.
+   */
   readonly publishWhole: (subject: string, payload: Uint8Array) => boolean;
   readonly tell: (message: JsonWatchesMessage | WatchersCountedMessage) => void;
   readonly refuse: (reply: string, refusal: Refusal) => void;
-  /** `undefined` while no node is followed. */
+  /** Returns the hub, or `undefined` while no node is followed. */
   readonly hub: () => WatchHub | undefined;
   readonly origin: () => WatchOrigin;
-  /** Does some work. An error ends this stream; without one, all streams. */
+  /** Runs `work`. An error ends this stream, or all streams if none is given. */
   readonly guard: (stream: StreamId | undefined, work: () => void) => void;
 }
 
 interface Stream {
   readonly deliver: string;
-  /** The reply subject of the request that opened the stream. It tells the connection. */
+  /** The reply subject of the request that opened the stream. It identifies the connection. */
   readonly reply: string;
   /** The subscriber can't join a message that comes in parts. */
   readonly whole: boolean;
@@ -129,7 +133,7 @@ const CUT_OFF: Refusal = {
   name: "no-fanout",
   text: "the fan-out reaches no member that knows a leader: ask again, from next_revision on",
 };
-const TAKEN_STREAM: Refusal = {
+const STREAM_ID_IN_USE: Refusal = {
   code: GrpcCode.UNAVAILABLE,
   name: "no-fanout",
   text: "the id of the stream is taken: use another one",
@@ -155,10 +159,10 @@ export class SubscriberStreams {
   readonly #json: JsonWatches;
   readonly #waiting = new WaitingRequests();
   #traces = new RecentTraces();
-  /** Requests of this turn. They are answered after the deliveries of their streams. */
+  /** The position requests of this turn. They get their responses after the deliveries of their streams. */
   #positionRequests: PositionRequest[] = [];
   /** Set while the fan-out is cut off: when each of the newest streams was opened. */
-  #cutOff: Map<StreamId, number> | undefined;
+  #openedWhileCutOff: Map<StreamId, number> | undefined;
   #knowsLeader = true;
 
   constructor(
@@ -172,12 +176,12 @@ export class SubscriberStreams {
     return this.#streams.size + this.#json.size;
   }
 
-  /** True if it is cut off, and its node names no leader yet. Once the node does, events usually flow again. */
+  /** True if the fan-out is cut off, and its node names no leader yet. Once the node does, events usually flow again. */
   get isStarved(): boolean {
-    return this.#cutOff !== undefined && !this.#knowsLeader;
+    return this.#openedWhileCutOff !== undefined && !this.#knowsLeader;
   }
 
-  /** The newest request that waits for the leader to tell the revision of the store, and the users. */
+  /** The number of the newest request that waits for the store's revision and the users from the leader. */
   get waitingForLeader(): number | undefined {
     return this.#waiting.newest;
   }
@@ -185,7 +189,7 @@ export class SubscriberStreams {
   /** Counts the watchers of applications. Gateways count those of their clients. */
   watchersByUser(): Map<string, number> {
     const counts = new Map<string, number>();
-    for (const { application, watchers } of this.#ofApplications()) {
+    for (const { application, watchers } of this.#applicationStreams()) {
       const user = this.dependencies.permissions.userOf(application);
       if (user !== undefined) counts.set(user, (counts.get(user) ?? 0) + watchers);
     }
@@ -194,11 +198,11 @@ export class SubscriberStreams {
 
   /** One item for each stream of an application. */
   *namedWatchers(): Iterable<NamedWatchers> {
-    for (const { application, watchers } of this.#ofApplications())
+    for (const { application, watchers } of this.#applicationStreams())
       yield { name: application.service ?? NAMELESS, watchers };
   }
 
-  *#ofApplications(): Iterable<{ readonly application: Application; readonly watchers: number }> {
+  *#applicationStreams(): Iterable<{ readonly application: Application; readonly watchers: number }> {
     const count = (id: StreamId): number => this.dependencies.hub()?.rangeCountOf(id) ?? 0;
     for (const [id, { application }] of this.#streams)
       if (application !== undefined) yield { application, watchers: count(id) };
@@ -209,8 +213,8 @@ export class SubscriberStreams {
     this.#traces.add(traces);
   }
 
-  leaderAnswered(requested: number, revision: Revision): void {
-    this.#waiting.answered(requested, revision);
+  leaderAnswered(requestNumber: number, revision: Revision): void {
+    this.#waiting.answered(requestNumber, revision);
   }
 
   /** Ends the watches of applications that may no longer read their keys, and tells gateways to check theirs. */
@@ -230,37 +234,35 @@ export class SubscriberStreams {
     }
   }
 
-  /**
-   * While the fan-out is cut off, it ends the streams of applications that have all its events. Their silence would look like a store
-   * without changes. Gateways are told, and decide for their clients.
-   */
+  /** While the fan-out is cut off, it ends the streams of applications that have all its events. Without new events they would look like a store without changes. Gateways are notified, and decide for their clients. */
   setCutOff(isCutOff: boolean, knowsLeader: boolean): void {
     this.#knowsLeader = knowsLeader;
     const { hub, clock, logger } = this.dependencies;
-    if (isCutOff && this.#cutOff === undefined)
+    if (isCutOff && this.#openedWhileCutOff === undefined)
       logger.warn("no leader is known: the watches of applications are ended", {});
-    const newest = (this.#cutOff = isCutOff ? (this.#cutOff ?? new Map<StreamId, number>()) : undefined);
-    if (newest === undefined) return;
-    for (const [id, openedAt] of newest) if (clock.now() - openedAt >= CUT_OFF_STREAM_MS) newest.delete(id);
-    const isOver = (id: StreamId): boolean => !newest.has(id) && hub()?.isBehind(id) !== true;
+    this.#openedWhileCutOff = isCutOff ? (this.#openedWhileCutOff ?? new Map<StreamId, number>()) : undefined;
+    const recentlyOpened = this.#openedWhileCutOff;
+    if (recentlyOpened === undefined) return;
+    for (const [id, openedAt] of recentlyOpened) if (clock.now() - openedAt >= CUT_OFF_STREAM_MS) recentlyOpened.delete(id);
+    const shouldEnd = (id: StreamId): boolean => !recentlyOpened.has(id) && hub()?.isBehind(id) !== true;
     for (const [id, { application }] of this.#streams)
-      if (application !== undefined && isOver(id)) this.close(id);
-    for (const [id] of this.#json.applications()) if (isOver(id)) this.#json.end(hub(), CUT_OFF.text, [id]);
+      if (application !== undefined && shouldEnd(id)) this.close(id);
+    for (const [id] of this.#json.applications()) if (shouldEnd(id)) this.#json.end(hub(), CUT_OFF.text, [id]);
   }
 
   open(message: OpenMessage): void {
     const { open, application, reply } = message;
-    const refusal = this.#refusalOfStream(open.stream);
+    const refusal = this.#checkNewStream(open.stream);
     if (refusal !== undefined) return this.dependencies.refuse(reply, refusal);
     if (application === undefined) return this.#serve(message);
     if (this.#waiting.isFull) return this.dependencies.refuse(reply, TOO_MANY_STREAMS);
     const starts = open.commands.flatMap((command) => (command.kind === "create" ? [command.next] : []));
     if (this.#hasNothingFor(starts)) return this.dependencies.refuse(reply, CUT_OFF);
-    const ranges = rangesOf(open.commands);
+    const ranges = createdRanges(open.commands);
     this.#afterLeader(open.stream, ranges, (revision) => {
-      this.#admit(open.stream, { application, reply }, ranges, (forbidden) => {
-        if (forbidden === undefined) this.#serve(message, revision);
-        else this.dependencies.refuse(reply, forbidden);
+      this.#admit(open.stream, { application, reply }, ranges, (admissionRefusal) => {
+        if (admissionRefusal === undefined) this.#serve(message, revision);
+        else this.dependencies.refuse(reply, admissionRefusal);
       });
     });
   }
@@ -286,7 +288,7 @@ export class SubscriberStreams {
 
   control({ control, application, reply }: ControlMessage): void {
     const { stream: id, ack, firstCommand: first, commands, close } = control;
-    const stream = this.#streamOf(id, application);
+    const stream = this.#findStream(id, application);
     if (stream !== undefined) {
       stream.heardAt = this.dependencies.clock.now();
       if (close) this.close(id);
@@ -310,29 +312,29 @@ export class SubscriberStreams {
     // etcd's events have no place for a trace, so gateways get none.
     const traces = stream.application && this.#traces.of(delivery.items);
     const message = packDelivery({ kind: "delivery", source, origin, delivery, traces });
-    const { publish, publishWhole, logger } = this.dependencies;
+    const { publish, publishWhole: publishUnsplit, logger } = this.dependencies;
     if (!stream.whole) return publish(stream.deliver, message);
     const bytes = encodedPayload(message);
-    if (publishWhole(stream.deliver, bytes)) return;
+    if (publishUnsplit(stream.deliver, bytes)) return;
     logger.warn("a watch stream is ended: max_payload of the broker is too small", { bytes: bytes.length });
     this.close(delivery.stream);
   }
 
-  /** Called after the deliveries of a turn. */
+  /** Responds to the position requests. Called after the deliveries of a turn. */
   answerPositions(): void {
     const requests = this.#positionRequests;
     this.#positionRequests = [];
-    for (const request of requests) this.#answer(request);
+    for (const request of requests) this.#sendPosition(request);
   }
 
-  /** Drops subscribers that were silent for too long. */
+  /** Sends heartbeats to JSON watches, and drops subscribers that were idle for too long. */
   tick(): void {
     const { clock, hub, origin } = this.dependencies;
     const now = clock.now();
     const current = hub();
     if (current !== undefined) this.#json.tick(current, now, origin());
-    const before = now - this.options.streamIdleMs;
-    for (const [id, { heardAt }] of this.#streams) if (heardAt < before) this.close(id);
+    const idleBefore = now - this.options.streamIdleMs;
+    for (const [id, { heardAt: lastSeenAt }] of this.#streams) if (lastSeenAt < idleBefore) this.close(id);
   }
 
   close(id: StreamId): void {
@@ -343,8 +345,8 @@ export class SubscriberStreams {
   }
 
   /** Ends all watches in JSON. Other subscribers notice the end by themselves. */
-  endJson(why: string): void {
-    this.#json.end(this.dependencies.hub(), why);
+  endJson(reason: string): void {
+    this.#json.end(this.dependencies.hub(), reason);
   }
 
   /** Called when the hub is gone, and all streams with it. */
@@ -355,19 +357,23 @@ export class SubscriberStreams {
     this.#traces = new RecentTraces(); // after a restore, the same revisions come again
   }
 
-  /** @param revision The revision of the store, if the leader has told it after the request. */
-  #serve({ open, application, whole, reply }: OpenMessage, revision?: Revision): void {
+  /**
+   * Opens an admitted stream.
+   *
+   * @param revision The revision of the store, if the leader has reported it after the request.
+   */
+  #serve({ open, application, whole: needsSingleMessage, reply }: OpenMessage, revision?: Revision): void {
     const { publish, refuse, clock, hub, permissions } = this.dependencies;
     const { stream: id, deliver, windowBytes, parts, commands } = open;
-    const refusal = this.#refusalOfStream(id); // the request may have waited
+    const refusal = this.#checkNewStream(id); // the request may have waited
     if (refusal !== undefined) return refuse(reply, refusal);
     const { min, max } = STREAM_WINDOW_BYTES;
-    // Only a gateway may name the client. A stream without a client's name takes turns of its own.
-    const share = application === undefined ? open.share : permissions.shareOf(application, reply);
-    hub()?.open(id, Math.max(min, Math.min(max, windowBytes)), parts, share ?? ["", deliver]);
-    this.#streams.set(id, { deliver, reply, whole, application, heardAt: clock.now() });
-    this.#cutOff?.set(id, clock.now());
-    this.#carryOut({ id, first: 1, commands }, revision);
+    // Only a gateway may name the client. A stream without a client's name gets a flow of its own.
+    const flow = application === undefined ? open.share : permissions.shareOf(application, reply);
+    hub()?.open(id, Math.max(min, Math.min(max, windowBytes)), parts, flow ?? ["", deliver]);
+    this.#streams.set(id, { deliver, reply, whole: needsSingleMessage, application, heardAt: clock.now() });
+    this.#openedWhileCutOff?.set(id, clock.now());
+    this.#execute({ id, first: 1, commands }, revision);
     publish(reply, encodeWatchOpened(this.options.source));
   }
 
@@ -375,23 +381,23 @@ export class SubscriberStreams {
     const { hub, clock, permissions } = this.dependencies;
     const current = hub();
     if (current === undefined) return this.#json.refuse(message, NO_NODE);
-    const share = permissions.shareOf(message.application, message.inbox);
-    const { stream: id, create } = this.#json.open(current, message, clock.now(), share);
-    this.#cutOff?.set(id, clock.now());
-    this.#carryOut({ id, first: 1, commands: [create] }, revision);
+    const flow = permissions.shareOf(message.application, message.inbox);
+    const { stream: id, create } = this.#json.open(current, message, clock.now(), flow);
+    this.#openedWhileCutOff?.set(id, clock.now());
+    this.#execute({ id, first: 1, commands: [create] }, revision);
   }
 
   /** True if the fan-out is cut off, and all watchers start after its last revision. So does a stream that was ended for that reason. */
   #hasNothingFor(starts: readonly Revision[]): boolean {
     const revision = this.dependencies.hub()?.revision ?? 0;
-    return this.#cutOff !== undefined && starts.length > 0 && starts.every((next) => next > revision);
+    return this.#openedWhileCutOff !== undefined && starts.length > 0 && starts.every((next) => next > revision);
   }
 
   /** Returns why there can't be a new stream with this id. */
-  #refusalOfStream(id: StreamId): Refusal | undefined {
+  #checkNewStream(id: StreamId): Refusal | undefined {
     const hub = this.dependencies.hub();
     if (hub === undefined) return NO_NODE;
-    if (id === EVENT_STREAM || this.#json.reserves(id) || hub.has(id)) return TAKEN_STREAM;
+    if (id === EVENT_STREAM || this.#json.reserves(id) || hub.has(id)) return STREAM_ID_IN_USE;
     return this.#isFull ? TOO_MANY_STREAMS : undefined;
   }
 
@@ -409,7 +415,7 @@ export class SubscriberStreams {
   }
 
   /**
-   * Carries out a request of an application when the leader has told the revision of the store, and the users. If too many requests
+   * Carries out a request of an application once the leader has reported the revision of the store, and the users. If too many requests
    * wait, this one is dropped: subscribers repeat their commands and their token.
    *
    * @param ranges Those of the watchers that the request creates.
@@ -417,37 +423,37 @@ export class SubscriberStreams {
   #afterLeader(
     id: StreamId | undefined,
     ranges: readonly KeyRange[],
-    carryOut: (revision: Revision) => void,
+    execute: (revision: Revision) => void,
   ): void {
     if (this.#waiting.isFull) return;
-    this.#waiting.add(REQUEST_BYTES + bytesOf(ranges), (revision) =>
-      this.dependencies.guard(id, () => carryOut(revision)),
+    this.#waiting.add(REQUEST_BYTES + totalWatcherBytes(ranges), (revision) =>
+      this.dependencies.guard(id, () => execute(revision)),
     );
   }
 
   /** A new watch of an application waits for the leader: the application may have written anywhere, and its user may have changed. */
   #command(request: CommandRequest, stream: Stream): void {
     const { id, first, commands } = request;
-    const ranges = stream.application === undefined ? [] : rangesOf(commands);
-    if (ranges.length === 0) return this.#carryOut(request);
+    const ranges = stream.application === undefined ? [] : createdRanges(commands);
+    if (ranges.length === 0) return this.#execute(request);
     this.#afterLeader(id, ranges, (revision) => {
       // The subscriber repeats its commands until they are confirmed. A watcher must count for the quota only once.
       if (this.#streams.get(id) !== stream || stream.isAdmitting === true) return;
-      const carriedOut = this.dependencies.hub()?.commandsOf(id) ?? 0;
-      const fresh = rangesOf(commands.slice(Math.max(0, carriedOut + 1 - first)));
-      if (fresh.length === 0) return this.#carryOut(request, revision);
+      const executedCount = this.dependencies.hub()?.commandsOf(id) ?? 0;
+      const newRanges = createdRanges(commands.slice(Math.max(0, executedCount + 1 - first)));
+      if (newRanges.length === 0) return this.#execute(request, revision);
       stream.isAdmitting = true;
-      this.#admit(id, { application: stream.application!, reply: stream.reply }, fresh, (forbidden) => {
+      this.#admit(id, { application: stream.application!, reply: stream.reply }, newRanges, (forbidden) => {
         stream.isAdmitting = false;
         if (this.#streams.get(id) !== stream) return;
         // The subscriber opens the stream again, and is told why it may not.
         if (forbidden !== undefined) this.close(id);
-        else this.#carryOut(request, revision);
+        else this.#execute(request, revision);
       });
     });
   }
 
-  /** Checks the permissions for new watchers, the memory and the user's quota. The first two may change while the quota is asked. */
+  /** Checks the permissions for new watchers, the memory and the user's quota. The first two are checked again afterwards, because they may change during the quota check. */
   #admit(
     id: StreamId | undefined,
     { application, reply }: { readonly application: Application; readonly reply: string },
@@ -457,7 +463,7 @@ export class SubscriberStreams {
     const { permissions, quotas, guard, tell } = this.dependencies;
     const refusal = (): Refusal | undefined =>
       permissions.refusalOfNew(application, ranges) ??
-      this.#refusalForMemory(permissions.shareOf(application, reply), ranges);
+      this.#checkMemory(permissions.shareOf(application, reply), ranges);
     const forbidden = refusal();
     const user =
       forbidden === undefined && quotas?.isOn === true ? permissions.userOf(application) : undefined;
@@ -474,28 +480,32 @@ export class SubscriberStreams {
     });
   }
 
-  #refusalForMemory(share: Share, ranges: readonly KeyRange[]): Refusal | undefined {
-    const text = this.dependencies.clientMemory?.refusalOf(share, bytesOf(ranges));
+  #checkMemory(flow: Share, ranges: readonly KeyRange[]): Refusal | undefined {
+    const text = this.dependencies.clientMemory?.refusalOf(flow, totalWatcherBytes(ranges));
     return text === undefined
       ? undefined
       : { code: GrpcCode.RESOURCE_EXHAUSTED, text, name: "too-many-streams" };
   }
 
-  /** @param revision Watches of new events start after it. */
-  #carryOut({ id, first, commands }: CommandRequest, revision?: Revision): void {
+  /**
+   * Passes commands to the hub.
+   *
+   * @param revision Watches of new events start after it.
+   */
+  #execute({ id, first, commands }: CommandRequest, revision?: Revision): void {
     const started =
       revision === undefined ? commands : commands.map((command) => startingAfter(command, revision));
     this.dependencies.hub()?.command(id, first, started);
   }
 
-  /** An application can't use the stream of a gateway, even if it knows the id. */
-  #streamOf(id: StreamId, sender: Application | undefined): Stream | undefined {
+  /** Finds a sender's stream. An application can't use the stream of a gateway, even if it knows the id. */
+  #findStream(id: StreamId, sender: Application | undefined): Stream | undefined {
     const stream = this.#streams.get(id);
-    const isOwn = (stream?.application === undefined) === (sender === undefined);
-    return isOwn ? stream : undefined;
+    const isSameSenderKind = (stream?.application === undefined) === (sender === undefined);
+    return isSameSenderKind ? stream : undefined;
   }
 
-  /** The old token counts until the new one is checked. */
+  /** Replaces a stream's token. The old token counts until the new one is checked. */
   #changeToken(id: StreamId, stream: Stream, application: Application): void {
     this.#afterLeader(id, [], () => {
       const hub = this.dependencies.hub();
@@ -506,7 +516,7 @@ export class SubscriberStreams {
     });
   }
 
-  #answer({ id, stream, reply }: PositionRequest): void {
+  #sendPosition({ id, stream, reply }: PositionRequest): void {
     const { publish, hub } = this.dependencies;
     const { source } = this.options;
     const isServed = stream !== undefined && this.#streams.get(id) === stream;
@@ -516,10 +526,10 @@ export class SubscriberStreams {
   }
 }
 
-function bytesOf(ranges: readonly KeyRange[]): number {
+function totalWatcherBytes(ranges: readonly KeyRange[]): number {
   return ranges.reduce((sum, range) => sum + hubBytesOf(range), 0);
 }
 
-function rangesOf(commands: readonly WatchCommand[]): readonly KeyRange[] {
+function createdRanges(commands: readonly WatchCommand[]): readonly KeyRange[] {
   return commands.flatMap((command) => (command.kind === "create" ? [command.spec.range] : []));
 }

@@ -1,20 +1,24 @@
 import type { Revision } from "@quorate/mvcc";
 import type { WatchCommand } from "@quorate/watch";
 
-interface Waiting {
+interface WaitingRequest {
   readonly requested: number;
   readonly bytes: number;
-  /** @param revision The revision that the store had reached after the request. */
+  /**
+   * Executes the request, given the revision that the store had reached after it arrived.
+   *
+   * @param revision The revision that the store had reached after the request.
+   */
   readonly carryOut: (revision: Revision) => void;
 }
 
-/** Without a majority nothing is answered, and every subscriber repeats its request each second. */
+/** The memory limit for waiting requests. Without a quorum none completes, and every subscriber repeats its request each second. */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Requests of applications that wait for the leader, which tells what "now" is, and who may watch. */
+/** Requests of applications that wait for the leader, which reports the current revision and who may watch. */
 export class WaitingRequests {
-  #waiting: Waiting[] = [];
-  #requested = 0;
+  #waiting: WaitingRequest[] = [];
+  #lastRequestNumber = 0;
   #bytes = 0;
 
   /** The number of the newest request that waits. */
@@ -31,19 +35,23 @@ export class WaitingRequests {
     return this.#bytes >= WAITING_BYTES_MAX;
   }
 
-  /** @param bytes The memory of the request. */
-  add(bytes: number, carryOut: Waiting["carryOut"]): void {
-    this.#requested += 1;
+  /**
+   * Queues a request.
+   *
+   * @param bytes The memory of the request.
+   */
+  add(bytes: number, execute: (revision: Revision) => void): void {
+    this.#lastRequestNumber += 1;
     this.#bytes += bytes;
-    this.#waiting.push({ requested: this.#requested, bytes, carryOut });
+    this.#waiting.push({ requested: this.#lastRequestNumber, bytes, carryOut: execute });
   }
 
-  /** Carries out all requests up to the number `requested`. */
-  answered(requested: number, revision: Revision): void {
-    const due = this.#waiting.filter((waiting) => waiting.requested <= requested);
-    this.#waiting = this.#waiting.filter((waiting) => waiting.requested > requested);
+  /** Executes all requests up to this number. */
+  answered(requestNumber: number, revision: Revision): void {
+    const due = this.#waiting.filter((waiting) => waiting.requested <= requestNumber);
+    this.#waiting = this.#waiting.filter((waiting) => waiting.requested > requestNumber);
     for (const { bytes } of due) this.#bytes -= bytes;
-    for (const { carryOut } of due) carryOut(revision);
+    for (const { carryOut: execute } of due) execute(revision);
   }
 
   clear(): void {

@@ -119,9 +119,9 @@ export class HistoryGuard {
 
   ended({ pendingBytes: bytes }: RoutedCall, outcome: CallOutcome | undefined): void {
     if (bytes === 0) return;
-    const { tracker, newest } = this.routing;
+    const { tracker, newest: newestSeen } = this.routing;
     if (outcome?.kind === "ok" && bytes > UNREPORTED_FRACTION_MIN * (tracker.room?.freeBytes ?? Infinity))
-      this.#unreportedWrites.push({ bytes, revision: newest.revision, at: this.clock.now() });
+      this.#unreportedWrites.push({ bytes, revision: newestSeen.revision, at: this.clock.now() });
     else this.#pendingBytes -= bytes;
   }
 

@@ -18,21 +18,18 @@ export interface RateQuotasDependencies {
   readonly clock: Clock;
   readonly view: Pick<QuotaView, "prefixes" | "users">;
   readonly access: () => Pick<AccessControl, "refusalOfWrite"> | undefined;
-  /** Tells the other gateways. */
+  /** Publishes this gateway's usage to the other gateways. */
   readonly share: (uses: RateUse[]) => void;
 }
 
 type Costs = Map<Rate, number>;
 
-/** Uses within this time share a message. */
-const COLLECT_MS = 20;
+/** Usage within this time is published in one message. */
+const PUBLISH_DELAY_MS = 20;
 /** A rate without use for this long is forgotten, once its debt is paid. */
 const IDLE_MS = 10_000;
 
-/**
- * Enforces the write rates of prefixes and users, and the request rates of users. Each gateway also takes from its buckets what the others
- * have admitted. So a rate holds for the cluster: what several admit at the same moment is a debt that all wait for.
- */
+/** Enforces the write rates of prefixes and users, and the request rates of users. Each gateway also takes from its token buckets what the others have admitted. So a rate holds for the cluster: what several gateways admit at the same moment becomes a debt that all wait for. */
 export class RateQuotas {
   /** The rates in use. */
   readonly #rates = new Map<string, Rate>();
@@ -47,17 +44,17 @@ export class RateQuotas {
     return prefixes.size > 0 || users.size > 0;
   }
 
-  /** Counts a request of the user, unless it is refused. */
+  /** Counts a request of the user, or returns the failure if it is over the quota. */
   refusalOfRequest(user: string): RequestFailure | undefined {
-    const rate = this.#rateOf(this.dependencies.view.users.get(user), "requestRate");
-    return rate && this.#take(new Map([[rate, 1]]));
+    const rate = this.#getOrCreateRate(this.dependencies.view.users.get(user), "requestRate");
+    return rate && this.#tryCharge(new Map([[rate, 1]]));
   }
 
-  /** Counts the puts of a write, unless it is refused. A refused write counts for none of its quotas. */
+  /** Counts the puts of a write, or returns the failure if it is over a quota. A refused write counts against none of its quotas. */
   refusalOfWrite(write: RequestOp, caller: Caller | undefined): RequestFailure | undefined {
     const costs: Costs = new Map();
     this.#addCosts(costs, write, caller);
-    return costs.size === 0 ? undefined : this.#take(costs);
+    return costs.size === 0 ? undefined : this.#tryCharge(costs);
   }
 
   /** True if a write rate applies to a put of this write. */
@@ -67,10 +64,10 @@ export class RateQuotas {
     return costs.size > 0;
   }
 
-  /** Counts the values that an answered write has stored beyond those of its request. Later writes wait for that debt. */
-  charge(keptValues: readonly KeptValue[], caller: Caller | undefined): void {
+  /** Counts the values that a completed write has stored beyond those of its request. Later writes wait for that debt. */
+  charge(rewrittenValues: readonly KeptValue[], caller: Caller | undefined): void {
     const costs: Costs = new Map();
-    for (const { key, bytes } of keptValues) this.#addPut(costs, key, bytes, caller);
+    for (const { key, bytes } of rewrittenValues) this.#addPut(costs, key, bytes, caller);
     if (costs.size > 0) this.#charge(costs, this.dependencies.clock.now());
   }
 
@@ -78,25 +75,25 @@ export class RateQuotas {
   heard({ prefix, user, isRequests, amount }: RateUse): void {
     const { view, clock } = this.dependencies;
     const quota = user === "" ? view.prefixes.get(prefix) : view.users.get(user);
-    this.#rateOf(quota, isRequests ? "requestRate" : "writeRate")?.charge(amount, clock.now());
+    this.#getOrCreateRate(quota, isRequests ? "requestRate" : "writeRate")?.charge(amount, clock.now());
   }
 
   /** Returns what the cluster has admitted in the last whole second. */
   useOf(subject: QuotaSubject, name: RateName): number {
-    return this.#rates.get(idOf(subject, name))?.lastSecond(this.dependencies.clock.now()) ?? 0;
+    return this.#rates.get(rateId(subject, name))?.lastSecond(this.dependencies.clock.now()) ?? 0;
   }
 
   close(): void {
     this.#timer?.cancel();
   }
 
-  /** Another limit begins with a full bucket. */
-  #rateOf(quota: QuotaDefinition | undefined, name: RateName): Rate | undefined {
+  /** Returns the bucket for a quota's rate, if it has one. A changed limit starts with a full bucket. */
+  #getOrCreateRate(quota: QuotaDefinition | undefined, name: RateName): Rate | undefined {
     const limit = quota?.limits[name];
     if (quota === undefined || limit === undefined) return undefined;
-    const id = idOf(quota, name);
-    const known = this.#rates.get(id);
-    if (known?.limit === limit) return known;
+    const id = rateId(quota, name);
+    const existing = this.#rates.get(id);
+    if (existing?.limit === limit) return existing;
     const now = this.dependencies.clock.now();
     this.#sweep(now);
     const rate = new Rate(quota, name, limit, now);
@@ -110,31 +107,32 @@ export class RateQuotas {
     for (const [id, rate] of this.#rates) if (rate.isIdle(now)) this.#rates.delete(id);
   }
 
-  /** The gateway can't know which branch of a transaction will run, so the costlier one counts. */
+  /** Adds the costs of an operation. The gateway can't know which branch of a transaction will run, so the costlier one counts. */
   #addCosts(costs: Costs, operation: RequestOp, caller: Caller | undefined): void {
     if (operation.kind === "put") {
       const { key, value } = operation.request;
       return this.#addPut(costs, key, key.length + value.length, caller);
     }
     if (operation.kind !== "txn") return;
-    const [success, failure]: [Costs, Costs] = [new Map<Rate, number>(), new Map<Rate, number>()];
+    const success: Costs = new Map();
+    const failure: Costs = new Map();
     for (const inner of operation.request.success) this.#addCosts(success, inner, caller);
     for (const inner of operation.request.failure) this.#addCosts(failure, inner, caller);
-    for (const [rate, cost] of success) add(costs, rate, Math.max(cost, failure.get(rate) ?? 0));
-    for (const [rate, cost] of failure) if (!success.has(rate)) add(costs, rate, cost);
+    for (const [rate, cost] of success) addCost(costs, rate, Math.max(cost, failure.get(rate) ?? 0));
+    for (const [rate, cost] of failure) if (!success.has(rate)) addCost(costs, rate, cost);
   }
 
   #addPut(costs: Costs, key: Uint8Array, bytes: number, caller: Caller | undefined): void {
     const { view, access } = this.dependencies;
-    add(costs, this.#rateOf(caller && view.users.get(caller.user), "writeRate"), bytes);
+    addCost(costs, this.#getOrCreateRate(caller && view.users.get(caller.user), "writeRate"), bytes);
     let entry = view.prefixes.size === 0 ? undefined : view.prefixes.innermost(key);
     // A member will refuse a put without permission. It must not use up the rate of those who may write here.
     if (entry === undefined || access()?.refusalOfWrite(caller, { key, rangeEnd: undefined })) return;
     for (; entry !== undefined; entry = entry.outer)
-      add(costs, this.#rateOf(entry.value, "writeRate"), bytes);
+      addCost(costs, this.#getOrCreateRate(entry.value, "writeRate"), bytes);
   }
 
-  #take(costs: Costs): RequestFailure | undefined {
+  #tryCharge(costs: Costs): RequestFailure | undefined {
     const now = this.dependencies.clock.now();
     let slowest: Rate | undefined;
     for (const rate of costs.keys()) if (rate.waitMs(now) > (slowest?.waitMs(now) ?? 0)) slowest = rate;
@@ -146,12 +144,12 @@ export class RateQuotas {
   #charge(costs: Costs, now: number): void {
     for (const [rate, cost] of costs) {
       rate.charge(cost, now);
-      add(this.#unpublishedCosts, rate, cost);
+      addCost(this.#unpublishedCosts, rate, cost);
     }
-    this.#timer ??= this.dependencies.clock.setTimer(COLLECT_MS, () => this.#share());
+    this.#timer ??= this.dependencies.clock.setTimer(PUBLISH_DELAY_MS, () => this.#publishUsage());
   }
 
-  #share(): void {
+  #publishUsage(): void {
     this.#timer = undefined;
     const uses = Array.from(this.#unpublishedCosts, ([{ subject, name }, amount]) => {
       return { prefix: subject.prefix, user: subject.user, isRequests: name === "requestRate", amount };
@@ -161,15 +159,15 @@ export class RateQuotas {
   }
 }
 
-function idOf({ prefix, user }: QuotaSubject, name: RateName): string {
+function rateId({ prefix, user }: QuotaSubject, name: RateName): string {
   return user === "" ? `prefix ${binaryString(prefix)}` : `${name} ${user}`;
 }
 
-function add(costs: Costs, rate: Rate | undefined, cost: number): void {
+function addCost(costs: Costs, rate: Rate | undefined, cost: number): void {
   if (rate !== undefined) costs.set(rate, (costs.get(rate) ?? 0) + cost);
 }
 
-/** One rate of one prefix or user. Its bucket holds one second. */
+/** The token bucket for one rate of one prefix or user. It holds one second's worth of tokens. */
 class Rate {
   readonly #bucket: RateLimit;
   #second = 0;
@@ -185,7 +183,7 @@ class Rate {
     this.#bucket = new RateLimit({ burst: limit, perSecond: limit });
   }
 
-  /** One token admits any size. Otherwise small writes would keep a large one out for ever. */
+  /** Returns the time until the bucket has one token, which admits a write of any size. Otherwise small writes would starve a large one. */
   waitMs(now: number): number {
     return this.#bucket.waitMs("", now);
   }
@@ -196,17 +194,17 @@ class Rate {
 
   charge(amount: number, now: number): void {
     this.#bucket.charge("", now, amount);
-    this.#moveTo(now);
+    this.#advanceTo(now);
     this.#current += amount;
     this.usedAt = now;
   }
 
   lastSecond(now: number): number {
-    this.#moveTo(now);
+    this.#advanceTo(now);
     return this.#previous;
   }
 
-  /** The use is what the bucket lacks: all of it, and the debt. */
+  /** Returns the failure for an exceeded rate. The reported usage is what the bucket lacks: its full size, plus the debt. */
   refusal(now: number): RequestFailure {
     const { subject, name, limit } = this;
     const waitMs = this.waitMs(now);
@@ -215,7 +213,7 @@ class Rate {
     return quotaExceeded({ prefix: subject.prefix, user: subject.user, name, limit, use, retryMs });
   }
 
-  #moveTo(now: number): void {
+  #advanceTo(now: number): void {
     const second = Math.floor(now / 1000);
     if (second === this.#second) return;
     this.#previous = second === this.#second + 1 ? this.#current : 0;

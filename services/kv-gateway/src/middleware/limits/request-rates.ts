@@ -24,10 +24,10 @@ export interface RequestRatesDependencies {
 
 const TXN = "etcdserverpb.KV/Txn";
 
-/** Refuses the requests of users and connections that send too many, by flags or by quotas. As many as in one second may come at once. */
+/** Rate-limits the requests of users and connections, by flags or by quotas. A burst may have as many requests as one second. */
 export class RequestRates {
-  readonly #ofUsers: RateLimit | undefined;
-  readonly #ofConnections: RateLimit | undefined;
+  readonly #userLimit: RateLimit | undefined;
+  readonly #connectionLimit: RateLimit | undefined;
 
   constructor(
     { userRequestRate, connectionRequestRate }: RequestRatesOptions,
@@ -35,19 +35,23 @@ export class RequestRates {
     private readonly limitReached: LimitListener,
     private readonly dependencies: RequestRatesDependencies,
   ) {
-    this.#ofUsers = limitOf(userRequestRate);
-    this.#ofConnections = limitOf(connectionRequestRate);
+    this.#userLimit = createRateLimit(userRequestRate);
+    this.#connectionLimit = createRateLimit(connectionRequestRate);
   }
 
-  /** @param name `etcdserverpb.KV/Range` */
+  /**
+   * Wraps a method with the rate limits.
+   *
+   * @param name The full name of the method, such as `etcdserverpb.KV/Range`.
+   */
   method(name: string, method: ApiMethod): ApiMethod {
     const rate = operationNamed(name)?.rate;
     const hasQuotas = rate !== "outside-quotas";
     if (rate === "unlimited" || (!this.isOn && !hasQuotas)) return method;
     return (request, context, done) => {
       const failure =
-        this.#refusalOf(context) ??
-        (hasQuotas ? this.#overQuota(context, name === TXN ? request : undefined) : undefined);
+        this.#checkFlagLimits(context) ??
+        (hasQuotas ? this.#checkQuota(context, name === TXN ? request : undefined) : undefined);
       if (failure === undefined) return method(request, context, done);
       this.dependencies.activity.refused(context, failure);
       return void done({ kind: "failed", failure });
@@ -57,7 +61,7 @@ export class RequestRates {
   stream(name: string, method: StreamMethod): StreamMethod {
     if (operationNamed(name)?.rate === "unlimited") return method;
     return (context, sink) => {
-      const failure = this.#refusalOf(context) ?? this.#overQuota(context);
+      const failure = this.#checkFlagLimits(context) ?? this.#checkQuota(context);
       if (failure === undefined) return method(context, sink);
       this.dependencies.activity.refused(context, failure);
       sink.end(failure);
@@ -67,34 +71,38 @@ export class RequestRates {
 
   /** True if a flag limits the rates. */
   get isOn(): boolean {
-    return this.#ofUsers !== undefined || this.#ofConnections !== undefined;
+    return this.#userLimit !== undefined || this.#connectionLimit !== undefined;
   }
 
-  /** @param txn The request, if it is a transaction. */
-  #overQuota({ caller }: CallContext, txn?: Uint8Array): RequestFailure | undefined {
+  /**
+   * Checks the user's request quota. A conditional delete passes even if it is exceeded.
+   *
+   * @param txn The request, if it is a transaction.
+   */
+  #checkQuota({ caller }: CallContext, txn?: Uint8Array): RequestFailure | undefined {
     const failure = caller && this.dependencies.quotas.refusalOfRequest(caller.user);
-    return failure === undefined || (txn !== undefined && isDelete(tryDecode(decodeTxnRequest, txn)))
+    return failure === undefined || (txn !== undefined && isConditionalDelete(tryDecode(decodeTxnRequest, txn)))
       ? undefined
       : failure;
   }
 
-  #refusalOf({ caller, client }: CallContext): RequestFailure | undefined {
+  #checkFlagLimits({ caller, client }: CallContext): RequestFailure | undefined {
     if (!this.isOn) return undefined;
     const now = this.clock.now();
-    const connectionMs = client === undefined ? 0 : (this.#ofConnections?.take(client.address, now) ?? 0);
+    const connectionMs = client === undefined ? 0 : (this.#connectionLimit?.take(client.address, now) ?? 0);
     if (connectionMs > 0) {
       this.limitReached("connection-requests");
       return tooManyRequests(connectionMs);
     }
-    const userMs = caller === undefined ? 0 : (this.#ofUsers?.take(caller.user, now) ?? 0);
+    const userMs = caller === undefined ? 0 : (this.#userLimit?.take(caller.user, now) ?? 0);
     if (userMs === 0) return undefined;
     this.limitReached("user-requests");
     return tooManyRequests(userMs);
   }
 }
 
-/** A delete with a condition, as Kubernetes and locks send it. It may read the key if the condition fails. */
-function isDelete(txn: TxnRequest | undefined): boolean {
+/** Whether a transaction is a conditional delete, as Kubernetes and locks send it. It may read the key if the condition fails. */
+function isConditionalDelete(txn: TxnRequest | undefined): boolean {
   if (txn === undefined || txn.success.length === 0) return false;
   return (
     txn.success.every(({ kind }) => kind === "delete-range") &&
@@ -102,6 +110,6 @@ function isDelete(txn: TxnRequest | undefined): boolean {
   );
 }
 
-function limitOf(perSecond: number): RateLimit | undefined {
+function createRateLimit(perSecond: number): RateLimit | undefined {
   return perSecond === 0 ? undefined : new RateLimit({ burst: perSecond, perSecond });
 }

@@ -17,32 +17,32 @@ export interface SlowReadersDependencies {
 /** The bytes of responses on a connection. */
 export interface Backlog {
   readonly unsentBytes: number;
-  /** Since the connection began. */
+  /** The bytes sent since the connection began. */
   readonly sentBytes: number;
 }
 
-interface Reader {
+interface ReaderState {
   readonly connection: ReaderConnection;
   readonly backlog: Backlog;
-  /** What was unsent and sent at the last check, and for how long the client has read nothing. A stall of this process doesn't count. */
+  /** The unsent bytes at the last check. `sentBytes` is from that check too. `stalledMs` is for how long the client has read nothing; a stall of this process doesn't count. */
   bytes: number;
   sentBytes: number;
   stalledMs: number;
 }
 
-/** The time between two checks: while the memory of unread answers is needed, and otherwise. */
+/** The interval between checks while the memory of unread responses is needed. `IDLE_CHECK_MS` applies otherwise. */
 const CHECK_MS = 100;
 const IDLE_CHECK_MS = 500;
-/** A stream stops at about so many unsent bytes, and keeps the rest itself. */
+/** The backlog from which a client can count as stalled. A stream stops writing at about this many unsent bytes, and buffers the rest itself. */
 const STALLED_BYTES_MIN = 8 * 1024;
-/** Smaller backlogs are mostly those of watchers. No budget counts them, and thousands fill within a second. */
-const SMALL_BYTES = 512 * 1024;
-/** How long a client may read nothing: while memory is full, and while it is short or other answers wait for it. */
+/** The limit for a small backlog. Small backlogs are mostly those of watchers: no budget counts them, and thousands fill up within a second. */
+const SMALL_BACKLOG_BYTES = 512 * 1024;
+/** How long a client may read nothing, by the size of its backlog: while memory is `full`, and while it is `needed` because it is short or other responses wait for it. */
 const STALL_MS = { full: { small: 300, large: 1500 }, needed: { small: 5000, large: 3000 } };
 
-/** Disconnects clients that have stopped to read their responses, but only when their memory is needed. Watchers resume where they were. */
+/** Disconnects clients that have stopped reading their responses, but only when their memory is needed. Watchers resume where they were. */
 export class SlowReaders {
-  readonly #readers = new Set<Reader>();
+  readonly #readers = new Set<ReaderState>();
   #timer: Timer | undefined;
   #wasNeeded = false;
 
@@ -50,7 +50,7 @@ export class SlowReaders {
 
   /** Watches a connection until it is closed. */
   add(connection: ReaderConnection, backlog: Backlog): void {
-    const reader: Reader = { connection, backlog, bytes: 0, sentBytes: 0, stalledMs: 0 };
+    const reader: ReaderState = { connection, backlog, bytes: 0, sentBytes: 0, stalledMs: 0 };
     this.#readers.add(reader);
     connection.once("close", () => {
       this.#readers.delete(reader);
@@ -61,7 +61,7 @@ export class SlowReaders {
     this.#timer ??= this.dependencies.clock.setTimer(CHECK_MS, this.#check);
   }
 
-  /** Called when memory has become short. That can't wait for the next check. */
+  /** Checks at once, because memory has become short and that can't wait for the next check. */
   hurry(): void {
     if (this.#timer === undefined || this.#wasNeeded) return;
     this.#timer.cancel();
@@ -69,9 +69,9 @@ export class SlowReaders {
   }
 
   readonly #check = (): void => {
-    const { memory, answers, clock, limitReached } = this.dependencies;
+    const { memory, answers: largeResponses, clock, limitReached } = this.dependencies;
     const wasNeeded = this.#wasNeeded;
-    this.#wasNeeded = memory.isShort || answers.hasWaiting;
+    this.#wasNeeded = memory.isShort || largeResponses.hasWaiting;
     this.#timer = this.#wasNeeded
       ? clock.setTimer(CHECK_MS, this.#check)
       : onBeat(clock, IDLE_CHECK_MS, this.#check);
@@ -85,7 +85,7 @@ export class SlowReaders {
       reader.sentBytes = sentBytes;
       reader.stalledMs = isStalled ? reader.stalledMs + CHECK_MS : 0;
       reader.bytes = bytes;
-      if (reader.stalledMs < (bytes < SMALL_BYTES ? small : large)) continue;
+      if (reader.stalledMs < (bytes < SMALL_BACKLOG_BYTES ? small : large)) continue;
       limitReached("unread-answers");
       reader.connection.destroy();
     }

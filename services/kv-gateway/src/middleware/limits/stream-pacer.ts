@@ -8,18 +8,18 @@ import type { LimitListener } from "./limit-counters";
 
 const RANGE_STREAM = "etcdserverpb.KV/RangeStream";
 
-/** What these streams send together while memory is short. */
+/** The rate at which all large streams together may send while memory is short: `bytes` per interval of `ms`. */
 const PACE = { bytes: 512 * 1024, ms: 10 };
 /** Each `RangeStream` holds a slice of up to 2 MiB. This many run while memory is short, and the others wait. */
 const RANGE_STREAMS_MAX = 2;
 
 /** Slows streams down while the process is short of memory. It never stops them: the memory may be held by leases or watchers, and stay short. */
 export class StreamPacer {
-  /** Those that began while memory was short. */
+  /** The running range streams that began while memory was short. */
   readonly #rangeStreams = new Set<StreamSink>();
-  /** Each begins a range stream. */
+  /** The callbacks that start the waiting range streams. */
   readonly #waiting = new FairQueue<() => void>();
-  /** Streams that wait for their turn to send, and the bytes that were sent in this turn. */
+  /** The callbacks that resume the streams which wait for the next interval. `#sentBytes` counts the bytes of the current one. */
   readonly #paused = new Set<() => void>();
   #sentBytes = 0;
   #isBeginning = false;
@@ -31,22 +31,26 @@ export class StreamPacer {
     private readonly limitReached: LimitListener,
   ) {}
 
-  /** @param name `etcdserverpb.KV/RangeStream` */
+  /**
+   * Wraps a method with large streams so that it is paced.
+   *
+   * @param name The full name of the method, such as `etcdserverpb.KV/RangeStream`.
+   */
   stream(name: string, method: StreamMethod): StreamMethod {
     if (operationNamed(name)?.large !== "stream") return method;
     return (context, sink) => {
       let ticket: Ticket<() => void> | undefined;
-      const goOn = (): void => call.drained();
+      const resume = (): void => call.drained();
       const ended = (): void => {
         if (ticket !== undefined) this.#waiting.remove(ticket);
-        this.#paused.delete(goOn);
+        this.#paused.delete(resume);
         if (this.#rangeStreams.delete(sink)) this.#beginWaiting();
       };
-      const call: StreamCall = method(context, this.#paced(sink, goOn, ended));
-      let isAsked = false;
+      const call: StreamCall = method(context, this.#paced(sink, resume, ended));
+      let hasRequest = false;
       const receiveRange = (request: Uint8Array): void => {
-        if (isAsked) return; // only the first request counts
-        isAsked = true;
+        if (hasRequest) return; // only the first request counts
+        hasRequest = true;
         if (!this.memory.isShort) return call.receive(request);
         const begin = (): void => {
           this.#rangeStreams.add(sink);
@@ -60,7 +64,7 @@ export class StreamPacer {
         receive: name === RANGE_STREAM ? receiveRange : (message) => call.receive(message),
         endOfRequests: () => call.endOfRequests(),
         drained: () => {
-          this.#paused.delete(goOn);
+          this.#paused.delete(resume);
           call.drained();
         },
         cancel: () => {
@@ -71,16 +75,16 @@ export class StreamPacer {
     };
   }
 
-  /** One turn may send an event to thousands of watchers. While memory is short they take turns, so that the sockets free some meanwhile. */
-  #paced(sink: StreamSink, goOn: () => void, ended: () => void): StreamSink {
+  /** Wraps a sink with the pacing. One turn of the event loop may send an event to thousands of watchers. While memory is short they are spread over several intervals, so that the sockets free some memory in between. */
+  #paced(sink: StreamSink, resume: () => void, ended: () => void): StreamSink {
     const sent = (bytes: number, isReading: boolean): boolean => {
       this.memory.took(bytes);
-      if (!isReading) this.#paused.delete(goOn); // it goes on when its client reads
+      if (!isReading) this.#paused.delete(resume); // it resumes when its client reads
       if (!isReading || !this.memory.isShort) return isReading;
-      this.#timer ??= this.clock.setTimer(PACE.ms, () => this.#nextTurn());
+      this.#timer ??= this.clock.setTimer(PACE.ms, () => this.#nextInterval());
       this.#sentBytes += bytes;
       if (this.#sentBytes <= PACE.bytes) return true;
-      this.#paused.add(goOn);
+      this.#paused.add(resume);
       return false;
     };
     return {
@@ -96,18 +100,18 @@ export class StreamPacer {
     };
   }
 
-  #nextTurn(): void {
+  #nextInterval(): void {
     this.#timer = undefined;
     this.#sentBytes = 0;
-    for (const goOn of this.#paused) {
+    for (const resume of this.#paused) {
       if (this.#sentBytes > PACE.bytes) break;
-      this.#paused.delete(goOn);
-      goOn();
+      this.#paused.delete(resume);
+      resume();
     }
   }
 
   #beginWaiting(): void {
-    // A stream may end while it begins. The loop that runs goes on with the next one.
+    // A stream may end while it starts, which calls this again. The loop that already runs then starts the next one.
     if (this.#isBeginning) return;
     this.#isBeginning = true;
     try {

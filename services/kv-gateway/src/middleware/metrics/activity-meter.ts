@@ -33,7 +33,7 @@ import { RefusalSums } from "./refusal-sums";
 import { SlowedClients, type Refusal } from "./slowed-clients";
 import { Tally } from "./tally";
 
-/** etcd's default for `--warning-apply-duration`. */
+/** The latency from which a request counts as slow: etcd's default for `--warning-apply-duration`. */
 const SLOW_MS = 100;
 
 const REFUSALS: Partial<Record<RequestFailure["code"], Refusal>> = {
@@ -41,11 +41,11 @@ const REFUSALS: Partial<Record<RequestFailure["code"], Refusal>> = {
   "quota-exceeded": "overQuota",
 };
 
-/** `at` is a whole second of the clock. */
-type Dated<T> = Omit<T, "secondsAgo"> & { readonly at: number };
+/** A record with an absolute time instead of an age. `at` is a whole second of the clock. */
+type Timestamped<T> = Omit<T, "secondsAgo"> & { readonly at: number };
 
 /** The second that is being counted. */
-class OpenSecond {
+class CurrentSecond {
   readonly tallies = byRanking(() => new Tally());
   readonly latencies = new Uint32Array(LATENCY_RANGES);
   requests = 0;
@@ -55,7 +55,7 @@ class OpenSecond {
   failed = 0;
   totalMs = 0;
   longestMs = 0;
-  slowest: Dated<SlowRequest> | undefined;
+  slowest: Timestamped<SlowRequest> | undefined;
 
   constructor(readonly at: number) {}
 }
@@ -64,18 +64,18 @@ class OpenSecond {
 export class ActivityMeter implements CallListener {
   /** Seconds from the arrival of a request until it was sent to a member, and from then until its end. */
   readonly waits = { queue: new Histogram(LATENCY_SECONDS), member: new Histogram(LATENCY_SECONDS) };
-  /** By etcd's types. */
+  /** The latencies of transactions, by etcd's request types. */
   readonly transactions = { Txn: new RequestDurations(), ReadonlyTxn: new RequestDurations() };
   readonly slowed = new SlowedClients();
   readonly refusals = new RefusalSums(Date.now);
   readonly #totals = { prefixes: new NamedTotals(), users: new NamedTotals(), services: new NamedTotals() };
   readonly #prefixes: PrefixNames;
-  #open = new OpenSecond(-Infinity);
-  /** These lists have the newest first. */
-  #seconds: Dated<Second>[] = [];
-  #ranked: Dated<{ total: Load; rankings: Record<Ranking, NamedLoad[]> }>[] = [];
-  #slow: Dated<SlowRequest>[] = [];
-  /** The last client's address and host. Its next request often follows at once. */
+  #current = new CurrentSecond(-Infinity);
+  /** The completed seconds. This list and the next two have the newest first. */
+  #seconds: Timestamped<Second>[] = [];
+  #ranked: Timestamped<{ total: Load; rankings: Record<Ranking, NamedLoad[]> }>[] = [];
+  #slow: Timestamped<SlowRequest>[] = [];
+  /** Caches the host of the last client's address, because its next request often follows at once. */
   #address = "";
   #host = "";
 
@@ -113,7 +113,7 @@ export class ActivityMeter implements CallListener {
     if (outcome?.kind !== "ok") second.failed += 1;
     if (ms > second.longestMs) {
       second.longestMs = ms;
-      if (ms >= SLOW_MS) second.slowest = { ...describe(call, now), at: second.at };
+      if (ms >= SLOW_MS) second.slowest = { ...describeSlowRequest(call, now), at: second.at };
     }
     if (call.kind === "txn")
       (call.isWrite ? this.transactions.Txn : this.transactions.ReadonlyTxn).observe(
@@ -121,7 +121,7 @@ export class ActivityMeter implements CallListener {
         outcome?.kind === "ok",
       );
     const { tallies } = second;
-    const connection = connectionText(address, service);
+    const connection = formatConnection(address, service);
     tallies.connections.add(connection, writes, failedWrites, bytes).key ??= keyOf(call);
     if (service !== undefined) tallies.services.add(service, writes, failedWrites, bytes);
     tallies.hosts.add(this.#hostOf(address), writes, failedWrites, bytes);
@@ -144,29 +144,29 @@ export class ActivityMeter implements CallListener {
     try {
       this.refusals.add(failure);
       const { address = NO_NAME, service } = context.client ?? {};
-      const names = { client: connectionText(address, service), user: userOf(context), prefix: NO_NAME };
+      const names = { client: formatConnection(address, service), user: userOf(context), prefix: NO_NAME };
       this.slowed.add(this.#secondAt(this.clock.now()).at, names, 0, REFUSALS[failure.code]);
     } catch (error) {
       telemetryFailed("metrics", error);
     }
   }
 
-  /** Returns the seconds that have ended. */
+  /** Returns the activity of the seconds that have ended. */
   report(): Activity {
     const now = this.#secondAt(this.clock.now()).at;
-    const aged = <T>(
+    const withAges = <T>(
       list: readonly (T & { at: number })[],
       seconds: number,
     ): (Omit<T, "at"> & { secondsAgo: number })[] =>
       list
         .filter(({ at }) => now - at <= seconds)
-        .map(({ at, ...rest }) => ({ ...rest, secondsAgo: now - at }));
+        .map(({ at, ...fields }) => ({ ...fields, secondsAgo: now - at }));
     const ranked = this.#ranked.filter(({ at }) => now - at <= RANKED_SECONDS);
     return {
       total: totalOf(ranked.map(({ total }) => total)),
       rankings: byRanking((ranking) => busiest(ranked.flatMap(({ rankings }) => rankings[ranking]))),
-      seconds: aged(this.#seconds, KEPT_SECONDS),
-      slow: aged(this.#slow, KEPT_SECONDS),
+      seconds: withAges(this.#seconds, KEPT_SECONDS),
+      slow: withAges(this.#slow, KEPT_SECONDS),
       slowed: this.slowed.recent(now),
     };
   }
@@ -177,15 +177,15 @@ export class ActivityMeter implements CallListener {
     return this.#totals[ranking].all();
   }
 
-  #secondAt(nowMs: number): OpenSecond {
+  #secondAt(nowMs: number): CurrentSecond {
     const at = Math.floor(nowMs / 1000);
-    if (at === this.#open.at) return this.#open;
-    if (this.#open.requests > 0) this.#close(this.#open);
-    return (this.#open = new OpenSecond(at));
+    if (at === this.#current.at) return this.#current;
+    if (this.#current.requests > 0) this.#close(this.#current);
+    return (this.#current = new CurrentSecond(at));
   }
 
-  #close(open: OpenSecond): void {
-    const { at, tallies, requests, writes, failedWrites, bytes, failed, totalMs, longestMs, slowest } = open;
+  #close(finished: CurrentSecond): void {
+    const { at, tallies, requests, writes, failedWrites, bytes, failed, totalMs, longestMs, slowest } = finished;
     const total = { requests, writes, failedWrites, bytes };
     const sorted = byRanking((ranking) => tallies[ranking].sorted());
     this.#totals.prefixes.add(at, sorted.prefixes, total);
@@ -198,9 +198,9 @@ export class ActivityMeter implements CallListener {
       writes,
       failed,
       failedWrites,
-      totalMs: tenths(totalMs),
-      longestMs: tenths(longestMs),
-      latencies: latenciesOf(open.latencies),
+      totalMs: roundToTenths(totalMs),
+      longestMs: roundToTenths(longestMs),
+      latencies: latenciesOf(finished.latencies),
     };
     this.#ranked = [{ at, total, rankings }, ...this.#ranked].slice(0, RANKED_SECONDS);
     this.#seconds = [second, ...this.#seconds].slice(0, KEPT_SECONDS);
@@ -216,23 +216,23 @@ export class ActivityMeter implements CallListener {
   }
 }
 
-function describe(call: RoutedCall, now: number): Omit<SlowRequest, "secondsAgo"> {
+function describeSlowRequest(call: RoutedCall, now: number): Omit<SlowRequest, "secondsAgo"> {
   const { startedAt, attempt } = call;
   const sentAt = attempt?.sentAt ?? now;
   const inMember = memberWaitsOf(attempt?.answerHeaders);
-  const rest = Object.values(inMember).reduce((left, ms) => left - ms, now - sentAt);
+  const networkMs = Object.values(inMember).reduce((remainingMs, ms) => remainingMs - ms, now - sentAt);
   return {
     operation: operationOf(call),
     key: keyOf(call),
-    client: connectionText(call.address ?? "", call.service),
+    client: formatConnection(call.address ?? "", call.service),
     user: userOf(call),
-    ms: tenths(now - startedAt),
-    waits: { queue: tenths(sentAt - startedAt), network: tenths(Math.max(0, rest)), ...inMember },
+    ms: roundToTenths(now - startedAt),
+    waits: { queue: roundToTenths(sentAt - startedAt), network: roundToTenths(Math.max(0, networkMs)), ...inMember },
   };
 }
 
-/** The end of the inbox tells the instances of a service apart. */
-function connectionText(address: string, service: string | undefined): string {
+/** Names a connection. For a NATS service, the end of the inbox distinguishes its instances. */
+function formatConnection(address: string, service: string | undefined): string {
   return service === undefined ? address : `${service} #${address.slice(address.lastIndexOf(".") + 1)}`;
 }
 
@@ -248,6 +248,6 @@ function userOf({ caller }: RoutedCall | CallContext): string {
   return caller?.user || NO_NAME;
 }
 
-function tenths(ms: number): number {
+function roundToTenths(ms: number): number {
   return Math.round(ms * 10) / 10;
 }

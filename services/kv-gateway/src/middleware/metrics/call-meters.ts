@@ -31,7 +31,11 @@ export class CallMeters {
     };
   }
 
-  /** @param name `etcdserverpb.KV/Range` */
+  /**
+   * Returns the meter of a gRPC method.
+   *
+   * @param name Its full name, such as `etcdserverpb.KV/Range`.
+   */
   ofRpc(name: string): CallMeter {
     let meter = this.#rpcs.get(name);
     if (meter === undefined) {
@@ -41,7 +45,11 @@ export class CallMeters {
     return meter;
   }
 
-  /** Call it only once for each method. @param name `etcdserverpb.KV/Range` */
+  /**
+   * Creates the message meter of a gRPC method. Call it only once for each method.
+   *
+   * @param name Its full name, such as `etcdserverpb.KV/Range`.
+   */
   messagesOf(name: string): MessageMeter {
     const { registry } = this.dependencies;
     const labels = labelsOf(name);
@@ -52,12 +60,12 @@ export class CallMeters {
     });
   }
 
-  /** Call it only once for each method: it makes a new meter. */
+  /** Creates the meter of a NATS method. Call it only once for each method. */
   ofNats(service: string, method: string, rpc = ""): CallMeter {
     return new CallMeter(NATS_NAMES, { service, method }, this.#dependenciesOf(rpc));
   }
 
-  /** As in etcd, a type of requests is shown from its first call on. */
+  /** Returns the dependencies of a method's meter. As in etcd, the durations of a request type are exported from its first call on. */
   #dependenciesOf(rpc: string): CallMeterDependencies {
     const type = requestTypeOf(rpc);
     if (type === undefined) return this.dependencies;
@@ -72,10 +80,10 @@ export class CallMeters {
 
 function labelsOf(name: string): Labels {
   const [service = "", method = ""] = name.split("/");
-  return { grpc_type: typeOf(rpcSchemaOf(name)), grpc_service: service, grpc_method: method };
+  return { grpc_type: grpcTypeLabel(rpcSchemaOf(name)), grpc_service: service, grpc_method: method };
 }
 
-function typeOf({ requestStream, responseStream }: RpcSchema): string {
+function grpcTypeLabel({ requestStream, responseStream }: RpcSchema): string {
   if (!responseStream) return requestStream ? "client_stream" : "unary";
   return requestStream ? "bidi_stream" : "server_stream";
 }
@@ -91,7 +99,7 @@ export interface CallMetricNames {
 export interface CallMeterDependencies {
   readonly registry: MetricRegistry;
   readonly clock: Clock;
-  /** Called once, if etcd times this method. */
+  /** Returns the histograms for etcd's request durations. Set if etcd times this method, and called once. */
   readonly durations?: () => RequestDurations;
 }
 
@@ -116,11 +124,15 @@ export class CallMeter {
       LATENCY_SECONDS,
       labels,
     );
-    this.#handledAs(GrpcCode.OK); // shows the metric with 0 before the first call
-    if (names.showsAllCodes) for (const code of GO_CODE_NAMES.keys()) this.#handledAs(code);
+    this.#handledCounter(GrpcCode.OK); // shows the metric with 0 before the first call
+    if (names.showsAllCodes) for (const code of GO_CODE_NAMES.keys()) this.#handledCounter(code);
   }
 
-  /** @returns The start time, for {@link end}. */
+  /**
+   * Counts the start of a call, and returns the start time for {@link end}.
+   *
+   * @returns The start time, for {@link end}.
+   */
   start(): Instant {
     this.#started.value += 1;
     return this.dependencies.clock.now();
@@ -131,16 +143,16 @@ export class CallMeter {
       const seconds = (this.dependencies.clock.now() - startedAt) / 1000;
       this.#seconds.observe(seconds);
       (this.#durations ??= this.dependencies.durations?.())?.observe(seconds, code === GrpcCode.OK);
-      this.#handledAs(code).value += 1;
+      this.#handledCounter(code).value += 1;
     } catch (error) {
       telemetryFailed("metrics", error);
     }
   }
 
   /** Registers the counter of a code when it is first needed. */
-  #handledAs(code: number): Counter {
-    const known = this.#handled[code];
-    if (known !== undefined) return known;
+  #handledCounter(code: number): Counter {
+    const existing = this.#handled[code];
+    if (existing !== undefined) return existing;
     const { prefix, codeLabel } = this.names;
     const labels = { ...this.labels, [codeLabel]: GO_CODE_NAMES[code] ?? `Code(${code})` };
     const counter = this.dependencies.registry.counter(

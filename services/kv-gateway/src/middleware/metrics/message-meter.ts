@@ -5,7 +5,7 @@ import type { StreamMethod } from "../../call/stream-method";
 export interface MessageCounters {
   readonly received: Counter;
   readonly sent: Counter;
-  /** Shared by all methods. */
+  /** The byte counters, which all methods share. */
   readonly receivedBytes: Counter;
   readonly sentBytes: Counter;
 }
@@ -49,9 +49,9 @@ export function countedStream(method: StreamMethod, meter: MessageMeter): Stream
       },
       sendShared: (shared) => {
         const { left, takenBytes } = shared;
-        const goesOn = sink.sendShared(shared);
+        const canSendMore = sink.sendShared(shared);
         meter.sent(shared.takenBytes - takenBytes, left - shared.left);
-        return goesOn;
+        return canSendMore;
       },
       pause: () => sink.pause(),
       resume: () => sink.resume(),

@@ -1,8 +1,8 @@
 import { totalOf, type Load, type NamedLoad } from "@quorate/inspection";
 
-/** Each name is some series in Prometheus. */
+/** The limit for distinct names, because each name adds several series in Prometheus. */
 export const NAMES_MAX = 100;
-/** A name without requests for this long makes room for another one. */
+/** A name without requests for this long is evicted. */
 export const UNUSED_SECONDS = 3600;
 
 /** The totals since the start for a limited number of names. All others share the name `(other)`. */
@@ -10,15 +10,20 @@ export class NamedTotals {
   readonly #byName = new Map<string, { readonly load: Load; readonly second: number }>();
   #other = totalOf([]);
 
-  /** @param loads The busiest come first. @param total Of all names, also those that `loads` lacks. */
+  /**
+   * Adds the load of one second.
+   *
+   * @param loads The load by name, the busiest first.
+   * @param total The load of all names, including those that `loads` lacks.
+   */
   add(second: number, loads: readonly NamedLoad[], total: Load): void {
     for (const [name, last] of this.#byName)
       if (second - last.second > UNUSED_SECONDS) this.#byName.delete(name);
     const named: Load[] = [];
     for (const load of loads) {
-      const before = this.#byName.get(load.name)?.load;
-      if (before === undefined && this.#byName.size >= NAMES_MAX) continue;
-      this.#byName.set(load.name, { load: before ? totalOf([before, load]) : load, second });
+      const previous = this.#byName.get(load.name)?.load;
+      if (previous === undefined && this.#byName.size >= NAMES_MAX) continue;
+      this.#byName.set(load.name, { load: previous ? totalOf([previous, load]) : load, second });
       named.push(load);
     }
     const { requests, writes, failedWrites, bytes } = totalOf(named);

@@ -2,9 +2,9 @@ import { SUM_MS, type EventRecord } from "@quorate/inspection";
 import { quotaLimitText } from "@quorate/protocol";
 import type { RequestFailure } from "../../call/request-failure";
 
-/** Further quotas of the same period share one sum. */
+/** How many quotas get a sum of their own in one period. Further quotas share one sum. */
 export const SUMMED_QUOTAS_MAX = 10;
-const OTHERS = "other quotas are exceeded";
+const OTHER_QUOTAS_REASON = "other quotas are exceeded";
 
 interface Sum {
   readonly time: number;
@@ -17,34 +17,34 @@ interface Sum {
 export class RefusalSums {
   #period = 0;
   #sums = new Map<string, Sum>();
-  /** The last figures of the period before. */
-  #ended: (readonly [reason: string, sum: Sum])[] = [];
+  /** The final sums of the previous period. */
+  #previousSums: (readonly [reason: string, sum: Sum])[] = [];
 
   constructor(private readonly wallClock: () => number) {}
 
-  /** Ignores other failures. */
+  /** Counts a refusal by a quota or for lack of space. Other failures are ignored. */
   add(failure: Pick<RequestFailure, "code" | "quota">): void {
-    const given = reasonOf(failure);
-    if (given === undefined) return;
+    const exactReason = describeRefusal(failure);
+    if (exactReason === undefined) return;
     const now = this.wallClock();
     if (periodOf(now) !== this.#period) {
       this.#period = periodOf(now);
-      this.#ended = [...this.#sums];
+      this.#previousSums = [...this.#sums];
       this.#sums = new Map();
     }
-    const reason = this.#sums.has(given) || this.#sums.size < SUMMED_QUOTAS_MAX ? given : OTHERS;
+    const reason = this.#sums.has(exactReason) || this.#sums.size < SUMMED_QUOTAS_MAX ? exactReason : OTHER_QUOTAS_REASON;
     const sum = this.#sums.getOrInsert(reason, { time: now, until: now, count: 0, toldCount: 0 });
     sum.count += 1;
     sum.until = now;
   }
 
   /**
-   * Returns the sums that have grown. They are returned again until `told` is called.
+   * Returns the sums that have grown, as timeline events. They are returned again until `markReported` is called.
    *
-   * @param counter Differs between gateways, and between their starts.
+   * @param counterId Differs between gateways, and between their starts.
    */
-  news(counter: string): { readonly events: EventRecord[]; readonly told: () => void } {
-    const grown = [...this.#ended, ...this.#sums]
+  news(counterId: string): { readonly events: EventRecord[]; readonly told: () => void } {
+    const grown = [...this.#previousSums, ...this.#sums]
       .filter(([, { count, toldCount }]) => count > toldCount)
       .map(([reason, sum]) => ({ reason, sum, ...sum }));
     return {
@@ -54,7 +54,7 @@ export class RefusalSums {
         text: `a request was refused: ${reason}`,
         time,
         until,
-        counts: { [counter]: count },
+        counts: { [counterId]: count },
       })),
       told: () => grown.forEach(({ sum, count }) => (sum.toldCount = count)),
     };
@@ -65,10 +65,10 @@ function periodOf(time: number): number {
   return Math.floor(time / SUM_MS);
 }
 
-function reasonOf({ code, quota }: Pick<RequestFailure, "code" | "quota">): string | undefined {
+function describeRefusal({ code, quota }: Pick<RequestFailure, "code" | "quota">): string | undefined {
   if (code === "no-space") return "the store is full";
   if (code === "too-much-history") return "its client would fill the store with history";
   if (code !== "quota-exceeded") return undefined;
-  const reason = quota === undefined ? OTHERS : quotaLimitText(quota);
+  const reason = quota === undefined ? OTHER_QUOTAS_REASON : quotaLimitText(quota);
   return reason.length <= 200 ? reason : `${reason.slice(0, 140)}…${reason.slice(-59)}`;
 }

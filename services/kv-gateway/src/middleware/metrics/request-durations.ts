@@ -2,21 +2,21 @@ import { DISK_SECONDS, Histogram } from "@quorate/base";
 import type { MetricRegistry } from "@quorate/telemetry";
 
 /** etcd's types of requests, by the name of their method. Whether a Txn only reads is known after routing, so `ActivityMeter` times those. */
-const TYPES = new Map([
-  ...["Range", "Put", "DeleteRange", "LeaseGrant", "LeaseRevoke", "Alarm"].map(ownName),
-  ...["Authenticate", "AuthEnable", "AuthDisable", "AuthStatus"].map(ownName),
+const REQUEST_TYPES = new Map([
+  ...["Range", "Put", "DeleteRange", "LeaseGrant", "LeaseRevoke", "Alarm"].map(sameNameEntry),
+  ...["Authenticate", "AuthEnable", "AuthDisable", "AuthStatus"].map(sameNameEntry),
   ...["Add", "Get", "List", "Delete", "ChangePassword", "GrantRole", "RevokeRole"].map((verb) =>
-    ofAuth(`User${verb}`),
+    authEntry(`User${verb}`),
   ),
   ...["Add", "Get", "List", "Delete", "GrantPermission", "RevokePermission"].map((verb) =>
-    ofAuth(`Role${verb}`),
+    authEntry(`Role${verb}`),
   ),
   ["Compact", "Compaction"],
 ]);
 
 /** The series of one type in `etcd_server_request_duration_seconds`. */
 export class RequestDurations {
-  // etcd has the same bounds as for disks.
+  // etcd uses the same buckets as for disk latencies.
   readonly #succeeded = new Histogram(DISK_SECONDS);
   readonly #failed = new Histogram(DISK_SECONDS);
 
@@ -32,15 +32,19 @@ export class RequestDurations {
   }
 }
 
-/** @param rpc `etcdserverpb.KV/Range` @returns `undefined` if etcd doesn't time this method. */
+/**
+ * Returns etcd's request type of a method, or `undefined` if etcd doesn't time it.
+ *
+ * @param rpc The full name of the method, such as `etcdserverpb.KV/Range`.
+ */
 export function requestTypeOf(rpc: string): string | undefined {
-  return TYPES.get(rpc.slice(rpc.indexOf("/") + 1));
+  return REQUEST_TYPES.get(rpc.slice(rpc.indexOf("/") + 1));
 }
 
-function ownName(method: string): [string, string] {
+function sameNameEntry(method: string): [string, string] {
   return [method, method];
 }
 
-function ofAuth(method: string): [string, string] {
+function authEntry(method: string): [string, string] {
   return [method, `Auth${method}`];
 }

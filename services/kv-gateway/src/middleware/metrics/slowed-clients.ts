@@ -10,41 +10,46 @@ import { NAMES_MAX, OTHER, UNUSED_SECONDS } from "./named-totals";
 import { NO_NAME } from "./prefix-names";
 
 type Kind = Slowed["kind"];
-type Counted = { -readonly [field in keyof Slowed]: Slowed[field] } & { at: number };
+type SlowedCounts = { -readonly [field in keyof Slowed]: Slowed[field] } & { at: number };
 
 /** Why a request was refused. */
 export type Refusal = "overloaded" | "overQuota";
 
 const KINDS = ["client", "user", "prefix"] as const;
-const SECOND_NAMES_MAX = 1000;
+const NAMES_PER_SECOND_MAX = 1000;
 
 /** Counts the requests that were delayed or refused, by client, user and prefix, in bounded memory. */
 export class SlowedClients {
-  /** The second that is being counted, by kind and name. */
-  readonly #open = new Map<string, Counted>();
-  #openAt = -Infinity;
-  /** The newest comes first. */
+  /** The counts of the current second, by kind and name. */
+  readonly #current = new Map<string, SlowedCounts>();
+  #currentSecond = -Infinity;
+  /** The completed seconds, the newest first. */
   #seconds: { readonly at: number; readonly slowed: readonly Slowed[] }[] = [];
-  readonly #totals = { user: new Map<string, Counted>(), prefix: new Map<string, Counted>() };
+  readonly #totals = { user: new Map<string, SlowedCounts>(), prefix: new Map<string, SlowedCounts>() };
 
-  /** @param at A whole second of the clock. @param waitedMs 0: the request was not delayed. */
-  add(at: number, names: Readonly<Record<Kind, string>>, waitedMs: number, refusal?: Refusal): void {
-    this.#moveTo(at);
-    const count = (counted: Counted): void => {
-      counted.at = at;
-      counted.waitedMs += waitedMs;
-      if (waitedMs > 0) counted.delayed += 1;
-      if (refusal !== undefined) counted[refusal] += 1;
+  /**
+   * Counts a delayed or refused request.
+   *
+   * @param second A whole second of the clock.
+   * @param waitedMs 0 if the request was not delayed.
+   */
+  add(second: number, names: Readonly<Record<Kind, string>>, waitedMs: number, refusal?: Refusal): void {
+    this.#advanceTo(second);
+    const count = (counts: SlowedCounts): void => {
+      counts.at = second;
+      counts.waitedMs += waitedMs;
+      if (waitedMs > 0) counts.delayed += 1;
+      if (refusal !== undefined) counts[refusal] += 1;
     };
     for (const kind of KINDS) {
       if (kind !== "client") count(this.#totalOf(kind, names[kind]));
-      if (names[kind] !== NO_NAME) count(this.#ofSecond(kind, names[kind]));
+      if (names[kind] !== NO_NAME) count(this.#currentCounts(kind, names[kind]));
     }
   }
 
-  /** Returns the worst of the ten seconds before `at`. */
+  /** Returns the clients, users and prefixes that were slowed most in the ten seconds before `at`. */
   recent(at: number): Slowed[] {
-    this.#moveTo(at);
+    this.#advanceTo(at);
     const seconds = this.#seconds.filter((second) => at - second.at <= RANKED_SECONDS);
     return mostSlowed(seconds.flatMap(({ slowed }) => slowed));
   }
@@ -55,35 +60,35 @@ export class SlowedClients {
     return [...this.#totals[kind].values()];
   }
 
-  #moveTo(at: number): void {
-    if (at === this.#openAt) return;
-    if (this.#open.size > 0) {
-      const worst = [...this.#open.values()].sort(bySetbacks).slice(0, NAMES_MAX);
+  #advanceTo(at: number): void {
+    if (at === this.#currentSecond) return;
+    if (this.#current.size > 0) {
+      const worst = [...this.#current.values()].sort(bySetbacks).slice(0, NAMES_MAX);
       const slowed = worst.map(({ at: _, ...each }) => ({ ...each, waitedMs: Math.round(each.waitedMs) }));
-      this.#seconds = [{ at: this.#openAt, slowed }, ...this.#seconds].slice(0, RANKED_SECONDS);
-      this.#open.clear();
+      this.#seconds = [{ at: this.#currentSecond, slowed }, ...this.#seconds].slice(0, RANKED_SECONDS);
+      this.#current.clear();
     }
-    this.#openAt = at;
+    this.#currentSecond = at;
     for (const totals of Object.values(this.#totals))
       for (const [name, last] of totals)
         if (name !== OTHER && at - last.at > UNUSED_SECONDS) totals.delete(name);
   }
 
-  #ofSecond(kind: Kind, name: string): Counted {
+  #currentCounts(kind: Kind, name: string): SlowedCounts {
     const id = `${kind} ${name}`;
-    if (!this.#open.has(id) && this.#open.size >= SECOND_NAMES_MAX)
-      for (const mild of [...this.#open.values()].sort(bySetbacks).slice(SECOND_NAMES_MAX / 2))
-        this.#open.delete(`${mild.kind} ${mild.name}`);
-    return countedIn(this.#open, id, kind, name);
+    if (!this.#current.has(id) && this.#current.size >= NAMES_PER_SECOND_MAX)
+      for (const leastSlowed of [...this.#current.values()].sort(bySetbacks).slice(NAMES_PER_SECOND_MAX / 2))
+        this.#current.delete(`${leastSlowed.kind} ${leastSlowed.name}`);
+    return getOrCreateCounts(this.#current, id, kind, name);
   }
 
-  #totalOf(kind: "user" | "prefix", given: string): Counted {
+  #totalOf(kind: "user" | "prefix", requestedName: string): SlowedCounts {
     const totals = this.#totals[kind];
-    const name = totals.has(given) || totals.size < NAMES_MAX ? given : OTHER;
-    return countedIn(totals, name, kind, name);
+    const name = totals.has(requestedName) || totals.size < NAMES_MAX ? requestedName : OTHER;
+    return getOrCreateCounts(totals, name, kind, name);
   }
 }
 
-function countedIn(all: Map<string, Counted>, id: string, kind: Kind, name: string): Counted {
+function getOrCreateCounts(all: Map<string, SlowedCounts>, id: string, kind: Kind, name: string): SlowedCounts {
   return all.getOrInsertComputed(id, () => ({ kind, name, at: 0, ...totalSetbacks([]) }));
 }

@@ -9,25 +9,29 @@ import type { RequestFailure } from "../../call/request-failure";
 import { DESCRIBED_OPERATIONS } from "../audit/described-operations";
 import { ServerSpan, type TracedOperation, type TracingOptions } from "./server-span";
 
-const SERVER = { kind: "server" } as const;
-const WATCH: TracedOperation = { method: "etcdserverpb.Watch/Watch", name: "watch.create" };
+const SERVER_SPAN_OPTIONS = { kind: "server" } as const;
+const WATCH_OPERATION: TracedOperation = { method: "etcdserverpb.Watch/Watch", name: "watch.create" };
 
-/** Gives each sampled request a span, whatever way it came. Without tracing, it returns the methods as they are. */
+/** Gives each sampled request a span, whatever its protocol. Without tracing, it returns the methods as they are. */
 export class RequestTraces {
   constructor(
     private readonly options: TracingOptions,
     private readonly tracer: Tracer,
   ) {}
 
-  /** @param name `etcdserverpb.KV/Put` */
+  /**
+   * Wraps a method with tracing.
+   *
+   * @param name The full name of the method, such as `etcdserverpb.KV/Put`.
+   */
   method(name: string, method: ApiMethod): ApiMethod {
-    if (!this.#traces(name)) return method;
+    if (!this.#isTraced(name)) return method;
     const operation = operationOf(name);
     return (request, context, done) => {
       const span = this.#start(operation, context);
       return span === undefined
         ? method(request, context, done)
-        : callIn(span, method)(request, context, done);
+        : tracedMethod(span, method)(request, context, done);
     };
   }
 
@@ -42,16 +46,16 @@ export class RequestTraces {
   }
 
   stream(name: string, method: StreamMethod): StreamMethod {
-    if (!this.#traces(name)) return method;
-    const operation = name === WATCH.method ? WATCH : operationOf(name);
+    if (!this.#isTraced(name)) return method;
+    const operation = name === WATCH_OPERATION.method ? WATCH_OPERATION : operationOf(name);
     const { streams } = DESCRIBED_OPERATIONS[name]!;
-    if (streams === "requests") return this.#tracingRefusal(operation, method);
+    if (streams === "requests") return this.#traceEarlyFailure(operation, method);
     return (context, sink) => {
       const span = this.#start(operation, context);
       if (span === undefined) return method(context, sink);
       const stream = method(
-        within(span, context),
-        observed(sink, (failure) => span.end(failure)),
+        withTrace(span, context),
+        withEndListener(sink, (failure) => span.end(failure)),
       );
       return {
         receive: (request) => {
@@ -69,22 +73,22 @@ export class RequestTraces {
     };
   }
 
-  /** Returns what starts the span of each new watcher on a stream; `undefined` without tracing. */
+  /** Returns a function that starts the span of each new watcher on a stream; `undefined` without tracing. */
   watchers(context: CallContext): ((range: KeyRange) => CallTrace | undefined) | undefined {
     if (!this.tracer.enabled) return undefined;
     return ({ key }) => {
-      const span = this.#start(WATCH, context);
+      const span = this.#start(WATCH_OPERATION, context);
       span?.watches(key, context.watchable);
       return span;
     };
   }
 
   /** Streams of watchers and of renewals last for days, and their requests have spans. A stream gets one if it fails before any response. */
-  #tracingRefusal(operation: TracedOperation, method: StreamMethod): StreamMethod {
+  #traceEarlyFailure(operation: TracedOperation, method: StreamMethod): StreamMethod {
     return (context, sink) =>
       method(
         context,
-        observed(sink, (failure, isFirst) => {
+        withEndListener(sink, (failure, isFirst) => {
           if (failure !== undefined && isFirst) this.#start(operation, context)?.end(failure);
         }),
       );
@@ -99,14 +103,14 @@ export class RequestTraces {
     }
   }
 
-  /** Health checks have no description, and get no spans. */
-  #traces(name: string): boolean {
+  /** Whether a method is traced. Health checks have no description, and get no spans. */
+  #isTraced(name: string): boolean {
     return this.tracer.enabled && name in DESCRIBED_OPERATIONS;
   }
 
   #start(operation: TracedOperation, context: CallContext): ServerSpan | undefined {
     const parent = parseTraceContext(context.traceparent);
-    const span = this.tracer.startRequest(operation.name, parent, undefined, SERVER);
+    const span = this.tracer.startRequest(operation.name, parent, undefined, SERVER_SPAN_OPTIONS);
     return span && new ServerSpan(span, operation, context, this.options);
   }
 }
@@ -115,13 +119,13 @@ function operationOf(method: string): TracedOperation {
   return { method, name: spanNameOf(method) };
 }
 
-function within(trace: CallTrace, context: CallContext): CallContext {
+function withTrace(trace: CallTrace, context: CallContext): CallContext {
   return { ...context, trace, traceparent: trace.context };
 }
 
-function callIn(span: ServerSpan, method: ApiMethod): ApiMethod {
+function tracedMethod(span: ServerSpan, method: ApiMethod): ApiMethod {
   return (request, context, done) => {
-    const pending = method(request, within(span, context), (outcome) => {
+    const pending = method(request, withTrace(span, context), (outcome) => {
       span.answered(request, outcome);
       if (outcome.kind !== "failed") return done(outcome);
       done({ ...outcome, failure: { ...outcome.failure, traceparent: span.context } });
@@ -135,8 +139,12 @@ function callIn(span: ServerSpan, method: ApiMethod): ApiMethod {
   };
 }
 
-/** @param ended `isFirst` tells that the caller has got nothing before this end. */
-function observed(
+/**
+ * Wraps a sink so that its end is reported.
+ *
+ * @param ended Gets `isFirst` if nothing was sent to the caller before this end.
+ */
+function withEndListener(
   sink: StreamSink,
   ended: (failure: RequestFailure | undefined, isFirst: boolean) => void,
 ): StreamSink {

@@ -15,14 +15,14 @@ export interface TracingOptions {
 }
 
 export interface TracedOperation {
-  /** `etcdserverpb.KV/Put` */
+  /** The full name of the method, such as `etcdserverpb.KV/Put`. */
   readonly method: string;
-  /** `kv.put` */
+  /** The name of the span, such as `kv.put`. */
   readonly name: string;
 }
 
-/** Such a request was refused so that nobody decodes it. */
-const TOO_COSTLY: ReadonlySet<FailureCode> = new Set(["too-many-operations", "message-too-large"]);
+/** The failures of requests that were refused because decoding them costs too much. Tracing must not decode them either. */
+const TOO_COSTLY_TO_DECODE: ReadonlySet<FailureCode> = new Set(["too-many-operations", "message-too-large"]);
 
 /**
  * The span of one sampled request, with the attributes of OpenTelemetry's conventions for RPC and databases. A failure appears only
@@ -32,7 +32,7 @@ export class ServerSpan implements CallTrace {
   readonly context: TraceContext;
   readonly name: string;
   readonly #isGrpc: boolean;
-  #isOver = false;
+  #isEnded = false;
 
   constructor(
     private readonly span: Span,
@@ -70,7 +70,7 @@ export class ServerSpan implements CallTrace {
   }
 
   answered(request: Uint8Array, outcome: CallOutcome): void {
-    if (outcome.kind === "ok" || !TOO_COSTLY.has(outcome.failure.code)) this.received(request);
+    if (outcome.kind === "ok" || !TOO_COSTLY_TO_DECODE.has(outcome.failure.code)) this.received(request);
     if (outcome.kind === "failed") return this.end(outcome.failure);
     const { kind, hasHeader } = DESCRIBED_OPERATIONS[this.operation.method]!;
     // The name in a login that failed may be a password in the wrong field.
@@ -91,13 +91,13 @@ export class ServerSpan implements CallTrace {
   }
 
   #finish(status: string | undefined, error?: string): void {
-    if (this.#isOver) return;
+    if (this.#isEnded) return;
     this.#set("rpc.status_code", status);
     if (error !== undefined) {
       this.#set("db.response.status_code", status);
       this.span.fail(error);
     }
-    this.#isOver = true;
+    this.#isEnded = true;
     this.span.end();
   }
 
@@ -109,14 +109,14 @@ export class ServerSpan implements CallTrace {
   #describeClient({ protocol, address, service }: ClientOrigin): void {
     this.#set("rpc.system.name", protocol);
     this.#set("client.service.name", service);
-    if (protocol === "nats") return; // the broker tells no address
+    if (protocol === "nats") return; // the broker doesn't reveal addresses
     const [, host, port] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
     this.#set("client.address", host);
     this.#set("client.port", Number(port ?? 0));
   }
 
-  /** An empty text and 0 mean that the value is unknown. */
+  /** Sets an attribute, unless its value is an empty string or 0, which mean that it is unknown. */
   #set(name: string, value: string | number | undefined): void {
-    if (value && !this.#isOver) this.span.setAttribute(name, value);
+    if (value && !this.#isEnded) this.span.setAttribute(name, value);
   }
 }
