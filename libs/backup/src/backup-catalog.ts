@@ -204,7 +204,7 @@ function computeViews(entries: readonly CatalogEntry[], running: RunningCluster 
     covered: new Set([...covered].filter(({ stream }) => streams.has(stream?.id))),
     problems: allProblems
       .filter(({ manifest }) => manifest === undefined || !covered.has(manifest))
-      .sort((one, other) => (one.id < other.id ? -1 : 1)),
+      .sort((a, b) => (a.id < b.id ? -1 : 1)),
   };
 }
 

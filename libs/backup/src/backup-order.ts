@@ -11,12 +11,12 @@ export interface ClockJump<B> {
 const SKEW_MS = 60_000;
 
 /** Sorts the backups of one history, oldest first. The revision decides, because clocks can jump. */
-export function byAge(one: BackupRecord, other: BackupRecord): number {
+export function byAge(a: BackupRecord, b: BackupRecord): number {
   return (
-    one.revision - other.revision ||
-    one.appliedIndex - other.appliedIndex ||
-    one.createdAt - other.createdAt ||
-    (one.id < other.id ? -1 : 1)
+    a.revision - b.revision ||
+    a.appliedIndex - b.appliedIndex ||
+    a.createdAt - b.createdAt ||
+    (a.id < b.id ? -1 : 1)
   );
 }
 

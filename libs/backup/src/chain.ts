@@ -119,7 +119,7 @@ function chainToMergedSegment<B extends BackupRecord>(
   )
     .filter((end) => distance(end) <= PIECE_NEAR_MS)
     .reverse()
-    .sort((one, other) => distance(one) - distance(other));
+    .sort((a, b) => distance(a) - distance(b));
   const end = candidates.find((candidate) => idOfEnd({ ...candidate, revision }) === id) ?? candidates[0];
   return end && chainToEnd(backups, end, revision);
 }
@@ -128,7 +128,7 @@ function chainToMergedSegment<B extends BackupRecord>(
 export function endsOf<B extends BackupRecord>(backups: readonly B[]): RestorableEnd<B>[] {
   return [...linksOf(backups).values()]
     .flatMap(restorableEndsOfLink)
-    .sort((one, other) => one.revision - other.revision || one.index - other.index);
+    .sort((a, b) => a.revision - b.revision || a.index - b.index);
 }
 
 function restorableEndsOfLink<B extends BackupRecord>(link: BackupLink<B>): RestorableEnd<B>[] {
@@ -227,12 +227,12 @@ function nearestChain(
   const cluster = ends.at(-1)?.link.backup.clusterId;
   const clusterEnds = ends
     .filter(({ link }) => link.backup.clusterId === cluster)
-    .sort((one, other) => one.revision - other.revision || one.index - other.index);
+    .sort((a, b) => a.revision - b.revision || a.index - b.index);
   const nearest = clusterEnds.findLast((end) => end.revision === revision && end.time <= time) ?? clusterEnds[0];
   const [best] = clusterEnds
     .filter((end) => end.revision === nearest?.revision && end.index === nearest.index)
     .toReversed()
-    .toSorted((one, other) => one.link.length - other.link.length);
+    .toSorted((a, b) => a.link.length - b.link.length);
   if (best === undefined)
     throw new NoSuchBackupError(`No backup has revision ${revision}. ${describeAvailableRevisions(links)}`);
   return chainToEnd(
@@ -270,7 +270,7 @@ function describeAvailableRevisions(links: readonly BackupLink<Manifest>[]): str
   const spans: { from: number; to: number }[] = [];
   for (const span of links
     .map((link) => ({ from: Math.min(baseRevisionOf(link) + 1, link.backup.revision), to: link.backup.revision }))
-    .toSorted((one, other) => one.from - other.from)) {
+    .toSorted((a, b) => a.from - b.from)) {
     const last = spans.at(-1);
     if (last === undefined || span.from > last.to + 1) spans.push(span);
     else last.to = Math.max(last.to, span.to);

@@ -95,7 +95,7 @@ export function planRestore(
     );
   const candidates = histories
     .filter((history) => !isChosen || history === head || head.predecessors.has(history))
-    .toSorted((one, other) => Number(one === head) - Number(other === head))
+    .toSorted((a, b) => Number(a === head) - Number(b === head))
     .reverse();
   if (isNamed) return avoidUnusableBackups(contents, planNamedBackup(candidates, target.backup));
   if (target === "newest") return planNewest(contents, candidates, isChosen, remembered);

@@ -15,7 +15,7 @@ export class Timeline {
           ...marks,
           { time, revision, isLeaderless },
         ])
-        .toSorted((one, other) => one.revision - other.revision || one.time - other.time),
+        .toSorted((a, b) => a.revision - b.revision || a.time - b.time),
     );
   }
 

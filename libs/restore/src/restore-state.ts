@@ -32,13 +32,13 @@ export interface RestoreRequest {
   /** The full backup comes first. */
   readonly backups: readonly RestoredBackup[];
   readonly revision: number;
-  /** Compared only if it has the requested revision. */
+  /** The hash to check the result against. It is compared only if it is of the requested revision. */
   readonly expected?: ExpectedHash | undefined;
   /** Default: the users, roles and quotas of the last backup. */
   readonly access?: Access | undefined;
-  /** The new cluster of the state; missing: it stays in its cluster. */
+  /** The new cluster that the state bootstraps. If it is missing, the state stays in its cluster. */
   readonly founding?: Founding | undefined;
-  /** The thread has other work, which must not wait for more than a few milliseconds. */
+  /** Set if the thread has other work, which must not wait for more than a few milliseconds. */
   readonly sharesThread?: boolean;
   readonly progress?: (rows: number) => void;
 }
@@ -71,13 +71,10 @@ export class HashMismatchError extends Error {
   }
 }
 
-/**
- * The number of rows of ordinary size that are hashed before other work continues: 1 MiB at most. An agent's piece needs dozens of turns
- * of the event loop, and each waits for one step.
- */
-const HASH_WORK = 250;
-/** For a restore that has its thread to itself: 16 MiB at most. */
-const COMPACTION_WORK = 4000;
+/** The number of rows of ordinary size that are hashed in one step before yielding: 1 MiB at most. Writing a segment takes the agent dozens of event loop turns, and each waits for one step. */
+const HASH_ROWS_PER_STEP = 250;
+/** The compaction work per step for a restore that has its thread to itself: 16 MiB at most. */
+const COMPACTION_WORK_PER_STEP = 4000;
 
 /**
  * Restores a state from backups into its own database, with a few chunks in memory at a time.
@@ -99,10 +96,10 @@ export async function restoreState(
   const restorer = new StateRestorer({ target: revision, access: request.access }, { store: storage.store });
   await readBackups(restorer, request);
   const isComparable = expected?.revision === revision;
-  const hash = await hashOf(restorer, isComparable ? expected.compactRevision : undefined);
+  const hash = await computeHashKv(restorer, isComparable ? expected.compactRevision : undefined);
   if (isComparable && hash !== expected.hash) throw new HashMismatchError(hash, expected);
-  const finishing = restorer.finish(founding, request.sharesThread === true ? undefined : COMPACTION_WORK);
-  return { position: await inSteps(finishing), hash };
+  const finishing = restorer.finish(founding, request.sharesThread === true ? undefined : COMPACTION_WORK_PER_STEP);
+  return { position: await runYielding(finishing), hash };
 }
 
 /** Gives the rows of all backups to a restorer. */
@@ -128,7 +125,7 @@ export async function readBackups(
   }
 }
 
-async function inSteps<T>(steps: Generator<void, T>): Promise<T> {
+async function runYielding<T>(steps: Generator<void, T>): Promise<T> {
   for (;;) {
     const step = steps.next();
     if (step.done === true) return step.value;
@@ -136,10 +133,10 @@ async function inSteps<T>(steps: Generator<void, T>): Promise<T> {
   }
 }
 
-async function hashOf(restorer: StateRestorer, compactRevision: number | undefined): Promise<number> {
+async function computeHashKv(restorer: StateRestorer, compactRevision: number | undefined): Promise<number> {
   using run = restorer.hashKv(compactRevision);
   for (;;) {
-    const hash = run.step(HASH_WORK);
+    const hash = run.step(HASH_ROWS_PER_STEP);
     if (hash !== undefined) return hash;
     await yieldToOthers();
   }

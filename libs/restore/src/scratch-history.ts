@@ -22,13 +22,10 @@ export interface EventBatch {
   readonly events: readonly { readonly event: Event; readonly previous: KeyValue | undefined }[];
 }
 
-/** A batch ends once so much has been read, wanted or not. */
-const BATCH = { events: 1000, bytes: 4 * 1024 * 1024 };
+/** A batch ends after this many events or bytes have been read, whether or not they match the filter. */
+const BATCH_LIMITS = { events: 1000, bytes: 4 * 1024 * 1024 };
 
-/**
- * The history in a chain of backups, replayed into a temporary directory. A restore would compact it as far as the cluster had done. Here
- * it reaches back to the compaction before the full backup.
- */
+/** The event history in a chain of backups, replayed into a temporary directory. A restore would compact it as far as the cluster had. Here it reaches back to the last compaction before the full backup. */
 export class ScratchHistory implements AsyncDisposable {
   private constructor(
     private readonly view: ReadView,
@@ -37,13 +34,13 @@ export class ScratchHistory implements AsyncDisposable {
 
   /** @throws As `restoreState`. */
   static async open(request: Omit<ScratchHashRequest, "expected">): Promise<ScratchHistory> {
-    await using owned = new AsyncDisposableStack();
-    const scratch = owned.use(await mkdtempDisposable(join(request.scratchDirectory, "quorate-scratch-")));
-    const { store } = owned.use(await openState(scratch.path));
+    await using resources = new AsyncDisposableStack();
+    const scratch = resources.use(await mkdtempDisposable(join(request.scratchDirectory, "quorate-scratch-")));
+    const { store } = resources.use(await openState(scratch.path));
     const restorer = new StateRestorer({ target: request.revision }, { store });
     await readBackups(restorer, request);
     restorer.flush();
-    return new ScratchHistory(store, owned.move());
+    return new ScratchHistory(store, resources.move());
   }
 
   /** Reads a key as it was at the last revision. */
@@ -54,22 +51,22 @@ export class ScratchHistory implements AsyncDisposable {
 
   /** Yields the events of the wanted keys in order. @param after Not below the compact revision of the full backup. */
   *events(after: number, isWanted: (key: Uint8Array) => boolean): Generator<EventBatch, void> {
-    let wanted: Event[] = [];
+    let matching: Event[] = [];
     let reached = after;
-    let read = { events: 0, bytes: 0 };
+    let scanned = { events: 0, bytes: 0 };
     const batch = (): EventBatch => {
-      const previous = previousKeyValues(this.view, wanted, after as Revision);
-      return { reached, events: wanted.map((event, at) => ({ event, previous: previous[at] })) };
+      const previous = previousKeyValues(this.view, matching, after as Revision);
+      return { reached, events: matching.map((event, index) => ({ event, previous: previous[index] })) };
     };
     for (const event of readEvents(this.view, (after + 1) as Revision)) {
       reached = event.main;
-      if (isWanted(event.kv.key)) wanted.push(event);
-      read.events += 1;
-      read.bytes += event.kv.value.length + event.historyBytes;
-      if (read.events < BATCH.events && read.bytes < BATCH.bytes) continue;
+      if (isWanted(event.kv.key)) matching.push(event);
+      scanned.events += 1;
+      scanned.bytes += event.kv.value.length + event.historyBytes;
+      if (scanned.events < BATCH_LIMITS.events && scanned.bytes < BATCH_LIMITS.bytes) continue;
       yield batch();
-      wanted = [];
-      read = { events: 0, bytes: 0 };
+      matching = [];
+      scanned = { events: 0, bytes: 0 };
     }
     yield batch();
   }

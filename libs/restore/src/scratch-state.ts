@@ -57,7 +57,7 @@ export async function* scratchRange(
     invariant(slice !== undefined && "response" in slice, "a range in key order is read in slices");
     return slice;
   };
-  check?.((one) => read({ key: one }).response.kvs[0]);
+  check?.((lookedUpKey) => read({ key: lookedUpKey }).response.kvs[0]);
   for (let from: Uint8Array | undefined = key; from !== undefined;) {
     const slice = read({ key: from, rangeEnd });
     yield slice.response.kvs;

@@ -10,42 +10,47 @@ import type { NodeStatus } from "@quorate/wire";
 
 export class AcknowledgedIndex {
   /** The end of the leader's log when it was first seen in its term. The entries of all earlier terms lie before. */
-  #inherited: { readonly leadership: string; readonly index: number } | undefined;
+  #termStart: { readonly leadership: string; readonly index: number } | undefined;
 
-  /** @param statuses Of one survey. @returns `undefined` if other members may have taken writes without these. */
+  /**
+   * Computes the index.
+   *
+   * @param statuses The members' statuses from one survey.
+   * @returns `undefined` if other members may have accepted writes without these.
+   */
   of(statuses: readonly NodeStatus[]): number | undefined {
-    const whole = statuses.filter(({ repairing }) => !repairing);
+    const intact = statuses.filter(({ repairing }) => !repairing);
     const voters = voterSetsIn(statuses);
     if (voters.incoming.length === 0) return undefined;
-    const answers = (member: bigint): boolean => whole.some(({ memberId }) => memberId === member);
-    const leader = whole.find(
-      ({ memberId, leader: known, term }) => known === memberId && statuses.every((one) => one.term <= term),
+    const hasResponded = (member: bigint): boolean => intact.some(({ memberId }) => memberId === member);
+    const leader = intact.find(
+      ({ memberId, leader: knownLeader, term }) => knownLeader === memberId && statuses.every((other) => other.term <= term),
     );
     // The other half can't serve while this one has the witness's claim.
-    const servesAlone = leader?.witness === "claimed" && couldBeQuorum(voters, answers);
-    if (!servesAlone && !meetsEveryQuorum(voters, answers)) return undefined;
-    if (leader === undefined) return whole.toSorted(byLogEnd).at(-1)!.lastIndex;
+    const servesAlone = leader?.witness === "claimed" && couldBeQuorum(voters, hasResponded);
+    if (!servesAlone && !meetsEveryQuorum(voters, hasResponded)) return undefined;
+    if (leader === undefined) return intact.toSorted(compareByLogEnd).at(-1)!.lastIndex;
     // A busy leader never has its whole log applied. But it acknowledges a write of its own term only after it has applied it.
     const leadership = `${leader.clusterId} ${leader.memberId} ${leader.incarnation} ${leader.term}`;
-    if (this.#inherited?.leadership !== leadership || leader.lastIndex < this.#inherited.index)
-      this.#inherited = { leadership, index: leader.lastIndex };
-    return Math.max(this.#inherited.index, leader.appliedIndex);
+    if (this.#termStart?.leadership !== leadership || leader.lastIndex < this.#termStart.index)
+      this.#termStart = { leadership, index: leader.lastIndex };
+    return Math.max(this.#termStart.index, leader.appliedIndex);
   }
 }
 
-/** Returns the voters by the member that has applied most. */
+/** Returns the voter sets according to the member with the highest applied index. */
 export function voterSetsIn(statuses: readonly NodeStatus[]): VoterSets<bigint> {
-  const { joint, members } = statuses.reduce((one, other) =>
-    one.appliedIndex >= other.appliedIndex ? one : other,
+  const { joint, members } = statuses.reduce((newest, other) =>
+    newest.appliedIndex >= other.appliedIndex ? newest : other,
   );
-  const [object] = statuses.flatMap(({ witnessObjects = [] }) => witnessObjects);
+  const [witnessKey] = statuses.flatMap(({ witnessObjects = [] }) => witnessObjects);
   const incoming = members.filter(hasVote).map(({ id }) => id);
   return {
     ...(joint ?? { incoming, outgoing: [] }),
-    ...(object !== undefined && { incomingObject: object, outgoingObject: object }),
+    ...(witnessKey !== undefined && { incomingObject: witnessKey, outgoingObject: witnessKey }),
   };
 }
 
-function byLogEnd(one: NodeStatus, other: NodeStatus): number {
-  return (one.lastTerm ?? 0) - (other.lastTerm ?? 0) || one.lastIndex - other.lastIndex;
+function compareByLogEnd(a: NodeStatus, b: NodeStatus): number {
+  return (a.lastTerm ?? 0) - (b.lastTerm ?? 0) || a.lastIndex - b.lastIndex;
 }

@@ -8,7 +8,7 @@ import { decodeEventRow, mainOfEventRowKey } from "@quorate/mvcc";
 export class RevisionDigest {
   readonly #hash = createHash("sha256");
   /** The last row that begins before the revision. It is decoded only once it is known to be the last. */
-  #earlier: readonly [key: Uint8Array, row: Uint8Array] | undefined;
+  #precedingRow: readonly [key: Uint8Array, row: Uint8Array] | undefined;
   #isComplete = false;
 
   constructor(private readonly revision: number) {}
@@ -20,30 +20,30 @@ export class RevisionDigest {
 
   /** Valid after the last row, or once `isComplete`. */
   get text(): string {
-    this.#addEarlier();
+    this.#addPrecedingRow();
     return this.#hash.copy().digest("hex").slice(0, 16);
   }
 
   /** Takes the rows of `event` in order. Their bytes must stay valid. */
   add(key: Uint8Array, row: Uint8Array): void {
     const main = mainOfEventRowKey(key);
-    if (main < this.revision) return void (this.#earlier = [key, row]);
-    this.#addEarlier();
+    if (main < this.revision) return void (this.#precedingRow = [key, row]);
+    this.#addPrecedingRow();
     if (main === this.revision) this.#addEvents(key, row);
     else this.#isComplete = true;
   }
 
-  #addEarlier(): void {
-    if (this.#earlier !== undefined) this.#addEvents(...this.#earlier);
-    this.#earlier = undefined;
+  #addPrecedingRow(): void {
+    if (this.#precedingRow !== undefined) this.#addEvents(...this.#precedingRow);
+    this.#precedingRow = undefined;
   }
 
   #addEvents(key: Uint8Array, row: Uint8Array): void {
     for (const { main, kind, kv } of decodeEventRow(key, row)) {
       if (main !== this.revision) continue;
-      const facts = [kind, kv.key.length, kv.value.length, kv.createRevision, kv.version, kv.lease];
+      const fields = [kind, kv.key.length, kv.value.length, kv.createRevision, kv.version, kv.lease];
       this.#hash
-        .update(`${facts.join(" ")} `)
+        .update(`${fields.join(" ")} `)
         .update(kv.key)
         .update(kv.value);
     }

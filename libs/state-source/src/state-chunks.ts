@@ -31,12 +31,12 @@ export interface StateChunksOptions {
 /** Shorter pauses would cost more than they help. */
 const PAUSE_MS_MIN = 5;
 /** The first response may take this many times longer, because the member must create a view of its state and may be busy. */
-const OPEN_ANSWERS = 3;
+const OPEN_TIMEOUT_FACTOR = 3;
 /** A member closes a view that isn't read for 30 s. This interval in milliseconds keeps it open. */
-const KEEP_MS = 10_000;
+const KEEPALIVE_MS = 10_000;
 /** After this many intervals without a chunk the member may close the view, because an open view keeps old data on its disk. */
-const KEEPS_MAX = 60;
-/** No chunk has this number, so the response is short. */
+const KEEPALIVES_MAX = 60;
+/** The sequence number for keepalives. No chunk has it, so the response is short. */
 const NO_SEQUENCE = 2 ** 31 - 1;
 
 /** Some rows, decoded and as the member encoded them. */
@@ -54,7 +54,7 @@ export class StateChunks implements Disposable {
   readonly #fetcher: ChunkFetcher;
   #first: Promise<ChunkOutcome> | undefined;
   #closed = false;
-  #keeping: Timer | undefined;
+  #keepalive: Timer | undefined;
   #summary: SnapshotSummary | undefined;
 
   constructor(
@@ -73,7 +73,7 @@ export class StateChunks implements Disposable {
           encodeBackupRequest({ kind: "read", transfer, sequence, since, sinceIndex, part }),
         answerMs,
         giveUpMs,
-        firstAnswerMs: OPEN_ANSWERS * answerMs,
+        firstAnswerMs: OPEN_TIMEOUT_FACTOR * answerMs,
       },
       dependencies,
     );
@@ -81,7 +81,7 @@ export class StateChunks implements Disposable {
 
   /** Asks the member to open a view of its present state. "busy": it has too many views already; "silent": it doesn't answer. */
   async open(): Promise<"open" | "busy" | "silent"> {
-    this.#first = this.#ask(0);
+    this.#first = this.#fetchChunk(0);
     const answer = await this.#first;
     if (answer === "silent") return answer;
     return typeof answer === "string" ? "busy" : "open";
@@ -101,22 +101,22 @@ export class StateChunks implements Disposable {
     const { windowChunks } = this.options;
     const { clock } = this.dependencies;
     const pacer = new BytePacer(this.options.bytesPerSecondMax, clock.now());
-    const asked = [this.#first ?? this.#ask(0)];
+    const requested = [this.#first ?? this.#fetchChunk(0)];
     let chain = EMPTY_BYTES;
     let rows = 0;
     for (let sequence = 0; ; sequence += 1) {
-      const chunk = await asked.shift()!;
+      const chunk = await requested.shift()!;
       if (typeof chunk === "string") throw new StateLostError(this.options.member, chunk);
-      while (asked.length < windowChunks) asked.push(this.#ask(sequence + asked.length + 1));
+      while (requested.length < windowChunks) requested.push(this.#fetchChunk(sequence + requested.length + 1));
       chain = chainChunk(chain, chunk.rows);
       if (!equalBytes(chain, chunk.chain))
         throw new StateLostError(this.options.member, "corrupted on its way");
       const columns = decodeSnapshotRows(chunk.rows);
       for (const { keys } of columns) rows += keys.length;
-      const isWhole = chunk.summary === undefined || chunk.summary.rows === rows;
-      if (!isWhole) throw new StateLostError(this.options.member, "not complete");
+      const rowCountMatches = chunk.summary === undefined || chunk.summary.rows === rows;
+      if (!rowCountMatches) throw new StateLostError(this.options.member, "not complete");
       this.#summary = chunk.summary;
-      this.#keeping = this.#keep();
+      this.#keepalive = this.#startKeepalive();
       try {
         yield { encoded: chunk.rows, columns }; // the reader may take any time
         if (chunk.summary !== undefined) return;
@@ -125,24 +125,24 @@ export class StateChunks implements Disposable {
         const waitMs = pacer.waitMs(clock.now());
         if (waitMs >= PAUSE_MS_MIN) await pause(waitMs, clock);
       } finally {
-        this.#keeping.cancel();
+        this.#keepalive.cancel();
       }
     }
   }
 
   /** Keeps the member's view open while no chunk is requested. */
-  #keep(): Timer {
+  #startKeepalive(): Timer {
     const { transport, clock } = this.dependencies;
     const { transfer, since, answerMs } = this.options;
     const request = encodeBackupRequest({ kind: "read", transfer, sequence: NO_SEQUENCE, since });
-    let kept = 0;
-    const again = (): void => {
-      if (this.#closed || kept === KEEPS_MAX) return;
-      kept += 1;
+    let sentCount = 0;
+    const sendKeepalive = (): void => {
+      if (this.#closed || sentCount === KEEPALIVES_MAX) return;
+      sentCount += 1;
       transport.request(this.#subject, request, { timeoutMs: answerMs }, () => undefined);
-      timer = clock.setTimer(KEEP_MS, again);
+      timer = clock.setTimer(KEEPALIVE_MS, sendKeepalive);
     };
-    let timer = clock.setTimer(KEEP_MS, again);
+    let timer = clock.setTimer(KEEPALIVE_MS, sendKeepalive);
     return { cancel: () => timer.cancel() };
   }
 
@@ -150,7 +150,7 @@ export class StateChunks implements Disposable {
   [Symbol.dispose](): void {
     if (this.#closed) return;
     this.#closed = true;
-    this.#keeping?.cancel();
+    this.#keepalive?.cancel();
     this.#fetcher.giveUp();
     const { transport } = this.dependencies;
     const request = encodeBackupRequest({ kind: "close", transfer: this.options.transfer });
@@ -161,7 +161,7 @@ export class StateChunks implements Disposable {
     return this.dependencies.subjects.node(this.options.member, "backup");
   }
 
-  #ask(sequence: number): Promise<ChunkOutcome> {
+  #fetchChunk(sequence: number): Promise<ChunkOutcome> {
     if (this.#closed) return Promise.resolve("silent");
     return new Promise((resolve) => this.#fetcher.fetch(sequence, resolve));
   }

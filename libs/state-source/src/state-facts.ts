@@ -21,7 +21,7 @@ export class StatePosition {
   add(sections: readonly ColumnRows[]): void {
     const batch = this.#meta.batch();
     for (const { column, keys, values } of sections)
-      if (column === "meta") keys.forEach((key, at) => batch.put("meta", key, values[at]!));
+      if (column === "meta") keys.forEach((key, index) => batch.put("meta", key, values[index]!));
     if (batch.size > 0) batch.write({ sync: false });
   }
 
@@ -49,7 +49,7 @@ export async function stateDigest(chunks: AsyncIterable<Uint8Array>): Promise<st
   return hash.digest("hex");
 }
 
-/** What the rows of a piece of a continuous backup say besides keys. */
+/** Summarizes the changes in a segment of a continuous backup other than those of keys: metadata and leases. */
 export class ChangeFacts {
   readonly #meta = createHash("sha256");
   readonly #changedLeases: ColumnRows[] = [];
@@ -80,8 +80,8 @@ function addCompared(
   keys: ColumnRows["keys"],
   values: ColumnRows["values"],
 ): void {
-  for (const [at, key] of keys.entries()) {
-    const value = comparedValue(column, key, values[at]!);
+  for (const [index, key] of keys.entries()) {
+    const value = comparedValue(column, key, values[index]!);
     if (value !== undefined)
       hash.update(`${column} ${key.length} ${value.length} `).update(key).update(value);
   }

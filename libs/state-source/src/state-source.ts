@@ -32,10 +32,10 @@ export interface HeldState extends Disposable {
 }
 
 /** How long to wait for responses to a request to all members. */
-const CALL_MS = 300;
-const CALLS_MAX = 10;
-const STATUS_MS = 1000;
-const CHUNKS = { windowChunks: 4, answerMs: 2000, giveUpMs: 15_000 };
+const DISCOVERY_WAIT_MS = 300;
+const DISCOVERY_ATTEMPTS_MAX = 10;
+const STATUS_TIMEOUT_MS = 1000;
+const TRANSFER_OPTIONS = { windowChunks: 4, answerMs: 2000, giveUpMs: 15_000 };
 
 /** Finds the members of a cluster and reads the state of the most suitable one. */
 export class StateSource {
@@ -58,7 +58,7 @@ export class StateSource {
    */
   async survey(): Promise<readonly (StatusWithBackups & Pick<LeaderNotice, "lineage">)[]> {
     const answers = await Promise.all(
-      [...(await this.#call())].map(async ([id, lineage]) => {
+      [...(await this.#discoverMembers())].map(async ([id, lineage]) => {
         const status = await this.status(id);
         return status !== undefined && lineage?.clusterId === status.clusterId
           ? { ...status, lineage }
@@ -66,17 +66,17 @@ export class StateSource {
       }),
     );
     const { clusterId } = this.options;
-    const found = answers.filter((status) => status !== undefined);
-    const own = found.filter((status) => clusterId === undefined || status.clusterId === clusterId);
+    const statuses = answers.filter((status) => status !== undefined);
+    const own = statuses.filter((status) => clusterId === undefined || status.clusterId === clusterId);
     const clusters = new Set(own.map((status) => status.clusterId));
     if (clusters.size > 1)
       throw new TwoClustersError(
         `Members of several clusters answer: ${[...clusters].map(hexId).join(", ")}`,
       );
     if (own.length > 0) return own;
-    if (found.length === 0) throw new NoSourceError("No member of the cluster answers");
+    if (statuses.length === 0) throw new NoSourceError("No member of the cluster answers");
     throw new NoSourceError(
-      `Only members of another cluster answer: ${[...new Set(found.map((status) => hexId(status.clusterId)))].join(", ")}`,
+      `Only members of another cluster answer: ${[...new Set(statuses.map((status) => hexId(status.clusterId)))].join(", ")}`,
     );
   }
 
@@ -91,26 +91,26 @@ export class StateSource {
    */
   async open(
     members: readonly NodeStatus[],
-    wanted: WantedRows,
+    filter: WantedRows,
     appliedIndex = 0,
     bytesPerSecondMax = this.options.bytesPerSecondMax,
   ): Promise<HeldState> {
-    const why: string[] = [];
+    const reasons: string[] = [];
     let isBusy = false;
     for (const member of readableMembers(members, appliedIndex)) {
       const transfer = this.dependencies.drawTransfer();
-      const options = { ...CHUNKS, bytesPerSecondMax, member: member.memberId, transfer, ...wanted };
+      const options = { ...TRANSFER_OPTIONS, bytesPerSecondMax, member: member.memberId, transfer, ...filter };
       const chunks = new StateChunks(options, this.dependencies);
       const answer = await chunks.open();
       if (answer === "open") return { member, chunks, [Symbol.dispose]: () => chunks[Symbol.dispose]() };
       chunks[Symbol.dispose]();
       isBusy ||= answer === "busy";
-      why.push(`${hexId(member.memberId)} is ${answer}`);
+      reasons.push(`${hexId(member.memberId)} is ${answer}`);
     }
-    const unsound = members
-      .filter((member) => !isSound(member))
+    const unhealthy = members
+      .filter((member) => !isHealthy(member))
       .map(({ memberId }) => `${hexId(memberId)} is not sound`);
-    const text = `No member can be read from: ${[...why, ...unsound].join(", ")}`;
+    const text = `No member can be read from: ${[...reasons, ...unhealthy].join(", ")}`;
     throw isBusy ? new BusySourceError(text) : new NoSourceError(text);
   }
 
@@ -131,30 +131,35 @@ export class StateSource {
   }
 
   /** Asks all members who the leader is, and returns those that answer, with their lineages. Asks again until at least one does. */
-  async #call(): Promise<ReadonlyMap<MemberId, LeaderNotice["lineage"]>> {
+  async #discoverMembers(): Promise<ReadonlyMap<MemberId, LeaderNotice["lineage"]>> {
     const { transport, subjects, clock } = this.dependencies;
-    const heard = new Map<MemberId, LeaderNotice["lineage"]>();
+    const lineagesByMember = new Map<MemberId, LeaderNotice["lineage"]>();
     const subscription = transport.subscribe(subjects.leader, ({ payload }) => {
       const notice = payload.length > 0 ? tryDecode(decodeLeaderNotice, payload) : undefined;
-      if (notice !== undefined) heard.set(notice.sender, notice.lineage);
+      if (notice !== undefined) lineagesByMember.set(notice.sender, notice.lineage);
     });
     try {
-      for (let calls = 0; calls < CALLS_MAX && heard.size === 0; calls += 1) {
+      for (let attempts = 0; attempts < DISCOVERY_ATTEMPTS_MAX && lineagesByMember.size === 0; attempts += 1) {
         transport.publish(subjects.leader, EMPTY_BYTES);
-        await pause(CALL_MS, clock);
+        await pause(DISCOVERY_WAIT_MS, clock);
       }
     } finally {
       subscription.unsubscribe();
     }
-    return heard;
+    return lineagesByMember;
   }
 
-  /** @param query A `MemoryQuery` of libs/backup, in JSON. @returns `undefined` if the member doesn't answer. */
+  /**
+   * Requests a member's status.
+   *
+   * @param query A `BackupMemoryQuery` of libs/backup, in JSON.
+   * @returns `undefined` if the member doesn't respond.
+   */
   status(member: MemberId, query = "{}"): Promise<StatusWithBackups | undefined> {
     const { transport, subjects } = this.dependencies;
     const question = encodeNodeQuestion({ kind: "backups", query });
     return new Promise((resolve) => {
-      transport.request(subjects.node(member, "status"), question, { timeoutMs: STATUS_MS }, (result) => {
+      transport.request(subjects.node(member, "status"), question, { timeoutMs: STATUS_TIMEOUT_MS }, (result) => {
         resolve(
           result.kind === "answer"
             ? tryDecode(decodeStatusWithBackups, Uint8Array.from(result.payload))
@@ -167,17 +172,17 @@ export class StateSource {
 
 /** The readable members, the best first. Learners come last because they are usually behind. */
 export function readableMembers(members: readonly NodeStatus[], wantedIndex = 0): NodeStatus[] {
-  const rank = ({ memberId, leader, members: known, appliedIndex }: NodeStatus): number => {
+  const rank = ({ memberId, leader, members: memberList, appliedIndex }: NodeStatus): number => {
     if (appliedIndex < wantedIndex) return 3;
     const ranks: ByRole<number> = { voter: leader === memberId ? 1 : 0, learner: 2 };
-    return ranks[known.find(({ id }) => id === memberId)?.role ?? "voter"];
+    return ranks[memberList.find(({ id }) => id === memberId)?.role ?? "voter"];
   };
   return members
-    .filter(isSound)
-    .toSorted((one, other) => rank(one) - rank(other) || other.appliedIndex - one.appliedIndex);
+    .filter(isHealthy)
+    .toSorted((a, b) => rank(a) - rank(b) || b.appliedIndex - a.appliedIndex);
 }
 
-function isSound({ memberId, repairing, alarms }: NodeStatus): boolean {
+function isHealthy({ memberId, repairing, alarms }: NodeStatus): boolean {
   return !repairing && !alarms.some((alarm) => alarm.type === "corrupt" && alarm.memberId === memberId);
 }
 

@@ -74,10 +74,10 @@ export class AgentMetrics {
     gauge(
       "quorate_backup_last_success_timestamp_seconds",
       "Time of the last successful run, also one that found no changes, in seconds since 1970.",
-      (of) => (of.lastSuccessAt === undefined ? undefined : of.lastSuccessAt / 1000),
+      (gauges) => (gauges.lastSuccessAt === undefined ? undefined : gauges.lastSuccessAt / 1000),
     );
-    gauge("quorate_backup_last_revision", "Revision of the last backup.", (of) => of.lastRevision);
-    gauge("quorate_backup_last_size_bytes", "Size of the last backup in the store.", (of) => of.lastBytes);
+    gauge("quorate_backup_last_revision", "Revision of the last backup.", (gauges) => gauges.lastRevision);
+    gauge("quorate_backup_last_size_bytes", "Size of the last backup in the store.", (gauges) => gauges.lastBytes);
     gauge("quorate_backup_kept", "Number of backups in the store.", ({ backups }) => backups);
     gauge("quorate_backup_continuous", "1 with --continuous, else 0.", ({ isContinuous }) =>
       Number(isContinuous),

@@ -21,8 +21,9 @@ export interface AgentServerDependencies {
   readonly request: (request: BackupRequest) => void;
 }
 
-interface Receiver {
+interface ReplyTarget {
   readonly reply: string;
+  /** The reply must not be split into parts. */
   readonly whole: boolean;
 }
 
@@ -86,16 +87,16 @@ export class AgentServer {
     const { subject, payload, reply } = message;
     if (reply === undefined) return;
     // Plain NATS clients don't put parts together.
-    const to: Receiver = { reply, whole: !takesParts(message) };
+    const to: ReplyTarget = { reply, whole: !takesParts(message) };
     // Service discovery shows the text to everybody, so only the caller gets the part that is from its request.
-    const refuse = (code: number, text: string, ofRequest = ""): void => {
+    const refuse = (code: number, text: string, privateDetail = ""): void => {
       failed(text);
-      this.#refuse(to, code, text + ofRequest);
+      this.#refuse(to, code, text + privateDetail);
     };
     const method = subject.slice(subject.lastIndexOf(".") + 1);
     if (method === "status") return this.#answer(to, this.dependencies.status());
     if (method !== "now") return refuse(UNIMPLEMENTED, "unknown method", ` backup.${method}`);
-    const request = requestIn(payload);
+    const request = parseRequest(payload);
     if (request === undefined)
       return refuse(
         INVALID_ARGUMENT,
@@ -110,12 +111,12 @@ export class AgentServer {
     });
   }
 
-  #answer({ reply, whole }: Receiver, body: AgentStatus | BackupNotice): void {
+  #answer({ reply, whole }: ReplyTarget, body: AgentStatus | BackupNotice): void {
     const headers = { "Content-Type": "application/json" };
     this.dependencies.transport.publish(reply, utf8(JSON.stringify(body)), { headers, whole });
   }
 
-  #refuse({ reply, whole }: Receiver, code: number, text: string): void {
+  #refuse({ reply, whole }: ReplyTarget, code: number, text: string): void {
     const headers = {
       "Nats-Service-Error-Code": String(code),
       "Nats-Service-Error": text.replace(/[\r\n]+/g, " "),
@@ -125,7 +126,7 @@ export class AgentServer {
 }
 
 /** An empty request is one for an incremental backup. */
-function requestIn(payload: Uint8Array): z.infer<typeof requestSchema> | undefined {
+function parseRequest(payload: Uint8Array): z.infer<typeof requestSchema> | undefined {
   if (payload.length > REQUEST_BYTES_MAX) return undefined;
   if (payload.length === 0) return requestSchema.parse({});
   try {

@@ -75,14 +75,14 @@ export interface AgentDependencies extends Pick<VerificationDependencies, "resto
 
 const ANNOUNCE_MS = 1000;
 const TICK_MS = 250;
-/** Time between two revision marks. A restore to a time is this precise. */
-const MARK_MS = 1000;
+/** Time between two revision timestamps. A restore to a time is this precise. */
+const POLL_INTERVAL_MS = 1000;
 /** A run without progress for this long counts as stuck. The hash of a large state alone takes minutes. */
-const STANDSTILL_MS = 60 * 60 * 1000;
+const RUN_STUCK_MS = 60 * 60 * 1000;
 const RETRY_MS = 60_000;
 const STORE_RETRY_MS = 10_000;
-/** A piece without progress for this long is stuck in the store. A silent member would have failed it before. */
-const PIECE_STUCK_MS = 20_000;
+/** A segment without progress for this long is stuck in the store. An unresponsive member would have failed it earlier. */
+const SEGMENT_STUCK_MS = 20_000;
 
 /** Backs up a cluster while it is the active agent. */
 export class BackupAgent {
@@ -92,21 +92,21 @@ export class BackupAgent {
   readonly #merger: PieceMerger;
   readonly #health: BackupHealth;
   readonly #catalog: BackupCatalog;
-  readonly #watch: TargetWatch;
+  readonly #monitor: TargetWatch;
   readonly #guard: TargetGuard;
   readonly #evidence: BackupEvidence;
   readonly #metrics: AgentMetrics;
   readonly #due: DueRuns;
   readonly #server: AgentServer;
   readonly #source: MemberSource;
-  readonly #marks = new RevisionMarks();
+  readonly #timestamps = new RevisionMarks();
   readonly #clockJumps: ClockJumpDetector;
   readonly #self: AgentStatus["active"];
   readonly #startedAt: number;
   readonly #timers: Timer[] = [];
   /** Time at which the connection to the broker was lost. */
   #disconnectedAt: number | undefined;
-  #isMarking = false;
+  #isPolling = false;
 
   constructor(
     private readonly options: AgentOptions,
@@ -121,45 +121,50 @@ export class BackupAgent {
     this.#election = new AgentElection({ self, intervalMs: ANNOUNCE_MS }, dependencies);
     this.#source = new MemberSource(bytesPerSecondMax, dependencies);
     const repository = new BackupRepository({ cluster, key }, { store });
-    const catalog = (this.#catalog = new BackupCatalog({ repository }));
+    const catalog = new BackupCatalog({ repository });
+    this.#catalog = catalog;
     this.#due = new DueRuns({ ...schedules, retryMs: RETRY_MS });
     this.#metrics = new AgentMetrics(registry, () => this.#gauges());
     const events = new BackupEvents(self.id, store.place, () => wall.wallNow());
     const abort = new AbortController();
-    const publish: BackupHealthDependencies["publish"] = (event, facts) =>
+    const publish: BackupHealthDependencies["publish"] = (event, details) =>
       transport.publish(
         subjects.backupEvent(event),
-        utf8(JSON.stringify({ event, cluster, agent: options.name, time: wall.wallNow(), ...facts })),
+        utf8(JSON.stringify({ event, cluster, agent: options.name, time: wall.wallNow(), ...details })),
       );
     const basics = { repository, catalog, clock, wall, logger, tracer, publish, signal: abort.signal };
     const failed = (text: string): void => void this.#source.tell(events.failed(text));
     this.#health = new BackupHealth(lateAfterMs, { ...basics, failed });
-    const guard = (this.#guard = new TargetGuard(
+    const guard = new TargetGuard(
       { target: options.targetAddress, agent: options.name, host: options.host },
       { store, repository, catalog, source: this.#source },
-    ));
+    );
+    this.#guard = guard;
     const shared = {
       ...basics,
       guard,
       source: this.#source,
       health: this.#health,
-      marks: this.#marks,
+      marks: this.#timestamps,
       metrics: () => this.#metrics,
       drawName: () => drawHex(4),
     };
     const tracker = new HistoryTracker(shared);
-    const merger = (this.#merger = new PieceMerger(shared));
-    const watch = (this.#watch = new TargetWatch({ ...shared, tracker, merger }));
-    const evidence = (this.#evidence = new BackupEvidence({
+    const merger = new PieceMerger(shared);
+    this.#merger = merger;
+    const watch = new TargetWatch({ ...shared, tracker, merger });
+    this.#monitor = watch;
+    const evidence = new BackupEvidence({
       ...shared,
       listingFault: () => watch.fault,
       targetFault: () => this.targetFault,
-    }));
+    });
+    this.#evidence = evidence;
     const writer = new BackupWriter(cluster, {
       ...shared,
-      marksUpTo: (revision) => this.#marks.upTo(revision),
+      marksUpTo: (revision) => this.#timestamps.upTo(revision),
     });
-    const continuous = (this.#continuous =
+    const continuous =
       options.isContinuous === true
         ? new ContinuousBackup({
             ...shared,
@@ -167,7 +172,8 @@ export class BackupAgent {
             drawStream: () => drawHex(8),
             chainFault: () => evidence.chainFault,
           })
-        : undefined);
+        : undefined;
+    this.#continuous = continuous;
     this.#scheduler = new BackupScheduler(
       { retryMs: STORE_RETRY_MS },
       {
@@ -220,9 +226,9 @@ export class BackupAgent {
     if (disconnectedMs > lateAfterMs)
       return `no connection to a broker for ${Math.floor(disconnectedMs / 1000)} s`;
     const { running } = this;
-    const stillMs = Math.max(this.#scheduler.stillMs, this.#continuous?.stillMs ?? 0);
-    if (stillMs <= Math.max(lateAfterMs, STANDSTILL_MS)) return undefined;
-    return `no progress for ${Math.floor(stillMs / 1000)} s (${running})`;
+    const msSinceProgress = Math.max(this.#scheduler.stillMs, this.#continuous?.stillMs ?? 0);
+    if (msSinceProgress <= Math.max(lateAfterMs, RUN_STUCK_MS)) return undefined;
+    return `no progress for ${Math.floor(msSinceProgress / 1000)} s (${running})`;
   }
 
   /** The kind of the current run, or else of the work on a continuous backup. */
@@ -231,7 +237,7 @@ export class BackupAgent {
       this.#scheduler.running ??
       (this.#continuous?.work && "piece") ??
       (this.#merger.work && "merge") ??
-      (this.#watch.work && "check")
+      (this.#monitor.work && "check")
     );
   }
 
@@ -254,7 +260,7 @@ export class BackupAgent {
     const { clock } = this.dependencies;
     this.#timers.push(
       everyBeat(clock, TICK_MS, () => this.#tick()),
-      everyBeat(clock, MARK_MS, () => void this.#mark()),
+      everyBeat(clock, POLL_INTERVAL_MS, () => void this.#poll()),
     );
   }
 
@@ -278,7 +284,7 @@ export class BackupAgent {
     switch (this.#election.role) {
       case "active":
         this.#serve();
-        this.#noteStall();
+        this.#checkStall();
         return this.#scheduler.tick();
       case "standby":
         return this.#standBy();
@@ -287,12 +293,12 @@ export class BackupAgent {
     }
   }
 
-  #noteStall(): void {
-    const { place, trouble } = this.dependencies.store;
-    const stillMs = this.#continuous?.stillMs ?? 0;
+  #checkStall(): void {
+    const { place: location, trouble: retryReason } = this.dependencies.store;
+    const msSinceProgress = this.#continuous?.stillMs ?? 0;
     const why =
-      trouble ?? (stillMs > PIECE_STUCK_MS ? `no progress for ${Math.floor(stillMs / 1000)} s` : undefined);
-    if (this.#health.stalled(why && `Cannot use ${place}: ${why}`)) this.#metrics.runs.failed.value += 1;
+      retryReason ?? (msSinceProgress > SEGMENT_STUCK_MS ? `no progress for ${Math.floor(msSinceProgress / 1000)} s` : undefined);
+    if (this.#health.stalled(why && `Cannot use ${location}: ${why}`)) this.#metrics.runs.failed.value += 1;
   }
 
   #serve(): void {
@@ -311,35 +317,37 @@ export class BackupAgent {
     this.#server.close().catch((error: unknown) => logger.warn("cannot stop serving requests", { error }));
   }
 
-  /** Notes the newest revision and the time, so that the cluster can be restored to a time. A continuous backup then stores the changes. */
-  async #mark(): Promise<void> {
-    if (this.#election.role !== "active" || this.#isMarking) return;
-    this.#isMarking = true;
+  /** Polls the cluster, and records its newest revision with the time, so that it can be restored to a time. A continuous backup then stores the changes. */
+  async #poll(): Promise<void> {
+    if (this.#election.role !== "active" || this.#isPolling) return;
+    this.#isPolling = true;
     try {
       const last = this.#catalog.own?.made.at(-1);
       const view = await this.#source.survey();
       const time = this.dependencies.wall.wallNow();
-      // Otherwise the revision may be old, and a restore to this time would take it for exact.
-      const mark = (): void => void (view.hasLeader && view.isCurrent && this.#marks.add(time, view));
-      // A mark with the revision of the last piece also says that users, roles and quotas were unchanged. Only a comparison shows that.
-      if (view.revision > (this.#continuous?.revision ?? 0)) mark();
+      // Without a leader and an up-to-date view the revision may be stale, and a restore to this time would treat it as exact.
+      const addTimestamp = (): void => {
+        if (view.hasLeader && view.isCurrent) this.#timestamps.add(time, view);
+      };
+      // A timestamp with the revision of the last segment also asserts that users, roles and quotas were unchanged. Only a comparison shows that, so `step` adds it.
+      if (view.revision > (this.#continuous?.revision ?? 0)) addTimestamp();
       this.#evidence.saw(view, last);
-      if (this.#scheduler.isOpen) this.#continuous?.step(view, mark);
+      if (this.#scheduler.isOpen) this.#continuous?.step(view, addTimestamp);
       contained("metrics", () => this.#report(view.members));
     } catch (error) {
       if (!(error instanceof SourceError)) throw error; // no member answered, so the revision is unknown
       this.#continuous?.failed(error);
     } finally {
-      this.#isMarking = false;
+      this.#isPolling = false;
     }
   }
 
-  /** Leaves the state of the backups with the members, where the page finds it. */
+  /** Sends a status report on the backups to the members, where the web UI finds it. */
   #report(members: readonly Pick<NodeMember, "id">[]): void {
     const { transport, subjects } = this.dependencies;
-    const facts: NoteContents["backups"] = { ...this.#status(), process: processFacts(transport) };
-    const note = { sender: this.#self.id, kind: "backups", json: JSON.stringify(facts) };
-    const request = encodeNodeQuestion({ kind: "leave-note", note });
+    const status: NoteContents["backups"] = { ...this.#status(), process: processFacts(transport) };
+    const report = { sender: this.#self.id, kind: "backups", json: JSON.stringify(status) };
+    const request = encodeNodeQuestion({ kind: "leave-note", note: report });
     for (const { id } of members) transport.publish(subjects.node(id, "status"), request);
   }
 
@@ -347,7 +355,7 @@ export class BackupAgent {
     return this.#election.role === "standby" ? undefined : this.#evidence.lagMs;
   }
 
-  get #doubt(): Doubt | undefined {
+  get #unconfirmedReason(): Doubt | undefined {
     return this.#election.role === "standby" ? undefined : this.#evidence.doubt;
   }
 
@@ -363,7 +371,7 @@ export class BackupAgent {
       backups: count,
       isContinuous: this.#continuous !== undefined,
       lagMs: this.#lagMs,
-      doubt: this.#doubt,
+      doubt: this.#unconfirmedReason,
     };
   }
 
@@ -371,7 +379,7 @@ export class BackupAgent {
     const { last, running } = this.#scheduler;
     const { lateness, successAt, failure, verification } = this.#health;
     const { own, running: cluster, problems } = this.#catalog;
-    // Backups of a former key are whole, and are meant to stay.
+    // Backups with a former key are intact, and are meant to stay.
     const unusable = problems.filter(({ error }) => error.code !== "backup-key");
     return {
       active: this.#self,
@@ -386,10 +394,10 @@ export class BackupAgent {
       lagMs: this.#lagMs,
       lastSuccessAt: successAt,
       lastFailure: failure,
-      unconfirmed: this.#doubt?.text,
+      unconfirmed: this.#unconfirmedReason?.text,
       loss: this.#guard.loss,
       lastVerification: verification,
-      histories: cluster && own && { own: own.id, foreign: this.#watch.foreign.map(({ id }) => id) },
+      histories: cluster && own && { own: own.id, foreign: this.#monitor.foreign.map(({ id }) => id) },
       unusable: unusable.at(-1) && { count: unusable.length, newest: unusable.at(-1)!.id },
       last: last && summaryOf(last),
       next: this.#due.next(),

@@ -12,7 +12,7 @@ export interface MadeBackup {
 export class BackupEvents {
   #failures = { id: "", count: 0 };
 
-  /** @param counter Differs between processes. */
+  /** @param processId The key under which this process counts its failures. It must differ between processes. */
   constructor(
     private readonly counter: string,
     private readonly place: string,

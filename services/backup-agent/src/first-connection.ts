@@ -37,12 +37,12 @@ export async function firstConnection(
     } catch (error) {
       const { code, cause } = error as { readonly code?: string; readonly cause?: NodeJS.ErrnoException };
       const reason = messageOf(error);
-      const mayPass =
+      const mayBeTransient =
         code === "broker-unreachable" ||
         (code === "broker-refused" && brokerCredentials !== undefined) ||
         // The file of the secret is empty for a moment while a member writes it, so an invalid one is read twice.
         (code === "broker-access" && (cause?.code === "ENOENT" || reason !== lastReason));
-      if (!mayPass || clock.now() >= deadline) throw error;
+      if (!mayBeTransient || clock.now() >= deadline) throw error;
       if (reason !== lastReason) waiting(reason);
       lastReason = reason;
     }

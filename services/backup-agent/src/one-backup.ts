@@ -59,11 +59,11 @@ export async function makeBackup(
   const guard = new TargetGuard({ target, host: hostname() }, { store, repository, catalog, source });
   using _permit = beginsAnew ? guard.permitLoss() : undefined;
   const shared = { repository, catalog, source, guard, logger, clock: systemClock, tracer: NO_TRACER };
-  const drawName = (): string => randomBytes(4).toString("hex");
+  const randomIdSuffix = (): string => randomBytes(4).toString("hex");
   const writer = new BackupWriter(cluster, {
     ...shared,
     wall: systemWallClock,
-    drawName,
+    drawName: randomIdSuffix,
     marksUpTo: () => [],
   });
   const run = new BackupRun(
@@ -73,7 +73,7 @@ export async function makeBackup(
   const outcome = await run
     .run(beginsAnew ? "full" : kind, { signal, progress })
     .catch(async (error: unknown) => {
-      // Without a member that answers, nobody can be told.
+      // If no member responds, the failure can't be reported to the timeline.
       if (!signal.aborted && !(error instanceof SourceError))
         await source.tell(events.failed(`the ${kind} backup failed: ${messageOf(error)}`));
       throw error;

@@ -22,9 +22,9 @@ export const RETENTION_DEFAULT: RetentionPolicy = {
   monthly: 12,
 };
 const pattern = () => matching(/[^\n]{1,200}/, `a cron pattern such as "*/5 * * * *", or ${NEVER}`);
-const kept = () => integer(0, KEPT_MAX);
-const keptFor = (period: string, count: number) => ({
-  schema: kept(),
+const keepCount = () => integer(0, KEPT_MAX);
+const keepOption = (period: string, count: number) => ({
+  schema: keepCount(),
   description: `Number of ${period}s for which the last backup of the ${period} is kept`,
   default: count,
 });
@@ -78,14 +78,14 @@ export const parseAgentOptions = defineOptions({
       default: "UTC",
     },
     keepLast: {
-      schema: kept(),
+      schema: keepCount(),
       description: "Number of newest backups that are kept, whatever their age",
       default: RETENTION_DEFAULT.last,
     },
-    keepHourly: keptFor("hour", RETENTION_DEFAULT.hourly),
-    keepDaily: keptFor("day", RETENTION_DEFAULT.daily),
-    keepWeekly: keptFor("week", RETENTION_DEFAULT.weekly),
-    keepMonthly: keptFor("month", RETENTION_DEFAULT.monthly),
+    keepHourly: keepOption("hour", RETENTION_DEFAULT.hourly),
+    keepDaily: keepOption("day", RETENTION_DEFAULT.daily),
+    keepWeekly: keepOption("week", RETENTION_DEFAULT.weekly),
+    keepMonthly: keepOption("month", RETENTION_DEFAULT.monthly),
     encryptionKeyFile: {
       schema: text().optional(),
       description:
@@ -115,9 +115,9 @@ export const parseAgentOptions = defineOptions({
     },
   },
   check: ({ fullSchedule, incrementalSchedule, verifySchedule, timeZone, ...others }) => [
-    ...Object.entries({ fullSchedule, incrementalSchedule, verifySchedule }).flatMap(([name, given]) => {
-      const fault = cronFault(given, timeZone);
-      return fault === undefined ? [] : [`${name} "${given}" in ${timeZone} is no schedule: ${fault}`];
+    ...Object.entries({ fullSchedule, incrementalSchedule, verifySchedule }).flatMap(([name, cronPattern]) => {
+      const fault = cronFault(cronPattern, timeZone);
+      return fault === undefined ? [] : [`${name} "${cronPattern}" in ${timeZone} is no schedule: ${fault}`];
     }),
     ...(others.unencrypted && others.encryptionKeyFile !== undefined
       ? ["give either --encryption-key-file or --unencrypted"]

@@ -3,10 +3,10 @@ import type { Clock } from "@quorate/base";
 import { SecretFiles } from "@quorate/credentials";
 import type { Logger } from "@quorate/telemetry";
 
-/** The first half of a key in hexadecimal has the length of a raw key. */
+/** Matches a half-written key: 32 hexadecimal digits have the same length as a raw key. */
 const HALF_KEY = /^[0-9a-f]{32}$/i;
 
-/** Passes on the key in this file when it is replaced. Otherwise backups would go on with a key that may exist only in memory. */
+/** Watches the key file, and passes on the new key when it is replaced. Otherwise backups would go on with a key that may exist only in memory. */
 export function followKeyFile(
   path: string,
   first: BackupKey,
@@ -14,12 +14,12 @@ export function followKeyFile(
   logger: Pick<Logger, "warn">,
   clock?: Clock,
 ): SecretFiles {
-  const take = async ([content]: readonly Buffer[]): Promise<void> => {
+  const onChange = async ([content]: readonly Buffer[]): Promise<void> => {
     const key = BackupKey.fromContent(content!, path);
     if (key.id !== first.id && HALF_KEY.test(content!.toString("latin1")))
       throw new KeyFileError(path, "it holds only 32 of 64 hexadecimal digits");
     await BackupKey.fromFile(path); // refuses a file that others may read
     use(key);
   };
-  return new SecretFiles([path], take, logger, clock);
+  return new SecretFiles([path], onChange, logger, clock);
 }

@@ -39,7 +39,7 @@ import type { AgentProcessOptions } from "./options";
 import { followKeyFile } from "./renewed-key";
 import { systemWallClock } from "./wall-clock";
 
-const TRANSFERS = 2 ** 47;
+const TRANSFER_ID_LIMIT = 2 ** 47;
 /** Time between attempts to reconnect, in milliseconds. A backup can wait, and frequent attempts would load the broker. */
 const RECONNECT_MS = 1000;
 
@@ -63,7 +63,7 @@ export async function startAgent(
   const stopping = new AbortController();
   // `--force-new-cluster` begins an unrelated cluster, and nobody restarts the agents for it. `BackupRun` checks the data.
   const running = await serveOneCluster({ followsUnrelated: true }, environment, (binding, isUnrelated) =>
-    startBound(options, environment, binding, isUnrelated, stopping.signal),
+    startForCluster(options, environment, binding, isUnrelated, stopping.signal),
   );
   return {
     stop: () => {
@@ -73,7 +73,7 @@ export async function startAgent(
   };
 }
 
-async function startBound(
+async function startForCluster(
   options: AgentProcessOptions,
   environment: ProcessEnvironment,
   binding: ClusterBinding,
@@ -84,30 +84,30 @@ async function startBound(
   await using stack = new AsyncDisposableStack();
   const stopNotice = new StopNotice();
   const registry = new MetricRegistry();
-  const later: { agent?: BackupAgent; transport?: Transport; waitsFor?: string | undefined } = {};
-  // The pages come first, so that probes can tell a process that starts from one that hangs.
+  const started: { agent?: BackupAgent; transport?: Transport; waitsFor?: string | undefined } = {};
+  // The HTTP server starts first, so that probes can tell a starting process from one that hangs.
   stack.use(
     await PageServer.listen(pageServerOptions(options), {
       logger,
       registry,
       ready: [
-        instantCheck("start", () => later.waitsFor),
-        brokerCheck(() => later.transport?.status ?? "disconnected"),
-        instantCheck("backups", () => later.agent?.fault),
-        instantCheck("target", () => later.agent?.targetFault),
+        instantCheck("start", () => started.waitsFor),
+        brokerCheck(() => started.transport?.status ?? "disconnected"),
+        instantCheck("backups", () => started.agent?.fault),
+        instantCheck("target", () => started.agent?.targetFault),
         stopNotice.check,
       ],
-      live: [instantCheck("standstill", () => later.agent?.standstill)],
+      live: [instantCheck("standstill", () => started.agent?.standstill)],
     }),
   );
   const { encryptionKeyFile, timeZone } = options;
   const key = encryptionKeyFile === undefined ? undefined : await BackupKey.fromFile(encryptionKeyFile);
   const warn = (reason: string): void => logger.warn("a setting of the target is ignored", { reason });
-  const location = await locateBlobStore(options.target, { create: true, warn });
+  const target = await locateBlobStore(options.target, { create: true, warn });
   // Trouble with the store must not end the agent: Kubernetes would take the member in the same pod out of its Service.
-  const store = stack.use(new DeferredBlobStore(location));
+  const store = stack.use(new DeferredBlobStore(target));
   const cluster = parseClusterName(options.cluster);
-  const encryption = { targetAddress: location.address, key, isUnencrypted: options.unencrypted };
+  const encryption = { targetAddress: target.address, key, isUnencrypted: options.unencrypted };
   // A standby agent doesn't use the store, so only this attempt shows its trouble, or a missing key, early.
   tryTarget(store, cluster, encryption).catch((error: unknown) => {
     if (error instanceof EncryptionNeededError) environment.failed(error);
@@ -120,18 +120,19 @@ async function startBound(
       { service: "backup-agent", role: "backup", reconnectWaitMs: RECONNECT_MS, scope: binding },
       environment,
     );
-  const waiting = (reason: string): void => {
-    later.waitsFor = `waiting for a broker: ${reason}`;
+  const onWaiting = (reason: string): void => {
+    started.waitsFor = `waiting for a broker: ${reason}`;
     logger.warn("waiting for a broker", { reason });
   };
-  const first = await firstConnection(options, { clock: systemClock, connect, waiting, signal });
+  const first = await firstConnection(options, { clock: systemClock, connect, waiting: onWaiting, signal });
   if (first === undefined) return { stop: () => Promise.resolve() };
-  later.waitsFor = undefined;
-  const transport = (later.transport = stack.use(first));
+  started.waitsFor = undefined;
+  const transport = stack.use(first);
+  started.transport = transport;
   transport.onStatus((status) => logger.info("broker connection changed", { status }));
   const subjects = new Subjects(cluster);
   stack.use(await binding.watch(transport, subjects));
-  const agent = (later.agent = new BackupAgent(
+  const agent = new BackupAgent(
     {
       cluster,
       name: options.name,
@@ -171,7 +172,8 @@ async function startBound(
       drawHex: (bytes) => randomBytes(bytes).toString("hex"),
       drawTransfer,
     },
-  ));
+  );
+  started.agent = agent;
   stack.defer(() => agent.stop());
   agent.start();
   if (encryptionKeyFile !== undefined && key !== undefined)
@@ -204,5 +206,5 @@ async function tryTarget(store: DeferredBlobStore, cluster: string, choice: Encr
 
 /** Returns a random id for one transfer of a member's state. */
 export function drawTransfer(): number {
-  return randomInt(1, TRANSFERS);
+  return randomInt(1, TRANSFER_ID_LIMIT);
 }

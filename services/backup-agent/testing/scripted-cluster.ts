@@ -45,7 +45,7 @@ export class ScriptedCluster {
   /** The end of all logs, if they have entries that nobody has applied. */
   lastIndex = 0;
   hasLeader = true;
-  /** Of all members. `undefined`: they don't tell what they remember. */
+  /** What all members remember for backups. `undefined`: they don't report it. */
   memory: ScriptedMemory | undefined = new ScriptedMemory();
   /** The revisions to which the cluster has gone back. Each rollback changes the events after it. */
   readonly rollbacks: number[] = [];
@@ -83,29 +83,29 @@ export class ScriptedCluster {
   }
 
   #serve(member: MemberId, transport: Transport): void {
-    const isSilent = (): boolean => this.silent.has(member);
+    const isUnresponsive = (): boolean => this.silent.has(member);
     transport.subscribe(SUBJECTS.leader, ({ payload }) => {
       const lineage: Lineage = { clusterId: this.clusterId, ancestors: this.ancestors, origin: this.origin };
       const notice = { sender: member, term: 1, leader: MEMBERS[0], member: undefined, lineage };
-      if (payload.length === 0 && !isSilent())
+      if (payload.length === 0 && !isUnresponsive())
         transport.publish(SUBJECTS.leader, encodeLeaderNotice(notice as LeaderNotice));
     });
     transport.subscribe(SUBJECTS.node(member, "status"), ({ payload, reply }) => {
-      if (reply === undefined || isSilent()) return;
+      if (reply === undefined || isUnresponsive()) return;
       const status = this.#status(member);
       transport.publish(reply, this.memory?.answer(payload, status) ?? encodeNodeStatus(status));
     });
     transport.subscribe(SUBJECTS.node(member, "maintenance"), ({ reply }) => {
       const { clusterId, revision, compactRevision } = this;
-      const at = { revision, hash: HASH, compactRevision, upTo: revision };
+      const hashResult = { revision, hash: HASH, compactRevision, upTo: revision };
       const encoder = new ResponseEncoder({ clusterId, memberId: member });
-      const bytes = encoder.hashKv(at as Parameters<ResponseEncoder["hashKv"]>[0], 1);
+      const bytes = encoder.hashKv(hashResult as Parameters<ResponseEncoder["hashKv"]>[0], 1);
       const answer = encodeNodeAnswer({ kind: "results", results: [{ ok: true, bytes }] });
       this.clock.setTimer(this.hashMs, () => transport.publish(reply!, answer));
     });
     transport.subscribe(SUBJECTS.node(member, "backup"), ({ payload, reply }) => {
       const request = decodeBackupRequest(Uint8Array.from(payload));
-      if (isSilent() || request.kind === "close") return;
+      if (isUnresponsive() || request.kind === "close") return;
       const { transfer, sequence, since } = request;
       if (this.busy.has(member)) return transport.publish(reply!, encodeSnapshotGone(transfer, sequence));
       if (sequence === 0) {
@@ -132,10 +132,10 @@ export class ScriptedCluster {
   /** Only the first and the last revision that are asked for have an event: a put of the key `k`. */
   #events(since: number): ColumnRows {
     const revisions = [...new Set([since === 0 ? this.revision : since + 1, this.revision])];
-    const wanted = revisions.filter(
+    const inRange = revisions.filter(
       (revision) => revision > since && revision <= this.revision && revision > 1,
     );
-    const keys = wanted.map((revision) => {
+    const keys = inRange.map((revision) => {
       const key = new Uint8Array(8);
       writeUint64(key, 0, revision);
       return key;
@@ -144,22 +144,22 @@ export class ScriptedCluster {
     return {
       column: "event",
       keys,
-      values: wanted.map((one) => Uint8Array.of(2, 10, 1, 107, 1, 1, valueOf(one))),
+      values: inRange.map((revision) => Uint8Array.of(2, 10, 1, 107, 1, 1, valueOf(revision))),
     };
   }
 
   #chunk(transfer: number, sequence: number): Uint8Array {
     const { appliedIndex, rows: others, revision, compactRevision, events } = this.#states.get(transfer)!;
     const applied = new Uint8Array(APPLIED_BYTES);
-    [appliedIndex, 1, revision, compactRevision + 1].forEach((value, at) =>
-      writeUint64(applied, at * 8, value),
+    [appliedIndex, 1, revision, compactRevision + 1].forEach((value, index) =>
+      writeUint64(applied, index * 8, value),
     );
     const parts = [
       encodeSnapshotRows([{ column: "meta", keys: [utf8("applied")], values: [applied] }, ...others]),
-      ...this.values.map((bytes, at) =>
+      ...this.values.map((bytes, index) =>
         encodeSnapshotRows([
-          { column: "latest", keys: [utf8(`k${at}`)], values: [new Uint8Array(bytes)] },
-          ...(at === this.values.length - 1 ? [events] : []),
+          { column: "latest", keys: [utf8(`k${index}`)], values: [new Uint8Array(bytes)] },
+          ...(index === this.values.length - 1 ? [events] : []),
         ]),
       ),
     ];
@@ -167,7 +167,7 @@ export class ScriptedCluster {
     if (rows === undefined) return encodeSnapshotGone(transfer, sequence);
     const chain = parts
       .slice(0, sequence + 1)
-      .reduce((before, each) => chainChunk(before, each), EMPTY_BYTES);
+      .reduce((before, part) => chainChunk(before, part), EMPTY_BYTES);
     const summary = {
       rows: parts.length + [...others, events].flatMap(({ keys }) => keys).length,
       bytes: this.rowBytes,

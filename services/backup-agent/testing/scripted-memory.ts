@@ -13,7 +13,12 @@ export class ScriptedMemory implements MemberMemory {
   targets: readonly KnownTarget[] = [];
   #nonce = 0;
 
-  /** @param index The end of the member's log. @param before The starts that its data know of. */
+  /**
+   * Records a start of the member.
+   *
+   * @param index The end of the member's log.
+   * @param before The earlier starts that its data know of.
+   */
   start(index: number, before = this.starts): void {
     const incarnation = (before.at(-1)?.incarnation ?? 0) + 1;
     this.starts = withStart(before, { incarnation, nonce: (this.#nonce += 1), index });

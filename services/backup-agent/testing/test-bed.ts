@@ -14,8 +14,8 @@ export const NOON = Date.UTC(2026, 10, 23, 12);
 export const SECOND = 1000;
 export const MINUTE = 60 * SECOND;
 
-/** Notes each span at its end, as `parent/name`, with `failed` behind it after an error. */
-function tracerInto(ended: string[]): Tracer {
+/** Returns a tracer that records each span at its end, as `parent/name`, followed by `failed` after an error. */
+function recordingTracer(ended: string[]): Tracer {
   const start = (name: string, parent: TraceContext | undefined): Span => {
     const path = `${parent === undefined ? "" : `${parent}/`}${name.replace("backup-agent ", "")}`;
     let outcome = "";
@@ -36,7 +36,7 @@ export class TestBed {
   readonly cluster = new ScriptedCluster(this.network, this.time);
   /** Error of the system time, in milliseconds. */
   aheadMs = 0;
-  /** An agent gets one answer in each step of the time. */
+  /** The step of virtual time while no agent is busy. An agent gets one response in each step. */
   idleStepMs = 500;
   readonly wall = { wallNow: () => NOON + this.aheadMs + this.time.now() };
   readonly store = new MemoryBlobStore(() => this.wall.wallNow());
@@ -45,7 +45,7 @@ export class TestBed {
   readonly registry = new MetricRegistry();
   readonly client = this.network.connect("client");
   readonly #agents: BackupAgent[] = [];
-  #drawn = 0;
+  #idCounter = 0;
 
   constructor() {
     this.client.subscribe(SUBJECTS.backupEvent("*"), ({ payload }) => {
@@ -77,12 +77,12 @@ export class TestBed {
         clock: this.time,
         wall: this.wall,
         logger: SILENT_LOGGER,
-        tracer: tracerInto(this.spans),
+        tracer: recordingTracer(this.spans),
         store,
         transport: this.network.connect(name),
         registry: this.registry,
-        drawHex: (bytes) => (this.#drawn += 1).toString(16).padStart(bytes * 2, "0"),
-        drawTransfer: () => (this.#drawn += 1),
+        drawHex: (bytes) => (this.#idCounter += 1).toString(16).padStart(bytes * 2, "0"),
+        drawTransfer: () => (this.#idCounter += 1),
       },
     );
     agent.start();

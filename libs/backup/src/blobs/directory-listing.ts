@@ -21,7 +21,7 @@ export class DirectoryListing {
   async blobs(): Promise<BlobInfo[]> {
     const blobs: BlobInfo[] = [];
     await this.#walk("", blobs);
-    return blobs.toSorted((one, other) => (one.name < other.name ? -1 : 1));
+    return blobs.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   }
 
   async #walk(folder: string, blobs: BlobInfo[]): Promise<void> {

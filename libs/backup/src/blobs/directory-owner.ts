@@ -38,8 +38,8 @@ export async function giveTo(owner: Owner | undefined, file: FileHandle): Promis
 }
 
 /** Creates a directory below `root`, and its missing parents, owned by `owner`. */
-export async function makeFolderFor(owner: Owner, root: string, folder: string): Promise<void> {
-  for (const directory of pathPrefixes(folder)) {
+export async function makeFolderFor(owner: Owner, root: string, relativePath: string): Promise<void> {
+  for (const directory of pathPrefixes(relativePath)) {
     const path = join(root, directory);
     if ((await lstat(path).catch(absent)) !== undefined) continue;
     // No listing shows this name, so one that a crash leaves does no harm.

@@ -213,7 +213,7 @@ export class S3Bucket implements AsyncDisposable {
     // `AbortSignal.any` would leave a record on the bucket's signal for each request.
     this.#closed.signal.addEventListener("abort", abort);
     if (this.#closed.signal.aborted) abort();
-    const retries = { trouble: retryStatus, until: done.signal };
+    const retries: Retries = { trouble: retryStatus, until: done.signal };
     const attempt = (): Promise<Out> => this.#attempt(this.#clients, command, done.signal);
     let second: Promise<Out> | undefined;
     try {

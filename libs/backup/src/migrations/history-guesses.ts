@@ -21,7 +21,7 @@ export function oldestMarks(
   running: Lineage | undefined,
 ): Map<bigint, number | undefined> {
   const nonces = new Map<bigint, number | undefined>();
-  for (const { clusterId, lineage } of backups.toSorted((one, other) => one.createdAt - other.createdAt))
+  for (const { clusterId, lineage } of backups.toSorted((a, b) => a.createdAt - b.createdAt))
     if (lineage?.mark !== undefined) nonces.getOrInsert(clusterId, lineage.mark);
   if (running !== undefined) nonces.getOrInsert(running.clusterId, running.mark);
   return nonces;

@@ -25,7 +25,7 @@ export interface AgentElectionDependencies {
 }
 
 /** An agent counts as gone after this many intervals without an announcement. */
-const INTERVALS_SILENT = 3;
+const MISSED_INTERVALS_MAX = 3;
 /** Limits the memory that made-up announcements could take. */
 const AGENTS_MAX = 64;
 const ANNOUNCEMENT_BYTES_MAX = 1024;
@@ -72,14 +72,14 @@ export class AgentElection {
     const { self, intervalMs } = this.options;
     if (this.others.some((other) => !isBefore(self, other))) return "standby";
     const isConnected = transport.status === "connected";
-    return isConnected && clock.now() - this.#connectedAt >= INTERVALS_SILENT * intervalMs
+    return isConnected && clock.now() - this.#connectedAt >= MISSED_INTERVALS_MAX * intervalMs
       ? "active"
       : "undecided";
   }
 
   /** The other agents that run. */
   get others(): readonly AgentAnnouncement[] {
-    const deadline = this.dependencies.clock.now() - INTERVALS_SILENT * this.options.intervalMs;
+    const deadline = this.dependencies.clock.now() - MISSED_INTERVALS_MAX * this.options.intervalMs;
     for (const [id, { at }] of this.#others) if (at < deadline) this.#others.delete(id);
     return [...this.#others.values()].map(({ agent }) => agent);
   }
@@ -91,19 +91,19 @@ export class AgentElection {
   }
 
   #receive(payload: Uint8Array): void {
-    const agent = announcementIn(payload);
+    const agent = parseAnnouncement(payload);
     if (agent === undefined || agent.id === this.options.self.id) return;
     if (this.#others.size >= AGENTS_MAX && !this.#others.has(agent.id)) return;
     this.#others.set(agent.id, { agent, at: this.dependencies.clock.now() });
   }
 }
 
-function isBefore(one: AgentAnnouncement, other: AgentAnnouncement): boolean {
-  return one.startedAt < other.startedAt || (one.startedAt === other.startedAt && one.id < other.id);
+function isBefore(agent: AgentAnnouncement, other: AgentAnnouncement): boolean {
+  return agent.startedAt < other.startedAt || (agent.startedAt === other.startedAt && agent.id < other.id);
 }
 
 /** Returns `undefined` for an invalid announcement. */
-function announcementIn(payload: Uint8Array): AgentAnnouncement | undefined {
+function parseAnnouncement(payload: Uint8Array): AgentAnnouncement | undefined {
   if (payload.length > ANNOUNCEMENT_BYTES_MAX) return undefined;
   try {
     return announcementSchema.safeParse(JSON.parse(textOf(payload))).data;

@@ -1,8 +1,7 @@
 /**
- * Decides whether the cluster counts as backed up, and tells the age of the oldest write that no restorable backup has.
+ * Decides whether the cluster counts as backed up, and computes the backup lag: the age of the oldest write that no restorable backup has.
  *
- * To have seen nothing wrong is not enough. It takes a recent view with a leader and all acknowledged writes, and a recent listing that shows a complete chain
- * of this cluster's history. Writes carry no time, but an unsaved one came after the last such view whose revision that chain has.
+ * The absence of errors is not enough. It takes a recent view of the cluster with a leader and all acknowledged writes, and a recent listing that shows a complete chain of this cluster's history. Writes carry no time, but an unsaved write came after the last such view whose revision that chain has.
  */
 import type { BackupCatalog, BackupRecord } from "@quorate/backup";
 import type { Clock } from "@quorate/base";
@@ -21,72 +20,79 @@ export interface BackupEvidenceDependencies {
   readonly targetFault: () => string | undefined;
 }
 
-type End = Pick<BackupRecord, "revision" | "appliedIndex">;
+type BackupPosition = Pick<BackupRecord, "revision" | "appliedIndex">;
 
 /** An agent that has seen no leader for so many milliseconds must assume that the cluster takes writes without it. */
-const BLIND_MS = 10_000;
+const LEADER_UNSEEN_MS = 10_000;
 /** Five hours of views, at one a second. Beyond that they are thinned out. */
-const SIGHTINGS_MAX = 18_000;
+const OBSERVATIONS_MAX = 18_000;
 
-/** All times are monotonic. */
+/** Tracks the evidence that the cluster is backed up. All times are monotonic. */
 export class BackupEvidence {
   #begunAt: number;
-  #answeredAt = -Infinity;
-  #ledAt = -Infinity;
-  /** The views that count, oldest first. At most one of them is of a state that a backup has. */
-  #sightings: { readonly at: number; readonly revision: number }[] = [];
-  /** The history of the sightings, and how far it could once be restored. */
-  #history: { readonly id: string | undefined; reached: End | undefined } | undefined;
-  #fits = false;
+  #lastResponseAt = -Infinity;
+  #leaderSeenAt = -Infinity;
+  /** The revisions seen in up-to-date views, oldest first. At most one of them is already in a backup. */
+  #observations: { readonly at: number; readonly revision: number }[] = [];
+  /** The history to which the observations belong, and the furthest point to which it was ever restorable. */
+  #history: { readonly id: string | undefined; reached: BackupPosition | undefined } | undefined;
+  #matchesHistory = false;
   #knowsLeader = false;
 
   constructor(private readonly dependencies: BackupEvidenceDependencies) {
     this.#begunAt = dependencies.clock.now();
   }
 
-  /** Forgets the cluster, while another agent looks after it. */
+  /** Forgets the cluster, while another agent backs it up. */
   reset(): void {
     this.#begunAt = this.dependencies.clock.now();
-    this.#answeredAt = this.#ledAt = -Infinity;
-    this.#sightings = [];
+    this.#lastResponseAt = -Infinity;
+    this.#leaderSeenAt = -Infinity;
+    this.#observations = [];
     this.#history = undefined;
-    this.#fits = false;
+    this.#matchesHistory = false;
   }
 
   /** True if the last view with a leader may be of another history than the one that the catalog follows. */
   get isMisfit(): boolean {
-    return this.#ledAt > -Infinity && !this.#fits;
+    return this.#leaderSeenAt > -Infinity && !this.#matchesHistory;
   }
 
-  /** True if the own history could once be restored, or has backups that can't. */
+  /** True if a broken chain means that backups were lost: the history was once restorable, or has backups that aren't. */
   get hasLoss(): boolean {
-    return this.#followed().reached !== undefined || (this.dependencies.catalog.own?.made.length ?? 0) > 0;
+    return this.#syncHistory().reached !== undefined || (this.dependencies.catalog.own?.made.length ?? 0) > 0;
   }
 
-  /** @param last The newest backup of the own history before the view was taken. */
+  /**
+   * Records a view of the cluster.
+   *
+   * @param last The newest backup of the cluster's history before the view was taken.
+   */
   saw(view: ClusterView, last: BackupRecord | undefined): void {
     const { catalog, clock, listingFault } = this.dependencies;
     const { running, newestRestorable } = catalog;
-    const at = (this.#answeredAt = clock.now());
+    const at = clock.now();
+    this.#lastResponseAt = at;
     this.#knowsLeader = view.hasLeader;
     if (!view.hasLeader || !view.isCurrent) return;
-    this.#ledAt = at;
-    const history = this.#followed();
+    this.#leaderSeenAt = at;
+    const history = this.#syncHistory();
     if (newestRestorable && !isBefore(newestRestorable, history.reached)) history.reached = newestRestorable;
-    this.#fits =
+    this.#matchesHistory =
       running !== undefined && isSameCluster(running.lineage, view.lineage) && !isBefore(view, last);
-    if (!this.#fits || listingFault() !== undefined) return;
-    this.#sightings.push({ at, revision: view.revision });
-    this.#sightings.splice(0, Math.max(0, this.#lastSaved()));
-    if (this.#sightings.length > SIGHTINGS_MAX)
-      this.#sightings = this.#sightings.filter((_, place) => place % 2 === 0);
+    if (!this.#matchesHistory || listingFault() !== undefined) return;
+    this.#observations.push({ at, revision: view.revision });
+    this.#observations.splice(0, Math.max(0, this.#lastSavedIndex()));
+    if (this.#observations.length > OBSERVATIONS_MAX)
+      this.#observations = this.#observations.filter((_, index) => index % 2 === 0);
   }
 
+  /** Why the cluster doesn't count as backed up, or `undefined` if it does. */
   get doubt(): Doubt | undefined {
     const { clock, listingFault, targetFault } = this.dependencies;
-    const since = clock.now() - BLIND_MS;
-    if (this.#answeredAt <= since) return { reason: "no-member", text: "no member answers" };
-    if (this.#ledAt <= since) {
+    const since = clock.now() - LEADER_UNSEEN_MS;
+    if (this.#lastResponseAt <= since) return { reason: "no-member", text: "no member answers" };
+    if (this.#leaderSeenAt <= since) {
       const text = this.#knowsLeader
         ? "the members that answer lag, or are no quorum"
         : "no member that answers has a leader";
@@ -97,7 +103,7 @@ export class BackupEvidence {
     const unbounded = this.isLagUnknown
       ? "the last backup is from a member that was cut off, and lacks writes"
       : undefined;
-    const text = this.#fits
+    const text = this.#matchesHistory
       ? (this.chainFault ?? unbounded)
       : "the cluster is not yet known to continue its backups";
     return text === undefined ? undefined : { reason: "chain", text };
@@ -106,57 +112,57 @@ export class BackupEvidence {
   /** True if writes are unsaved that may be of any age, because the date of the last backup says nothing about its state. */
   get isLagUnknown(): boolean {
     const { newestRestorable } = this.dependencies.catalog;
-    return newestRestorable?.isLeaderless === true && this.#lastSaved() < 0 && this.#sightings.length > 0;
+    return newestRestorable?.isLeaderless === true && this.#lastSavedIndex() < 0 && this.#observations.length > 0;
   }
 
   /** Says why the own history can't be restored as far as it was backed up; `undefined` if it can. */
   get chainFault(): string | undefined {
     const { own, newestRestorable, problems } = this.dependencies.catalog;
-    const ends = [own?.made.at(-1), this.#followed().reached];
+    const ends = [own?.made.at(-1), this.#syncHistory().reached];
     if (newestRestorable && !ends.some((end) => isBefore(newestRestorable, end))) return undefined;
-    const spoiled = problems.findLast(
+    const problem = problems.findLast(
       ({ manifest }) => manifest !== undefined && own?.made.includes(manifest),
     );
-    if (spoiled !== undefined) return spoiled.error.message;
-    return newestRestorable === undefined && this.#followed().reached === undefined
+    if (problem !== undefined) return problem.error.message;
+    return newestRestorable === undefined && this.#syncHistory().reached === undefined
       ? "there is no complete backup of this cluster yet"
       : "a backup that the newest state needs is missing from the target, or can't be read";
   }
 
-  /** `undefined` in the seconds before a member with a leader has answered. */
+  /** The backup lag in milliseconds. `undefined` in the first seconds, before a member with a leader has responded. */
   get lagMs(): number | undefined {
     const { catalog, clock, wall } = this.dependencies;
     const now = clock.now();
-    if (this.#ledAt === -Infinity && now - this.#begunAt < BLIND_MS) return undefined;
+    if (this.#leaderSeenAt === -Infinity && now - this.#begunAt < LEADER_UNSEEN_MS) return undefined;
     if (this.doubt === undefined && this.#isSaved) return 0;
     const ageMs = wall.wallNow() - (catalog.newestRestorable?.createdAt ?? Infinity);
-    const savedAt = this.#sightings[this.#lastSaved()]?.at;
-    const firstAt = this.#sightings[0]?.at ?? this.#begunAt;
+    const savedAt = this.#observations[this.#lastSavedIndex()]?.at;
+    const firstAt = this.#observations[0]?.at ?? this.#begunAt;
     return Math.max(1, Math.round(savedAt === undefined ? Math.max(ageMs, now - firstAt) : now - savedAt));
   }
 
   get #isSaved(): boolean {
-    const last = this.#lastSaved();
-    return last >= 0 && last === this.#sightings.length - 1;
+    const last = this.#lastSavedIndex();
+    return last >= 0 && last === this.#observations.length - 1;
   }
 
-  /** The place of the last sighting whose revision a restore would have; -1: none. */
-  #lastSaved(): number {
+  /** Returns the index of the last observation whose revision a restore would have, or -1. */
+  #lastSavedIndex(): number {
     const saved = this.dependencies.catalog.newestRestorable?.revision ?? 0;
-    this.#followed();
-    return this.#sightings.findLastIndex(({ revision }) => revision <= saved);
+    this.#syncHistory();
+    return this.#observations.findLastIndex(({ revision }) => revision <= saved);
   }
 
-  /** Revisions of another history tell nothing about this one. */
-  #followed(): { reached: End | undefined } {
+  /** Returns the state for the catalog's current history. It starts afresh when the history changes, because revisions of another history say nothing about this one. */
+  #syncHistory(): { reached: BackupPosition | undefined } {
     const id = this.dependencies.catalog.own?.id;
     if (this.#history !== undefined && this.#history.id === id) return this.#history;
-    this.#sightings = [];
+    this.#observations = [];
     this.#history = { id, reached: undefined };
     return this.#history;
   }
 }
 
-function isBefore(one: End, other: End | undefined): boolean {
-  return other !== undefined && (one.revision < other.revision || one.appliedIndex < other.appliedIndex);
+function isBefore(position: BackupPosition, other: BackupPosition | undefined): boolean {
+  return other !== undefined && (position.revision < other.revision || position.appliedIndex < other.appliedIndex);
 }

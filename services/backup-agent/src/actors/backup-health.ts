@@ -11,12 +11,12 @@ export interface BackupHealthDependencies {
   readonly logger: Logger;
   /** Aborted when the agent stops. */
   readonly signal: AbortSignal;
-  readonly publish: (event: BackupEventName, facts: Readonly<Record<string, unknown>>) => void;
-  /** For the cluster's timeline. */
+  readonly publish: (event: BackupEventName, details: Readonly<Record<string, unknown>>) => void;
+  /** Reports a failure to the cluster's timeline. */
   readonly failed: (text: string) => void;
 }
 
-/** A request or a piece may fail once, as when a member restarts. Only failures that last are reported, and then each minute. */
+/** How long failures must last before they are reported. A request or a segment may fail once, for example when a member restarts. Lasting failures are then reported each minute. */
 export const PATIENCE_MS = 10_000;
 export const REPORT_MS = 60_000;
 
@@ -37,7 +37,7 @@ export class BackupHealth {
    * Monotonic time of the newest backup that was in the store at the start. After a failed run, lateness is measured from here. Before
    * that, the backup may be old only because the cluster has not changed.
    */
-  #foundAt = Infinity;
+  #existingBackupAt = Infinity;
   #isLateReported = false;
 
   /** @param lateAfterMs Backups are late after this time without a new one. */
@@ -64,7 +64,7 @@ export class BackupHealth {
   }
 
   /**
-   * Called regularly. A store retries for a minute before it fails, and a share may hang for ever.
+   * Records whether a request to the store is stuck, and reports a stall that lasts. Called regularly. A store retries for a minute before it fails, and a share may hang for ever.
    *
    * @param reason Why a request is stuck; `undefined` if none is.
    * @returns True if it has reported a failure.
@@ -79,38 +79,51 @@ export class BackupHealth {
     return true;
   }
 
-  /** Another agent answers for the backups. */
+  /** Resets the state, because another agent is responsible for the backups. */
   standBy(): void {
-    this.targetFault = this.#stall = undefined;
+    this.#stall = undefined;
+    this.targetFault = undefined;
     this.#isLateReported = false;
     this.#lastGoodAt = this.dependencies.clock.now();
   }
 
-  /** @param createdAt Of the newest backup in the store. */
+  /**
+   * Records the newest backup that was already in the store.
+   *
+   * @param createdAt The time of that backup.
+   */
   found(createdAt: number): void {
     const { clock, wall } = this.dependencies;
     this.successAt = createdAt;
-    this.#foundAt = clock.now() - Math.max(0, wall.wallNow() - createdAt);
+    this.#existingBackupAt = clock.now() - Math.max(0, wall.wallNow() - createdAt);
   }
 
-  /** The backups have everything that the cluster had so many milliseconds ago. */
+  /** Records that the backups have everything that the cluster had `agoMs` milliseconds ago. */
   succeeded(agoMs: number): void {
     const { clock, wall } = this.dependencies;
-    // Pieces go on while a full backup runs.
+    // Segments are still written while a full backup runs, so a later success may already be recorded.
     if (clock.now() - agoMs >= this.#lastGoodAt || this.successAt === undefined)
       this.successAt = wall.wallNow() - Math.round(agoMs);
     this.#lastGoodAt = Math.max(this.#lastGoodAt, clock.now() - agoMs);
-    this.#foundAt = Infinity;
+    this.#existingBackupAt = Infinity;
     this.#isLateReported = false;
   }
 
-  /** A backup was needed and could not be made. @returns The reason. */
+  /**
+   * Reports that a backup was needed and could not be made.
+   *
+   * @returns The error's message.
+   */
   missed(what: string, error: unknown, span?: Span): string {
-    this.#lastGoodAt = Math.min(this.#lastGoodAt, this.#foundAt);
+    this.#lastGoodAt = Math.min(this.#lastGoodAt, this.#existingBackupAt);
     return this.fail(what, error, span);
   }
 
-  /** @returns The reason. */
+  /**
+   * Reports a failure to the log, to subscribers and to the cluster's timeline.
+   *
+   * @returns The error's message.
+   */
   fail(what: string, error: unknown, span?: Span): string {
     const { wall, logger, publish, signal, failed } = this.dependencies;
     const reason = messageOf(error);

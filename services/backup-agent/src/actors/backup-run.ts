@@ -26,10 +26,7 @@ import { hasOutgrownBase, KEPT_IN_PLACE, lastOrderIn } from "./stream-rules";
 import type { TargetGuard } from "./target-guard";
 
 export interface BackupRunOptions extends EncryptionChoice {
-  /**
-   * The agent has served another cluster, from which this one was not made. A member that starts on an empty disk begins such a cluster,
-   * and a restore would choose its backup. So it gets none while it is older than all backups of the other one.
-   */
+  /** Set if the agent has backed up another cluster before, from which this one doesn't descend. A member that starts on an empty disk creates such a cluster, and a restore would choose its backup. So it is not backed up while its revision is below that of all backups of the other cluster. */
   readonly isUnrelated?: boolean | undefined;
 }
 
@@ -44,11 +41,12 @@ export interface BackupRunDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly tracer: Tracer;
-  /** Under continuous backup: see `ContinuousBackup.joining`. */
-  readonly joining?: (() => Join) | undefined;
+  /** Set with continuous backup: see `ContinuousBackup.prepareStreamChoice`. */
+  readonly joining?: (() => ChooseStream) | undefined;
 }
 
-type Join = (view: ClusterView, reading: MemberReading, branch: Branch) => string;
+/** Returns the id of the stream to which a full backup belongs. */
+type ChooseStream = (view: ClusterView, reading: MemberReading, branch: Branch) => string;
 
 /** Without `isCurrent`, the cluster may have acknowledged writes that the backups lack. */
 export type BackupOutcome = Pick<ClusterView, "isCurrent"> &
@@ -60,10 +58,7 @@ export type BackupOutcome = Pick<ClusterView, "isCurrent"> &
 
 /** Largest number of attempts, each with another member. */
 const ATTEMPTS_MAX = 3;
-/**
- * The longest waits in milliseconds: for a member that has all acknowledged writes and is not busy, and for a leader. After the second one
- * a quorum loss is assumed, during which each backup waits that long.
- */
+/** The longest waits in milliseconds: for a member that has all acknowledged writes and is not busy, and for a leader. When the wait for a leader ends, a quorum loss is assumed. During a quorum loss, each backup waits that long. */
 const WAIT_MS = { member: 60_000, leader: 10_000 };
 const WAIT_STEP_MS = 500;
 /** Largest number of incremental backups on a full one: two days, at one every five minutes. It limits the time that a restore takes. */
@@ -95,46 +90,46 @@ export class BackupRun {
    * @throws {BackupAbortedError} `signal` was aborted.
    * @throws As {@link BackupRepository} does.
    */
-  async run(wanted: BackupKind, control: RunControl): Promise<BackupOutcome> {
+  async run(requestedKind: BackupKind, control: RunControl): Promise<BackupOutcome> {
     const { catalog, source, guard, writer, clock, logger } = this.dependencies;
     const { signal, trace } = control;
     if (!catalog.isLoaded) await catalog.refresh();
     const begunAt = clock.now();
-    let isFullWanted = wanted === "full";
+    let isFullWanted = requestedKind === "full";
     for (let attempt = 1; ;) {
       if (signal.aborted) throw new BackupAbortedError();
       try {
-        const { view, known, join } = await this.#awaitCurrent(begunAt, control);
+        const { view, known: backupsBeforeView, join: chooseStream } = await this.#awaitUpToDateView(begunAt, control);
         const { isCurrent } = view;
         const { branch } = catalog.own!;
         const { newestRestorable } = catalog;
         if (!isCurrent && newestRestorable !== undefined && view.appliedIndex < newestRestorable.appliedIndex)
           return { kind: "nothing-new", since: newestRestorable, isCurrent };
         this.#refuseReplacement(view);
-        const last = isFullWanted ? undefined : await this.#parentFor(view, known);
-        const needed = last === undefined ? "full" : await this.#kindAfter(last, view, trace);
+        const last = isFullWanted ? undefined : await this.#parentFor(view, backupsBeforeView);
+        const needed = last === undefined ? "full" : await this.#neededKindAfter(last, view, trace);
         if (last !== undefined && needed === undefined)
           return { kind: "nothing-new", since: last, isCurrent };
         const parent = needed === "incremental" ? last : undefined;
         if (parent === undefined) {
-          // A full backup would make a target that was emptied since the last listing look whole.
+          // A full backup would make a target that was emptied since the last listing look intact.
           await catalog.refresh();
           guard.check(view);
           checkEncryption(this.options, catalog);
         }
-        using reading = await this.#step("open", trace, () =>
+        using reading = await this.#traced("open", trace, () =>
           source.open(view, parent, parent?.stream && parent.appliedIndex, control.bytesPerSecond),
         );
         const usable = parent === undefined || reading.compactRevision <= parent.revision;
         if (!usable) {
           this.#makeFullInstead("what changed has been compacted");
           isFullWanted = true;
-          continue; // the open state has only the changes
+          continue; // the open view has only the changes
         }
         const manifest = await writer.write(
           view,
           reading,
-          placeOf(reading, parent, branch, () => join?.(view, reading, branch)),
+          writeOptionsFor(reading, parent, branch, () => chooseStream?.(view, reading, branch)),
           control,
         );
         catalog.add(manifest);
@@ -159,26 +154,26 @@ export class BackupRun {
   /**
    * Surveys the cluster until a member has applied all writes that were acknowledged at the beginning, or the time is up.
    *
-   * @returns `known` has the backups from before the view.
+   * @returns `backupsBeforeView` has the backups from before the view.
    */
-  async #awaitCurrent(
+  async #awaitUpToDateView(
     begunAt: number,
     control: RunControl,
-  ): Promise<{ view: ClusterView; known: ReadonlySet<BackupRecord>; join: Join | undefined }> {
+  ): Promise<{ view: ClusterView; known: ReadonlySet<BackupRecord>; join: ChooseStream | undefined }> {
     const { catalog, tracker, clock } = this.dependencies;
     // Under load, followers never catch up with the index of the same survey. A member that replays its log may know earlier voters.
-    const awaited = new Map<string, number>();
+    const targetIndexByVoters = new Map<string, number>();
     for (;;) {
-      const known = new Set(catalog.backups);
-      const join = this.dependencies.joining?.();
-      const view = await this.#step("survey", control.trace, () => tracker.track());
+      const backupsBeforeView = new Set(catalog.backups);
+      const chooseStream = this.dependencies.joining?.();
+      const view = await this.#traced("survey", control.trace, () => tracker.track());
       const { clusterId, statuses, acknowledgedIndex, appliedIndex, hasLeader } = view;
       const voters = [clusterId, ...votersOf(voterSetsIn(statuses))].join();
       const isCurrent =
         view.isCurrent ||
-        (acknowledgedIndex !== undefined && appliedIndex >= awaited.getOrInsert(voters, acknowledgedIndex));
+        (acknowledgedIndex !== undefined && appliedIndex >= targetIndexByVoters.getOrInsert(voters, acknowledgedIndex));
       if (isCurrent || clock.now() - begunAt >= (hasLeader ? WAIT_MS.member : WAIT_MS.leader))
-        return { view: { ...view, isCurrent }, known, join };
+        return { view: { ...view, isCurrent }, known: backupsBeforeView, join: chooseStream };
       await this.#wait(control);
     }
   }
@@ -188,11 +183,15 @@ export class BackupRun {
     if (signal.aborted) throw new BackupAbortedError();
   }
 
-  #step<T>(name: string, trace: TraceContext | undefined, work: () => Promise<T>): Promise<T> {
+  #traced<T>(name: string, trace: TraceContext | undefined, work: () => Promise<T>): Promise<T> {
     return inSpan(this.dependencies.tracer.startSpan(`backup-agent ${name}`, trace), work);
   }
 
-  /** @throws {OtherClusterError} */
+  /**
+   * Refuses to back up an unrelated cluster that is behind all existing backups.
+   *
+   * @throws {OtherClusterError}
+   */
   #refuseReplacement({ clusterId, revision }: ClusterView): void {
     const backups = this.dependencies.catalog.histories.flatMap(({ made }) => made);
     const last = backups.at(-1);
@@ -206,13 +205,13 @@ export class BackupRun {
       );
   }
 
-  /** Returns the newest backup if an incremental one can continue it. @param known The backups from before `view`. */
-  async #parentFor(view: ClusterView, known: ReadonlySet<BackupRecord>): Promise<BackupRecord | undefined> {
+  /** Returns the newest backup if an incremental one can continue it. @param backupsBeforeView The backups from before `view`. */
+  async #parentFor(view: ClusterView, backupsBeforeView: ReadonlySet<BackupRecord>): Promise<BackupRecord | undefined> {
     const { catalog } = this.dependencies;
-    // A piece that was written meanwhile would make the cluster seem older than its backups.
-    let parent = catalog.backups.findLast((backup) => backup.stream === undefined || known.has(backup));
+    // A segment that was written meanwhile would make the cluster seem older than its backups.
+    let parent = catalog.backups.findLast((backup) => backup.stream === undefined || backupsBeforeView.has(backup));
     if (parent !== undefined && !(await this.dependencies.repository.has(parent))) {
-      // Another program has removed or corrupt it.
+      // Another program has removed or corrupted it.
       catalog.forget(parent);
       await catalog.refresh();
       parent = catalog.backups.at(-1);
@@ -241,23 +240,23 @@ export class BackupRun {
    *
    * @returns `undefined` if nothing has changed.
    */
-  async #kindAfter(
+  async #neededKindAfter(
     last: BackupRecord,
     view: ClusterView,
     trace: TraceContext | undefined,
   ): Promise<BackupKind | undefined> {
     if (view.revision > last.revision) return "incremental";
     if (view.appliedIndex === last.appliedIndex) return undefined;
-    // A piece doesn't have all leases, so it can't be compared.
+    // A segment doesn't have all leases, so it can't be compared.
     if (last.stream !== undefined && view.appliedIndex > last.appliedIndex) return "incremental";
     const stored = await this.#digestOf(last);
     if (stored === undefined) {
       this.#makeFullInstead("the last backup is corrupt");
       return "full";
     }
-    using reading = await this.#step("open", trace, () => this.dependencies.source.open(view, last));
+    using reading = await this.#traced("open", trace, () => this.dependencies.source.open(view, last));
     if (reading.revision > last.revision) return "incremental";
-    const digest = await this.#step("transfer", trace, () => reading.digest());
+    const digest = await this.#traced("transfer", trace, () => reading.digest());
     if (digest === stored) return undefined;
     if (view.appliedIndex > last.appliedIndex) return "incremental";
     this.#makeFullInstead("the cluster's log is shorter than at the last backup");
@@ -280,15 +279,15 @@ export class BackupRun {
   }
 }
 
-/** Returns what the client that has asked for the backup is told. */
+/** Converts an outcome into the notice for the client that requested the backup. */
 export function noticeOf(outcome: BackupOutcome): BackupNotice {
-  const doubt = outcome.isCurrent ? {} : ({ hasLeader: false } as const);
+  const leaderFlag = outcome.isCurrent ? {} : ({ hasLeader: false } as const);
   return outcome.kind === "made"
-    ? { kind: "made", backup: summaryOf(outcome.manifest), ...doubt }
-    : { kind: "nothing-new", since: summaryOf(outcome.since), ...doubt };
+    ? { kind: "made", backup: summaryOf(outcome.manifest), ...leaderFlag }
+    : { kind: "nothing-new", since: summaryOf(outcome.since), ...leaderFlag };
 }
 
-function placeOf(
+function writeOptionsFor(
   { storedBytes }: MemberReading,
   parent: BackupRecord | undefined,
   branch: Branch,

@@ -53,7 +53,7 @@ export interface BackupSchedulerDependencies {
   /** Aborted by `stop`. */
   readonly abort: AbortController;
   readonly publish: BackupHealthDependencies["publish"];
-  /** For the cluster's timeline. */
+  /** Reports a new backup to the cluster's timeline. */
   readonly made: (backup: MadeBackup) => void;
 }
 
@@ -64,7 +64,7 @@ export interface BackupRequest {
   readonly notify: (notice: BackupNotice) => void;
   /** The trace context of the client, whose sampling decision holds. */
   readonly trace?: TraceContext | undefined;
-  /** Default: that of scheduled backups. */
+  /** The read rate. The default is that of scheduled backups. */
   readonly bytesPerSecond?: number | undefined;
   /** The backup is made even if the target has lost the earlier ones. */
   readonly beginsAnew?: boolean;
@@ -74,20 +74,20 @@ export interface BackupRequest {
 const REQUESTS_MAX = 8;
 const WAITING: BackupNotice = { kind: "progress", phase: "wait", bytes: 0 };
 /** Time for the current run to end when the agent stops, in milliseconds. A store that hangs may not hold up the end. */
-const STOP_MS = 3000;
+const STOP_TIMEOUT_MS = 3000;
 /** Time between two notices to clients that wait, in milliseconds. */
-const WAITING_MS = 30_000;
+const WAITING_NOTICE_INTERVAL_MS = 30_000;
 /** The shortest time between two repairs of a chain, and between two attempts to make room in a failing target, in milliseconds. */
-const EXTRA_RUN_MS = 60_000;
+const EXTRA_RUN_INTERVAL_MS = 60_000;
 
-type Run = DueRun | "opening" | "remove";
+type RunKind = DueRun | "opening" | "remove";
 
 /** Makes the backups of the active agent, one at a time: scheduled and requested ones. After each it removes old backups. */
 export class BackupScheduler {
   /** Replaces the encryption key before the next run. One run must write and verify with one key. */
   nextKey: BackupKey | undefined;
   readonly #requests: BackupRequest[] = [];
-  #running: Run | undefined;
+  #running: RunKind | undefined;
   #work: Promise<void> = Promise.resolve();
   #isOpen = false;
   #openAt = -Infinity;
@@ -100,7 +100,7 @@ export class BackupScheduler {
     private readonly dependencies: BackupSchedulerDependencies,
   ) {}
 
-  /** True if pieces may be written: the backups in the store are known, and no new key waits. */
+  /** True if segments may be written: the backups in the store are known, and no key change is pending. */
   get isOpen(): boolean {
     return (
       this.#isOpen &&
@@ -128,10 +128,10 @@ export class BackupScheduler {
 
   /** Called regularly while this agent is active. Starts the next run that is due. */
   tick(): void {
-    const { health, watch, guard, evidence, old, abort, clock } = this.dependencies;
+    const { health, watch: monitor, guard, evidence, old: retention, abort, clock } = this.dependencies;
     if (guard.loss !== undefined) this.#isOpen = false;
     health.reportLateness();
-    if (this.isOpen) watch.tick(evidence.isMisfit);
+    if (this.isOpen) monitor.tick(evidence.isMisfit);
     if (this.#running !== undefined) return this.#notifyWaiting();
     if (abort.signal.aborted || !this.#changeKey()) return;
     if (!this.#isOpen) {
@@ -140,8 +140,8 @@ export class BackupScheduler {
     }
     const request = this.#requests.shift();
     if (request !== undefined) return this.#begin(request.kind, () => this.#backUp(request, true));
-    // A full target takes no backup, after which old ones would be removed.
-    if (health.targetFault !== undefined && this.#takeExtraRun("remove") && old.expired.length > 0)
+    // A full target accepts no backup, and old backups are normally removed only after a new one. So they are removed here.
+    if (health.targetFault !== undefined && this.#tryReserveExtraRun("remove") && retention.expired.length > 0)
       return this.#begin("remove", () => this.#removeOld());
     const run = this.#nextRun();
     if (run === "verify") this.#begin(run, () => this.#verify());
@@ -183,7 +183,7 @@ export class BackupScheduler {
     abort.abort();
     for (const { notify } of this.#requests.splice(0)) notify({ kind: "failed", reason: "the agent stops" });
     await new Promise<void>((resolve) => {
-      const timer = this.dependencies.clock.setTimer(STOP_MS, resolve);
+      const timer = this.dependencies.clock.setTimer(STOP_TIMEOUT_MS, resolve);
       void Promise.all([this.#work, continuous?.work, merger.work]).finally(() => {
         timer.cancel();
         resolve();
@@ -192,28 +192,28 @@ export class BackupScheduler {
   }
 
   #nextRun(): DueRun | undefined {
-    const { continuous, watch, due, wall, logger } = this.dependencies;
-    const mayAdd = continuous !== undefined || due.allowsExtra(wall.wallNow());
-    const because =
-      mayAdd && watch.takeOvertaken()
+    const { continuous, watch: monitor, due, wall, logger } = this.dependencies;
+    const allowsExtraRun = continuous !== undefined || due.allowsExtra(wall.wallNow());
+    const reason =
+      allowsExtraRun && monitor.takeOvertaken()
         ? "another cluster has begun backups in the target"
         : continuous?.takeFullBackup();
-    if (because !== undefined) {
-      logger.info(`making a full backup${continuous ? " for the continuous one" : ""}`, { because });
+    if (reason !== undefined) {
+      logger.info(`making a full backup${continuous ? " for the continuous one" : ""}`, { because: reason });
       return "full";
     }
     const run = due.due(wall.wallNow());
-    if (continuous === undefined) return run === "full" || !mayAdd ? run : (this.#repair() ?? run);
+    if (continuous === undefined) return run === "full" || !allowsExtraRun ? run : (this.#repairRun() ?? run);
     if (run !== "full" || !continuous.endsWithFull) return run;
     due.done(run, wall.wallNow());
     return undefined;
   }
 
-  /** An incremental backup becomes a full one if it has nothing to continue. */
-  #repair(): DueRun | undefined {
+  /** Returns an extra run if the newest backups can't be restored. An incremental backup becomes a full one if it has nothing to continue. */
+  #repairRun(): DueRun | undefined {
     const { catalog, evidence, health, metrics } = this.dependencies;
     const fault = catalog.running && evidence.chainFault;
-    if ((fault === undefined && !evidence.isLagUnknown) || !this.#takeExtraRun("repair")) return undefined;
+    if ((fault === undefined && !evidence.isLagUnknown) || !this.#tryReserveExtraRun("repair")) return undefined;
     if (fault !== undefined && evidence.hasLoss) {
       metrics().runs.failed.value += 1;
       health.fail("the newest backups can't be restored", new Error(fault));
@@ -221,9 +221,9 @@ export class BackupScheduler {
     return "incremental";
   }
 
-  #takeExtraRun(kind: "repair" | "remove"): boolean {
+  #tryReserveExtraRun(kind: "repair" | "remove"): boolean {
     const now = this.dependencies.clock.now();
-    if (now - this.#extraRunAt[kind] < EXTRA_RUN_MS) return false;
+    if (now - this.#extraRunAt[kind] < EXTRA_RUN_INTERVAL_MS) return false;
     this.#extraRunAt[kind] = now;
     return true;
   }
@@ -235,21 +235,21 @@ export class BackupScheduler {
   }
 
   /**
-   * Lists the store anew, as a start with this key file would. The backups of a former key are not continued, and are removed only if the file has it.
+   * Switches to a new encryption key, if there is one. The store is then listed again, as after a start with this key file. Backups with a former key are not continued, and are removed only if the key file still has that key.
    *
-   * @returns False while a piece or a merge still uses the old key.
+   * @returns False while a segment or a merge still uses the old key.
    */
   #changeKey(): boolean {
-    const { repository, catalog, continuous, merger, watch, logger } = this.dependencies;
+    const { repository, catalog, continuous, merger, watch: monitor, logger } = this.dependencies;
     if (this.nextKey === undefined || !this.#hasNewKey) return true;
-    if ((continuous?.work ?? merger.work ?? watch.work) !== undefined) return false;
+    if ((continuous?.work ?? merger.work ?? monitor.work) !== undefined) return false;
     const lost = repository.key?.ids.filter((id) => this.nextKey?.withId(id) === undefined) ?? [];
-    const facts = { oldKeyId: repository.key?.id, keyId: this.nextKey.id };
-    if (lost.length === 0) logger.info("the key file has changed", facts);
+    const logFields = { oldKeyId: repository.key?.id, keyId: this.nextKey.id };
+    if (lost.length === 0) logger.info("the key file has changed", logFields);
     else
       logger.warn(
         "the encryption key was replaced, and the key file lacks a former key. Add it as a further line: earlier backups need it",
-        { ...facts, lost },
+        { ...logFields, lost },
       );
     repository.key = this.nextKey;
     catalog.forgetAll();
@@ -258,15 +258,15 @@ export class BackupScheduler {
     return true;
   }
 
-  /** Clients give up after a silence, and the current run may take hours. */
+  /** Tells waiting clients that their request is still queued. They give up if they hear nothing, and the current run may take hours. */
   #notifyWaiting(): void {
     const now = this.dependencies.clock.now();
-    if (now - this.#waitingNoticeAt < WAITING_MS) return;
+    if (now - this.#waitingNoticeAt < WAITING_NOTICE_INTERVAL_MS) return;
     this.#waitingNoticeAt = now;
     for (const { notify } of this.#requests) notify(WAITING);
   }
 
-  #begin(run: Run, work: () => Promise<void>): void {
+  #begin(run: RunKind, work: () => Promise<void>): void {
     this.#running = run;
     this.#progressAt = this.dependencies.clock.now();
     this.#work = work().finally(() => (this.#running = undefined));
@@ -274,10 +274,10 @@ export class BackupScheduler {
 
   /** Lists the backups in the store. They show which runs were missed. */
   async #open(): Promise<void> {
-    const { catalog, continuous, watch, old, health, clock, wall, logger, due } = this.dependencies;
+    const { catalog, continuous, watch: monitor, old: retention, health, clock, wall, logger, due } = this.dependencies;
     try {
-      await watch.look();
-      await old.sweep();
+      await monitor.look();
+      await retention.sweep();
       await continuous?.resume();
       const now = wall.wallNow();
       const { last } = this;
@@ -304,7 +304,7 @@ export class BackupScheduler {
   }
 
   async #backUp({ kind, notify, trace, bytesPerSecond }: BackupRequest, isRequested = false): Promise<void> {
-    const { run, watch, due, marks, health, abort, clock, wall, logger, metrics, publish } =
+    const { run, watch: monitor, due, marks: timestamps, health, abort, clock, wall, logger, metrics, publish } =
       this.dependencies;
     const startedAt = clock.now();
     const wallStartedAt = wall.wallNow();
@@ -316,8 +316,8 @@ export class BackupScheduler {
         this.#progressAt = clock.now();
         notify({ kind: "progress", ...step });
       };
-      // Whoever asks relies on the response at once, so the last listing is too old.
-      if (isRequested) await watch.list();
+      // The client relies on the response at once, so the last listing is too old.
+      if (isRequested) await monitor.list();
       const outcome = await run.run(kind, {
         signal: abort.signal,
         progress,
@@ -339,7 +339,7 @@ export class BackupScheduler {
       span?.setAttribute("backup.id", manifest.id);
       span?.setAttribute("backup.bytes", manifest.data.bytes);
       const tookMs = Math.round(clock.now() - startedAt);
-      marks.forget(manifest.revision);
+      timestamps.forget(manifest.revision);
       metrics().count(manifest, tookMs);
       const summary = summaryOf(manifest);
       logger.info("backed up", { ...summary, tookMs, traceparent: span?.context });
@@ -359,8 +359,8 @@ export class BackupScheduler {
   }
 
   #removeOld(trace?: TraceContext): Promise<void> {
-    const { old, clock } = this.dependencies;
-    return old.remove(() => (this.#progressAt = clock.now()), trace);
+    const { old: retention, clock } = this.dependencies;
+    return retention.remove(() => (this.#progressAt = clock.now()), trace);
   }
 
   async #verify(): Promise<void> {
@@ -371,12 +371,12 @@ export class BackupScheduler {
     try {
       const newest = this.last;
       if (newest !== undefined) span?.setAttribute("backup.id", newest.id);
-      const { isComplete, ...facts } = await verification.run(newest, progress);
+      const { isComplete, ...result } = await verification.run(newest, progress);
       if (isComplete) due.done("verify", now);
       if (newest !== undefined) health.verification = { at: wall.wallNow(), hasPassed: true };
       metrics().verifications.passed.value += 1;
-      logger.info("verified", { ...facts, traceparent: span?.context });
-      publish("verified", { ...facts });
+      logger.info("verified", { ...result, traceparent: span?.context });
+      publish("verified", { ...result });
     } catch (error) {
       span?.fail(error);
       due.failed("verify", now);

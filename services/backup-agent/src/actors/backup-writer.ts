@@ -27,9 +27,9 @@ export interface BackupWriterDependencies {
   readonly marksUpTo: (revision: number) => readonly RevisionMark[];
 }
 
-/** What a new backup continues. */
+/** How a new backup is written: what it continues, and to which stream and branch it belongs. */
 export interface BackupPlace {
-  /** `undefined`: the backup is a full one. */
+  /** The end of the backup that this one continues. `undefined` for a full backup. */
   readonly since: Pick<BackupRecord, "revision" | "appliedIndex" | "keyCount"> | undefined;
   /** Its parent, unless it is in a stream. */
   readonly parent?: BackupRecord | undefined;
@@ -37,11 +37,11 @@ export interface BackupPlace {
   readonly branch: Branch;
   /** Whether the member hashes its whole state for it. */
   readonly isHashed: boolean;
-  /** For a piece, whose delay is the RPO. Its merge reads it back. */
+  /** Set for a segment, whose delay is the RPO. It is not read back now, but when it is merged. */
   readonly isUrgent?: boolean;
 }
 
-/** How a run is ended and watched. */
+/** Lets the caller abort a run and follow its progress. */
 export interface RunControl {
   readonly signal: AbortSignal;
   readonly progress: (progress: RepositoryProgress) => void;
@@ -51,8 +51,8 @@ export interface RunControl {
   readonly bytesPerSecond?: number | undefined;
 }
 
-/** A piece is a mark itself, so it leaves out the marks of so many milliseconds before it. */
-const OWN_MARK_MS = 500;
+/** A segment's own time is a timestamp already, so it leaves out the timestamps within this many milliseconds of it. */
+const REDUNDANT_TIMESTAMP_MS = 500;
 
 /** The agent or the command was stopped during the backup. */
 export class BackupAbortedError extends Error {
@@ -79,41 +79,38 @@ export class BackupWriter {
   async write(
     view: ClusterView,
     reading: MemberReading,
-    place: BackupPlace,
+    options: BackupPlace,
     { signal, progress, trace }: RunControl,
   ): Promise<Manifest> {
     const { repository, source, tracer, marksUpTo } = this.dependencies;
-    const { since } = place;
+    const { since } = options;
     if (
       since &&
       (reading.revision < since.revision ||
         (reading.revision === since.revision && reading.appliedIndex <= since.appliedIndex))
     )
       throw new SourceError("lost", "The member is not as far as the last backup");
-    const head = this.#headOf(view, reading, place);
+    const head = this.#buildHead(view, reading, options);
     // The hash is requested now, because the revision may be compacted later.
-    const hash = place.isHashed
+    const hash = options.isHashed
       ? inSpan(tracer.startSpan("backup-agent hash", trace), () =>
           source.hashKv(reading.member, reading.revision),
         )
       : undefined;
     const end = async () => {
       const { keys, ...total } = reading.total;
-      const marks = marksUpTo(total.revision);
+      const timestamps = marksUpTo(total.revision);
+      const keysBefore = since?.keyCount;
+      const keysAfterChanges = keysBefore === undefined ? undefined : Math.max(0, keysBefore + keys);
       return {
         ...total,
         keys: since === undefined ? keys : 0,
-        keyCount:
-          since === undefined
-            ? keys
-            : since.keyCount === undefined
-              ? undefined
-              : Math.max(0, since.keyCount + keys),
+        keyCount: since === undefined ? keys : keysAfterChanges,
         compactRevision: reading.compactRevision,
         hashKv: hash && (await this.#awaitHash(hash)),
         marks: head.stream
-          ? marks.filter(({ time }) => Math.abs(head.createdAt - time) > OWN_MARK_MS)
-          : marks,
+          ? timestamps.filter(({ time }) => Math.abs(head.createdAt - time) > REDUNDANT_TIMESTAMP_MS)
+          : timestamps,
       };
     };
     let writtenBytes = 0;
@@ -130,7 +127,7 @@ export class BackupWriter {
     try {
       const chunks = unlessAborted(reading.chunks(), signal);
       return await inSpan(tracer.startSpan("backup-agent transfer", trace), () =>
-        repository.write({ ...head, isUrgent: place.isUrgent === true }, chunks, end, progressUnlessAborted),
+        repository.write({ ...head, isUrgent: options.isUrgent === true }, chunks, end, progressUnlessAborted),
       );
     } catch (error) {
       await this.#discard(head);
@@ -138,7 +135,7 @@ export class BackupWriter {
     }
   }
 
-  #headOf(
+  #buildHead(
     view: ClusterView,
     reading: MemberReading,
     { since, parent, stream, branch }: BackupPlace,
@@ -179,7 +176,7 @@ export class BackupWriter {
   /** Removes the data of the failed backup. If that fails, a later sweep does it: data without a manifest don't count as a backup. */
   async #discard(head: BackupHead): Promise<void> {
     const { repository, logger } = this.dependencies;
-    // A dead target fails a piece each second.
+    // An unreachable target fails one segment each second, which would flood the log.
     const level = head.stream && head.kind === "incremental" ? "debug" : "warn";
     await repository
       .remove(head)

@@ -1,8 +1,7 @@
 /**
- * Stores the changes of each second as a piece of a stream (see `stream.ts` of libs/backup).
+ * Continuous backup: stores the changes of each second as a segment of a stream (see `stream.ts` of libs/backup).
  *
- * It runs beside the scheduler, because a full backup or a verification takes minutes, and the pieces must not wait for those. It keeps no
- * changes in memory: the member's history is its buffer, and after a slow or failed write the next piece is simply larger.
+ * It runs beside the scheduler, because a full backup or a verification takes minutes, and the segments must not wait for those. It keeps no changes in memory: the member's history is its buffer, and after a slow or failed write the next segment is simply larger.
  */
 import type { BackupCatalog, BackupRecord, BackupRepository, Branch } from "@quorate/backup";
 import { messageOf, type Clock } from "@quorate/base";
@@ -37,45 +36,46 @@ export interface ContinuousBackupDependencies {
   readonly drawStream: () => string;
 }
 
-interface OpenEnd extends StreamEnd {
-  /** A stream begins before its full backup has been read, so this is found out like `metaDigest`. */
+/** The end of the stream that is being written. */
+interface ActiveStreamEnd extends StreamEnd {
+  /** Filled in later, like `metaDigest`, because a stream begins before its full backup has been read. */
   endDigest?: string | undefined;
-  /** Of users, roles, members and the like; `undefined`: not known yet. */
+  /** A digest of users, roles, members and other metadata. `undefined` until it is known. */
   metaDigest?: string;
-  /** Up to this entry nothing has changed that is worth a piece, such as by an election. */
+  /** Up to this log index nothing has changed that needs a segment. An election, for example, doesn't. */
   checkedIndex: number;
-  /** Since the state of the full backup with which this agent has begun the stream. */
+  /** The net number of keys added since the full backup with which this agent began the stream. */
   readonly addedKeys?: { readonly sinceRevision: number; readonly count: number } | undefined;
 }
 
-/** A client that often compacts all history breaks each new stream. So full backups in a row wait longer each time. */
-const FULL_WAIT_MS = { min: 1000, max: 60_000 };
+/** The backoff between consecutive full backups. A client that often compacts all history breaks each new stream, so the wait doubles each time. */
+const FULL_BACKOFF_MS = { min: 1000, max: 60_000 };
 
 const ROLLED_BACK = "the cluster was rolled back";
 
 export class ContinuousBackup {
-  #end: OpenEnd | undefined;
+  #end: ActiveStreamEnd | undefined;
   #whyNoStream = "continuous backup begins";
   /** The last stream whose end could be restored. */
   #restorableStream: string | undefined;
   #work: Promise<void> | undefined;
   #progressAt = 0;
-  /** Monotonic times. */
+  /** When the cluster was last seen. This and the following times are monotonic. */
   #seenAt = -Infinity;
   #reportFailureAt: number | undefined;
   #lastFull = { at: -Infinity, waitMs: 0 };
-  /** The chain changes only with the list of backups or the end, but is asked for at each tick. */
-  #cached:
+  /** A cache of the chain. It changes only with the list of backups or the stream's end, but is read at each tick. */
+  #cachedChain:
     { backups: readonly BackupRecord[]; end: StreamEnd; chain: BackupRecord[] | undefined } | undefined;
 
   constructor(private readonly dependencies: ContinuousBackupDependencies) {}
 
-  /** The piece that is being written. */
+  /** The write of the current segment, if one is in progress. */
   get work(): Promise<void> | undefined {
     return this.#work;
   }
 
-  /** Time since the last progress of that piece, in milliseconds. */
+  /** Time since the last progress of that write, in milliseconds. */
   get stillMs(): number {
     return this.#work === undefined ? 0 : this.dependencies.clock.now() - this.#progressAt;
   }
@@ -101,14 +101,14 @@ export class ContinuousBackup {
       return;
     const { revision, appliedIndex, endDigest, starts } = last;
     const lineage = { ...own.lineage, ancestors: [], outlived: [], ...last.lineage };
-    const place = { stream: last.stream.id, lineage, branch: own.branch };
-    this.#end = { ...place, revision, appliedIndex, endDigest, starts, checkedIndex: appliedIndex };
-    // A verification may break the chain before the first step has seen it whole.
-    if (chainToEnd(catalog.backups, this.#end) !== undefined) this.#restorableStream = place.stream;
+    const streamIdentity = { stream: last.stream.id, lineage, branch: own.branch };
+    this.#end = { ...streamIdentity, revision, appliedIndex, endDigest, starts, checkedIndex: appliedIndex };
+    // A verification may break the chain before the first step has seen it intact.
+    if (chainToEnd(catalog.backups, this.#end) !== undefined) this.#restorableStream = streamIdentity.stream;
   }
 
   /** Gives up the stream. A full backup then begins another one. */
-  #restart(why: string): void {
+  #abandonStream(why: string): void {
     this.dependencies.logger.info("the stream of the continuous backup ends", { because: why });
     this.#end = undefined;
     this.#whyNoStream = why;
@@ -121,8 +121,8 @@ export class ContinuousBackup {
     if (now < at + waitMs || this.#seenAt <= at) return undefined;
     const chain = this.#chain;
     if (chain !== undefined && !hasOutgrownBase(chain)) return undefined;
-    const isInRow = now - at < 5 * FULL_WAIT_MS.max;
-    this.#lastFull = { at: now, waitMs: isInRow ? Math.min(2 * waitMs, FULL_WAIT_MS.max) : FULL_WAIT_MS.min };
+    const isConsecutive = now - at < 5 * FULL_BACKOFF_MS.max;
+    this.#lastFull = { at: now, waitMs: isConsecutive ? Math.min(2 * waitMs, FULL_BACKOFF_MS.max) : FULL_BACKOFF_MS.min };
     if (this.#end === undefined) return this.#whyNoStream;
     if (chain === undefined && this.#restorableStream === this.#end.stream) {
       this.#restorableStream = undefined;
@@ -133,15 +133,12 @@ export class ContinuousBackup {
       : "no full backup leads to the newest changes";
   }
 
-  /**
-   * Called before the cluster is surveyed for a full backup. The result returns the stream for that backup. Without one, a new stream begins
-   * at its state.
-   */
+  /** Call this before the cluster is surveyed for a full backup. The function that it returns gives the stream id for that backup. If there is no stream, a new one begins at the backup's state. */
   joining(): (view: ClusterView, reading: MemberReading, branch: Branch) => string {
-    // Later pieces would make the survey look like a cluster that has lost writes.
+    // Segments written later would make the survey look like a cluster that has lost writes.
     const before = this.#end;
     return (view, { revision, appliedIndex }, branch) => {
-      this.#check(view, before?.stream === this.#end?.stream ? before : this.#end);
+      this.#abandonIfBroken(view, before?.stream === this.#end?.stream ? before : this.#end);
       this.#end ??= {
         stream: this.dependencies.drawStream(),
         lineage: view.lineage,
@@ -156,34 +153,38 @@ export class ContinuousBackup {
     };
   }
 
-  /** The revision of the last piece or backup. */
+  /** The revision of the last segment or backup. */
   get revision(): number {
     return Math.max(this.#end?.revision ?? 0, this.dependencies.catalog.backups.at(-1)?.revision ?? 0);
   }
 
   /**
-   * Called each second. Stores what has changed, unless the last piece is still being written.
+   * Called each second. Stores what has changed, unless the last segment is still being written.
    *
-   * @param unchanged Called if the last piece has all that the cluster had at `view`, also its users, roles and quotas.
+   * @param onUnchanged Called if the last segment has all that the cluster had at `view`, including its users, roles and quotas.
    */
-  step(view: ClusterView, unchanged: () => void): void {
+  step(view: ClusterView, onUnchanged: () => void): void {
     const { catalog, clock, signal } = this.dependencies;
     this.#seenAt = clock.now();
     // Full backups report their own failures.
     if (this.#end === undefined) this.#reportFailureAt = undefined;
     if (this.#work !== undefined || signal.aborted || catalog.running === undefined) return;
-    this.#check(view);
+    this.#abandonIfBroken(view);
     const end = this.#end;
     if (end === undefined || view.appliedIndex < end.appliedIndex) return;
     if (view.appliedIndex <= end.checkedIndex && end.metaDigest !== undefined) {
-      unchanged();
+      onUnchanged();
       return this.#succeeded(view, clock.now());
     }
     this.#progressAt = clock.now();
-    this.#work = this.#backUp(view, end, unchanged).finally(() => (this.#work = undefined));
+    this.#work = this.#backUp(view, end, onUnchanged).finally(() => (this.#work = undefined));
   }
 
-  /** A piece could not be written, or no member has answered. @param since When the attempt began. */
+  /**
+   * Records that a segment could not be written, or that no member responded. Only lasting failures are reported.
+   *
+   * @param since When the attempt began.
+   */
   failed(error: unknown, since = this.dependencies.clock.now(), span?: Span): void {
     const { clock, logger, health, metrics } = this.dependencies;
     logger.debug("a piece could not be written", { reason: messageOf(error) });
@@ -198,32 +199,32 @@ export class ContinuousBackup {
     const { backups } = this.dependencies.catalog;
     const end = this.#end;
     if (end === undefined) return undefined;
-    if (this.#cached?.backups !== backups || this.#cached.end !== end)
-      this.#cached = { backups, end, chain: chainToEnd(backups, end) };
-    if (this.#cached.chain !== undefined) this.#restorableStream = end.stream;
-    return this.#cached.chain;
+    if (this.#cachedChain?.backups !== backups || this.#cachedChain.end !== end)
+      this.#cachedChain = { backups, end, chain: chainToEnd(backups, end) };
+    if (this.#cachedChain.chain !== undefined) this.#restorableStream = end.stream;
+    return this.#cachedChain.chain;
   }
 
-  #check(view: ClusterView, end = this.#end): void {
+  #abandonIfBroken(view: ClusterView, end = this.#end): void {
     if (end === undefined) return;
     const isOnBranch = end.branch.rollbacks === this.dependencies.catalog.own?.branch.rollbacks;
     const why = breakOf(end, view) ?? (isOnBranch ? undefined : ROLLED_BACK);
-    if (why !== undefined) this.#restart(why);
+    if (why !== undefined) this.#abandonStream(why);
   }
 
-  async #backUp(view: ClusterView, end: OpenEnd, unchanged: () => void): Promise<void> {
+  async #backUp(view: ClusterView, end: ActiveStreamEnd, onUnchanged: () => void): Promise<void> {
     const { clock, tracer } = this.dependencies;
     const startedAt = clock.now();
     const span = tracer.startRequest("backup-agent piece", undefined, undefined, { kind: "internal" });
     try {
       if (view.revision > end.revision || (await this.#hasOtherChanges(view, end)))
         await this.#write(view, end, span);
-      else unchanged();
+      else onUnchanged();
       this.#succeeded(view, startedAt);
     } catch (error) {
       span?.fail(error);
       if (!(error instanceof DivergedError)) this.failed(error, startedAt, span);
-      else if (this.#end === end) this.#restart(ROLLED_BACK);
+      else if (this.#end === end) this.#abandonStream(ROLLED_BACK);
     } finally {
       span?.end();
     }
@@ -240,7 +241,7 @@ export class ContinuousBackup {
   }
 
   /** Users, leases and more change without a new revision, but the log also grows in an idle cluster. So the rows are compared. */
-  async #hasOtherChanges(view: ClusterView, end: OpenEnd): Promise<boolean> {
+  async #hasOtherChanges(view: ClusterView, end: ActiveStreamEnd): Promise<boolean> {
     using reading = await this.#open(view, end);
     if (reading.revision !== end.revision || reading.appliedIndex < end.appliedIndex) return true;
     const { metaDigest, changesLeases } = await reading.otherChanges(end.appliedIndex);
@@ -251,23 +252,23 @@ export class ContinuousBackup {
     return false;
   }
 
-  async #write(view: ClusterView, end: OpenEnd, span: Span | undefined): Promise<void> {
-    const { guard, writer, catalog, marks, health, clock, logger, metrics, signal } = this.dependencies;
+  async #write(view: ClusterView, end: ActiveStreamEnd, span: Span | undefined): Promise<void> {
+    const { guard, writer, catalog, marks: timestamps, health, clock, logger, metrics, signal } = this.dependencies;
     await guard.checkMounted();
     using reading = await this.#open(view, end);
     if (reading.compactRevision > end.revision) return this.#reportGap(end, reading.compactRevision);
     const startedAt = clock.now();
     const progress = (): void => void (this.#progressAt = clock.now());
-    const place = {
-      since: { ...end, keyCount: this.#keysAt(end) },
+    const writeOptions = {
+      since: { ...end, keyCount: this.#keyCountAt(end) },
       stream: end.stream,
       branch: end.branch,
       isHashed: false,
       isUrgent: true,
     };
-    const piece = await writer.write(view, reading, place, { signal, progress, trace: span?.context });
-    const { id, revision, appliedIndex, endDigest, data } = piece;
-    catalog.add(piece);
+    const segment = await writer.write(view, reading, writeOptions, { signal, progress, trace: span?.context });
+    const { id, revision, appliedIndex, endDigest, data } = segment;
+    catalog.add(segment);
     if (this.#end === end)
       this.#end = {
         ...end,
@@ -275,25 +276,25 @@ export class ContinuousBackup {
         appliedIndex,
         endDigest,
         starts: view.starts,
-        branch: piece.branch!,
+        branch: segment.branch!,
         checkedIndex: appliedIndex,
         metaDigest: reading.metaDigest,
         addedKeys: end.addedKeys && { ...end.addedKeys, count: end.addedKeys.count + reading.total.keys },
       };
-    marks.forget(revision);
+    timestamps.forget(revision);
     health.targetFault = undefined;
-    metrics().count(piece, clock.now() - startedAt);
+    metrics().count(segment, clock.now() - startedAt);
     span?.setAttribute("backup.id", id);
     logger.debug("stored a piece", { id, revision, bytes: data.bytes });
   }
 
-  /** `undefined` while the stream's first full backup is being written. */
-  #keysAt({ stream, revision, addedKeys }: OpenEnd): number | undefined {
+  /** Returns the number of keys at the stream's end. `undefined` while the stream's first full backup is being written. */
+  #keyCountAt({ stream, revision, addedKeys }: ActiveStreamEnd): number | undefined {
     const { backups } = this.dependencies.catalog;
-    const last = backups.findLast((one) => one.stream?.id === stream && one.revision === revision);
+    const last = backups.findLast((backup) => backup.stream?.id === stream && backup.revision === revision);
     if (last?.keyCount !== undefined || addedKeys === undefined) return last?.keyCount;
     const base = backups.find(
-      (one) => one.kind === "full" && one.stream?.id === stream && one.revision === addedKeys.sinceRevision,
+      (backup) => backup.kind === "full" && backup.stream?.id === stream && backup.revision === addedKeys.sinceRevision,
     );
     return base && base.keys + addedKeys.count;
   }
@@ -303,7 +304,7 @@ export class ContinuousBackup {
     this.#reportLoss(
       `the history was compacted up to revision ${compactRevision}, but the backups end at ${end.revision}. The revisions between can't be restored`,
     );
-    this.#restart("what changed has been compacted");
+    this.#abandonStream("what changed has been compacted");
   }
 
   #reportLoss(reason: string): void {

@@ -36,16 +36,16 @@ export class DueRuns {
   done(run: DueRun, at: number): void {
     if (run === "verify") this.#failedVerifications = 0;
     if (this.#failed?.run === run || run !== "verify") this.#failed = undefined;
-    this.#ran(run, at);
+    this.#recordRun(run, at);
   }
 
   failed(run: DueRun, at: number): void {
     if (run === "verify") this.#failedVerifications += 1;
     this.#failed = { run, at };
-    this.#ran(run, at);
+    this.#recordRun(run, at);
   }
 
-  #ran(run: DueRun, at: number): void {
+  #recordRun(run: DueRun, at: number): void {
     if (run === "verify") this.#verifiedAt = at;
     else this.#backupAt = at;
     if (run === "full") this.#fullAt = at;
@@ -66,9 +66,9 @@ export class DueRuns {
     return { ...times, [run]: Math.min(times[run] ?? Infinity, at + waitMs) };
   }
 
-  /** Whether a backup may be made out of turn: some are scheduled at all, and none has just failed. */
+  /** Whether an unscheduled backup may be made: backups are scheduled at all, and none has just failed. */
   allowsExtra(now: number): boolean {
-    this.#limitTo(now);
+    this.#clampTimesTo(now);
     const { full, incremental, retryMs } = this.options;
     const isOff = full.after(now) === undefined && incremental.after(now) === undefined;
     return (
@@ -79,13 +79,13 @@ export class DueRuns {
 
   /** Returns the run that is due. A full backup comes first, because it makes an incremental one unnecessary. */
   due(now: number): DueRun | undefined {
-    this.#limitTo(now);
+    this.#clampTimesTo(now);
     const times = this.next();
     return (["full", "incremental", "verify"] as const).find((run) => (times[run] ?? Infinity) <= now);
   }
 
   /** Times in the future come from a clock that was ahead and was set back. They would delay all runs until then. */
-  #limitTo(now: number): void {
+  #clampTimesTo(now: number): void {
     this.#fullAt = Math.min(this.#fullAt, now);
     this.#backupAt = Math.min(this.#backupAt, now);
     this.#verifiedAt = Math.min(this.#verifiedAt, now);

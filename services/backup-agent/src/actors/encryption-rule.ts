@@ -21,11 +21,16 @@ export function needsChain({ targetAddress, key, isUnencrypted }: EncryptionChoi
   return isRemoteTarget(targetAddress) && key === undefined && isUnencrypted !== true;
 }
 
-/** @param catalog Must be loaded. @throws {EncryptionNeededError} */
+/**
+ * Refuses to write unencrypted backups to S3, unless the operator allows it or they continue an unencrypted chain.
+ *
+ * @param catalog Must be loaded.
+ * @throws {EncryptionNeededError}
+ */
 export function checkEncryption(choice: EncryptionChoice, catalog: Pick<BackupCatalog, "histories">): void {
   if (!needsChain(choice)) return;
   const backups = catalog.histories.flatMap(({ made }) => made);
-  const newest = backups.toSorted((one, other) => one.createdAt - other.createdAt).at(-1);
+  const newest = backups.toSorted((a, b) => a.createdAt - b.createdAt).at(-1);
   if (newest === undefined)
     throw new EncryptionNeededError(
       "A new target in S3 needs an encryption key. Make one with `(umask 077 && openssl rand -hex 32 > backup.key)`, and give it as --encryption-key-file. To store all data there in clear, give --unencrypted",

@@ -1,10 +1,7 @@
 /**
  * Finds out which history the running cluster continues, and begins a new branch if it was rolled back (see `histories.ts` of libs/backup).
  *
- * A cluster that starts from an old copy of its data has the same identity, and uses the same terms, log indexes and revisions again. While
- * it is behind its backups, that shows. Once it has overtaken them, two things tell: its members' starts (see `continuity.ts` there), and its
- * events, because each backup has a hash of those of its last revision. Without a proof from either, a new branch begins too. Otherwise the
- * retention could remove abandoned backups.
+ * A cluster that starts from an old copy of its data has the same identity, and reuses terms, log indexes and revisions. While it is behind its backups, that is obvious. Once it has passed them, two things can reveal it: its members' start lists (see `continuity.ts` there), and its events, because each backup has a hash of the events of its last revision. If neither proves continuity, a new branch begins too. Otherwise retention could remove the abandoned backups.
  */
 import {
   branchesOf,
@@ -37,15 +34,15 @@ export interface HistoryTrackerDependencies {
 type Branches = readonly History<BackupRecord>[];
 
 /** A leader that was cut off lacks writes too, but steps down within this many milliseconds. */
-const DEPOSED_MS = 10_000;
-/** A branch names so many earlier ones. What it shares with older ones is then kept until a person removes it. */
+const LEADER_STEP_DOWN_MS = 10_000;
+/** The maximum number of earlier branches that a branch records. What it shares with older ones is kept until an operator removes it. */
 const FORKS_MAX = 16;
 
 export class HistoryTracker {
   #tracking: Promise<unknown> = Promise.resolve();
   /** The last backup that was compared, and the cluster's state at that time. An idle cluster is not read again. */
-  #compared = "";
-  /** The last backup that the cluster was proven to continue, with the members of that time. Those that it names may be replaced by now. */
+  #lastComparison = "";
+  /** The last backup that the cluster was proven to continue, with the members' starts at the time of that proof. The members that the backup itself names may have been replaced since. */
   #proven: (SeenState & Pick<BackupRecord, "id">) | undefined;
 
   constructor(private readonly dependencies: HistoryTrackerDependencies) {}
@@ -69,17 +66,17 @@ export class HistoryTracker {
     const isFollowed = ({ lineage, branch }: History<BackupRecord>): boolean =>
       running?.branch.rollbacks === branch.rollbacks && isSameCluster(running.lineage, lineage);
     const current = first.branches.findLast(isFollowed) ?? first.branches.at(-1);
-    if ((await this.#isFollowable(current, first.view)) === true)
+    if ((await this.#belongsTo(current, first.view)) === true)
       return this.#follow(first.view, current?.branch);
 
-    if (first.view.statuses.length < first.view.members.length) await pause(DEPOSED_MS, clock);
+    if (first.view.statuses.length < first.view.members.length) await pause(LEADER_STEP_DOWN_MS, clock);
     // Another agent may have begun the new branch already.
     await catalog.refresh();
     const { view, branches } = await this.#survey();
     let verdict: boolean | undefined;
-    for (const known of new Set([branches.findLast(isFollowed) ?? branches.at(-1), branches.at(-1)])) {
-      verdict = await this.#isFollowable(known, view);
-      if (verdict === true) return this.#follow(view, known?.branch);
+    for (const history of new Set([branches.findLast(isFollowed) ?? branches.at(-1), branches.at(-1)])) {
+      verdict = await this.#belongsTo(history, view);
+      if (verdict === true) return this.#follow(view, history?.branch);
     }
     const why =
       verdict === false
@@ -88,13 +85,13 @@ export class HistoryTracker {
     return this.#follow(view, await this.#newBranch(branches, view, why));
   }
 
-  /** The backups are from before the view. A piece that is written meanwhile would make the cluster seem older than they are. */
+  /** Surveys the cluster, and returns its branches as they were before the survey. A segment that is written meanwhile would make the cluster seem older than its backups. */
   async #survey(): Promise<{ readonly view: ClusterView; readonly branches: Branches }> {
-    const { catalog, source, guard, marks } = this.dependencies;
+    const { catalog, source, guard, marks: timestamps } = this.dependencies;
     const histories = catalog.historiesOfAllKeys;
     const view = await source.survey();
     guard.check(view);
-    marks?.follow(view);
+    timestamps?.follow(view);
     return { view, branches: branchesOf(histories, view.lineage) };
   }
 
@@ -103,14 +100,14 @@ export class HistoryTracker {
     return view;
   }
 
-  /** Whether the cluster's next backups belong to this history; `undefined` if nothing proves it or the opposite. */
-  async #isFollowable(
+  /** Whether the cluster's next backups belong to this history. `undefined` if there is no proof either way. */
+  async #belongsTo(
     history: History<BackupRecord> | undefined,
     view: ClusterView,
   ): Promise<boolean | undefined> {
     const last = history?.backups.at(-1);
     if (last === undefined) return true;
-    // It is inherited from the source of a restore or a recovery.
+    // The last backup is inherited from the source of a restore or a recovery.
     if (!isSameCluster({ clusterId: last.clusterId, mark: (last.lineage ?? last.label)?.mark }, view.lineage))
       return true;
     if (hasLostWrites(last, view)) return false;
@@ -121,17 +118,17 @@ export class HistoryTracker {
 
   async #continues(backup: BackupRecord, view: ClusterView): Promise<boolean | undefined> {
     const { id, appliedIndex } = backup;
-    const isKept = this.#isKept(backup, view);
-    if (isKept === false) return false;
+    const hasEntries = this.#hasEntriesOf(backup, view);
+    if (hasEntries === false) return false;
     const compared = `${id} ${view.revision} ${view.effectHash}`;
-    const hasEvents = compared === this.#compared || (await this.dependencies.source.continues(view, backup));
-    if (hasEvents === true) this.#compared = compared;
-    const continues = hasEvents ?? isKept;
+    const hasEvents = compared === this.#lastComparison || (await this.dependencies.source.continues(view, backup));
+    if (hasEvents === true) this.#lastComparison = compared;
+    const continues = hasEvents ?? hasEntries;
     if (continues === true) this.#proven = { id, appliedIndex, starts: view.starts };
     return continues;
   }
 
-  #isKept(backup: BackupRecord, { startLists }: ClusterView): boolean | undefined {
+  #hasEntriesOf(backup: BackupRecord, { startLists }: ClusterView): boolean | undefined {
     const proven = this.#proven?.id === backup.id ? hasKept(this.#proven, startLists) : undefined;
     return proven ?? hasKept(backup, startLists);
   }
@@ -152,13 +149,13 @@ export class HistoryTracker {
     return { rollbacks: branches.at(-1)!.branch.rollbacks + 1, since: Infinity, forks };
   }
 
-  /** A binary search, because a cluster that continues one backup of a branch continues all earlier ones. */
-  async #lastShared(made: readonly BackupRecord[], view: ClusterView): Promise<BackupRecord | undefined> {
+  /** Finds the last backup of a branch that the cluster still continues. A binary search works, because a cluster that continues one backup continues all earlier ones. */
+  async #lastShared(backups: readonly BackupRecord[], view: ClusterView): Promise<BackupRecord | undefined> {
     const compacted = maxOf(view.statuses.map(({ compactRevision }) => compactRevision));
-    const candidates = made.filter((backup) => {
+    const candidates = backups.filter((backup) => {
       const { revision, appliedIndex, endDigest } = backup;
       if (revision > view.revision || appliedIndex > view.appliedIndex) return false;
-      return this.#isKept(backup, view) ?? (endDigest !== undefined && compacted <= revision);
+      return this.#hasEntriesOf(backup, view) ?? (endDigest !== undefined && compacted <= revision);
     });
     let shared = -1;
     let abandoned = candidates.length;

@@ -34,7 +34,7 @@ export class OldBackups {
     private readonly dependencies: OldBackupsDependencies,
   ) {}
 
-  /** Oldest first. None while the cluster's history is unknown. */
+  /** The backups that the policy drops, oldest first. Empty while the cluster's history is unknown. */
   get expired(): readonly BackupRecord[] {
     const { catalog, wall } = this.dependencies;
     const { running, own } = catalog;
@@ -42,10 +42,10 @@ export class OldBackups {
   }
 
   async remove(progress: () => void, trace?: TraceContext): Promise<void> {
-    const { catalog, watch, logger, tracer, metrics } = this.dependencies;
+    const { catalog, watch: monitor, logger, tracer, metrics } = this.dependencies;
     try {
       // Another program may have made an incremental backup on one that is about to be removed, or a kept one may be lost.
-      if (this.expired.length > 0) await watch.list();
+      if (this.expired.length > 0) await monitor.list();
       for (const backup of this.expired.toReversed()) {
         const span = tracer.startRequest("backup-agent remove", trace, undefined, { kind: "internal" });
         span?.setAttribute("backup.id", backup.id);
@@ -60,7 +60,7 @@ export class OldBackups {
     await this.sweep();
   }
 
-  /** At most once an hour. Many bucket policies don't allow this, and backups work without it. */
+  /** Deletes the data of unfinished backups, at most once an hour. Many bucket policies don't allow this, and backups work without it. */
   async sweep(): Promise<void> {
     const { repository, clock, wall, logger } = this.dependencies;
     if (clock.now() - this.#sweptAt < SWEEP_MS) return;

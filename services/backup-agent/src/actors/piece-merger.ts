@@ -29,13 +29,10 @@ export interface PieceMergerDependencies {
   readonly drawName: () => string;
 }
 
-/** Merged pieces stay for at least so many milliseconds, which is longer than a listing takes. */
-const COVERED_MS = 30_000;
+/** Merged segments stay for at least this many milliseconds, which is longer than a listing takes. */
+const REMOVAL_DELAY_MS = 30_000;
 
-/**
- * Merges the pieces of streams, and removes them a round later. A listing is no snapshot: if they were removed at once, it could miss both
- * the pieces and the merged backup. It only ever removes what another stored backup has too, so it may be killed at any step.
- */
+/** Merges the segments of streams, and removes them a round later. A listing is not a snapshot: if they were removed at once, it could miss both the segments and the merged backup. It only ever removes what another stored backup also has, so it may be killed at any step. */
 export class PieceMerger {
   #work: Promise<void> | undefined;
   /** The ids of the backups that were covered at the end of the last round, and its time. */
@@ -48,11 +45,11 @@ export class PieceMerger {
     return this.#work;
   }
 
-  /** Called right after a listing, which shows that the merged backups are still there. */
+  /** Starts a round if one is due. Call it right after a listing, which shows that the merged backups are still there. */
   begin(): void {
     const { catalog, clock, signal } = this.dependencies;
     if (this.#work !== undefined || signal.aborted || catalog.running === undefined) return;
-    if (clock.now() - this.#covered.at < COVERED_MS) return;
+    if (clock.now() - this.#covered.at < REMOVAL_DELAY_MS) return;
     if (catalog.covered.size === 0 && this.#plan().length === 0) return;
     this.#work = this.#round().finally(() => (this.#work = undefined));
   }
@@ -66,7 +63,7 @@ export class PieceMerger {
     const attempt = (what: string, work: () => Promise<void>): Promise<void> =>
       work().catch((error: unknown) => {
         if (signal.aborted) return;
-        // Without merges and removals, the target and the agent's memory fill with pieces.
+        // Without merges and removals, the target and the agent's memory fill with segments.
         metrics().runs.failed.value += 1;
         health.fail(what, error);
       });
@@ -94,11 +91,11 @@ export class PieceMerger {
       catalog.add(merged);
       logger.debug("merged pieces", { id: merged.id, pieces: merged.stream?.pieces });
     } catch (error) {
-      const isOfPart = error instanceof BackupDamagedError || error instanceof BackupUnreadableError;
-      const spoiled = isOfPart && parts.find(({ id }) => id === error.backup);
-      if (!spoiled) throw error;
-      logger.error("backup cannot be used", { id: spoiled.id, reason: error.message });
-      catalog.distrust(spoiled, error);
+      const isAboutOneBackup = error instanceof BackupDamagedError || error instanceof BackupUnreadableError;
+      const unusable = isAboutOneBackup && parts.find(({ id }) => id === error.backup);
+      if (!unusable) throw error;
+      logger.error("backup cannot be used", { id: unusable.id, reason: error.message });
+      catalog.distrust(unusable, error);
     }
   }
 }

@@ -18,22 +18,26 @@ export function breakOf(
   end: StreamEnd,
   view: Pick<ClusterView, "lineage" | "revision" | "appliedIndex" | "statuses" | "startLists">,
 ): string | undefined {
-  const own = end.lineage;
-  const now = view.lineage;
-  if (!isSameCluster(own, now)) return "the last backup is of another cluster";
-  if (lastOrderIn(now) > lastOrderIn(own)) return KEPT_IN_PLACE;
+  const streamLineage = end.lineage;
+  const clusterLineage = view.lineage;
+  if (!isSameCluster(streamLineage, clusterLineage)) return "the last backup is of another cluster";
+  if (lastOrderIn(clusterLineage) > lastOrderIn(streamLineage)) return KEPT_IN_PLACE;
   const isRolledBack = view.appliedIndex >= end.appliedIndex && hasKept(end, view.startLists) === false;
   return isRolledBack || hasLostWrites(end, view)
     ? "the cluster has lost writes that the backups have"
     : undefined;
 }
 
-/** @param view Taken after the backup was made. */
+/**
+ * Whether the cluster lacks writes that a backup has.
+ *
+ * @param view Must be taken after the backup was made.
+ */
 export function hasLostWrites(
   end: Pick<BackupRecord, "revision" | "appliedIndex">,
   view: Pick<ClusterView, "revision" | "appliedIndex" | "statuses">,
 ): boolean {
-  // Members that lag are no reason. But a leader has every committed entry, and a later entry never has an earlier revision.
+  // Lagging members prove nothing. But a leader has every committed entry, and a later entry never has an earlier revision.
   const hasLostEntries =
     view.appliedIndex < end.appliedIndex &&
     view.statuses.some(
@@ -43,19 +47,19 @@ export function hasLostWrites(
   return hasLostEntries || hasLostRevisions;
 }
 
-/** A restore ranks clusters by their newest backups, so even an idle cluster must store a new rank. */
+/** The reason for a full backup after a cluster was kept in place of another. A restore ranks clusters by their newest backups, so even an idle cluster must store its new rank. */
 export const KEPT_IN_PLACE = "the cluster was kept in place of another one since the last backup";
 
 /** Returns the time of the last recovery or failover that a cluster comes from or has outlived; 0: none. */
 export function lastOrderIn(lineage: Lineage | undefined): number {
   if (lineage === undefined) return 0;
-  return (lineage.outlived ?? []).reduce((last, one) => Math.max(last, one.orderedAt), orderedAt(lineage));
+  return (lineage.outlived ?? []).reduce((last, recovery) => Math.max(last, recovery.orderedAt), orderedAt(lineage));
 }
 
 /** Returns the backups that a restore of the stream's end reads; `undefined` if no full backup leads there. */
 export function chainToEnd(backups: readonly BackupRecord[], end: StreamEnd): BackupRecord[] | undefined {
   const base = backups.findLast(({ kind, stream }) => kind === "full" && stream?.id === end.stream);
-  // In an idle cluster, the full backup may be some elections ahead of the last piece.
+  // In an idle cluster, the full backup may be some elections ahead of the last segment.
   return base && chainInStream(backups, base, Math.max(end.appliedIndex, base.appliedIndex));
 }
 
@@ -66,8 +70,8 @@ export function chainToEnd(backups: readonly BackupRecord[], end: StreamEnd): Ba
 export function hasOutgrownBase([base, ...changes]: readonly BackupRecord[]): boolean {
   const bytes = changes.reduce((sum, { rowBytes, appliedIndex, stream }) => {
     // A merged backup may begin long before the full one.
-    const share = (appliedIndex - base!.appliedIndex) / (appliedIndex - stream!.sinceIndex);
-    return sum + rowBytes * Math.min(1, share);
+    const fraction = (appliedIndex - base!.appliedIndex) / (appliedIndex - stream!.sinceIndex);
+    return sum + rowBytes * Math.min(1, fraction);
   }, 0);
   return bytes > Math.max(base!.rowBytes, CHANGED_BYTES_MIN);
 }

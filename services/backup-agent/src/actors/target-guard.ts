@@ -1,7 +1,7 @@
 /**
- * Refuses a target that has lost its backups, until they are back or a person says to begin anew.
+ * Refuses a target that has lost its backups, until they are back or an operator gives `--begin-anew`.
  *
- * The mount point of a share that is not mounted is an empty directory. An agent that began anew there would report that all is backed up,
+ * The mount point of a share that is not mounted is an empty directory. An agent that started over there would report that all is backed up,
  * on the very disk whose loss the backups are for. So the members remember what each target has had: see `known-targets.ts` of libs/backup.
  */
 import { isDeepStrictEqual } from "node:util";
@@ -26,14 +26,14 @@ export interface TargetGuardDependencies {
   readonly source: MemberSource;
 }
 
-const LOST =
+const LOST_BACKUPS_MESSAGE =
   "the backups that it has had are gone. If it is on a share, mount that. If they are lost for good, run `quorate backup now` with `--begin-anew`";
 
 export class TargetGuard {
   /** Says that the target has lost its backups; `undefined` if that is not known. */
   loss: string | undefined;
   /** The full backups that this process has last seen, after it has compared them with what the members remember. */
-  #fulls: readonly string[] | undefined;
+  #knownFullIds: readonly string[] | undefined;
   #permits = 0;
 
   constructor(
@@ -54,12 +54,12 @@ export class TargetGuard {
    * @throws {BlobStoreError} The target has lost its backups.
    */
   check(view?: ClusterView): void {
-    if (view === undefined && this.#fulls === undefined) return;
+    if (view === undefined && this.#knownFullIds === undefined) return;
     const { catalog, store } = this.dependencies;
     const ids = this.#listedIds();
     const isLost = this.#isLost(ids, view);
     if (isLost && this.#permits === 0) {
-      const error = new BlobStoreError(store.place, LOST);
+      const error = new BlobStoreError(store.place, LOST_BACKUPS_MESSAGE);
       this.loss = error.message;
       catalog.follow(undefined);
       throw error;
@@ -69,8 +69,7 @@ export class TargetGuard {
   }
 
   /**
-   * Called before a write that no listing precedes. A share may have been unmounted since the last one, and the write would make the
-   * directory anew. For a bucket, the request would cost more than it saves.
+   * Checks that the target is still there, before a write that no listing precedes. A share may have been unmounted since the last listing, and the write would create the directory again. For a bucket, the request would cost more than it saves.
    *
    * @throws {BlobStoreError}
    */
@@ -89,8 +88,7 @@ export class TargetGuard {
   }
 
   /**
-   * For a standby agent, which has no catalog. Only a directory in which it has seen backups is known to be a share. Otherwise it may be
-   * the machine's own, and empty at a takeover.
+   * Lets the members remember the target of a standby agent, which has no catalog. A directory is known to be a share only if the agent has seen backups in it. Otherwise it may be local to the machine, and empty when the agent becomes active.
    *
    * @returns True if there is nothing more to find out.
    * @throws {BlobStoreError}
@@ -99,14 +97,10 @@ export class TargetGuard {
   async lookAsStandby(): Promise<boolean> {
     const { repository, source } = this.dependencies;
     if (isRemoteTarget(this.user.target)) return true;
-    const ids = [
-      ...(
-        await repository.loadAll(
-          () => false,
-          () => true,
-        )
-      ).listing.keys(),
-    ];
+    const wantsTimestamps = (): boolean => false;
+    const isKnown = (): boolean => true; // so no manifest is read
+    const { listing } = await repository.loadAll(wantsTimestamps, isKnown);
+    const ids = [...listing.keys()];
     if (fullsToRemember(ids).length === 0) return false;
     const view = await source.survey();
     if (!this.#isLost(ids, view)) await this.#remember(ids, view);
@@ -114,7 +108,7 @@ export class TargetGuard {
   }
 
   #isLost(ids: readonly string[], view: ClusterView | undefined): boolean {
-    if (this.#fulls !== undefined) return hasLostBackups(this.#fulls, ids);
+    if (this.#knownFullIds !== undefined) return hasLostBackups(this.#knownFullIds, ids);
     return [...(view?.knownTargets.values() ?? [])]
       .flat()
       .some((known) => isSameTarget(known, this.user) && hasLostBackups(known.fulls, ids));
@@ -123,11 +117,11 @@ export class TargetGuard {
   async #remember(ids: readonly string[], view: ClusterView | undefined): Promise<void> {
     const fulls = fullsToRemember(ids);
     if (fulls.length === 0) return;
-    this.#fulls = fulls;
+    this.#knownFullIds = fulls;
     const { agent, host, target } = this.user;
-    const isTold = (one: { readonly fulls: readonly string[] } & TargetUser): boolean =>
-      isDeepStrictEqual([one.agent, one.host, one.target, one.fulls], [agent, host, target, fulls]);
-    const members = [...(view?.knownTargets ?? [])].filter(([, known]) => !known.some(isTold));
+    const isUpToDate = (remembered: { readonly fulls: readonly string[] } & TargetUser): boolean =>
+      isDeepStrictEqual([remembered.agent, remembered.host, remembered.target, remembered.fulls], [agent, host, target, fulls]);
+    const members = [...(view?.knownTargets ?? [])].filter(([, known]) => !known.some(isUpToDate));
     await this.dependencies.source.remember(
       members.map(([member]) => member),
       { ...this.user, fulls },

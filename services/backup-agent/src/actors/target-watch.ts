@@ -21,16 +21,16 @@ export interface TargetWatchDependencies {
   readonly signal: AbortSignal;
 }
 
-/** Times in milliseconds. The manual states how soon a loss is noticed, which follows from the first two. */
+/** The time between two listings, in milliseconds. The manual states how soon a loss is noticed, which follows from this and `LISTING_STALE_MS`. */
 const ROUND_MS = 60_000;
-const LISTING_OLD_MS = 2 * ROUND_MS;
+const LISTING_STALE_MS = 2 * ROUND_MS;
 /** The time between rounds while the listing fails, or the cluster doesn't fit its backups. */
 const URGENT_ROUND_MS = 5000;
-/** A standby agent that has seen backups looks again only for members that are new. */
+/** The interval for a standby agent that has seen backups. It checks again only for the sake of new members. */
 const STANDBY_ROUND_MS = 60 * ROUND_MS;
 const RETRY_UNREADABLE_MS = 60 * ROUND_MS;
 
-/** Lists the target each minute, and compares it with the cluster. Other programs, people and accidents change both. */
+/** Lists the target each minute, and compares it with the cluster. Other programs, operators and accidents may change either. */
 export class TargetWatch {
   #work: Promise<void> | undefined;
   #roundAt = -Infinity;
@@ -38,9 +38,10 @@ export class TargetWatch {
   #retriedAt: number;
   #standbyRoundAt = -Infinity;
   #failure: { readonly reason: string; readonly reportedAt: number } | undefined;
-  /** The ids of the foreign histories that the log has named, and of those that a backup was made for. */
-  readonly #named = new Set<string>();
-  readonly #answered = new Set<string>();
+  /** The ids of the foreign histories that have been logged. */
+  readonly #loggedForeignIds = new Set<string>();
+  /** The ids of the foreign histories in reaction to which a backup was made. */
+  readonly #handledForeignIds = new Set<string>();
 
   constructor(private readonly dependencies: TargetWatchDependencies) {
     this.#retriedAt = dependencies.clock.now();
@@ -57,7 +58,7 @@ export class TargetWatch {
     if (reason !== undefined) return reason;
     if (this.#listedAt === undefined) return "the target was not listed yet";
     const ageMs = this.dependencies.clock.now() - this.#listedAt;
-    return ageMs < LISTING_OLD_MS ? undefined : `the target was not listed for ${Math.floor(ageMs / 1000)} s`;
+    return ageMs < LISTING_STALE_MS ? undefined : `the target was not listed for ${Math.floor(ageMs / 1000)} s`;
   }
 
   /** The histories of other clusters that may still run. */
@@ -70,16 +71,13 @@ export class TargetWatch {
     return all.filter((history) => history !== own && !history.isReplaced);
   }
 
-  /**
-   * True once for each cluster that has begun after the last own backup. An idle cluster must then make another one. Otherwise it looks dead,
-   * and a restore would take the stranger for its successor.
-   */
+  /** Returns true once for each foreign cluster that began after this cluster's last backup. An idle cluster must then make another backup. Otherwise it looks dead, and a restore would mistake the foreign cluster for its successor. */
   takeOvertaken(): boolean {
     const { own } = this.dependencies.catalog;
     const later = this.foreign.filter(
-      ({ id, branch }) => !this.#answered.has(id) && branch.since >= lastTimeOf(own!),
+      ({ id, branch }) => !this.#handledForeignIds.has(id) && branch.since >= lastTimeOf(own!),
     );
-    for (const { id } of later) this.#answered.add(id);
+    for (const { id } of later) this.#handledForeignIds.add(id);
     return later.length > 0;
   }
 
@@ -90,7 +88,7 @@ export class TargetWatch {
     this.#work = this.#round().finally(() => (this.#work = undefined));
   }
 
-  /** Another agent answers for the backups, so what this one knows gets old. */
+  /** Called while another agent is responsible for the backups. What this one knows goes stale, so it is dropped. */
   standBy(): void {
     const { catalog, clock } = this.dependencies;
     this.#listedAt = this.#failure = undefined;
@@ -101,7 +99,7 @@ export class TargetWatch {
   async #standbyRound(): Promise<void> {
     const { guard, clock } = this.dependencies;
     this.#standbyRoundAt = Infinity;
-    // The active agent reports the trouble of the target and of the members.
+    // Errors are ignored: the active agent reports problems of the target and of the members.
     const isDone = await guard.lookAsStandby().catch(() => false);
     this.#standbyRoundAt = clock.now() + (isDone ? STANDBY_ROUND_MS : URGENT_ROUND_MS);
   }
@@ -116,12 +114,12 @@ export class TargetWatch {
       logger.debug("the cluster could not be compared with its backups", { reason: error.message });
     });
     const foreign = this.foreign.map(({ id }) => id);
-    if (foreign.some((id) => !this.#named.has(id)))
+    if (foreign.some((id) => !this.#loggedForeignIds.has(id)))
       logger.warn(
         "the target has backups of another cluster of this name, which this agent leaves alone. If a member has started on an emptied disk, they may be the ones to restore: see `quorate backup list`",
         { own: this.dependencies.catalog.own?.id, foreign },
       );
-    for (const id of foreign) this.#named.add(id);
+    for (const id of foreign) this.#loggedForeignIds.add(id);
   }
 
   /** @throws {BlobStoreError} */

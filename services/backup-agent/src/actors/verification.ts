@@ -33,7 +33,7 @@ export interface VerificationDependencies {
   readonly logger: Logger;
   /** Aborted when the agent stops. */
   readonly signal: AbortSignal;
-  /** True if a full backup is urgent. The run then ends after its current chain. */
+  /** True if a full backup is urgent. The verification then ends after its current chain. */
   readonly mustYield: () => boolean;
   /** Default: a restore into RocksDB. */
   readonly restore?: typeof scratchHash | undefined;
@@ -42,6 +42,7 @@ export interface VerificationDependencies {
 export interface Verified {
   /** The ids of the newest chain. */
   readonly backups: readonly string[];
+  /** Whether the restored state's hash was compared with that of a member. */
   readonly isCompared: boolean;
   /** The number of chains before the newest one that were restored too. */
   readonly earlierChains: number;
@@ -49,7 +50,7 @@ export interface Verified {
   readonly isComplete: boolean;
 }
 
-type Point = Pick<BackupChain<BackupRecord>, "chain" | "revision" | "index">;
+type ChainToVerify = Pick<BackupChain<BackupRecord>, "chain" | "revision" | "index">;
 
 /** Backups don't record verifications. So an agent's first one goes back a day, with an hour to spare. */
 const FIRST_LOOK_BACK_MS = 25 * 60 * 60 * 1000;
@@ -75,7 +76,7 @@ export class Verification {
     const point = chainOf(catalog.backups, newest.id);
     const expected = newest.hashKv ?? (await this.#hashOfMember(newest));
     await this.#restore(point, expected, progress).catch((error: unknown) => {
-      this.#distrust(point.chain, error);
+      this.#markChainUnusable(point.chain, error);
       throw error;
     });
     const earlier = await this.#checkEarlierChains(progress);
@@ -83,7 +84,7 @@ export class Verification {
   }
 
   /** Makes sure that nothing is built on a chain that has failed. If no single backup is to blame, its first and its last one count as corrupt. */
-  #distrust(chain: readonly BackupRecord[], error: unknown): void {
+  #markChainUnusable(chain: readonly BackupRecord[], error: unknown): void {
     const { catalog } = this.dependencies;
     if (error instanceof BackupDamagedError || error instanceof BackupUnreadableError) {
       const named = catalog.backups.find(({ id }) => id === error.backup);
@@ -91,14 +92,14 @@ export class Verification {
     }
     if (!hasErrorCode(error, DAMAGE_CODES)) return;
     for (const end of new Set([...chain.slice(0, 1), ...chain.slice(-1)])) {
-      // A piece may have been merged meanwhile.
-      const found =
+      // A segment may have been merged meanwhile.
+      const backup =
         catalog.backups.find(({ id }) => id === end.id) ??
-        catalog.backups.find((one) => isSameStream(one, end) && one.appliedIndex >= end.appliedIndex);
-      if (found !== undefined)
+        catalog.backups.find((candidate) => isSameStream(candidate, end) && candidate.appliedIndex >= end.appliedIndex);
+      if (backup !== undefined)
         catalog.distrust(
-          found,
-          new BackupDamagedError(found.id, `its verification failed: ${messageOf(error)}`),
+          backup,
+          new BackupDamagedError(backup.id, `its verification failed: ${messageOf(error)}`),
         );
     }
   }
@@ -129,7 +130,7 @@ export class Verification {
         if (await this.#checkChainBefore(full, progress)) count += 1;
       } catch (error) {
         if (hasErrorCode(error, DAMAGE_CODES)) this.#checked.add(full.id);
-        this.#distrust([], error);
+        this.#markChainUnusable([], error);
         throw error;
       }
       this.#checked.add(full.id);
@@ -156,17 +157,17 @@ export class Verification {
     );
     const last = earlier.at(-1);
     const links = linksOf(backups);
-    // Retention removes a chain from its end, so only a loss leaves pieces behind a hole.
+    // Retention removes a chain from its end, so only a loss leaves segments after a gap.
     const base = earlier.findLast((backup) => backup.kind === "full" && isSameStream(backup, full));
-    const cutOff =
+    const afterGap =
       base &&
       earlier
         .slice(earlier.indexOf(base))
         .find((backup) => isSameStream(backup, full) && !links.has(backup.id));
-    if (cutOff)
+    if (afterGap)
       throw new BackupDamagedError(
-        cutOff.id,
-        `the changes before it, up to revision ${cutOff.sinceRevision}, are missing`,
+        afterGap.id,
+        `the changes before it, up to revision ${afterGap.sinceRevision}, are missing`,
       );
     if (last?.clusterId !== full.clusterId || last.kind === "full" || last.hashKv !== undefined) return false;
     if (!links.has(last.id)) return false;
@@ -180,7 +181,7 @@ export class Verification {
     return true;
   }
 
-  #restore(point: Point, expected: MemberHash | undefined, progress: () => void): Promise<number> {
+  #restore(point: ChainToVerify, expected: MemberHash | undefined, progress: () => void): Promise<number> {
     const { repository, signal, restore = scratchHash } = this.dependencies;
     return restore({
       scratchDirectory: this.scratchDirectory,

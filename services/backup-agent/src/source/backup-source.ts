@@ -9,35 +9,36 @@ export interface ClusterView {
   readonly clusterId: bigint;
   readonly lineage: Lineage;
   readonly members: NodeStatus["members"];
-  /** Of the members that have answered. */
+  /** The statuses of the members that responded. */
   readonly statuses: readonly NodeStatus[];
   /** The newest revision that a member has applied. */
   readonly revision: number;
   /** The last log entry that a member has applied. */
   readonly appliedIndex: number;
-  /** Of the entries up to that one. */
+  /** The effect hash of the entries up to `appliedIndex`. */
   readonly effectHash: number;
-  /** A member that answers knows a leader. */
+  /** Whether a member that responded knows a leader. */
   readonly hasLeader: boolean;
   /** See `AcknowledgedIndex`. `undefined`: the members that answer may be cut off from others that take writes. */
   readonly acknowledgedIndex: number | undefined;
   /** `appliedIndex` is proven to hold every write that was acknowledged before the survey. */
   readonly isCurrent: boolean;
-  /** The voters that answer, as a backup names them. */
+  /** The current start of each voter that responded, as a backup records it. */
   readonly starts: readonly MemberStart[];
   /** The lists of starts, by the members' ids in hexadecimal. */
   readonly startLists: ReadonlyMap<string, readonly LoggedStart[]>;
-  /** Of the members that tell what they remember. */
+  /** The backup targets that each member remembers, for the members that report them. */
   readonly knownTargets: ReadonlyMap<MemberId, MemberMemory["targets"]>;
 }
 
-/** The end of the backup that a reading continues. */
+/** The end of the backup that an incremental read continues. */
 export interface ContinuedEnd {
   readonly revision: number;
   /** See `BackupLineage`. Without it, the member's events are not compared. */
   readonly endDigest?: string | undefined;
 }
 
+/** The position and the totals of a state that was read to its end. */
 export interface StateTotal {
   readonly revision: number;
   readonly appliedIndex: number;

@@ -23,11 +23,11 @@ export class MemberReading implements Disposable {
   readonly storedBytes: number;
   /** The size of the chunks so far. In a full backup it ends near `storedBytes`. */
   bytesRead = 0;
-  readonly #facts = new ChangeFacts();
-  readonly #end: RevisionDigest;
+  readonly #metadataChanges = new ChangeFacts();
+  readonly #endDigest: RevisionDigest;
   /** Set if the member sends the last revision of the continued backup again, for a comparison. */
-  readonly #overlap: RevisionDigest | undefined;
-  readonly #leftOut = { rows: 0, bytes: 0 };
+  readonly #overlapDigest: RevisionDigest | undefined;
+  readonly #skipped = { rows: 0, bytes: 0 };
   #keys = 0;
 
   private constructor(
@@ -45,10 +45,10 @@ export class MemberReading implements Disposable {
     this.appliedIndex = position.index;
     this.member = memberId;
     this.storedBytes = storedBytes;
-    this.#end = new RevisionDigest(this.revision);
+    this.#endDigest = new RevisionDigest(this.revision);
     if (continued?.endDigest === undefined) return;
-    const isKept = this.compactRevision <= continued.revision && continued.revision <= this.revision;
-    this.#overlap = isKept ? new RevisionDigest(continued.revision) : undefined;
+    const hasOverlap = this.compactRevision <= continued.revision && continued.revision <= this.revision;
+    this.#overlapDigest = hasOverlap ? new RevisionDigest(continued.revision) : undefined;
   }
 
   /** @param source Is disposed of together with the reading. @throws {SourceError} The member sent no state. */
@@ -82,19 +82,23 @@ export class MemberReading implements Disposable {
       chunk = await translated(this.rest.next())
     ) {
       this.#count(chunk.value);
-      if (this.#overlap?.isComplete === true) this.#compare();
+      if (this.#overlapDigest?.isComplete === true) this.#checkOverlap();
       const bytes = this.#withoutOverlap(chunk.value);
       this.bytesRead += bytes.length;
       yield bytes;
     }
-    this.#compare();
+    this.#checkOverlap();
   }
 
-  /** Reads only as far as the comparison needs, in place of `chunks`. @returns `undefined` if the member can't tell. */
+  /**
+   * Whether the member has the same events at the previous backup's last revision. Call it instead of `chunks`: it reads only as far as the comparison needs.
+   *
+   * @returns `undefined` if the member can't tell.
+   */
   async continues(): Promise<boolean | undefined> {
-    if (this.#overlap === undefined) return undefined;
+    if (this.#overlapDigest === undefined) return undefined;
     try {
-      for await (const _chunk of this.chunks()) if (this.#overlap.isComplete) break;
+      for await (const _chunk of this.chunks()) if (this.#overlapDigest.isComplete) break;
       return true;
     } catch (error) {
       if (error instanceof DivergedError) return false;
@@ -110,17 +114,17 @@ export class MemberReading implements Disposable {
     return digest;
   }
 
-  /** Reads all rows in place of `chunks`, and tells what they say besides keys. */
+  /** Reads all rows instead of `chunks`, and reports the changes other than those of keys. */
   async otherChanges(
     afterIndex: number,
   ): Promise<{ readonly metaDigest: string; readonly changesLeases: boolean }> {
     for await (const _chunk of this.chunks());
-    return { metaDigest: this.metaDigest, changesLeases: this.#facts.changesLeases(afterIndex) };
+    return { metaDigest: this.metaDigest, changesLeases: this.#metadataChanges.changesLeases(afterIndex) };
   }
 
-  /** See {@link ChangeFacts}. Available after the last chunk. */
+  /** See {@link MetadataChanges}. Available after the last chunk. */
   get metaDigest(): string {
-    return this.#facts.metaDigest;
+    return this.#metadataChanges.metaDigest;
   }
 
   /** Available after the last chunk. */
@@ -133,9 +137,9 @@ export class MemberReading implements Disposable {
       appliedIndex: index,
       appliedTerm: term,
       keys: this.#keys,
-      endDigest: this.#end.text,
-      rows: rows - this.#leftOut.rows,
-      rowBytes: bytes - this.#leftOut.bytes,
+      endDigest: this.#endDigest.text,
+      rows: rows - this.#skipped.rows,
+      rowBytes: bytes - this.#skipped.bytes,
     };
   }
 
@@ -144,20 +148,20 @@ export class MemberReading implements Disposable {
   }
 
   #count({ columns }: StateChunk): void {
-    this.#facts.add(columns);
+    this.#metadataChanges.add(columns);
     for (const { column, keys, values } of columns) {
       if (column === "latest" && !this.continued) this.#keys += keys.length;
       if (column !== "event") continue;
-      for (const [at, key] of keys.entries()) {
-        this.#end.add(key, values[at]!);
-        this.#overlap?.add(key, values[at]!);
-        if (this.continued) this.#keys += keysAddedAfter(this.continued.revision, key, values[at]!);
+      for (const [index, key] of keys.entries()) {
+        this.#endDigest.add(key, values[index]!);
+        this.#overlapDigest?.add(key, values[index]!);
+        if (this.continued) this.#keys += keysAddedAfter(this.continued.revision, key, values[index]!);
       }
     }
   }
 
-  #compare(): void {
-    if (this.#overlap !== undefined && this.#overlap.text !== this.continued!.endDigest)
+  #checkOverlap(): void {
+    if (this.#overlapDigest !== undefined && this.#overlapDigest.text !== this.continued!.endDigest)
       throw new DivergedError(this.continued!.revision);
   }
 
@@ -166,12 +170,12 @@ export class MemberReading implements Disposable {
     const events = columns.find(({ column }) => column === "event");
     if (continued === undefined || events === undefined) return encoded;
     const { column, keys, values } = events;
-    const first = keys.findIndex((key, at) => hasEventAfter(continued.revision, key, values[at]!));
+    const first = keys.findIndex((key, index) => hasEventAfter(continued.revision, key, values[index]!));
     const count = first < 0 ? keys.length : first;
     if (count === 0) return encoded;
-    this.#leftOut.rows += count;
-    for (let at = 0; at < count; at += 1) this.#leftOut.bytes += keys[at]!.length + values[at]!.length;
-    const rest: ColumnRows = { column, keys: keys.slice(count), values: values.slice(count) };
-    return encodeSnapshotRows(columns.map((rows) => (rows === events ? rest : rows)));
+    this.#skipped.rows += count;
+    for (let index = 0; index < count; index += 1) this.#skipped.bytes += keys[index]!.length + values[index]!.length;
+    const newRows: ColumnRows = { column, keys: keys.slice(count), values: values.slice(count) };
+    return encodeSnapshotRows(columns.map((rows) => (rows === events ? newRows : rows)));
   }
 }

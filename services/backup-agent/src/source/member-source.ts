@@ -15,10 +15,10 @@ import {
 } from "./backup-source";
 
 /** Time after which a member may stop computing a hash, in milliseconds. The backup has stopped waiting long before. */
-const HASH_MS = 6 * 60 * 60 * 1000;
+const HASH_TIMEOUT_MS = 6 * 60 * 60 * 1000;
 /** Longest wait for a hash that is needed now, in milliseconds. The hash of a large state takes minutes. */
 const HASH_WAIT_MS = 300_000;
-const TELL_MS = 1000;
+const TIMELINE_TIMEOUT_MS = 1000;
 /** Reads 8 GiB, the default quota, in 17 minutes. A higher rate raises the p99 latency of writes. */
 const BYTES_PER_SECOND_DEFAULT = 8 * 1024 * 1024;
 
@@ -27,7 +27,7 @@ export class MemberSource {
   readonly #states: StateSource;
   readonly #acknowledged = new AcknowledgedIndex();
 
-  /** @param bytesPerSecondMax The user's limit, which always holds. The default holds unless a reading asks for another rate. */
+  /** @param bytesPerSecondMax The user's rate limit, which always applies. Without it, the default applies unless a read requests another rate. */
   constructor(
     private readonly bytesPerSecondMax: number | undefined,
     private readonly dependencies: ConstructorParameters<typeof StateSource>[1],
@@ -44,7 +44,7 @@ export class MemberSource {
     // A corrupt member may be ahead, but no backup is made of it.
     const usable = statuses.filter((status) => readableMembers([status]).length > 0);
     const counted = usable.length > 0 ? usable : statuses;
-    const newest = counted.reduce((one, other) => (one.appliedIndex >= other.appliedIndex ? one : other));
+    const newest = counted.reduce((best, other) => (best.appliedIndex >= other.appliedIndex ? best : other));
     const { clusterId, lineage = { clusterId, ancestors: [] }, members, appliedIndex, effectHash } = newest;
     const acknowledgedIndex = this.#acknowledged.of(statuses);
     const voters = voterSetsIn(statuses);
@@ -73,7 +73,7 @@ export class MemberSource {
     };
   }
 
-  /** Lets members remember a target. One that doesn't answer is left out. */
+  /** Asks members to remember a target. A member that doesn't respond is skipped. */
   async remember(members: readonly MemberId[], target: KnownTarget): Promise<void> {
     const query = JSON.stringify({ remember: target } satisfies MemoryQuery);
     await Promise.all(members.map((member) => this.#states.status(member, query)));
@@ -89,7 +89,7 @@ export class MemberSource {
       statuses.map(
         ({ memberId }) =>
           new Promise((resolve) =>
-            transport.request(subjects.node(memberId, "status"), request, { timeoutMs: TELL_MS }, resolve),
+            transport.request(subjects.node(memberId, "status"), request, { timeoutMs: TIMELINE_TIMEOUT_MS }, resolve),
           ),
       ),
     );
@@ -110,9 +110,9 @@ export class MemberSource {
     bytesPerSecond?: number,
   ): Promise<MemberReading> {
     // The backup's last revision is read again, for its digest. Revision 1 has no events, and 0 would ask for everything.
-    const wanted = { since: after === undefined ? 0 : Math.max(1, after.revision - 1), sinceIndex };
+    const filter = { since: after === undefined ? 0 : Math.max(1, after.revision - 1), sinceIndex };
     const rate = bytesPerSecond && Math.min(bytesPerSecond, this.bytesPerSecondMax ?? Infinity);
-    const { member, chunks } = await translated(this.#states.open(statuses, wanted, appliedIndex, rate));
+    const { member, chunks } = await translated(this.#states.open(statuses, filter, appliedIndex, rate));
     const reading = await MemberReading.begin(chunks, member, after);
     if (reading.appliedIndex >= appliedIndex) return reading;
     reading[Symbol.dispose]();
@@ -132,10 +132,10 @@ export class MemberSource {
 
   /** Returns a hash of the member's key-values at `revision`, or `undefined` if the member sends none. */
   hashKv(member: MemberId, revision: number): Promise<MemberHash | undefined> {
-    return this.#states.hashKv(member, revision, HASH_MS);
+    return this.#states.hashKv(member, revision, HASH_TIMEOUT_MS);
   }
 
-  /** Waits for a hash for five minutes. */
+  /** Waits up to five minutes for a hash, and then returns `undefined`. */
   withinLimit(hash: Promise<MemberHash | undefined>): Promise<MemberHash | undefined> {
     const late = new Promise<undefined>((resolve) => {
       const timer = this.dependencies.clock.setTimer(HASH_WAIT_MS, () => resolve(undefined));
@@ -148,7 +148,7 @@ export class MemberSource {
   async hashAt(clusterId: bigint, revision: number): Promise<MemberHash | undefined> {
     const { statuses } = await this.survey();
     const [member] = readableMembers(
-      statuses.filter((one) => one.clusterId === clusterId && one.revision >= revision),
+      statuses.filter((status) => status.clusterId === clusterId && status.revision >= revision),
     );
     if (member === undefined) return undefined;
     // The revision of a compaction can be hashed only as the newest one.
